@@ -1,6 +1,6 @@
 /**
- * Services that do not run, on real engines: `apply --wait` ends at once with the reason, and `status`, `ps` and `alert ls` say the same.
- * Two hosts for all cases.
+ * Tests failing services on real container engines. `apply --wait` fails immediately with the reason, and `status`,
+ * `ps` and `alert ls` report the same reason. All cases share two hosts.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
@@ -33,7 +33,7 @@ beforeAll(async () => {
 
 afterAll(() => cluster?.destroy());
 
-describe('a service in trouble', { timeout: 120_000 }, () => {
+describe('a failing service', { timeout: 120_000 }, () => {
   it.each([
     ['crash', 'image: demo/crash:1', /^crash-0 on h1 has ended .*exit code 3$/, 'no such file'],
     [
@@ -55,7 +55,7 @@ describe('a service in trouble', { timeout: 120_000 }, () => {
       '',
     ],
   ])(
-    '%s: is reported at once, in the same words by every command',
+    '%s: is reported immediately, with the same message in every command',
     async (name, fields, cause, output) => {
       const program = await h1.spawn(['busybox', 'httpd', '-f', '-p', '8090']);
       const { code, data } = await apply(`  ${name}: { role: web, stopGrace: 1s, ${fields} }\n`);
@@ -76,7 +76,7 @@ describe('a service in trouble', { timeout: 120_000 }, () => {
     },
   );
 
-  it('is reported when another program has its new port, and moves to that port once it is free', async () => {
+  it('is reported when another process uses its new port, and moves to that port once it is free', async () => {
     const site = (port: number) =>
       `  site: { role: web, image: demo/site:1, stopGrace: 1s, ports: [{ name: http, container: 80, host: ${port} }] }\n`;
     expect((await apply(site(8091))).code).toBe(0);
@@ -88,9 +88,10 @@ describe('a service in trouble', { timeout: 120_000 }, () => {
     expect(await page(8092)).toBe('site');
   });
 
-  it('is recreated when its image was built anew under the same name', async () => {
+  it('is recreated when its image is rebuilt under the same name', async () => {
     await webImage(h1, 'demo/site:1', 'built anew');
-    // A host that is slow to load rules: `--wait` must not return while they lead to the old container.
+    // Simulate a host that loads iptables rules slowly. `--wait` must not return while the rules still point to the old
+    // container.
     const slow = '#!/bin/sh\nsleep 1\nexec /usr/sbin/iptables-restore "$@"\n';
     h1.writeFile('/usr/local/sbin/iptables-restore', slow, 0o755);
     const same = `  site: { role: web, image: demo/site:1, stopGrace: 1s, ports: [{ name: http, container: 80, host: 8092 }] }\n`;
@@ -99,7 +100,7 @@ describe('a service in trouble', { timeout: 120_000 }, () => {
   });
 });
 
-it("when somebody flushed the engine's firewall rules, an alert names the command that helps", async () => {
+it("an alert suggests the command to run when Docker's firewall rules have been flushed", async () => {
   await h1.mustExec('nft flush ruleset');
   const isTold = async () =>
     (await alerts()).find(({ id }) => id === 'host-fault:engine-rules on h1');
@@ -114,7 +115,7 @@ it("when somebody flushed the engine's firewall rules, an alert names the comman
     result: 'fail',
     todo: expect.stringContaining('systemctl restart docker') as string,
   });
-  // The rules of Trellis were put right without anybody.
+  // Trellis has restored its own rules automatically.
   await eventually(async () => (await page(8092)) === 'built anew', { withinMs: 20_000 });
   await h1.stopEngine('kill');
   await h1.startEngine();

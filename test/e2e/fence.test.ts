@@ -1,6 +1,6 @@
 /**
- * `fence: command`: the winner has the host of the last holder switched off before anything starts, and starts nothing while
- * that cannot be done. What switches off here is a script that writes down what it was asked for.
+ * Tests `fence: command`. The new lease holder powers off the previous holder's host before it starts anything, and
+ * starts nothing while that fails. Here the fence command is a script that logs its requests.
  */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,7 +10,7 @@ import { eventually } from '../await.ts';
 import { monotonicMs } from '../testbed/exclusive-proof.ts';
 import { ExclusiveRig } from '../testbed/exclusive-rig.ts';
 
-/** Succeeds once `may-fence` is there. */
+/** The script succeeds once the file `may-fence` exists. */
 const script = `#!/bin/sh
 read -r up rest </proc/uptime
 echo "$up $TRELLIS_FENCE_HOST $TRELLIS_LEASE" >>/srv/shared/fenced.log
@@ -44,7 +44,7 @@ function fenced(): { readonly atMs: number; readonly host: string }[] {
 }
 
 describe('a fence command', { timeout: 120_000 }, () => {
-  it('is not run when the lease was handed over in order', async () => {
+  it('is not run after a graceful handover', async () => {
     const before = await rig.waitWriting();
     const index = await rig.holder();
     const to = (index + 1) % 3;
@@ -64,7 +64,7 @@ describe('a fence command', { timeout: 120_000 }, () => {
     await rig.waitReady();
   });
 
-  it('that fails keeps the workload from starting, and an alert says so', async () => {
+  it('prevents the workload from starting if it fails, and raises an alert', async () => {
     const before = await rig.waitWriting();
     const index = await rig.holder();
     const others = [0, 1, 2].filter((other) => other !== index);
@@ -85,7 +85,7 @@ describe('a fence command', { timeout: 120_000 }, () => {
     expect(rig.size).toBe(offset);
   });
 
-  it('that works again lets the workload start, but not before the command has ended', async () => {
+  it('lets the workload start once it works again, but not before it has exited', async () => {
     const triedBefore = fenced().length;
     writeFileSync(shared('may-fence'), '');
     const live = rig.cluster.bed.hosts.findIndex(({ isOn }) => isOn);

@@ -1,4 +1,7 @@
-/** Values and files in real containers on three hosts: how they arrive, how they change, and what becomes of changes by hand. */
+/**
+ * Tests configuration values and files in real containers on three hosts: how they are delivered, how they are updated,
+ * and what happens to manual changes.
+ */
 import { createHash, randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { ApplyAnswer } from '../../daemon/operations/desired/desired-answers.ts';
@@ -14,7 +17,10 @@ const all = [0, 1, 2];
 const slowStartS = 10;
 const large = randomBytes(200_000);
 
-/** Serves what it has read at its start, and at each signal; with the word `bad` it ends, or fails its check. */
+/**
+ * Serves the files as it read them at startup or at the last SIGHUP. If a file contains the word `bad`, the script
+ * exits or fails its health check.
+ */
 const program = `#!/bin/sh
 grep -q bad /etc/shop.ini && { echo 'cannot read shop.ini'; exit 1; }
 load() {
@@ -79,7 +85,7 @@ beforeAll(async () => {
 
 afterAll(() => cluster?.destroy());
 
-/** The container that serves, once no other one is beside it. */
+/** Waits until the service has exactly one container on the host, and returns its ID. */
 function containerOn(index: number): Promise<string> {
   return eventually(
     async () => {
@@ -123,7 +129,7 @@ const gaps = (times: readonly number[]): number[] =>
   times.toSorted((a, b) => a - b).flatMap((at, i, sorted) => (i === 0 ? [] : at - sorted[i - 1]!));
 
 describe('a service with values and files', { timeout: 600_000 }, () => {
-  it('is refused while a value is missing, and then has each file as its host fills it in', async () => {
+  it('is rejected while a value is missing, and then gets each file rendered for its host', async () => {
     const refused = await cluster.apply(0, yaml());
     expect(refused.stdout).toMatch(/line 5: config\.shop\.sender .*--set shop\.sender=VALUE/);
     await cluster.mustApply(0, yaml(), ['--set', 'shop.sender=a&b@example.com', '--wait']);
@@ -142,7 +148,7 @@ describe('a service with values and files', { timeout: 600_000 }, () => {
     expect(cluster.bed.host(1).readFile('/var/lib/shop/motd')).toBe('h2 EUR\n');
   });
 
-  it('--wait fails where a file cannot be written on its host', async () => {
+  it('fails `--wait` if a file cannot be written on its host', async () => {
     cluster.bed.host(1).writeFile('/var/lib/shop/theirs', 'theirs');
     const text =
       'apiVersion: trellis/v1\nfiles: { ours: { content: x, path: /var/lib/shop/theirs, role: web } }';
@@ -157,7 +163,7 @@ describe('a service with values and files', { timeout: 600_000 }, () => {
     expect(cluster.bed.host(1).readFile('/var/lib/shop/theirs')).toBe('y');
   });
 
-  it('B18, B16: other content is in the plan, inside before the signal, and no news the second time', async () => {
+  it('shows new content in the plan, writes it before the reload signal, and changes nothing on a second apply', async () => {
     const before = await containers();
     const dry = (await cluster.apply(0, yaml('two'), ['--dry-run'])).data as ApplyAnswer;
     expect(dry.plan?.services).toEqual([
@@ -176,7 +182,7 @@ describe('a service with values and files', { timeout: 600_000 }, () => {
     expect(await containers()).toEqual(before);
   });
 
-  it('takes back content with which the first instance does not serve, in the same container', async () => {
+  it('reverts content that makes the first instance unhealthy, without recreating the container', async () => {
     const before = await containers();
     const count = async (): Promise<number[]> =>
       (await everywhere('wc -l < /www/signals')).map(Number);
@@ -193,7 +199,7 @@ describe('a service with values and files', { timeout: 600_000 }, () => {
     await cluster.mustApply(0, yaml('two'));
   });
 
-  it('undoes changes by hand and says so, and later content still arrives', async () => {
+  it('undoes and reports manual changes, and still receives later content', async () => {
     const host = cluster.bed.host(1);
     const format =
       '{{range .Mounts}}{{if eq .Destination "/etc/live.conf"}}{{.Source}}{{end}}{{end}}';
@@ -214,7 +220,7 @@ describe('a service with values and files', { timeout: 600_000 }, () => {
     expect(await everywhere('cat /etc/live.conf')).toEqual(thrice('three\n'));
   });
 
-  it('is started again by its engine alone after it was reloaded', async () => {
+  it('can still be restarted by Docker alone after a reload', async () => {
     const host = cluster.bed.host(2);
     const id = await containerOn(2);
     const saved = await host.mustExec(
@@ -223,7 +229,7 @@ describe('a service with values and files', { timeout: 600_000 }, () => {
     expect(JSON.parse(saved)).toMatchObject({ HasBeenManuallyStopped: false });
   });
 
-  it('B17: one value restarts slow instances one after the other, and no request fails', async () => {
+  it('restarts slow instances one at a time when a value changes, and no request fails', async () => {
     const before = await containers();
     const shop = await cluster.ask<ServiceDetails>(0, 'service/show', { service: 'shop' });
     const url = `http://${shop.address}:${shop.ports[0]?.number}/`;
@@ -246,7 +252,7 @@ describe('a service with values and files', { timeout: 600_000 }, () => {
     expect(Math.min(...gaps(times))).toBeGreaterThanOrEqual(slowStartS * 1_000);
   });
 
-  it('keeps its containers and their content when a value is bad, and goes back by command', async () => {
+  it('keeps its containers and their content when a value is bad, and can be rolled back by command', async () => {
     const before = await containers();
     const failed = await set('shop.currency', 'bad');
     expect(failed.stderr).toContain('cannot read shop.ini');
@@ -262,7 +268,7 @@ describe('a service with values and files', { timeout: 600_000 }, () => {
     await cluster.waitAsDesired(0);
   });
 
-  it('carries on with a reload in the middle of which its daemon was killed', async () => {
+  it('resumes a reload that was interrupted by killing its daemon', async () => {
     const before = await containers();
     await cluster.mustApply(0, yaml('four').replace('watch: 2s', 'watch: 15s'), []);
     const first = await eventually(
@@ -298,7 +304,7 @@ services:
     reload: [sh, -c, 'if grep -q bad /etc/db.conf; then echo no such word; exit 3; fi; cp /etc/db.conf /tmp/loaded']
 `;
 
-describe('a service that runs once', { timeout: 600_000 }, () => {
+describe('an exclusive service with files', { timeout: 600_000 }, () => {
   const holder = async (): Promise<number> =>
     eventually(async () => (await cluster.holders('service db'))[0] ?? null, {
       withinMs: 60_000,
@@ -309,7 +315,7 @@ describe('a service that runs once', { timeout: 600_000 }, () => {
       .host(await holder())
       .mustExec(`docker exec $(docker ps -q --filter label=trellis.service=db) ${script}`);
 
-  it('is reloaded by its command, whose refusal takes the change back, and has the content after a switch', async () => {
+  it('is reloaded by its reload command, reverts if that command fails, and has the content after a switchover', async () => {
     await makeImage(cluster.bed.host(0), 'demo/db:1');
     await cluster.mustApply(0, exclusive, ['--source', 'db', '--wait']);
     expect(await set('word', 'two')).toMatchObject({ code: 0 });

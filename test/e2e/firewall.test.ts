@@ -1,4 +1,7 @@
-/** The firewall on two real hosts with engines, and a third that is a stranger until it joins. Each test goes on from the one before. */
+/**
+ * Tests the firewall on two real hosts with container engines, and a third host that is an outsider until it joins.
+ * Each test builds on the previous one.
+ */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 import type { EditAnswer } from '../../daemon/operations/edit-answers.ts';
@@ -40,10 +43,13 @@ let [h1, h2, out] = [] as unknown as [LocalHost, LocalHost, LocalHost];
 let dbNumber: number;
 
 const soon = { withinMs: 60_000, everyMs: 250 };
-/** Of curl: nothing came back in time. A port that is merely not served answers at once, with another code. */
+/**
+ * The exit code of curl for a timeout. A port with no listener refuses the connection immediately, which gives a
+ * different code.
+ */
 const timedOut = 28;
 
-/** `within`: words that enter the network of a container. */
+/** `within` is a command prefix that enters a container's network namespace. */
 const curl = (from: LocalHost, at: string, within: readonly string[] = []) =>
   from.exec([...within, 'curl', '-s', '--connect-timeout', '2', `http://${at}/`]);
 const reaches = (from: LocalHost, at: string, within?: readonly string[]) =>
@@ -90,14 +96,14 @@ beforeAll(async () => {
 afterAll(() => cluster?.destroy());
 
 describe('the firewall', { timeout: 300_000 }, () => {
-  it('closes a cluster in which nothing was ever applied, and opens it again', async () => {
+  it('can be closed and reopened in a cluster where nothing has been applied', async () => {
     await cluster.json(0, ['env', 'set', 'firewall', 'closed']);
     await isKeptFrom(out, `${h2.ip}:9`);
     await cluster.json(0, ['env', 'set', 'firewall', 'own']);
     await eventually(async () => !(await tables(h2)).includes('trellis_fw_'), soon);
   });
 
-  it('own: keeps numbers for members and `allow` for its networks, and leaves fixed and foreign ports open', async () => {
+  it('own: limits cluster ports to members and `allow` ports to their networks, and leaves published and unmanaged ports open', async () => {
     await cluster.mustApply(0, desired('192.0.2.0/24'));
     dbNumber = (await dbRow()).number!;
     await h2.mustExec('docker run -d -p 9090:80 demo/site:1');
@@ -110,7 +116,8 @@ describe('the firewall', { timeout: 300_000 }, () => {
     const { ownAddress = '' } = await dbRow();
     await out.mustExec(`ip route add ${ownAddress} via ${h2.ip}`);
     await isKeptFrom(out, ownAddress);
-    // As after `nft flush ruleset`: nothing of the engine's keeps a neighbour from the containers.
+    // Simulate the state after `nft flush ruleset`, where no Docker rule keeps a neighboring machine away from the
+    // containers.
     const addresses = await h2.mustExec(
       `docker inspect -f '{{range .NetworkSettings.Networks}}{{.IPAddress}} {{end}}' $(docker ps -q --filter label=trellis.service=db)`,
     );
@@ -132,7 +139,7 @@ describe('the firewall', { timeout: 300_000 }, () => {
     expect(stdout).toMatch(/9090\/tcp +everybody +not ours/);
   });
 
-  it('B01: holds when the container is made anew, and follows `allow`', async () => {
+  it('still applies when the container is recreated, and follows changes to `allow`', async () => {
     await cluster.json(0, ['service', 'restart', 'shop', '--wait']);
     await reaches(h2, `${h1.ip}:8080`);
     expect((await curl(out, `${h1.ip}:8080`)).code).toBe(timedOut);
@@ -147,7 +154,7 @@ describe('the firewall', { timeout: 300_000 }, () => {
     await out.mustExec('ip addr del fd44::9/64 dev eth0');
   });
 
-  it('declared: names what was seen beforehand, then lets only callers through, also those that prove themselves in an update', async () => {
+  it('declared: warns about traffic that it would block, then allows only declared callers, including new instances during a rollout', async () => {
     const db = (await dbRow()).ownAddress!;
     await reaches(h1, db, await inside(h1, 'blog'));
     const { warnings } = await cluster.json<EditAnswer>(0, [
@@ -157,7 +164,7 @@ describe('the firewall', { timeout: 300_000 }, () => {
       'declared',
       '--dry-run',
     ]);
-    // The other host may name the foreign container that has called db.
+    // The other host may also warn about the unmanaged container that connected to db.
     expect(warnings?.[0]).toMatch(/^h1 .* refuses then: blog to db\/http;/);
     await cluster.json(0, ['env', 'set', 'firewall', 'declared']);
     await isKeptFrom(h1, db, await inside(h1, 'blog'));
@@ -165,7 +172,7 @@ describe('the firewall', { timeout: 300_000 }, () => {
     await reaches(h1, db, await inside(h1, 'shop'));
     await reaches(out, `${h2.ip}:8081`);
     expect((await show(0)).refused).toMatchObject([{ from: 'blog', to: 'db/http' }]);
-    // Without a fixed port the new container stands beside the old one, and is healthy only if it reaches db.
+    // Without a published port, the new container starts next to the old one, and is healthy only if it can reach db.
     await cluster.mustApply(
       0,
       desired(out.ip)
@@ -175,7 +182,7 @@ describe('the firewall', { timeout: 300_000 }, () => {
     await cluster.waitAsDesired(0);
   });
 
-  it('B05: closed is kept by itself, takes over what listens, and lets a host join and another change its address', async () => {
+  it('closed: is confirmed automatically, keeps listening ports open, and lets one host join and another change its address', async () => {
     await serve(h2, 3000);
     const { warnings } = await cluster.json<EditAnswer>(0, ['env', 'set', 'firewall', 'closed']);
     expect(warnings?.join()).toMatch(
@@ -204,7 +211,7 @@ describe('the firewall', { timeout: 300_000 }, () => {
     await cluster.waitReady(3);
   });
 
-  it('closes the host that has joined, too', async () => {
+  it('also closes the host that has joined', async () => {
     await eventually(async () => {
       expect({ ...(await show(2)), rows: [] }).toMatchObject({ state: 'in-force' });
       return true;
@@ -212,13 +219,13 @@ describe('the firewall', { timeout: 300_000 }, () => {
     await isKeptFrom(h1, `${out.ip}:9`);
   });
 
-  it('B03: is back after the ruleset was flushed', async () => {
+  it('is restored after the ruleset is flushed', async () => {
     await h2.mustExec('nft flush ruleset');
     await eventually(async () => (await tables(h2)).includes('trellis_fw_'), soon);
     await isKeptFrom(out, `${h2.ip}:9`);
   });
 
-  it('F7: holds after a boot without a daemon', async () => {
+  it('is active after a boot without the daemon', async () => {
     await eventually(async () => (await show(1)).state === 'in-force', soon);
     h2.bootCommands.push('/var/lib/trellis/plugins/names/restore.sh');
     await h2.powerCut();
@@ -231,7 +238,7 @@ describe('the firewall', { timeout: 300_000 }, () => {
     await cluster.waitReady(3);
   });
 
-  it('is gone from a host that leaves, with its monitor, and from all when it is switched off', async () => {
+  it('is removed with its monitor from a host that leaves, and from all hosts when it is turned off', async () => {
     await cluster.json(2, ['leave', '--yes']);
     expect(await tables(out)).not.toContain('trellis_fw_');
     await eventually(async () => (await out.exec(['pgrep', '-x', 'nft'])).code === 1, soon);

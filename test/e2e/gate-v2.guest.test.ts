@@ -1,16 +1,17 @@
 /**
- * The gate on cgroup v2 with systemd slices, and the balancer's unit, in an emulated guest: nothing here depends on this machine.
- * The guest's system is built on first use (about two minutes, from Debian packages) and kept in the temporary directory.
+ * Tests the cgroup gate on cgroup v2 with systemd slices, and the load balancer's systemd unit. They run in an emulated
+ * VM, so nothing depends on this machine. The VM image is built from Debian packages on first use (about two minutes)
+ * and cached in the temporary directory.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { runV2Guest } from '../testbed/v2-guest.ts';
 import type { GuestRun, ProofStep } from '../testbed/v2-guest.ts';
 
-/** The guest takes 200 s on a machine with seven times more to do than it has cores. */
+/** The VM takes 200 s on a machine whose load is seven times its number of cores. */
 const guestLimitMs = 480_000;
 const buildLimitMs = 900_000;
 
-/** In the order in which the guest goes through them. */
+/** Listed in the order in which the VM runs them. */
 const steps = [
   ['world', 'cgroup v2, systemd driver, real engine'],
   ['gate-alone', 'what doctor tries works there'],
@@ -48,14 +49,14 @@ afterAll(() => {
   for (const step of guest.steps) console.log(JSON.stringify(step));
 });
 
-describe('gate on cgroup v2 under systemd', () => {
+describe('the cgroup gate on cgroup v2 under systemd', () => {
   for (const [name, title] of steps) {
     it(`${name}: ${title}`, () => {
       expect(stepOf(name)).toMatchObject({ ok: true });
     });
   }
 
-  it('the guest came to the end of its proof without a warning of the gate', () => {
+  it('the VM completes all steps without a warning from the gate', () => {
     expect(stepOf('end')).toMatchObject({ ok: true, warnings: [] });
   });
 });

@@ -1,4 +1,4 @@
-/** From one host to two under requests: nobody notices but those who asked for more room. */
+/** Grows a cluster from one host to two under load. Clients must not notice the change. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { EventRow } from '../../daemon/operations/overview/overview-answers.ts';
 import type { HistoryRow } from '../../daemon/operations/history/history-answers.ts';
@@ -37,7 +37,7 @@ afterAll(async () => {
   console.log('growth, ms:', timings);
 });
 
-it('a cluster of one becomes one of two without a failed request', async () => {
+it('a cluster grows from one host to two without a failed request', async () => {
   const h1 = cluster.bed.host(0);
   const details = await cluster.json<ServiceDetails>(0, ['service', 'show', 'site']);
   const url = `http://${details.address}:${details.ports[0]?.number}/hostname`;
@@ -65,12 +65,12 @@ it('a cluster of one becomes one of two without a failed request', async () => {
       { withinMs: 60_000, everyMs: 250, what: `h${index + 1} sees the service on both` },
     );
   }
-  // No operator planned: that was the cluster's own doing.
+  // The cluster created the plan automatically, without an operator.
   const events = await cluster.json<EventRow[]>(0, ['events']);
   expect(events.map(({ kind }) => kind)).toContain('plan.automatic');
   await cluster.json(1, ['host', 'set', 'h1', 'rack=a', '--wait']);
   timings['join to running on both'] = Math.round(performance.now() - start);
-  // Both instances are asked from now on, by the first host as well.
+  // From now on, requests go to both instances, including requests from the first host.
   const answered = () =>
     new Set(loop.peek().samples.flatMap(({ isOk, answer }) => (isOk ? [answer] : []))).size;
   await eventually(() => answered() === 2, { withinMs: 20_000 });
@@ -91,12 +91,12 @@ it('a cluster of one becomes one of two without a failed request', async () => {
   });
 });
 
-it('the new host knows the history from before it joined: what happened, and who did what', async () => {
+it('the new host has the events and the edit history from before it joined', async () => {
   const history = await cluster.json<HistoryRow[]>(1, ['history']);
   expect(history.map(({ operator, message }) => [operator, message.split(':')[0]])).toEqual([
     ['admin', 'host h1'],
     ['admin', 'apply desired.yaml'],
-    // The environment's level, written when it was founded.
+    // This edit set the environment's feature level when the cluster was created.
     ['admin', 'environment prod'],
   ]);
   const image = await cluster.json<HistoryRow[]>(1, ['history', 'services/site/image']);

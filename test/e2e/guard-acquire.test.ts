@@ -1,4 +1,7 @@
-/** Leases that tools take at the socket of a real guard, and what becomes of them when a tool loses them, dies, or never gets them. */
+/**
+ * Tests leases that tools acquire through the socket of a real guard process, and what happens when a tool loses a
+ * lease, dies, or never gets the lease.
+ */
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import { GuardConnection } from '../../daemon/cli/guard-connection.ts';
 import type { GuardReply, LeaseDesired, LeaseStatus } from '../../daemon/lease/guard-api.ts';
@@ -23,7 +26,7 @@ afterEach(async () => {
 });
 afterAll(() => world.stop());
 
-/** A connection of its own. */
+/** A client with its own connection to the guard process. */
 class Tool {
   readonly #connection: GuardConnection;
   readonly #replies = new Map<number, (reply: GuardReply) => void>();
@@ -74,7 +77,7 @@ async function held(): Promise<LeaseStatus | undefined> {
   return (await host.look()).leases.find((lease) => lease.name === name && lease.epoch > 0);
 }
 
-/** Waits for a renewal: the state that the guard keeps for its successor is as new as that. */
+/** Waits for a lease renewal, after which the state that the guard saves for its successor is up to date. */
 async function renewedOnce(): Promise<void> {
   let leastMs = Infinity;
   await eventually(
@@ -95,7 +98,7 @@ function free(): Promise<unknown> {
   });
 }
 
-test('a second tool that asks for a held lease is refused, and the lease still ends with the first', async () => {
+test('a second tool is refused a lease that is already held, and the lease still ends when the first tool disconnects', async () => {
   const [first, second] = [await Tool.open(), await Tool.open()];
   const granted = await first.acquire();
   expect(granted).toMatchObject({ isOk: true });
@@ -105,7 +108,7 @@ test('a second tool that asks for a held lease is refused, and the lease still e
   await host.look();
   expect(await held()).toMatchObject({ gate: 'open', epoch: granted.isOk && granted.epoch });
   await renewedOnce();
-  // A guard that is started again must know of it, and of its gate.
+  // A restarted guard must still know about the lease and its cgroup gate.
   await host.killGuard();
   host.start();
   await host.greeted();
@@ -113,7 +116,7 @@ test('a second tool that asks for a held lease is refused, and the lease still e
   expect(await (await Tool.open()).acquire()).toMatchObject({ isOk: true });
 });
 
-test('of several tools that ask at the same moment, one gets the lease', async () => {
+test('exactly one of several tools that ask at the same time gets the lease', async () => {
   const tools = [await Tool.open(), await Tool.open(), await Tool.open()];
   const replies = await Promise.all(tools.map((tool) => tool.acquire()));
   expect(replies.filter(({ isOk }) => isOk)).toHaveLength(1);
@@ -122,12 +125,13 @@ test('of several tools that ask at the same moment, one gets the lease', async (
   expect(await held()).toMatchObject({ gate: 'open' });
 });
 
-test('a tool cannot release the lease of another one', async () => {
+test("a tool cannot release another tool's lease", async () => {
   const [first, second] = [await Tool.open(), await Tool.open()];
   await first.acquire();
   expect(await second.release()).toMatchObject({ isOk: false, code: 'LEASE_NOT_HELD' });
   expect(await held()).toMatchObject({ gate: 'open' });
-  // An operator may release it through the daemon. Later the end of the former tool changes nothing for the next one.
+  // An operator can release the lease through the daemon. When the previous tool later disconnects, the next holder is
+  // unaffected.
   expect(await host.command({ kind: 'release', name, reason: 'asked' })).toMatchObject({
     isOk: true,
   });
@@ -138,9 +142,9 @@ test('a tool cannot release the lease of another one', async () => {
   expect(await held()).toMatchObject({ epoch: next.isOk && next.epoch });
 });
 
-test('a tool that dies while it waits is granted nothing', async () => {
+test('a tool that dies while waiting is not granted the lease', async () => {
   const [first, second] = [await Tool.open(), await Tool.open()];
-  // Nobody may have it now.
+  // Request the lease in a way that cannot be granted yet.
   void first.acquire({ mayAcquire: false, why: 'the test says so' }, 60_000);
   await eventually(async () => (await host.look()).leases.some((lease) => lease.name === name), {
     withinMs: 5_000,

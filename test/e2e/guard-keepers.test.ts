@@ -1,6 +1,7 @@
 /**
- * Three real guards, each with its keeper, and no daemon anywhere: a killed guard is back by itself, and its lease goes on or
- * moves. The workload writes "(epoch, monotonic clock)" every millisecond into one file, as in guards.test.ts.
+ * Tests three real guard processes, each with its supervisor and without any daemon. A killed guard restarts
+ * automatically, and its lease either continues or moves. As in guards.test.ts, the workload writes "(epoch, monotonic
+ * clock)" to a shared file every millisecond.
  */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { isKept } from '../../daemon/guard/keeper.ts';
@@ -12,7 +13,7 @@ import { GuardWorld, webLease, type GuardHost } from '../testbed/guard-hosts.ts'
 
 let world: GuardWorld;
 const rounds = extent({ quick: 6, full: 6, soak: 15 });
-/** Some four seconds: a keeper starts what dies again and again ever later. */
+/** A round takes about four seconds, because the supervisor backs off when a guard keeps dying. */
 const roundMsMax = 30_000;
 const backMs: number[] = [];
 
@@ -27,7 +28,7 @@ afterAll(async () => {
   await world.stop();
 });
 
-/** Epochs never fall in the order of the file, and no two hosts write under one epoch. */
+/** Expects that epochs never decrease through the file, and that no two hosts write under the same epoch. */
 function expectOneWriterAtATime(): void {
   const owners = new Map<number, string>();
   let newest = 0;
@@ -47,7 +48,7 @@ async function somebodyWrites(): Promise<void> {
   });
 }
 
-/** Waits until every guard runs and votes, and one holds the lease and writes. */
+/** Waits until every guard is running and voting, and one host holds the lease and is writing. */
 async function whole(): Promise<GuardHost> {
   await everybody();
   const holder = await world.holding();
@@ -61,7 +62,7 @@ async function everybody(): Promise<void> {
   await world.settled(3);
 }
 
-/** Kills them at once. Resolves when each of them answers again, as another process. */
+/** Kills the guards simultaneously, and resolves when each one responds again from a new process. */
 async function killed(hosts: readonly GuardHost[]): Promise<void> {
   const startMs = performance.now();
   const pids = hosts.map(({ pid }) => pid);
@@ -79,8 +80,8 @@ async function killed(hosts: readonly GuardHost[]): Promise<void> {
 }
 
 /**
- * Kills the holder's guard, and again as soon as it answers: it may just be about to open its gate. A round ends when that host does
- * not hold the lease any more. Returns the newest epoch.
+ * Kills the holder's guard, and kills it again as soon as it responds, when it may be just about to open its cgroup
+ * gate. A round ends when that host no longer holds the lease. Returns the highest epoch.
  */
 async function killedAsTheyComeBack(times: number): Promise<{ readonly newest: number }> {
   let newest = 0;
@@ -96,7 +97,10 @@ async function killedAsTheyComeBack(times: number): Promise<{ readonly newest: n
   return { newest };
 }
 
-/** A guard that was killed before its harness heard of the open gate holds, and nothing was started: it gives the lease up. */
+/**
+ * Returns a holder whose workload is writing. If a guard was killed before the test harness learned that its gate was
+ * open, it holds the lease but no workload was started, so it is told to release the lease.
+ */
 async function writing(): Promise<GuardHost> {
   for (;;) {
     const holder = await world.holding();
@@ -109,7 +113,10 @@ async function writing(): Promise<GuardHost> {
   }
 }
 
-/** True: it went on. False: it was late, and somebody has it without what ran before. */
+/**
+ * Kills the guards and returns whether the workload kept running. Returns false if the guard came back too late and the
+ * lease is now held without the previous workload.
+ */
 async function wentOn(hosts: readonly GuardHost[]): Promise<boolean> {
   const holder = await whole();
   await holder.renewed();
@@ -124,7 +131,7 @@ async function wentOn(hosts: readonly GuardHost[]): Promise<boolean> {
     expect(workload?.signalCode).toBe(null);
     return true;
   }
-  // A guard that is back in the last moment before the end renews the lease of work that it has killed already.
+  // A guard that returns just before expiry can renew the lease even though it has already killed the workload.
   if (!isSameEpoch) expect(next.lease()?.epoch).toBeGreaterThan(epoch);
   await eventually(() => (workload?.signalCode ?? null) !== null, {
     withinMs: 10_000,
@@ -134,24 +141,25 @@ async function wentOn(hosts: readonly GuardHost[]): Promise<boolean> {
   return false;
 }
 
-describe('guards without any daemon', { timeout: rounds * roundMsMax }, () => {
-  test('a killed guard is started again, and its workload goes on undisturbed', async () => {
-    // Every round is judged for what may never be. Whether it had to go on is asked where its guard was back in time.
+describe('guards without a daemon', { timeout: rounds * roundMsMax }, () => {
+  test('a killed guard is restarted, and its workload keeps running', async () => {
+    // Every round checks the safety invariants. The workload is only expected to keep running in rounds where the guard
+    // was back in time.
     const inTime: boolean[] = [];
     for (let round = 0; round < rounds; round += 1) {
       const isSame = await wentOn([]);
       if ((backMs.at(-1) ?? Infinity) <= guardBackMsMax) inTime.push(isSame);
     }
-    // A machine that is busy with other things may make some of them late after that, too.
+    // A busy machine may still delay some guards after they have restarted, so only half of the rounds must succeed.
     const times = inTime.filter(Boolean).length;
     expect(times).toBeGreaterThanOrEqual(Math.ceil(inTime.length / 2));
   });
 
-  test('guards that are killed all at once are started again, and one of them has the lease', async () => {
+  test('guards that are all killed at once are restarted, and one of them holds the lease', async () => {
     for (let round = 0; round < 2; round += 1) await wentOn(world.hosts);
   });
 
-  test('a guard that is killed again and again while it starts is there in the end', async () => {
+  test('a guard that is repeatedly killed during startup eventually runs', async () => {
     const holder = await whole();
     for (let round = 0; round < 4; round += 1) {
       await killed([holder]);
@@ -161,13 +169,13 @@ describe('guards without any daemon', { timeout: rounds * roundMsMax }, () => {
     expectOneWriterAtATime();
   });
 
-  test("a holder's guard is killed each time it returns: the old workload does not run for a moment", async () => {
+  test("the old workload never runs, even briefly, when the holder's guard is killed each time it restarts", async () => {
     const { newest } = await killedAsTheyComeBack(rounds);
-    // The keepers have had enough by now: others take over.
+    // By now the supervisors have backed off far enough for other hosts to take over.
     expect(newest).toBeGreaterThan(1);
   });
 
-  test('a guard that is told to end is not started again, and its gate is closed', async () => {
+  test('a guard that is told to exit is not restarted, and its gate is closed', async () => {
     const holder = await whole();
     await holder.killGuard('SIGTERM');
     await measureFor(1_000);
@@ -178,8 +186,8 @@ describe('guards without any daemon', { timeout: rounds * roundMsMax }, () => {
   });
 });
 
-describe('a second guard on one host', () => {
-  test('ends by itself, and the first one keeps its lease', async () => {
+describe('a second guard on the same host', () => {
+  test('exits, and the first guard keeps its lease', async () => {
     const holder = await whole();
     const epoch = holder.lease()?.epoch;
     const { pid } = holder;

@@ -1,7 +1,7 @@
 /**
- * Three real guards with their gates and a workload that writes "(epoch, monotonic clock)" every millisecond into one file:
- * no engine, no daemon. What may be killed is killed; the order of lines in the file is the proof, since a frozen or killed
- * writer writes nothing.
+ * Tests three real guard processes and their cgroup gates, without a container engine or daemon. A workload writes
+ * "(epoch, monotonic clock)" to a shared file every millisecond while the tests kill processes. A frozen or killed
+ * writer writes nothing, so the order of the lines proves that there was only one writer at a time.
  */
 import { spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -29,7 +29,7 @@ beforeAll(async () => {
 });
 afterAll(() => world.stop());
 
-/** Epochs never fall in the order of the file, and no two hosts write under one epoch. */
+/** Expects that epochs never decrease through the file, and that no two hosts write under the same epoch. */
 function expectOneWriterAtATime(): void {
   const owners = new Map<number, string>();
   let newest = 0;
@@ -52,7 +52,7 @@ async function isWriting(host: GuardHost, withinMs = 20_000): Promise<void> {
   );
 }
 
-/** Waits until every guard runs and votes again. */
+/** Waits until every guard is running and voting again. */
 async function whole(): Promise<GuardHost> {
   for (const host of world.hosts) if (!host.isUp) host.reboot();
   await Promise.all(world.hosts.map((host) => host.greeted()));
@@ -62,8 +62,8 @@ async function whole(): Promise<GuardHost> {
   return holder;
 }
 
-describe('a lease with a gate', () => {
-  test('is renewed under one epoch, and only one host writes', async () => {
+describe('a lease with a cgroup gate', () => {
+  test('is renewed under the same epoch, and only one host writes', async () => {
     const holder = await whole();
     const before = holder.lease()?.epoch;
     await measureFor(3_000);
@@ -72,7 +72,7 @@ describe('a lease with a gate', () => {
   });
 
   test.each(['SIGKILL', 'SIGSTOP'] as const)(
-    'the workload of a guard that got %s and does not return is stopped in time',
+    'the workload is stopped in time if its guard receives %s and does not come back',
     async (signal) => {
       const holder = await whole();
       const epoch = holder.lease()?.epoch ?? 0;
@@ -100,11 +100,11 @@ describe('a lease with a gate', () => {
     },
   );
 
-  test('a guard that is stopped in order leaves its workload running, and the next guard continues it', async () => {
+  test('a guard that is stopped gracefully leaves its workload running, and the next guard resumes the lease', async () => {
     const holder = await whole();
     const epoch = holder.lease()?.epoch;
     await holder.killGuard('SIGTERM');
-    // Far longer than the lease would live.
+    // Wait much longer than the lease would normally last.
     await measureFor(3_000);
     await isWriting(holder);
     holder.start();
@@ -114,7 +114,7 @@ describe('a lease with a gate', () => {
     expectOneWriterAtATime();
   });
 
-  test('guards of other hosts may be stopped and started without disturbing it', async () => {
+  test('is not disturbed when guards on other hosts are stopped and started', async () => {
     const holder = await whole();
     const epoch = holder.lease()?.epoch;
     for (const host of world.hosts) {
@@ -128,7 +128,7 @@ describe('a lease with a gate', () => {
     expectOneWriterAtATime();
   });
 
-  test('without a majority the workload is frozen, then killed, and started again when the majority is back', async () => {
+  test('without a quorum the workload is frozen and then killed, and it is restarted when the quorum returns', async () => {
     const holder = await whole();
     const epoch = holder.lease()?.epoch ?? 0;
     const others = world.hosts.filter((host) => host !== holder);
@@ -177,7 +177,7 @@ describe('a lease with a gate', () => {
     },
   );
 
-  test('a holder whose processes all stood still for ten seconds writes nothing stale', async () => {
+  test('a holder whose processes were all paused for ten seconds writes nothing stale', async () => {
     const holder = await whole();
     const stale = holder.lease()?.epoch ?? 0;
     holder.workload?.kill('SIGSTOP');
@@ -196,7 +196,8 @@ describe('a lease with a gate', () => {
       withinMs: 10_000,
       what: 'the stale workload is killed',
     });
-    // Lines written between the wake-up and the kill. A probe that knows the newest epoch refuses them.
+    // These lines were written between resuming and being killed. A resource that knows the latest epoch would reject
+    // them.
     const late = world
       .lines()
       .slice(before)
@@ -208,7 +209,7 @@ describe('a lease with a gate', () => {
 });
 
 describe('commands to a guard', () => {
-  test('a switch moves the workload in order and raises the epoch by one', async () => {
+  test('a switchover moves the workload gracefully and raises the epoch', async () => {
     const holder = await whole();
     const epoch = holder.lease()?.epoch ?? 0;
     const target = world.hosts.find((host) => host !== holder);
@@ -221,12 +222,12 @@ describe('commands to a guard', () => {
     });
     expect(reply).toMatchObject({ isOk: true });
     await eventually(() => target.lease()?.state === 'active', { withinMs: 10_000 });
-    // An attempt that a busy voter answered too late has used up one more.
+    // The epoch may rise by more than one, because an attempt that a busy voter answers too late also uses one up.
     expect(target.lease()?.epoch).toBeGreaterThan(epoch);
     await isWriting(target);
   });
 
-  test("a lease that a tool has taken ends with the tool's connection", async () => {
+  test('a lease acquired by a tool ends when the tool disconnects', async () => {
     await whole();
     const [host, other] = world.hosts;
     if (host === undefined || other === undefined) throw new Error('no hosts');
@@ -260,7 +261,7 @@ describe('commands to a guard', () => {
     await eventually(() => other.lease(lockLease.name)?.state !== 'active', { withinMs: 10_000 });
   });
 
-  test('parked work runs on without any guard, and no other host takes it', async () => {
+  test('a parked workload keeps running without any guard, and no other host takes over', async () => {
     const holder = await whole();
     const epoch = holder.lease()?.epoch;
     const workload = holder.workload?.pid;
@@ -287,7 +288,7 @@ describe('commands to a guard', () => {
     ['one after the other, the holder last', [[1], [2], [0]]],
     ['one after the other, the holder first', [[0], [1], [2]]],
   ])(
-    'all guards are stopped %s: the workload runs on, and its lease continues when they are back',
+    'when all guards are stopped %s, the workload keeps running and its lease continues after they restart',
     async (_, order) => {
       const holder = await whole();
       const { pid } = holder.workload ?? {};
@@ -305,14 +306,14 @@ describe('commands to a guard', () => {
     },
   );
 
-  test('the gate is tested for real on request', async () => {
+  test('a cgroup gate is actually tested on request', async () => {
     const [host] = world.hosts;
     expect(await host?.testGate()).toEqual({ isOk: true });
     expect(host?.status?.counters['gateFreezeMs']).toBeGreaterThan(0);
   });
 
-  test('exactly one host has the planner lease', async () => {
-    // All guards were replaced a moment ago.
+  test('exactly one host holds the planner lease', async () => {
+    // All guards have just been replaced, so this may take a moment.
     await eventually(
       () => {
         const isHolder = (host: GuardHost): boolean => host.lease(plannerLease)?.state === 'active';

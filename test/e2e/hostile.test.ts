@@ -1,4 +1,7 @@
-/** Strangers on the same network: refused, counted, bounded, and the members do not notice. */
+/**
+ * Tests unauthenticated clients on the cluster's network. They are rejected, counted and rate-limited, and cluster
+ * members are unaffected.
+ */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { EditAnswer } from '../../daemon/operations/edit-answers.ts';
 import type { HostRow } from '../../daemon/operations/hosts/host-answers.ts';
@@ -8,12 +11,12 @@ import { TestCluster } from '../testbed/cluster.ts';
 import { Testbed } from '../testbed/testbed.ts';
 import type { Attack, AttackResult } from '../testbed/stranger.ts';
 
-/** h1 and h2 are the cluster, h3 is a cluster of its own, h4 is a bare host. */
+/** h1 and h2 form the cluster, h3 is a separate cluster, and h4 belongs to no cluster. */
 const [first, second, foreign, bare] = [0, 1, 2, 3] as const;
 const memberIp = '10.44.0.1';
 const peerPort = 7440;
 const apiPort = 8443;
-/** A generous limit: garbage of what was refused is collected at some time. */
+/** The limit is generous because memory used for rejected requests is only freed at the next garbage collection. */
 const residentBytesMax = 400 << 20;
 const growthBytesMax = 150 << 20;
 
@@ -58,7 +61,7 @@ async function attack(what: Omit<Attack, 'host' | 'port'> & { port?: number }) {
   return JSON.parse(text) as AttackResult;
 }
 
-/** An edit on one member is seen by the other. */
+/** Makes an edit on one member, expects the other to receive it, and returns how long that took. */
 async function editSpreads(key: string): Promise<number> {
   const start = performance.now();
   const args = ['host', 'set', 'h1', `${key}=yes`, '--wait', '--timeout', '15s'];
@@ -67,7 +70,10 @@ async function editSpreads(key: string): Promise<number> {
   return Math.round(performance.now() - start);
 }
 
-/** Status and body of a request from h3 over HTTPS; TLS is not what is tested here. */
+/**
+ * Sends an HTTPS request from h3, and returns the status and body. The certificate is not verified, because TLS is not
+ * under test.
+ */
 async function https(
   method: string,
   path: string,
@@ -92,7 +98,7 @@ async function assertUnharmed(before: ReadonlyMap<string, number>): Promise<void
   expect(resident).toBeLessThan(residentBytesMax);
   const grown = resident - (before.get('process_resident_memory_bytes') ?? 0);
   expect(grown).toBeLessThan(growthBytesMax);
-  // A busy machine may be late with an answer or two; what it does not do is lose a member.
+  // A busy machine may delay a response or two, but it must not lose a member.
   await eventually(
     async () => {
       expect((await metrics(first)).get('trellis_connections')).toBe(1);
@@ -109,7 +115,7 @@ describe('the peer port', { timeout: 120_000 }, () => {
   const grown = async (name: string) =>
     ((await metrics(first)).get(name) ?? 0) - (before.get(name) ?? 0);
 
-  it('disconnects senders of garbage, TLS clients and 64 MB of anything, and counts them', async () => {
+  it('disconnects and counts clients that send garbage, a TLS handshake or 64 MB of data', async () => {
     before = await metrics(first);
     const garbage = await attack({ attack: 'garbage', connections: 5 });
     expect(garbage).toMatchObject({ opened: 5, closed: 5 });
@@ -124,7 +130,7 @@ describe('the peer port', { timeout: 120_000 }, () => {
     timings['edit after garbage, ms'] = await editSpreads('garbage');
   });
 
-  it('refuses keys that are in no roster, and members of another cluster', async () => {
+  it('rejects keys that are in no roster, and members of another cluster', async () => {
     before = await metrics(first);
     const { clusterId } = await cluster.json<{ clusterId: string }>(first, ['info']);
     const other = await cluster.json<{ clusterId: string }>(foreign, ['info']);
@@ -145,7 +151,7 @@ describe('the peer port', { timeout: 120_000 }, () => {
     await editSpreads('stranger');
   });
 
-  it('survives a thousand connections at once while edits go on', async () => {
+  it('survives a thousand simultaneous connections while edits keep working', async () => {
     before = await metrics(first);
     const flood = attack({ attack: 'flood', connections: 1_000 });
     await eventually(async () => (await grown('trellis_connections_limited_total')) > 0, {
@@ -163,13 +169,13 @@ describe('the peer port', { timeout: 120_000 }, () => {
   });
 });
 
-/** Node ids are shown by `host show`. */
+/** Returns the node ID of h1, as shown by `host show`. */
 async function metricsNode(): Promise<{ node: string }> {
   return cluster.json<{ node: string }>(first, ['host', 'show', 'h1']);
 }
 
 describe('HTTPS', { timeout: 120_000 }, () => {
-  it('gives nothing away without a token', async () => {
+  it('reveals nothing without a token', async () => {
     for (const [method, path] of [
       ['POST', '/api/v1/host/ls'],
       ['POST', '/api/v1/cluster/status'],
@@ -182,7 +188,7 @@ describe('HTTPS', { timeout: 120_000 }, () => {
     }
   });
 
-  it('refuses bodies of 64 MB and limits connections', async () => {
+  it('rejects 64 MB bodies and limits connections', async () => {
     const before = await metrics(first);
     const large = await https('POST', '/api/v1/join/check', {
       body: JSON.stringify({ code: 'x'.repeat(64 << 20) }),
@@ -198,7 +204,7 @@ describe('HTTPS', { timeout: 120_000 }, () => {
     await assertUnharmed(before);
   });
 
-  it('slows down failed logins from elsewhere, but not those of the host itself', async () => {
+  it('throttles failed logins from other machines, but not logins on the host itself', async () => {
     const answers: { status: number; body: string }[] = [];
     for (let n = 0; n < 8; n++) {
       const body = JSON.stringify({ operator: 'admin', passphrase: `wrong-${n}-wrong-wrong` });
@@ -216,13 +222,13 @@ describe('HTTPS', { timeout: 120_000 }, () => {
   });
 });
 
-describe('invitation codes that are not valid', { timeout: 120_000 }, () => {
+describe('invalid invitation codes', { timeout: 120_000 }, () => {
   const joinWith = (given: unknown) => {
     cluster.bed.host(bare).writeFile('/run/ticket', JSON.stringify(given), 0o600);
     return cluster.trellis(bare, ['join', '--code-file', '/run/ticket', '--json']);
   };
 
-  it('are refused with distinct reasons and change nothing', async () => {
+  it('are rejected with distinct reasons and change nothing', async () => {
     const membersBefore = await cluster.json<HostRow[]>(first, ['host', 'ls']);
     const expired = await cluster.json<typeof ticket>(first, ['invite', '--ttl', '1s']);
     const revoked = await cluster.json<typeof ticket>(first, ['invite']);
@@ -258,7 +264,7 @@ describe('invitation codes that are not valid', { timeout: 120_000 }, () => {
     });
   });
 
-  it('do not keep a host out that comes back with a good code', async () => {
+  it('do not stop a host from joining later with a valid code', async () => {
     expect((await joinWith(await cluster.json(first, ['invite']))).code).toBe(0);
     await cluster.waitReady(3, [first, second, bare]);
   });
