@@ -1,6 +1,6 @@
 /**
- * An image that one host has runs on all: every layer crosses each link once, a new version brings only what is new, and a
- * transfer that was killed goes on where it was.
+ * Tests that an image on one host can run on all hosts. Each layer crosses each link once, a new version transfers only
+ * its new layers, and an interrupted transfer resumes.
  */
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -12,7 +12,7 @@ import { makeImage } from '../testbed/image.ts';
 
 const mb = 2 ** 20;
 const layerBytes = 20 * mb;
-/** Frames, headers, gossip and the small blobs beside the layers. */
+/** Allows for framing, headers, gossip and the small blobs that accompany the layers. */
 const overhead = 1.12;
 const slackBytes = 2 * mb;
 const blobsDir = '/var/lib/trellis/blobs';
@@ -39,7 +39,7 @@ afterAll(async () => {
   console.log('images:', timings);
 });
 
-/** On h1: `from` and one layer of random bytes for each size. */
+/** Builds an image on h1 from the base image `from`, with one layer of random bytes for each size. */
 async function build(tag: string, from: string, sizesBytes: readonly number[]): Promise<void> {
   const dir = `/run/build-${tag}`;
   const files = sizesBytes.map((bytes, n) => ({ name: `layer-${tag}-${n}`, bytes }));
@@ -58,7 +58,7 @@ async function receivedBytes(host: number): Promise<number> {
   return (await cluster.bed.switch.traffic(host)).receivedBytes;
 }
 
-/** Blob bytes that came over the network in this run of the daemon. */
+/** Returns how many bytes of blobs the host's daemon has downloaded since it started. */
 async function fetchedBytes(host: number): Promise<number> {
   const text = await cluster.bed
     .host(host)
@@ -85,13 +85,13 @@ async function runsEverywhere(tag: string, withinMs = 90_000): Promise<void> {
   );
 }
 
-/** Size of the largest blob under way. */
+/** Returns the size of the largest partially downloaded blob. */
 function partBytes(host: number): number {
   const dir = join(cluster.bed.host(host).rootPath, blobsDir, 'parts');
   return Math.max(0, ...readdirSync(dir).map((name) => statSync(join(dir, name)).size));
 }
 
-/** Hosts that have it in their blobs. */
+/** Returns the hosts that have this manifest in their blob store. */
 function holdersOf(manifest: string): number[] {
   return [0, 1, 2].filter((index) => {
     const path = join(blobsDir, 'sha256', manifest.slice(0, 2), manifest);
@@ -99,7 +99,7 @@ function holdersOf(manifest: string): number[] {
   });
 }
 
-/** Every blob is what its name says. */
+/** Expects the SHA-256 hash of every blob to match its file name. */
 async function assertVerified(host: number): Promise<void> {
   const script = `cd ${blobsDir}/sha256 && for f in */*; do echo "$(sha256sum < $f | cut -c1-64) \${f#*/}"; done`;
   const lines = (await cluster.bed.host(host).mustExec(script)).trim().split('\n');
@@ -123,12 +123,12 @@ describe('an image on one host', { timeout: 150_000 }, () => {
       expect(bytes).toBeGreaterThan(3 * layerBytes);
       expect(bytes).toBeLessThan(3 * layerBytes * overhead + 2 * slackBytes);
     }
-    // The host that has it gets nothing back but acknowledgements.
+    // The source host receives nothing but acknowledgments.
     expect(atFirst).toBeLessThan(3 * slackBytes);
     for (const index of [1, 2]) await assertVerified(index);
   });
 
-  it('sends only new layers when there is a new version', async () => {
+  it('transfers only the new layers of a new version', async () => {
     await build('2', 'demo/big:1', [4 * mb]);
     const before = await Promise.all([1, 2].map(receivedBytes));
     await cluster.mustApply(0, desired('2'), ['--wait']);
@@ -142,7 +142,7 @@ describe('an image on one host', { timeout: 150_000 }, () => {
     }
   });
 
-  it('continues its transfer when the receiving daemon was killed', async () => {
+  it('resumes its transfer after the receiving daemon is killed', async () => {
     await build('3', 'demo/big:1', [layerBytes]);
     await cluster.bed.switch.slow(2, 24_000);
     await cluster.mustApply(0, desired('3'), []);
@@ -160,7 +160,7 @@ describe('an image on one host', { timeout: 150_000 }, () => {
     await assertVerified(2);
   });
 
-  it('continues its transfer when the only sending daemon was killed', async () => {
+  it('resumes its transfer after the only sending daemon is killed', async () => {
     await build('4', 'demo/big:1', [layerBytes]);
     for (const index of [1, 2]) await cluster.bed.switch.slow(index, 24_000);
     const before = await fetchedBytes(2);
@@ -182,7 +182,7 @@ describe('an image on one host', { timeout: 150_000 }, () => {
   });
 });
 
-describe('images as people build and name them', { timeout: 200_000 }, () => {
+describe('images as users build and name them', { timeout: 200_000 }, () => {
   const service = (name: string, image: string) => `apiVersion: trellis/v1
 roles: { web: {} }
 services: { ${name}: { role: web, image: '${image}', stopGrace: 1s, count: { perHost: 1 } } }
@@ -201,7 +201,7 @@ services: { ${name}: { role: web, image: '${image}', stopGrace: 1s, count: { per
     ]);
   });
 
-  it('a project with sources is built where it is applied, and only changed services are recreated', async () => {
+  it('a project with `build` is built on the host where it is applied, and only changed services are recreated', async () => {
     const host = cluster.bed.host(0);
     const source = (name: string, text: string) => {
       host.writeFile(`/root/shop/${name}/Dockerfile`, 'FROM demo/base:1\nCOPY text /text\n');
@@ -213,7 +213,7 @@ services: { ${name}: { role: web, image: '${image}', stopGrace: 1s, count: { per
       '/root/shop/compose.yaml',
       'services: { web: { build: web }, api: { build: api } }',
     );
-    // Both builders of Docker work: the older one first, then the one that the command has.
+    // Both Docker builders must work: first the legacy builder, then the CLI's default builder.
     const apply = (env = '') =>
       host.mustExec(`cd /root/shop && ${env} trellis apply --wait 2>&1`, { timeoutMs: 120_000 });
     expect(await apply('DOCKER_BUILDKIT=0')).toContain('image shop-web is in the cluster');
@@ -236,7 +236,7 @@ services: { ${name}: { role: web, image: '${image}', stopGrace: 1s, count: { per
     expect(await apply('PATH=/usr/bin:$PATH')).toContain('nothing had to change');
   });
 
-  it('an image that was built again under its tag replaces the old one on all hosts', async () => {
+  it('an image that is rebuilt under the same tag replaces the old one on all hosts', async () => {
     for (const text of ['one', 'two']) {
       await makeImage(cluster.bed.host(0), 'demo/again:1', { files: { '/text': text } });
       await cluster.mustApply(0, service('again', 'demo/again:1'));
@@ -244,14 +244,14 @@ services: { ${name}: { role: web, image: '${image}', stopGrace: 1s, count: { per
     }
   });
 
-  it('an image that is named after a registry, but is on one host only, runs on all', async () => {
+  it('an image whose name includes a registry but that exists on only one host runs on all hosts', async () => {
     const reference = 'registry.test:5000/demo/own:1';
     await makeImage(cluster.bed.host(0), reference, { files: { '/text': 'own' } });
     await cluster.mustApply(0, service('own', reference));
     expect(await textsOf('own', '/text')).toEqual(['own', 'own', 'own']);
   });
 
-  it('an image whose program cannot run is named, and one for another processor is refused', async () => {
+  it('an image whose executable cannot run is reported, and an image for another CPU architecture is rejected', async () => {
     const host = cluster.bed.host(0);
     const files = { '/bin/app': 'hello, I am no program\n' };
     await makeImage(host, 'demo/text:1', { files, command: ['/bin/app'] });
@@ -261,7 +261,7 @@ services: { ${name}: { role: web, image: '${image}', stopGrace: 1s, count: { per
       expect.stringContaining('exec format error: /bin/app is for another processor'),
     ]);
     const other = process.arch === 'x64' ? 'arm64' : 'amd64';
-    // Machines that are containers themselves may have emulators that nobody sees there.
+    // A host that is itself a container may have CPU emulators that cannot be detected from inside it.
     for (const { index } of cluster.bed.hosts)
       await cluster.bed.host(index).mustExec('rm -f /.dockerenv && trellis host rescan');
     host.writeFile('/root/other/Dockerfile', 'FROM scratch\nCOPY Dockerfile /\nCMD ["/x"]\n');
@@ -274,7 +274,7 @@ services: { ${name}: { role: web, image: '${image}', stopGrace: 1s, count: { per
     expect(await cluster.ps(0)).not.toContainEqual(expect.objectContaining({ service: 'other' }));
   });
 
-  it('a host without room for an image says so, does not fetch it again, and starts it once there is room', async () => {
+  it('a host without disk space for an image reports it, does not download it again, and starts it once there is space', async () => {
     const h2 = cluster.bed.host(1);
     await cluster.mustApply(0, 'apiVersion: trellis/v1\nroles: { web: {} }\n', [
       '--prune',
@@ -304,7 +304,7 @@ services: { ${name}: { role: web, image: '${image}', stopGrace: 1s, count: { per
       everyMs: 500,
       what: 'it starts by itself',
     });
-    // The image is fetched once, however often its start is tried.
+    // The image is downloaded only once, however many times the host tries to start it.
     expect((await fetchedBytes(1)) - before).toBeLessThan(50 * mb * overhead + slackBytes);
   });
 });
@@ -320,7 +320,7 @@ services:
     stopGrace: 1s
 `;
 
-  it('is on two hosts when apply returns, and still runs when its registry and that host are gone', async () => {
+  it('is on two hosts when apply returns, and still runs after its registry and that host are gone', async () => {
     const [h1] = cluster.bed.hosts;
     await makeImage(h1!, reference);
     await h1!.mustExec(

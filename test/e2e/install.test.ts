@@ -1,6 +1,7 @@
 /**
- * From bare machine to member and back, for real: hosts that never saw Trellis, no network but the bridge between them.
- * What a host has written to its disk is exactly its upper directory, so "nothing is left" can be compared file by file.
+ * Installs, joins and uninstalls Trellis on real hosts that have never had it, with no network except the bridge
+ * between them. Everything a host writes ends up in its overlay upper directory, so the test can check file by file
+ * that nothing is left behind.
  */
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import path from 'node:path';
@@ -13,7 +14,7 @@ import { Testbed } from '../testbed/testbed.ts';
 let bed: Testbed;
 let dir: string;
 let bundle: string;
-/** Paths of this machine's own Trellis, which its hosts must not see. */
+/** Paths of this machine's own Trellis installation, which are hidden from the test hosts. */
 let hidden: readonly string[];
 
 beforeAll(async () => {
@@ -28,7 +29,7 @@ afterAll(async () => {
   rmSync(dir, { recursive: true, force: true });
 });
 
-/** Everything the host has on its own disk, without what engines and logs write by themselves. */
+/** Lists the files that the host has written to its disk, except those from the container engine, caches and apt. */
 function written(host: LocalHost): string[] {
   const upper = path.join(host.dir, 'upper');
   const files = readdirSync(upper, { recursive: true, withFileTypes: true });
@@ -67,8 +68,8 @@ function invite(
 const paste = (host: LocalHost, line: string) =>
   host.exec(['sh', '-c', line], { timeoutMs: 180_000 });
 
-describe('bare machines', { timeout: 240_000 }, () => {
-  test('install.sh makes the first host from a bundle file', async () => {
+describe('machines without Trellis', { timeout: 240_000 }, () => {
+  test('install.sh sets up the first host from a bundle file', async () => {
     await bed.host(0).mustExec('echo trellis:x:4321: >>/etc/group');
     const command = ['sh', `${repoDir}/bootstrap/install.sh`, '--bundle', bundle, '--name', 'shop'];
     const { code, stderr } = await bed.host(0).exec(command, { timeoutMs: 180_000 });
@@ -78,7 +79,7 @@ describe('bare machines', { timeout: 240_000 }, () => {
     });
   });
 
-  test('members of the group `trellis` need no sudo, and everybody else is told to use it', async () => {
+  test('members of the `trellis` group do not need sudo, and other users are told to use it', async () => {
     const as = (groups: string) =>
       bed
         .host(0)
@@ -93,7 +94,7 @@ describe('bare machines', { timeout: 240_000 }, () => {
     expect(other.stdout + other.stderr).toContain('use sudo');
   });
 
-  test('a second host joins with one command line, and both hosts agree', async () => {
+  test('a second host joins with a single command, and both hosts list each other', async () => {
     const { command } = await invite(bed.host(0));
     const started = performance.now();
     const { code, stderr } = await paste(bed.host(1), command);
@@ -109,7 +110,7 @@ describe('bare machines', { timeout: 240_000 }, () => {
     }
   });
 
-  test('the code of a used invite installs nothing and says why', async () => {
+  test('a revoked invitation code installs nothing and reports why', async () => {
     const { command, id } = await invite(bed.host(0));
     await bed.host(0).mustExec(['trellis', 'invite', 'revoke', id, '--yes']);
     const before = written(bed.host(2));
@@ -120,7 +121,7 @@ describe('bare machines', { timeout: 240_000 }, () => {
     expect(written(bed.host(2))).toEqual(before);
   });
 
-  test('a host that is a member already is not installed again', async () => {
+  test('a host that is already a member is not installed again', async () => {
     const { command } = await invite(bed.host(0));
     const before = written(bed.host(1)).filter((file) => file.startsWith('usr/local'));
     const { code, stderr } = await paste(bed.host(1), command);
@@ -133,7 +134,7 @@ describe('bare machines', { timeout: 240_000 }, () => {
     expect((await states(bed.host(1))).sort()).toEqual(['h1 ready', 'h2 ready']);
   });
 
-  test('install.sh says how to install over a daemon that runs, and refuses what is no bundle', async () => {
+  test('install.sh explains how to install over a running daemon, and rejects a file that is not a bundle', async () => {
     const install = (host: LocalHost, file: string) =>
       host.exec(['sh', `${repoDir}/bootstrap/install.sh`, '--bundle', file]);
     const again = await install(bed.host(0), bundle);
@@ -145,7 +146,7 @@ describe('bare machines', { timeout: 240_000 }, () => {
     ]);
   });
 
-  test('a port that another program has is named, and that program is left alone', async () => {
+  test('a port that another process uses is reported, and that process is left alone', async () => {
     const { command } = await invite(bed.host(0));
     const host = bed.host(2);
     const squatter = await host.spawn(['busybox', 'nc', '-l', '-p', '7440']);
@@ -163,7 +164,7 @@ describe('bare machines', { timeout: 240_000 }, () => {
     await squatter.signal('KILL');
   });
 
-  test('an installation that fails half-way takes everything back', async () => {
+  test('an installation that fails halfway is fully reverted', async () => {
     const { command } = await invite(bed.host(0), '--host-name', 'h1');
     const host = bed.host(2);
     const before = written(host);
@@ -175,7 +176,7 @@ describe('bare machines', { timeout: 240_000 }, () => {
     expect((await host.exec('pgrep -f [d]aemon.mjs')).stdout).toBe('');
   });
 
-  test('a third host joins through the second after the first was switched off', async () => {
+  test('a third host joins through the second after the first is powered off', async () => {
     const { command } = await invite(bed.host(0));
     expect(command).toContain(`${bed.host(1).ip}:8443`);
     await bed.host(0).powerCut();
@@ -186,7 +187,7 @@ describe('bare machines', { timeout: 240_000 }, () => {
     });
   });
 
-  test('uninstalling leaves nothing', async () => {
+  test('uninstalling leaves nothing behind', async () => {
     const host = bed.host(3);
     const script = 'sh /usr/local/lib/trellis/*/share/install.sh uninstall';
     const { code, stderr } = await host.exec(script, { timeoutMs: 120_000 });

@@ -1,4 +1,7 @@
-/** Jobs on three hosts: each run once, wherever it is, with a history that outlives its host. */
+/**
+ * Tests jobs on three hosts. Each scheduled run happens exactly once on some host, and the history survives the loss of
+ * that host.
+ */
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -13,7 +16,7 @@ const minuteMs = 60_000;
 const names = ['h1', 'h2', 'h3'];
 let cluster: TestCluster;
 
-/** Each run writes a line with its minute to a disk that all hosts see. */
+/** Each run appends the current time to a file on a disk that all hosts share. */
 const file = (command = 'tally'): string => `
 apiVersion: trellis/v1
 roles: { web: {} }
@@ -51,7 +54,7 @@ afterAll(async () => {
 const historyOn = (index: number): Promise<JobHistory> =>
   cluster.json<JobHistory>(index, ['job', 'history', 'tick']);
 
-/** Minutes in which the program has run, wherever that was. */
+/** Returns the minutes in which the job ran, on any host. */
 function written(): number[] {
   const lines = readFileSync(join(cluster.bed.dir, 'shared', 'runs'), 'utf8')
     .trim()
@@ -59,7 +62,7 @@ function written(): number[] {
   return lines.map((line) => Math.floor((Number(line) * 1_000) / minuteMs));
 }
 
-/** Runs that are over, newest first, once there are so many. */
+/** Waits until at least `count` runs have finished, and returns them newest first. */
 async function over(index: number, count: number): Promise<readonly RunRow[]> {
   return await eventually(
     async () => {
@@ -72,7 +75,7 @@ async function over(index: number, count: number): Promise<readonly RunRow[]> {
 }
 
 describe('a job that runs every minute on three hosts', { timeout: 1_200_000 }, () => {
-  it('runs once each time, also after its host has lost power, and every host knows its history', async () => {
+  it('runs exactly once per minute, even after its host loses power, and every host has its history', async () => {
     const before = await over(0, 2);
     expect(before.map(({ state, exitCode }) => [state, exitCode])).toEqual([
       ['done', 0],
@@ -90,7 +93,7 @@ describe('a job that runs every minute on three hosts', { timeout: 1_200_000 }, 
     expect((await cluster.trellis(other, ['logs', 'tick'])).stdout).toContain('one more');
   });
 
-  it('runs when it is asked for, and a failure is an alert that ends with the next success', async () => {
+  it('runs on request, and a failure raises an alert that clears after the next success', async () => {
     const index = [0, 1, 2].find((one) => cluster.bed.host(one).isOn) ?? 0;
     const alerts = async (): Promise<readonly string[]> =>
       (await cluster.json<AlertRow[]>(index, ['alert', 'ls'])).map(({ id }) => id);
@@ -115,7 +118,7 @@ describe('a job that runs every minute on three hosts', { timeout: 1_200_000 }, 
   });
 });
 
-describe('a job that takes long', { timeout: 600_000 }, () => {
+describe('a long-running job', { timeout: 600_000 }, () => {
   const long = (name: string, run: string): string => `
 apiVersion: trellis/v1
 services:
@@ -162,9 +165,9 @@ services:
     await cluster.mustApply(0, long('slow', '@yearly'));
   }, 300_000);
 
-  it('passes its output on while it runs', async () => {
+  it('streams its output while it runs', async () => {
     for (let round = 0; round < 3; round += 1) {
-      // The run ends only once its first line has come through.
+      // The job only finishes after its first line of output has been received.
       const stdout = await cluster.bed
         .host(0)
         .mustExec(
@@ -175,7 +178,7 @@ services:
     }
   });
 
-  it('is waited for by a drain', async () => {
+  it('delays a drain until it finishes', async () => {
     await cluster.json(0, ['job', 'run', 'slow']);
     const { host, number } = await speaking('slow');
     await drain(host, false);
@@ -186,7 +189,7 @@ services:
     await cluster.json(0, ['host', 'undrain', host]);
   });
 
-  it('is ended by a drain with --now, which is a failure although it exits with 0', async () => {
+  it('is stopped by a drain with --now, and counts as failed even though it exits with 0', async () => {
     await cluster.json(0, ['job', 'run', 'slow']);
     const { host } = await speaking('slow');
     await drain(host, true);
@@ -205,7 +208,7 @@ services:
     await cluster.json(0, ['host', 'undrain', host]);
   });
 
-  it('is lost, with an alert, when its host loses power', async () => {
+  it('is marked as lost and raises an alert when its host loses power', async () => {
     await cluster.mustApply(0, long('single', 'once'), []);
     const { host } = await speaking('single');
     await cluster.bed.host(names.indexOf(host)).powerCut();

@@ -1,6 +1,6 @@
 /**
- * The operator's view of leases on three hosts with real guards and gates: looking, moving, freezing, parking, locks, voters
- * and alerts, all through the command line.
+ * Tests the lease commands of the CLI on three hosts with real guard processes and cgroup gates: inspecting, moving,
+ * freezing and parking leases, as well as locks, voters and alerts.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { DoctorAnswer } from '../../daemon/operations/doctor/doctor-answers.ts';
@@ -55,7 +55,7 @@ async function dbRow(from = 0): Promise<LeaseRow> {
   return row;
 }
 
-/** Waits until the lease is held, and every host says so. */
+/** Waits until all hosts report the same active lease holder. */
 function settled(): Promise<LeaseRow> {
   return eventually(
     async () => {
@@ -74,7 +74,7 @@ async function details(from = 0): Promise<LeaseDetails> {
   return cluster.json<LeaseDetails>(from, ['lease', 'show', 'db']);
 }
 
-/** Waits until both candidates other than the holder would take over. */
+/** Waits until both candidates other than the holder are eligible to take over. */
 async function bothMayTake(): Promise<void> {
   await eventually(
     async () => {
@@ -86,7 +86,7 @@ async function bothMayTake(): Promise<void> {
   );
 }
 
-describe('looking at leases', { timeout: 180_000 }, () => {
+describe('inspecting leases', { timeout: 180_000 }, () => {
   it('`lease ls` and `lease show` agree on all hosts', async () => {
     const row = await settled();
     await bothMayTake();
@@ -94,7 +94,7 @@ describe('looking at leases', { timeout: 180_000 }, () => {
     for (const from of [0, 1, 2]) {
       const shown = await details(from);
       expect(shown).toMatchObject({ holder: row.holder, epoch: row.epoch, services: ['db'] });
-      // The answer comes from the holder, which knows its own time and gate.
+      // The response comes from the holder, which knows the remaining time and the state of its gate.
       expect(shown.seenFrom).toBe(row.holder);
       expect(shown.gate?.state).toBe('open');
       expect(shown.expiresInMs).toBeGreaterThan(0);
@@ -103,7 +103,7 @@ describe('looking at leases', { timeout: 180_000 }, () => {
     }
   });
 
-  it('`env show` lists three voters, one of which may be lost', async () => {
+  it('`env show` lists three voters and tolerates the loss of one', async () => {
     const shown = await eventually(
       async () => {
         const data = await cluster.json<EnvDetails>(0, ['env', 'show']);
@@ -124,13 +124,13 @@ describe('looking at leases', { timeout: 180_000 }, () => {
     expect(db).toMatchObject({ service: 'db', survives: 1 });
   });
 
-  it('doctor tests the gate for real', async () => {
+  it('doctor actually tests the cgroup gate', async () => {
     const { checks } = await cluster.json<DoctorAnswer>(0, ['doctor']);
     const of = (name: string) => checks.find((row) => row.name === name)?.result;
     expect([of('guard'), of('gate'), of('cgroups'), of('ports')]).toEqual(['ok', 'ok', 'ok', 'ok']);
   });
 
-  it('unknown names are refused', async () => {
+  it('unknown names are rejected', async () => {
     expect((await cluster.trellis(0, ['lease', 'show', 'nope'])).code).toBe(4);
     expect((await cluster.trellis(0, ['lease', 'switch', 'db', '--to', 'h9', '--yes'])).code).toBe(
       4,
@@ -139,7 +139,7 @@ describe('looking at leases', { timeout: 180_000 }, () => {
 });
 
 describe('moving leases', { timeout: 180_000 }, () => {
-  it('a switch that is asked of another host than the holder moves the lease under the next epoch', async () => {
+  it('a switchover requested on a host other than the holder moves the lease under a higher epoch', async () => {
     const before = await settled();
     await bothMayTake();
     const to = names.find((name) => name !== before.holder) ?? '';
@@ -153,7 +153,7 @@ describe('moving leases', { timeout: 180_000 }, () => {
     expect(again).toMatchObject({ from: to, to, epoch: moved.epoch });
   });
 
-  it('without --yes nothing is moved', async () => {
+  it('nothing is moved without --yes', async () => {
     const before = await settled();
     const refused = await cluster.trellis(0, ['lease', 'switch', 'db']);
     expect(refused.code).toBe(3);
@@ -161,7 +161,7 @@ describe('moving leases', { timeout: 180_000 }, () => {
     expect(await settled()).toMatchObject({ holder: before.holder, epoch: before.epoch });
   });
 
-  it('a frozen lease is not moved, and can be moved again afterwards', async () => {
+  it('a frozen lease cannot be moved until it is unfrozen', async () => {
     await settled();
     await cluster.json(0, ['lease', 'freeze', 'db', '--wait']);
     const refused = await cluster.trellis(0, ['lease', 'switch', 'db', '--yes', '--json']);
@@ -171,7 +171,7 @@ describe('moving leases', { timeout: 180_000 }, () => {
     await bothMayTake();
   });
 
-  it('after a release another candidate takes the lease', async () => {
+  it('another candidate acquires the lease after a release', async () => {
     const before = await settled();
     await bothMayTake();
     await cluster.json(0, ['lease', 'release', 'db', '--yes']);
@@ -185,7 +185,7 @@ describe('moving leases', { timeout: 180_000 }, () => {
     expect(after.holder).not.toBe(before.holder);
   });
 
-  it('park and unpark change neither holder nor epoch', async () => {
+  it('park and unpark change neither the holder nor the epoch', async () => {
     const before = await settled();
     await cluster.json(indexOf(before.holder), ['lease', 'park', 'db']);
     await eventually(async () => (await dbRow()).state === 'parked', {
@@ -201,7 +201,7 @@ describe('trellis lock', { timeout: 180_000 }, () => {
   const lock = (index: number, script: string, flags: readonly string[] = []) =>
     cluster.trellis(index, ['lock', 'job', ...flags, '--', '/bin/sh', '-c', script]);
 
-  it('runs a command under a lease, tells it the epoch, and returns its exit code', async () => {
+  it('runs a command under a lease, passes it the epoch, and returns its exit code', async () => {
     const script =
       'echo "$TRELLIS_EPOCH"; cat "$TRELLIS_LEASE_DIR/epoch"; cat /proc/self/cgroup; exit 7';
     const { code, stdout } = await lock(0, script);
@@ -212,10 +212,10 @@ describe('trellis lock', { timeout: 180_000 }, () => {
     expect(groups.join('\n')).toContain('trellis-x-');
   });
 
-  /** Commands that wait for longer than a second say so; these notes are left out. */
+  /** Removes the progress messages that a command prints when it waits for more than a second. */
   const withoutNotes = (stderr: string): string => stderr.replaceAll(/waiting.*\n/g, '');
 
-  it('can be used again at once, here and on other hosts, under higher epochs', async () => {
+  it('can be acquired again immediately on any host, with increasing epochs', async () => {
     const epochs: number[] = [];
     for (const index of [1, 1, 0, 2]) {
       const { code, stdout, stderr } = await lock(index, 'echo "$TRELLIS_EPOCH"');
@@ -226,10 +226,10 @@ describe('trellis lock', { timeout: 180_000 }, () => {
     expect(new Set(epochs).size).toBe(4);
   });
 
-  it('runs one command at a time, on one host and on several', async () => {
+  it('runs one command at a time, both on one host and across hosts', async () => {
     const script = (index: number) =>
       `echo "in ${index}" >> /tmp/lock-log; sleep 0.3; echo "out ${index}" >> /tmp/lock-log`;
-    // Two on one host share a file; the others are told apart by their epochs.
+    // The two commands on the same host share a log file. The others are distinguished by their epochs.
     const runs = await Promise.all(
       [0, 0, 1, 2].map((index) =>
         lock(index, `${script(index)}; echo "$TRELLIS_EPOCH"`, ['--wait', '60s']),
@@ -243,7 +243,7 @@ describe('trellis lock', { timeout: 180_000 }, () => {
     expect(log.trim().split('\n')).toEqual(['in 0', 'out 0', 'in 0', 'out 0']);
   });
 
-  it('gives up in time with exit code 5, and says who has the lock', async () => {
+  it('times out with exit code 5 and reports who holds the lock', async () => {
     const held = lock(0, 'touch /tmp/held; until [ -e /tmp/let-go ]; do sleep 0.1; done');
     await eventually(async () => (await cluster.bed.host(0).exec('test -e /tmp/held')).code === 0, {
       withinMs: 30_000,
@@ -283,7 +283,7 @@ describe('trellis lock', { timeout: 180_000 }, () => {
 });
 
 describe('alerts and voters', { timeout: 180_000 }, () => {
-  it('a daemon that does not answer raises an alert, and nothing moves', async () => {
+  it('an unresponsive daemon raises an alert, and nothing moves', async () => {
     const before = await settled();
     const holder = indexOf(before.holder);
     const other = (holder + 1) % 3;
@@ -302,7 +302,7 @@ describe('alerts and voters', { timeout: 180_000 }, () => {
     expect((await cluster.trellis(other, ['status'])).stdout).toContain(`alert ${id}`);
     await cluster.json(other, ['alert', 'ack', id]);
     expect((await cluster.trellis(other, ['status'])).stdout).not.toContain(`alert ${id}`);
-    // One of the hosts that see the trouble reports it, and not the first to see it.
+    // Only one of the hosts that detect the problem reports it, and not necessarily the first, so wait for the event.
     await eventually(async () => (await told()) > toldBefore, {
       withinMs: 10_000,
       what: 'it is told',
@@ -324,7 +324,7 @@ describe('alerts and voters', { timeout: 180_000 }, () => {
     );
   });
 
-  it('`env set voters` changes the voters one by one, and back', async () => {
+  it('`env set voters` changes the voters one at a time, and changes them back', async () => {
     const voters = async () =>
       (await cluster.json<EnvDetails>(0, ['env', 'show'])).quorum.voters.map(({ host }) => host);
     await cluster.json(0, ['env', 'set', 'voters', 'h1', '--wait', '--timeout', '90s']);
@@ -334,7 +334,7 @@ describe('alerts and voters', { timeout: 180_000 }, () => {
     await settled();
   });
 
-  it('forcing new voters needs two confirmations, and is refused while a majority answers', async () => {
+  it('forcing new voters needs two confirmations, and is rejected while there is a quorum', async () => {
     const argv = ['env', 'force-voters', '--voters', 'h1,h2', '--dead', 'h3', '--yes'];
     const refused = await cluster.trellis(0, [...argv, '--confirm', 'prod', '--json']);
     expect([refused.code, refused.data]).toMatchObject([3, { error: { code: 'VOTERS_REFUSED' } }]);
@@ -342,7 +342,7 @@ describe('alerts and voters', { timeout: 180_000 }, () => {
     expect([once.code, once.data]).toMatchObject([3, { error: { code: 'CONFIRMATION_NEEDED' } }]);
   });
 
-  it('a host that is about to be switched off hands over its leases, parked or not', async () => {
+  it('a host that is about to shut down hands over its leases, whether or not they are parked', async () => {
     await settled();
     await bothMayTake();
     for (const isParked of [false, true]) {

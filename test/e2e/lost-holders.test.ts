@@ -1,6 +1,7 @@
 /**
- * Holders that do not come back by themselves: a daemon that stays dead, a host that was parked and then lost for good. What
- * operators are told, what moves without them, and what only they may decide.
+ * Tests lease holders that do not recover on their own: a daemon that stays dead, and a host that is lost permanently
+ * while its lease is parked. Covers what operators are told, what moves automatically, and what only an operator may
+ * decide.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { AlertRow } from '../../daemon/operations/overview/overview-answers.ts';
@@ -35,14 +36,14 @@ async function isOver(id: string, from: number): Promise<void> {
   });
 }
 
-/** Running containers of the workload on that host. */
+/** Returns the IDs of the workload's running containers on the host. */
 async function runningOn(index: number): Promise<string> {
   const filter = ['ps', '-q', '--filter', 'label=trellis.service=writer'];
   return (await rig.cluster.bed.host(index).docker(filter)).stdout.trim();
 }
 
 describe('an exclusive workload', { timeout: 240_000 }, () => {
-  it('whose daemon stays dead moves if its lease says so, and an alert announces it', async () => {
+  it('moves when its daemon stays dead if its lease is configured to, and an alert announces the move', async () => {
     const index = await rig.holder();
     const other = (index + 1) % 3;
     const before = await rig.waitWriting();
@@ -54,7 +55,7 @@ describe('an exclusive workload', { timeout: 240_000 }, () => {
       what: 'the alert is listed',
     });
     expect(raised.text).toContain(`${lease} will move soon`);
-    // The holder has its time to come back first.
+    // The holder first gets a grace period in which to recover.
     expect((await rig.waitWriting()).epoch).toBe(before.epoch);
     const next = await rig.waitWriting({ notBy: nameOf(index), withinMs: 90_000 });
     expect(next.epoch).toBeGreaterThan(before.epoch);
@@ -67,10 +68,11 @@ describe('an exclusive workload', { timeout: 240_000 }, () => {
     rig.expectNeverTwo();
   });
 
-  it('that moves again and again raises an alert, which people can acknowledge', async () => {
+  it('raises an alert that can be acknowledged when it moves repeatedly', async () => {
     const id = `flapping:${lease}`;
     expect(await alertOf(id, 0)).toBe(null);
-    // Moves that somebody asks for do not count. Each host knows the reason of the moves from and to itself alone.
+    // Moves that an operator requests do not count as flapping. Each host knows the reason only for moves from or to
+    // itself.
     for (let moves = 0; moves < 8 && (await alertOf(id, 0)) === null; moves++) {
       const index = await rig.holder();
       const sinceMs = monotonicMs();
@@ -86,14 +88,14 @@ describe('an exclusive workload', { timeout: 240_000 }, () => {
     rig.expectNeverTwo();
   });
 
-  it('that was parked on a host lost for good is taken by force, and the old host does not run it again', async () => {
+  it('can be forced off a permanently lost host where it was parked, and that host does not run it again', async () => {
     const index = await rig.holder();
     const taker = (index + 1) % 3;
     const before = await rig.waitWriting();
     await rig.cluster.json(index, ['lease', 'park']);
     await rig.cluster.bed.host(index).powerCut();
     const cutMs = monotonicMs();
-    // Long after its lease would have run out, nobody has taken it.
+    // Long after the lease would have expired, no other host has acquired it.
     await eventually(async () => (await rig.cluster.hosts(taker))[index]?.state === 'dead', {
       withinMs: 60_000,
       everyMs: 250,
@@ -121,7 +123,8 @@ describe('an exclusive workload', { timeout: 240_000 }, () => {
       },
       { withinMs: 30_000, everyMs: 250, what: 'the old host knows the new holder' },
     );
-    // Ask its own guard, which is told by the voters; the command may repeat the word of the holder.
+    // Query the old host's own guard, which learns the holder from the voters. The CLI command might only relay the new
+    // holder's response.
     await eventually(
       async () => {
         const { leases } = await rig.cluster.leaseStatus(index);
@@ -132,7 +135,7 @@ describe('an exclusive workload', { timeout: 240_000 }, () => {
       { withinMs: 30_000, everyMs: 100, what: 'its guard knows the new holder' },
     );
     expect(await runningOn(index)).toBe('');
-    // The former holder votes for the new one: the third host is not needed.
+    // The previous holder votes for the new one, so the third host is not needed for a quorum.
     await rig.cluster.bed.switch.cut((index + 2) % 3);
     const later = await rig.waitWriting({ sinceMs: monotonicMs() + 4_000 });
     expect(later).toMatchObject({ host: nameOf(taker), epoch: taken.epoch });

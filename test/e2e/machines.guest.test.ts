@@ -1,6 +1,7 @@
 /**
- * The first steps of people, on the machines that they have: from a bare Debian to the page of the README's tour, a cluster of three, images,
- * names, an exclusive program, another release, and goodbye. `machines` says what differs.
+ * Tests a user's first steps on typical machines, starting from a minimal Debian: the README tour, a three-host
+ * cluster, images, service names, an exclusive service, an upgrade and uninstalling. `machines` lists how the machines
+ * differ.
  */
 import { cpSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import path from 'node:path';
@@ -41,7 +42,7 @@ beforeAll(async () => {
 
 afterAll(() => rmSync(dir, { recursive: true, force: true }));
 
-/** Other tests run on Debian 12 and 13 with the classic image store. */
+/** Other tests already cover Debian 12 and 13 with the classic image store. */
 const differing = machines.filter(({ imageStore }) => imageStore === 'containerd').slice(0, 1);
 const tried = extent({ quick: differing, full: differing, soak: machines });
 
@@ -55,7 +56,7 @@ describe.each(tried)('on $name', { timeout: 600_000 }, (machine) => {
 
   afterAll(() => cluster?.destroy());
 
-  it('the tour of the README works as printed on a host that was bare', async () => {
+  it('the README tour works as written on a freshly installed host', async () => {
     const host = cluster.bed.host(0);
     cpSync(path.join(repoDir, 'bootstrap/sample'), `${host.rootPath}/srv/t/bootstrap/sample`, {
       recursive: true,
@@ -78,7 +79,7 @@ describe.each(tried)('on $name', { timeout: 600_000 }, (machine) => {
     await cluster.json(0, ['down', 'sample', '--yes']);
   });
 
-  it('joined hosts have all that services need, and are the machines that are meant', async () => {
+  it('joined hosts have everything that services need, and have the expected engine and packet filter', async () => {
     await cluster.joinOthers();
     for (const { index, name } of cluster.bed.hosts) {
       const { data } = await cluster.trellis(index, ['doctor', '--json']);
@@ -99,7 +100,7 @@ describe.each(tried)('on $name', { timeout: 600_000 }, (machine) => {
     }
   });
 
-  it('an image of one host runs on all hosts, and every container reaches its service by name', async () => {
+  it('an image from one host runs on all hosts, and every container reaches its service by name', async () => {
     await webImage(cluster.bed.host(0), 'demo/plain:1', 'site');
     await cluster.json(0, ['image', 'push', 'demo/plain:1']);
     await counterImage(cluster.bed.host(0));
@@ -114,7 +115,7 @@ describe.each(tried)('on $name', { timeout: 600_000 }, (machine) => {
     }
   });
 
-  it('a site brings its own haproxy to every host, which answers with HTTPS when the command returns', async () => {
+  it('adding a site installs haproxy on every host, and HTTPS works when the command returns', async () => {
     const first = cluster.bed.host(0);
     await first.mustExec(
       'openssl req -x509 -newkey rsa:2048 -nodes -days 90 -subj /CN=shop.test -addext subjectAltName=DNS:shop.test -keyout /tmp/key.pem -out /tmp/cert.pem',
@@ -131,7 +132,7 @@ describe.each(tried)('on $name', { timeout: 600_000 }, (machine) => {
     console.log(`${machine.name}: ${await first.mustExec('haproxy -v | head -1')}`);
   });
 
-  it('another release is installed over this one while containers run on', async () => {
+  it('another release can be installed over this one while containers keep running', async () => {
     const host = cluster.bed.host(2);
     const started = (): Promise<string> =>
       host.mustExec("docker inspect -f '{{.Name}} {{.State.StartedAt}}' $(docker ps -q)");
@@ -150,7 +151,7 @@ describe.each(tried)('on $name', { timeout: 600_000 }, (machine) => {
     expect(await started()).toBe(before);
   });
 
-  it('an exclusive program continues elsewhere with its files after a power cut of its host, and never runs twice', async () => {
+  it('an exclusive service fails over with its files after a power cut, and never runs twice', async () => {
     tenures = new Tenures(cluster.bed.hosts);
     const held = async () => (await cluster.holders('storage numbers'))[0];
     const victim = (await eventually(held, { withinMs: 60_000, what: 'it is held' })).index;
@@ -176,7 +177,7 @@ describe.each(tried)('on $name', { timeout: 600_000 }, (machine) => {
     await cluster.waitReady(3);
   });
 
-  it('a host that leaves keeps nothing of the cluster but its files', async () => {
+  it('a host that leaves keeps nothing from the cluster except its data files', async () => {
     const [holder] = await cluster.holders('storage numbers');
     const index = holder?.index === 1 ? 2 : 1;
     const host = cluster.bed.host(index);
@@ -192,7 +193,7 @@ describe.each(tried)('on $name', { timeout: 600_000 }, (machine) => {
     await cluster.waitReady(2, others);
   });
 
-  it('uninstalling ends the balancer also where the daemon is dead', async () => {
+  it('uninstalling stops the load balancer even if the daemon is dead', async () => {
     const host = cluster.bed.host(0);
     const hasEnded = async (pattern: string) => (await host.exec(`pgrep ${pattern}`)).code === 1;
     await eventually(async () => !(await hasEnded('-x haproxy')), { withinMs: 60_000 });

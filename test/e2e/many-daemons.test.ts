@@ -1,4 +1,7 @@
-/** Twenty daemons on one machine, without engines: all see an edit, and what they cost is printed. */
+/**
+ * Runs twenty daemons on one machine without container engines. Checks that all of them receive an edit, and prints
+ * their resource usage.
+ */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { eventually, measureFor } from '../await.ts';
 import { startDaemons, type LightDaemon } from '../testbed/many-daemons.ts';
@@ -18,7 +21,7 @@ beforeAll(async () => {
 afterAll(() => bed?.destroy());
 
 describe('twenty daemons on one machine', { timeout: 300_000 }, () => {
-  it('know each other', async () => {
+  it('discover each other', async () => {
     await eventually(
       async () => {
         const last = daemons.at(-1) as LightDaemon;
@@ -29,7 +32,7 @@ describe('twenty daemons on one machine', { timeout: 300_000 }, () => {
     );
   });
 
-  it('all see an edit', async () => {
+  it('all receive an edit', async () => {
     const [first] = daemons as [LightDaemon];
     const start = performance.now();
     await first.json(['role', 'create', 'web']);
@@ -47,13 +50,13 @@ describe('twenty daemons on one machine', { timeout: 300_000 }, () => {
     );
   });
 
-  it('need little when nothing happens', async () => {
+  it('use few resources when idle', async () => {
     const measureMs = 10_000;
     const loopback = async () =>
       Number(await bed.host(0).mustExec("awk '/lo:/ {print $10}' /proc/net/dev"));
     const before = await Promise.all(daemons.map((daemon) => daemon.use()));
     const bytesBefore = await loopback();
-    // A measurement, not a wait for something to happen.
+    // This delay is the measurement period, not a wait for a condition.
     await measureFor(measureMs);
     const bytes = (await loopback()) - bytesBefore;
     const after = await Promise.all(daemons.map((daemon) => daemon.use()));

@@ -1,4 +1,7 @@
-/** Service addresses beside a real engine, which sets FORWARD to DROP and rewrites its own rules when it starts. */
+/**
+ * Tests service addresses alongside a real Docker engine, which sets the FORWARD policy to DROP and rewrites its own
+ * rules when it starts.
+ */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 import { eventually } from '../await.ts';
@@ -44,8 +47,9 @@ beforeAll(async () => {
 afterAll(() => bed?.destroy());
 
 /**
- * Expects answers to hosts and to a container of the same network always; to one of another network (`isRepaired`) only as long as
- * the engine has not put its walls before our rules, which the next reconcile undoes.
+ * Expects the service to be reachable from hosts and from a container in the same network. With `isRepaired`, also
+ * expects it to be reachable from another network. That only works while Docker's isolation rules do not precede ours,
+ * and the next reconcile restores this order.
  */
 async function expectReachable({ isRepaired }: { isRepaired: boolean }): Promise<void> {
   expect(await h1.mustExec('iptables -S FORWARD')).toContain('-P FORWARD DROP');
@@ -60,15 +64,15 @@ async function expectReachable({ isRepaired }: { isRepaired: boolean }): Promise
     await eventually(async () => (await way()) === 'one', { withinMs: 10_000, what: String(way) });
 }
 
-describe('service addresses beside an engine', { timeout: 90_000 }, () => {
-  it("work despite the engine's DROP policy and the separation of its networks", async () => {
+describe('service addresses alongside Docker', { timeout: 90_000 }, () => {
+  it("work despite Docker's DROP policy and network isolation", async () => {
     await expectReachable({ isRepaired: true });
-    // The number is ours alone: nothing is published by the engine.
+    // Trellis handles the cluster port itself, so Docker publishes nothing.
     expect((await h1.docker(['port', 'web'])).stdout).toBe('');
     expect(await h1.mustExec('iptables -S DOCKER-USER')).toContain('-j TRELLIS-FWD-00000000');
   });
 
-  it('keep working without the daemon when the engine or a container restarts', async () => {
+  it('keep working without the daemon when Docker or a container restarts', async () => {
     h1.configureEngine({ 'live-restore': true });
     await h1.mustExec('kill -HUP $(cat /run/docker.pid)');
     await eventually(
@@ -105,7 +109,7 @@ describe('service addresses beside an engine', { timeout: 90_000 }, () => {
   });
 
   it.each(['before', 'after'])(
-    'are restored from disk when the boot script runs %s the engine starts',
+    'are restored from disk when the boot script runs %s Docker starts',
     async (order) => {
       await h1.powerCut();
       await h1.boot();
@@ -119,7 +123,7 @@ describe('service addresses beside an engine', { timeout: 90_000 }, () => {
     },
   );
 
-  it("leave the engine's own rules as they were", async () => {
+  it("leave Docker's own rules unchanged", async () => {
     await callNames(h1, { action: 'purge', view: view() });
     const sorted = (text: string) => text.split('\n').toSorted();
     expect(sorted(await tablesOf(h1))).toEqual(sorted(untouched));
