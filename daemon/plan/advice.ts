@@ -216,7 +216,7 @@ function hostFor(
   );
   const memoryBytes = mebibytes * mebibyte;
   const sizes = [
-    ...(need.cpu > 0 ? [`${cpu} ${cpu === 1 ? 'processor' : 'processors'}`] : []),
+    ...(need.cpu > 0 ? [`${cpu} ${cpu === 1 ? 'CPU' : 'CPUs'}`] : []),
     ...(memoryBytes > 0 ? [`${inMiB(memoryBytes)} of memory`] : []),
   ];
   return {

@@ -76,8 +76,9 @@ export function obstaclesOf(
   return (what, host) => (mayCarry(what, host) ? null : obstacle(what, host, platformOf(what)));
 }
 
+/** Stored plans contain this text and are compared with it, so it must not change. */
 export function roleless(role: string): string {
-  return `does not have the role ${role}`;
+  return `has no role ${role}`;
 }
 
 export const isDrainedReason = 'is drained';

@@ -87,7 +87,7 @@ function signedBySession(
 
 function late(roster: Roster, session: SessionId, what: string): LateSignature {
   const entry = roster.anySession(session);
-  const operator = roster.operatorByKey(entry?.operatorKey ?? '')?.name ?? 'somebody';
+  const operator = roster.operatorByKey(entry?.operatorKey ?? '')?.name ?? 'an unknown operator';
   const host = roster.membersEver().find((one) => one.host === entry?.host);
   const from = host?.record.name ?? 'an unknown host';
   return {

@@ -1,14 +1,14 @@
 /**
- * Bytes of a log file, and finding what is still good in a damaged one.
+ * Defines the log file format and recovers the intact records from a damaged log.
  *
  * ```
  * file   = header frame*
  * header = "TRLSLOG\n" version:u32 crc32("TRLSLOG\n" version):u32
  * frame  = marker:u32 length:u32 crc32(length payload):u32 payload
  * ```
- * Numbers are little-endian. The marker lets a reader find the next whole frame behind damage, so that one flipped byte
- * costs one record and not the rest of the file. Damage at the very end that looks like an interrupted append is a torn
- * tail: nobody was told that it was durable, and it is cut off. Everything else is corruption and is reported as such.
+ * Numbers are little-endian. The marker lets a reader find the next intact frame after damage, so that one flipped byte
+ * loses one record instead of the rest of the file. Damage at the very end that looks like an interrupted append is a
+ * torn tail, which was never acknowledged and is truncated. Any other damage is reported as corruption.
  */
 import { crc32 } from 'node:zlib';
 

@@ -1,12 +1,12 @@
 /**
- * The state directory of one daemon:
+ * Opens a daemon's state directory, which has this layout:
  *
  * ```
  * lock  format  index.log  incarnation
- * host.key  host.id        and a `.copy` of each, see `kept-twice.ts`
- * logs/  files/            the Storage port
- * blobs/sha256/ab/<hash>   content-addressed bytes
- * plugins/<name>/          each plugin's own
+ * host.key  host.id        each with a `.copy`; see `kept-twice.ts`
+ * logs/  files/            data written through the `Storage` port
+ * blobs/sha256/ab/<hash>   content-addressed blobs
+ * plugins/<name>/          each plugin's private state
  * ```
  */
 import { chmodSync, mkdirSync, readFileSync } from 'node:fs';

@@ -15,7 +15,10 @@ const lackingMax = 100;
 
 type Sources = Pick<PlanInputs, 'values' | 'configFiles' | 'services' | 'numbers'>;
 
-/** The resolved values and files, or a message (`lack`) that explains what is missing. */
+/**
+ * The resolved values and files, or a message (`lack`) that explains what is missing. These messages become part of the
+ * plan inputs that hosts compare, so their wording must not change.
+ */
 export type Giving = Given | { readonly lack: string };
 
 export class Supply {

@@ -118,7 +118,7 @@ function faultOf(error: unknown): string {
   const words = message
     .replace(/, line:\d+, col:\d+$/, '')
     .replace(/^Maximum call stack size exceeded$/, tooDeep)
-    .replace(/^undefined variable: (.*)$/s, 'there is no $1')
+    .replace(/^undefined variable: (.*)$/s, 'variable $1 is not defined')
     .replace(/^undefined filter: (.*)$/s, 'there is no filter $1')
     .replace(/^tag (".*") not found$/s, `there is no tag $1; there are ${tags.slice(2)}`)
     .replaceAll(/[\p{Cc}\s]+/gu, ' ')

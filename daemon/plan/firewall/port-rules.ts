@@ -170,12 +170,12 @@ function declaredVisitors(
     const parts = [
       ...(balancers.length === 0
         ? []
-        : [`balancers ${firstOf(balancers.map(({ name }) => name))}`]),
+        : [`load balancers ${firstOf(balancers.map(({ name }) => name))}`]),
       ...(named.length === 0 ? [] : [firstOf(named)]),
     ];
     return {
       hosts: [...services.flatMap(hostsOf), ...balancers.map(({ id }) => id)],
-      words: `for ${parts.join(' and ') || 'itself alone'}`,
+      words: `for ${parts.join(' and ') || 'its own instances only'}`,
     };
   };
 }

@@ -121,7 +121,7 @@ function hostPortsOf({ settings, hosts, self }: FirewallWorld): readonly Desired
         ? [...new Set(lists.flat())]
         : allowing.length > 0;
     const where = counting.map(({ scope }) => scopeWords(scope)).join(', ');
-    const askedBy = `${from === false ? 'struck out' : 'allowed'} for ${where}`;
+    const askedBy = `${from === false ? 'closed' : 'allowed'} for ${where}`;
     return counting
       .slice(0, 1)
       .map(({ protocol, first, last }) => ({ protocol, first, last, from, askedBy }));

@@ -51,7 +51,7 @@ function lineOf(
     ...(targetOf(was) === targetOf(is) ? [] : [targetOf(is)]),
     ...(fields.length === 0 ? [] : [fieldWords('site', fields)]),
     ...listNews('aliases', [was.site.aliases, is.site.aliases], 'none'),
-    ...listNews('allows', [was.site.allow, is.site.allow], 'everybody'),
+    ...listNews('allows', [was.site.allow, is.site.allow], 'everyone'),
     ...(isMoved ? [`load balancers ${hostWords(was.hosts)} → ${hostWords(is.hosts)}`] : []),
   ];
   if (news.length === 0) return null;
