@@ -141,7 +141,7 @@ export function lackOf(need: Need, promised: Promised, measure: Measure): string
   const lacks: string[] = [];
   if (!fitsIn({ ...need, cpu: undefined }, promised, measure))
     lacks.push(
-      `has ${bytes(Math.max(0, usable.memory - promised.memory))} of memory available but needs ${bytes(memory)}`,
+      `needs ${bytes(memory)} of memory but has ${bytes(Math.max(0, usable.memory - promised.memory))} available`,
     );
   if (!fitsIn({ ...need, memory: undefined }, promised, measure))
     lacks.push(
