@@ -1,6 +1,7 @@
 /**
- * Several chains, a network that does what the test says, and disks that keep what was synced. Every world checks at every
- * step what may never happen: two links of one number, a vote before its time, a pair's vote without full intent.
+ * Simulates several voter chains with a test-controlled network and disks that keep only synced writes. After every
+ * step it checks the invariants: no two configurations share a number, no voter votes early, and no voter of a pair
+ * votes without recorded intent.
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import { Chain } from '../../../daemon/lease/chain/chain.ts';
@@ -17,10 +18,10 @@ import {
 import type { Random } from '../../../daemon/ports.ts';
 
 export const worldEnv = 'prod';
-/** Number of the link with which a world with `voters` begins. */
+/** The number of the initial configuration in a simulation created with `voters`. */
 export const startN = 9;
 
-/** 'a', 'b', ... as whole host ids. */
+/** Expands a character such as 'a' into a full host id. */
 export function host(letter: string): HostId {
   return letter.repeat(32) as HostId;
 }
@@ -29,12 +30,12 @@ export function hosts(letters: string): HostId[] {
   return letters.split('').map(host);
 }
 
-/** 'abc' of whole host ids. */
+/** Abbreviates a list of host ids to a string such as 'abc'. */
 export function letters(ids: readonly HostId[]): string {
   return ids.map((id) => id[0]).join('');
 }
 
-/** xorshift; good enough to shuffle. */
+/** A seeded xorshift generator, which is good enough for shuffling. */
 export function seededRandom(seed: number): Random {
   let state = (seed ^ 0x9e3779b9) >>> 0 || 1;
   const next = () => {
@@ -58,14 +59,14 @@ export interface Letter {
 
 type Persist = Extract<CoreEffect, { kind: 'persist' }>;
 
-/** One host: its chain, its disk, and the epochs that its acceptor would know. */
+/** A simulated host with its voter chain, its disk, and the epochs that its acceptor would know. */
 export class ChainHost {
   readonly id: HostId;
   readonly world: ChainWorld;
   readonly isFounder: boolean;
   chain: Chain;
   durable: DurableRecord[] = [];
-  /** Records that were handed to the disk and are not on it yet. */
+  /** The writes that have been submitted but not synced yet. */
   unsynced: Persist[] = [];
   adoptions: Adoption[] = [];
   events: string[] = [];
@@ -112,13 +113,13 @@ export class ChainHost {
     });
   }
 
-  /** Makes the host one that has had this link before. */
+  /** Restarts the host with this configuration already on its disk. */
   remember(chosen: ChosenConfig): void {
     this.durable.push({ kind: 'chosen', chosen });
     this.restart();
   }
 
-  /** The next link that this host has voted for, as its disk knows. */
+  /** Returns the next configuration that this host has accepted, according to its disk. */
   accepted(): unknown {
     const last = this.durable.findLast((record) => record.kind === 'chain');
     const { slot } = (last?.state ?? { slot: null }) as { slot: Slot | null };
@@ -136,7 +137,7 @@ export class ChainHost {
     return Math.max(this.epochs.get(name)?.epoch ?? 0, this.rest);
   }
 
-  /** Everything that was not synced is lost; epochs are durable, as an acceptor's are. */
+  /** Simulates a crash, which loses all unsynced writes. Epochs survive, as they do in a real acceptor. */
   crash(): void {
     this.isUp = false;
     this.unsynced = [];
@@ -174,7 +175,7 @@ export class ChainHost {
     }
   }
 
-  /** The oldest write reaches the disk. */
+  /** Completes the oldest pending write. */
   sync(): void {
     const persist = this.unsynced.shift();
     if (persist === undefined) return;
@@ -200,14 +201,14 @@ export class ChainWorld {
   nowMs = 1_000_000;
   mail: Letter[] = [];
   hasSlowDisks = false;
-  /** Records that a crash loses, to see that it is noticed. */
+  /** A kind of record that a crash loses, to check that the invariants detect it. */
   forgets: DurableRecord['kind'] | null = null;
-  /** Messages for which this is false are dropped. */
+  /** Messages are dropped if this returns false. */
   filter: (letter: Letter) => boolean = () => true;
-  /** By 'generation.n': the one link of that number. */
+  /** The configurations seen so far, keyed by 'generation.n'. */
   readonly links = new Map<string, ChosenConfig>();
 
-  /** `voters`: begins with a link of these, which every host has had for long. */
+  /** With `voters`, every host starts with a long-established configuration of those voters. */
   constructor(names: string, options: { seed?: number; founder?: string; voters?: string } = {}) {
     this.seed = options.seed ?? 1;
     for (const letter of names) {
@@ -242,7 +243,7 @@ export class ChainWorld {
     to?.run((now) => to.chain.handle(letter.from, letter.message, now));
   }
 
-  /** Lets time pass; messages arrive at once, and hosts are woken when they are due. */
+  /** Advances time, delivering messages immediately and ticking hosts at their deadlines. */
   run(forMs: number, until: () => boolean = () => false): boolean {
     const endMs = this.nowMs + forMs;
     for (;;) {
@@ -256,7 +257,7 @@ export class ChainWorld {
     }
   }
 
-  /** Sends lease messages between all hosts, so that those that are behind hear of newer voters. */
+  /** Exchanges lease messages between all hosts, so that outdated ones learn of newer configurations. */
   gossip(): void {
     for (const one of this.hosts.values()) {
       for (const other of this.hosts.values()) {
@@ -269,12 +270,12 @@ export class ChainWorld {
     }
   }
 
-  /** Voters as the host knows them: 'abc'. */
+  /** Returns the voters that the host knows, as a string such as 'abc'. */
   voters(letter: string): string {
     return letters(this.host(letter).chain.current()?.config.voters ?? []);
   }
 
-  /** True when all of these hosts have these voters. */
+  /** Whether all of the named hosts have these voters. */
   agree(names: string, voters: string): boolean {
     return names.split('').every((letter) => this.voters(letter) === voters);
   }
@@ -302,7 +303,7 @@ export class ChainWorld {
     }
   }
 
-  /** A vote reached the disk: it must have been its time. */
+  /** Checks that a vote that reached the disk was not cast too early. */
   voted(one: ChainHost, records: readonly DurableRecord[]): void {
     const chosen = one.chain.current();
     for (const record of records) {

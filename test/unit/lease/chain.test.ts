@@ -6,7 +6,7 @@ import { ChainWorld, host, hosts, worldEnv } from './chain-world.ts';
 
 const waitMs = voteWaitMs(5_000);
 
-/** Voters of `names`, all of them knowing. */
+/** Creates a simulation of the hosts in `names` and runs it until all of `voters` have adopted that voter set. */
 function grown(names: string, voters: string, seed = 1): ChainWorld {
   const world = new ChainWorld(names, { seed });
   want(world, 'a', voters);
@@ -29,8 +29,8 @@ function force(world: ChainWorld, letter: string, voters: string, dead: string) 
   return answer;
 }
 
-describe('the chain of voters', () => {
-  test('begins with the founder as only voter, on its disk before it acts', () => {
+describe('the voter chain', () => {
+  test('starts with the founder as the only voter, and stores that before acting on it', () => {
     const world = new ChainWorld('ab');
     expect(world.voters('a')).toBe('a');
     expect(world.host('a').chain.isVoter()).toBe(true);
@@ -39,7 +39,7 @@ describe('the chain of voters', () => {
     expect(world.host('b').chain.ref().n).toBe(-1);
   });
 
-  test('grows from one to three and five voters, one at a time, and back', () => {
+  test('grows from one voter to three and five and shrinks again, one voter at a time', () => {
     const world = new ChainWorld('abcde');
     want(world, 'a', 'abc');
     expect(world.run(60_000, () => world.agree('abc', 'abc'))).toBe(true);
@@ -52,7 +52,7 @@ describe('the chain of voters', () => {
     expect(sizes).toEqual([1, 2, 3, 4, 5, 4, 3]);
   });
 
-  test('lets every voter be replaced, and never has fewer than three on the way', () => {
+  test('can replace every voter without ever having fewer than three', () => {
     const world = grown('abcdef', 'abc');
     const before = world.links.size;
     want(world, 'a', 'def');
@@ -61,7 +61,7 @@ describe('the chain of voters', () => {
     expect(sizes).toEqual([4, 3, 4, 3, 4, 3]);
   });
 
-  test('lets no voter vote before leases under the previous link are over', () => {
+  test("lets no voter vote before the previous configuration's leases have expired", () => {
     const world = new ChainWorld('abc');
     const startMs = world.nowMs;
     want(world, 'a', 'ab');
@@ -70,7 +70,7 @@ describe('the chain of voters', () => {
     expect(world.nowMs - startMs).toBeGreaterThanOrEqual(waitMs);
   });
 
-  test('starts that wait anew after a restart', () => {
+  test('restarts that wait after a process restart', () => {
     const world = grown('abcd', 'abc');
     world.run(waitMs * 2);
     world.host('b').crash();
@@ -82,7 +82,7 @@ describe('the chain of voters', () => {
     expect(world.run(20_000, () => world.agree('abcd', 'abcd'))).toBe(true);
   });
 
-  test('has a pair announce that it needs both voters before it changes, also after a restart', () => {
+  test('makes a pair require both voters for renewals before it changes, even across a restart', () => {
     const world = grown('abc', 'ab');
     world.run(waitMs * 3);
     expect(world.host('a').chain.isFull()).toBe(false);
@@ -98,7 +98,7 @@ describe('the chain of voters', () => {
     expect(world.host('b').chain.isFull()).toBe(false);
   });
 
-  test('does not ask a pair with a dead voter, so that the holder keeps what it has', () => {
+  test('does not propose to a pair with a dead voter, so that the holder keeps its lease', () => {
     const world = grown('abc', 'ab');
     world.run(waitMs * 3);
     world.host('b').crash();
@@ -115,7 +115,7 @@ describe('the chain of voters', () => {
     expect(world.run(60_000, () => world.agree('abc', 'abc'))).toBe(true);
   });
 
-  test('ends the announcement when nobody goes on with the change', () => {
+  test('withdraws the intent to reconfigure when no proposer pursues the change', () => {
     const world = grown('abc', 'ab');
     world.run(waitMs * 3);
     want(world, 'a', 'abc');
@@ -134,7 +134,7 @@ describe('the chain of voters', () => {
     expect(world.run(20_000, () => world.agree('abc', 'abc'))).toBe(true);
   });
 
-  test('keeps the announcement of a voter that has accepted the change', () => {
+  test('keeps the intent of a voter that has accepted the change', () => {
     const world = grown('abc', 'ab');
     world.run(waitMs * 3);
     world.filter = ({ message }) => message.kind !== 'chain-accepted';
@@ -145,7 +145,7 @@ describe('the chain of voters', () => {
     expect(world.host('b').chain.isFull()).toBe(true);
   });
 
-  test('does not change by a minority', () => {
+  test('cannot be changed by a minority', () => {
     const world = grown('abcd', 'abc');
     world.run(waitMs);
     world.host('b').crash();
@@ -155,7 +155,7 @@ describe('the chain of voters', () => {
     expect(world.voters('a')).toBe('abc');
   });
 
-  test('has no vote of a voter that has to be silent after its start', () => {
+  test('gets no vote from a voter that is abstaining after its start', () => {
     const world = grown('abcd', 'abc');
     world.run(waitMs);
     world.host('b').isSilent = true;
@@ -167,7 +167,7 @@ describe('the chain of voters', () => {
     expect(world.run(30_000, () => world.voters('a') === 'abcd')).toBe(true);
   });
 
-  test('lets a host lead a change that is not a voter', () => {
+  test('lets a non-voter propose a change', () => {
     const world = grown('abcd', 'abc');
     const chosen = world.host('a').chain.current() as ChosenConfig;
     const d = world.host('d');
@@ -176,7 +176,7 @@ describe('the chain of voters', () => {
     expect(world.run(60_000, () => world.agree('abcd', 'abd'))).toBe(true);
   });
 
-  test('lets the next leader finish a change that was accepted before', () => {
+  test('lets the next proposer complete a previously accepted change', () => {
     const world = grown('abcd', 'abc');
     world.run(waitMs);
     world.filter = ({ message, to }) =>
@@ -190,7 +190,7 @@ describe('the chain of voters', () => {
     expect(world.links.get('0.3')?.config.voters).toEqual(hosts('abcd'));
   });
 
-  test('is told to a host that was away when that shows an old number', () => {
+  test('sends the current configuration to a returning host that uses an old one', () => {
     const world = grown('abcd', 'abc');
     world.host('c').crash();
     world.run(waitMs);
@@ -208,7 +208,7 @@ describe('the chain of voters', () => {
     expect(c.adoptions.at(-1)?.mustDrop).toBe(false);
   });
 
-  test('is asked for by a host that sees a newer number', () => {
+  test('makes a host request the configuration when it sees a newer number', () => {
     const world = grown('abcd', 'abc');
     const [a, d] = [world.host('a'), world.host('d')];
     d.carryOut(d.chain.meet(a.id, a.chain.ref(), world.now()).effects);
@@ -217,7 +217,7 @@ describe('the chain of voters', () => {
     expect(d.chain.meet(a.id, a.chain.ref(), world.now()).isOurs).toBe(true);
   });
 
-  test('takes the highest epochs of a majority as floors, and tells them to a new voter', () => {
+  test("takes a majority's highest epochs as floors and passes them to a new voter", () => {
     const world = grown('abcd', 'abc');
     const owner = { host: host('b'), session: 'e'.repeat(24) };
     for (const letter of 'bc') world.host(letter).raise([{ name: 'lock/x', epoch: 7, owner }], 0);
@@ -229,7 +229,7 @@ describe('the chain of voters', () => {
     expect(world.host('d').epochs.get('lock/x')?.owner).toEqual(owner);
   });
 
-  test('changes the longest exclusion in a step of its own, and waits for the longer one', () => {
+  test('changes the maximum exclusion period in a separate step, and waits for the longer of the two', () => {
     const world = grown('abc', 'abc');
     const a = world.host('a');
     a.run((now) => a.chain.wantTtlMsMax(15_000, now));
@@ -248,7 +248,7 @@ describe('the chain of voters', () => {
   });
 });
 
-describe('links that are refused', () => {
+describe('invalid voter configurations', () => {
   const world = grown('abcd', 'abc');
   const a = world.host('a');
   const now = a.chain.current() as ChosenConfig;
@@ -269,13 +269,13 @@ describe('links that are refused', () => {
     ['founded by somebody else', firstConfig(worldEnv, host('d'))],
     ['unsorted', { ...next, config: { ...next.config, voters: [...hosts('abcd')].toReversed() } }],
     ['far ahead without votes', { ...next, config: { ...next.config, n: 99 }, votes: [] }],
-  ])('%s', (_, chosen) => {
+  ])('are rejected: %s', (_, chosen) => {
     expect(a.chain.adopt(chosen, world.now()).filter((one) => one.kind === 'persist')).toEqual([]);
     world.run(100);
     expect(world.voters('a')).toBe('abc');
   });
 
-  test('raise an alarm, once, when two of them have one number', () => {
+  test('raise a single alarm when two share a number', () => {
     const other = { ...now, config: { ...now.config, ttlMsMax: 6_000 } };
     const effects = a.chain.adopt(other, world.now());
     expect(effects).toMatchObject([{ notice: { event: 'lease.chain-forked', severity: 'alarm' } }]);
@@ -284,7 +284,7 @@ describe('links that are refused', () => {
 });
 
 describe('forcing new voters', () => {
-  test('makes the survivors a new generation after twice the longest exclusion, and epochs jump', () => {
+  test('makes the survivors a new generation after twice the maximum exclusion period, and raises all epochs', () => {
     const world = grown('abc', 'abc');
     world
       .host('a')
@@ -305,7 +305,7 @@ describe('forcing new voters', () => {
     expect(world.host('a').adoptions.at(-1)?.mustDrop).toBe(false);
   });
 
-  test('works with two of five, and old voters that return drop what they had', () => {
+  test('works with two of five voters, and returning old voters drop their grants', () => {
     const world = grown('abcde', 'abcde');
     for (const letter of 'cde') world.host(letter).crash();
     force(world, 'b', 'ab', 'cde');
@@ -331,7 +331,7 @@ describe('forcing new voters', () => {
     expect(world.run(20_000, () => world.voters('d') === 'd')).toBe(true);
   });
 
-  test('needs every survivor, and says so when one does not answer', () => {
+  test('needs every survivor, and reports a failure if one does not respond', () => {
     const world = grown('abcde', 'abcde');
     for (const letter of 'bcde') world.host(letter).crash();
     force(world, 'a', 'ab', 'cde');
@@ -342,7 +342,7 @@ describe('forcing new voters', () => {
     expect(world.run(20_000, () => world.voters('a') === 'a')).toBe(true);
   });
 
-  test('is stopped by a survivor that knows a newer link', () => {
+  test('is canceled when a survivor learns of a newer configuration', () => {
     const world = grown('abcd', 'abc');
     world.run(waitMs);
     world.filter = ({ to }) => to !== host('c');
@@ -361,7 +361,7 @@ describe('forcing new voters', () => {
     expect(c.events).toContain('lease.force-failed');
   });
 
-  test('twice at once ends in one generation for all who took part', () => {
+  test('twice concurrently results in one generation for all participants', () => {
     const world = grown('abcd', 'abcd');
     for (const letter of 'cd') world.host(letter).crash();
     force(world, 'a', 'ab', 'cd');
@@ -371,7 +371,7 @@ describe('forcing new voters', () => {
     expect(world.host('a').chain.ref()).toEqual(world.host('b').chain.ref());
   });
 
-  test('again with other survivors takes another generation than the first time, which may be chosen yet', () => {
+  test('again with other survivors uses a new generation, because the first may still be chosen', () => {
     const world = grown('abcde', 'abcde');
     for (const letter of 'de') world.host(letter).crash();
     world.filter = ({ message }) => message.kind !== 'chain-accepted';
@@ -385,7 +385,7 @@ describe('forcing new voters', () => {
     expect(world.host('a').chain.ref().generation).toBeGreaterThan(1);
   });
 
-  test('has every survivor take part that was asked, also when it was asked for a higher generation too', () => {
+  test('counts every survivor that was asked as a participant, even if it was also asked for a higher generation', () => {
     const world = grown('abc', 'abc');
     const [a, b] = [world.host('a'), world.host('b')];
     const ballot = { counter: 9, host: a.id, session: 'f'.repeat(24) };
@@ -401,7 +401,7 @@ describe('forcing new voters', () => {
     });
     b.run((now) => b.chain.adopt(forced(1), now));
     expect(b.adoptions.at(-1)).toMatchObject({ chosen: forced(1), mustDrop: false });
-    // This host was never told of that generation.
+    // This host was never asked to vote for this generation.
     b.run((now) => b.chain.adopt(forced(2), now));
     expect(b.adoptions.at(-1)).toMatchObject({ chosen: forced(2), mustDrop: true });
     b.run((now) => b.chain.adopt(forced(5), now));
@@ -415,15 +415,15 @@ describe('forcing new voters', () => {
     ['somebody who is no voter', 'ad', 'bc', /not a voter now: d/],
     ['nobody', '', 'abc', /each survivor once/],
     ['somebody twice', 'aa', 'bc', /each survivor once/],
-  ])('is refused for %s', (_, survivors, dead, reason) => {
+  ])('is rejected for %s', (_, survivors, dead, reason) => {
     const world = grown('abcd', 'abc');
     const answer = force(world, 'a', survivors, dead);
     expect(answer).toMatchObject({ isOk: false, reason: expect.stringMatching(reason) });
   });
 });
 
-describe('a voter whose log lost its middle', () => {
-  /** Makes a host forget: it knows the link that the world begins with, and had known more. */
+describe('a voter whose log lost records from the middle', () => {
+  /** Restarts a host with a marker that its log has lost records. */
   function forget(world: ChainWorld, letter: string): void {
     const { generation, n } = world.host(letter).chain.ref();
     const beyond = { env: worldEnv, generation, n, ttlMsMax: 5_000 };
@@ -436,7 +436,7 @@ describe('a voter whose log lost its middle', () => {
 
   const hasForgotten = (world: ChainWorld, letter: string) => world.host(letter).chain.hasForgotten;
 
-  test('votes for nothing, also after further starts', () => {
+  test('abstains from all votes, even after further restarts', () => {
     const world = grown('abcd', 'abc');
     forget(world, 'c');
     world.host('b').crash();
@@ -448,7 +448,7 @@ describe('a voter whose log lost its middle', () => {
     expect(hasForgotten(world, 'c')).toBe(true);
   });
 
-  test('is removed by the others, let in anew, and votes again', () => {
+  test('is removed by the others, readmitted, and votes again', () => {
     const world = grown('abcd', 'abc');
     forget(world, 'c');
     want(world, 'a', 'ab');
@@ -464,7 +464,7 @@ describe('a voter whose log lost its middle', () => {
     expect(hasForgotten(world, 'c')).toBe(false);
   });
 
-  test('is not let in by a link from before it lost its memory', () => {
+  test('is not readmitted by a configuration from before it lost state', () => {
     const world = grown('abcd', 'abc');
     const c = world.host('c');
     const now = c.chain.current() as ChosenConfig;
@@ -482,7 +482,7 @@ describe('a voter whose log lost its middle', () => {
     }
   });
 
-  test('does not make the other voter of a pair expect a change', () => {
+  test('does not make the other voter of a pair record an intent to reconfigure', () => {
     const world = grown('abc', 'ab');
     forget(world, 'b');
     for (const letter of 'ab') want(world, letter, 'abc');
@@ -491,7 +491,7 @@ describe('a voter whose log lost its middle', () => {
     expect(world.voters('a')).toBe('ab');
   });
 
-  test('takes part when voters are forced, above every generation and epoch that it may have known', () => {
+  test('takes part in forcing voters, which exceeds every generation and epoch that it may have known', () => {
     const world = grown('abc', 'a');
     const a = world.host('a');
     a.crash();
@@ -505,7 +505,7 @@ describe('a voter whose log lost its middle', () => {
     expect(a.adoptions.at(-1)).toMatchObject({ mustDrop: false, endsLoss: true });
   });
 
-  test('tells the host that forces new voters which generation it had', () => {
+  test('reports its previous generation to the host that forces new voters', () => {
     const world = grown('abc', 'abc');
     const b = world.host('b');
     b.crash();

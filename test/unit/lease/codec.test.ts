@@ -1,6 +1,6 @@
 /**
- * `node test/unit/lease/golden.ts` prints what this version writes; the fixture holds what the first one wrote, and guards
- * of neighbouring versions speak with each other.
+ * The fixture contains the frames that the first release wrote, which guards of adjacent versions must still
+ * understand. Run `node test/unit/lease/golden.ts` to print what this version writes.
  */
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
@@ -24,7 +24,7 @@ const golden = JSON.parse(
 
 const all: Message[] = Object.values(sampleMessages);
 
-/** One frame of parts: kind, then fields as numbers, texts, or bytes. */
+/** Builds a frame from parts, each given as a kind followed by numbers, strings or bytes. */
 function frameOf(...parts: readonly (readonly [number, ...(number | string | Uint8Array)[]])[]) {
   const frame = new ByteWriter();
   for (const [kind, ...fields] of parts) {
@@ -57,17 +57,17 @@ function decoded(...frames: readonly Uint8Array[]): readonly Message[] {
 }
 
 describe('golden bytes of version 2', () => {
-  test('this version writes the same', () => {
+  test('match what this version writes', () => {
     expect(wireVersions).toEqual([2, 2]);
     expect(goldenFrames()).toEqual(golden.frames);
   });
 
-  test.each(Object.keys(sampleMessages))('%s is understood', (name) => {
+  test.each(Object.keys(sampleMessages))('decode to the sample %s message', (name) => {
     const message = sampleMessages[name as keyof typeof sampleMessages];
     expect(decoded(unhex(golden.frames[name] ?? '')!)).toEqual([message]);
   });
 
-  test('a renewal that names what was said before is understood', () => {
+  test('decode a renewal that refers to earlier definitions', () => {
     const [first, again] = ['accept', 'accept again'].map((name) => unhex(golden.frames[name]!)!);
     const { accept } = sampleMessages;
     expect(decoded(first!, again!)).toEqual([accept, accept]);
@@ -75,8 +75,8 @@ describe('golden bytes of version 2', () => {
   });
 });
 
-describe('versions of frames', () => {
-  test('two guards speak the highest version that both know', () => {
+describe('wire version negotiation', () => {
+  test('selects the highest version that both guards support', () => {
     expect(commonVersion([2, 2])).toBe(2);
     expect(commonVersion([2, 9])).toBe(2);
     expect(commonVersion([2, 3], [2, 4])).toBe(3);
@@ -84,14 +84,14 @@ describe('versions of frames', () => {
     expect(commonVersion([5, 6], [2, 4])).toBe(null);
   });
 
-  test('a guard that names none, or nonsense, counts as version 1, which is not spoken here', () => {
+  test('treats a missing or invalid range as the unsupported version 1', () => {
     for (const theirs of [undefined, null, 2, [], [2], ['2', '2'], [3, 2], [2, 2.5], {}])
       expect(commonVersion(theirs)).toBe(null);
   });
 });
 
 describe('frames between guards', () => {
-  test('can hold every kind of message', () => {
+  test('can carry every kind of message', () => {
     const frames = new FrameEncoder().encode(all);
     expect(frames.length).toBe(1);
     expect(decoded(...frames)).toEqual(all);
@@ -102,7 +102,7 @@ describe('frames between guards', () => {
     expect(decoded(new Uint8Array(0))).toEqual([]);
   });
 
-  test('are small: a renewal and its answer, alone and of many', () => {
+  test('are small for a renewal and its response, both alone and in a batch', () => {
     const encoder = new FrameEncoder();
     const { accept, accepted } = sampleMessages;
     encoder.encode([accept, accepted]);
@@ -117,7 +117,7 @@ describe('frames between guards', () => {
     expect(frame!.length / many.length).toBeLessThan(17);
   });
 
-  test('name hosts that nobody has fenced yet at the end of their parts', () => {
+  test('carry the list of unfenced hosts at the end of a part', () => {
     const { accept, promise } = sampleMessages;
     const unfenced = [accept.ballot.host];
     for (const message of [
@@ -128,7 +128,7 @@ describe('frames between guards', () => {
       expect(decoded(...new FrameEncoder().encode([message]))).toEqual([message]);
   });
 
-  test('may have additions of a newer version, which are passed over', () => {
+  test('may contain additions from a newer version, which are skipped', () => {
     const frames = [
       frameOf([...env, 7], [...lock, 7], [...expired, 5, 'new'], [99, 1, 2, 'what'], [50], expired),
       frameOf([definitions.name, 'lock/y'], [40, 5], expired),
@@ -147,7 +147,7 @@ describe('frames between guards', () => {
     ['a step', [kinds.handover, 0, 0, 1, 9, new Uint8Array(22), '']],
     ['a reason to refuse', [kinds.reject, 0, 0, 0, 1, 7, 0, 0, 0]],
   ] as const)(
-    'may have %s of a later release: its message is passed over, and the connection goes on',
+    'may contain %s from a newer release, which skips that message but keeps the connection',
     (_, part) => {
       const decoder = new FrameDecoder();
       expect(decoder.decode(frameOf(env, lock, link, owner, part, expired))).toEqual([
@@ -207,18 +207,18 @@ describe('frames between guards', () => {
   ])('with %s are rejected', (_, bytes) => {
     const decoder = new FrameDecoder();
     expect(decoder.decode(bytes)).toMatchObject({ rejected: expect.any(String) });
-    // A frame after a rejected one is rejected too: its numbers may stand for other names by now.
+    // All later frames are rejected too, because the definition tables may no longer match.
     expect(decoder.decode(frameOf())).toMatchObject({ rejected: expect.any(String) });
   });
 
-  test('can hold the highest number', () => {
+  test('can carry the maximum counter value', () => {
     const epoch = leaseLimits.counterMax;
     expect(decoded(frameOf(env, lock, [kinds.expired, 0, 0, epoch]))).toEqual([
       { ...expiredMessage, epoch },
     ]);
   });
 
-  test('hold durations in whole milliseconds, never less than meant', () => {
+  test('round durations up to whole milliseconds', () => {
     const sent = { ...sampleMessages.reject, remainMs: 0.2 };
     expect(decoded(...new FrameEncoder().encode([sent]))).toEqual([{ ...sent, remainMs: 1 }]);
     const endless = { ...sampleMessages.reject, remainMs: Infinity };
@@ -226,7 +226,7 @@ describe('frames between guards', () => {
     expect(read).toEqual([{ ...endless, remainMs: 86_400_000 }]);
   });
 
-  test('are split when there are many messages, each within the limits', () => {
+  test('are split to stay within the limits when there are many messages', () => {
     const floors = Array.from({ length: 512 }, (_, i) => ({
       name: `lock/${i}${'"'.repeat(150)}`,
       epoch: i,
@@ -255,7 +255,7 @@ describe('frames between guards', () => {
     expect(watched.flatMap((one) => (one.kind === 'watch' ? one.names : []))).toEqual(names);
   });
 
-  test('begin anew with names when a connection has said more than anybody remembers, and go on', () => {
+  test('reset the definition tables when they are full, and continue', () => {
     const encoder = new FrameEncoder();
     const decoder = new FrameDecoder();
     for (let round = 0; round < 3 * codecLimits.namesMax; round += 100) {
