@@ -23,8 +23,8 @@ function accepts(world: BenchWorld, purpose: Accept['purpose']): readonly Accept
   );
 }
 
-describe('one lease, three voters', () => {
-  test('goes to the best candidate, once, which renews it in one round', () => {
+describe('one lease with three voters', () => {
+  test('is acquired once by the best candidate, which renews it in a single round', () => {
     const world = running();
     expect(world.holder()).toBe(world.hosts[0]);
     world.sent.length = 0;
@@ -37,7 +37,7 @@ describe('one lease, three voters', () => {
     ).toBe(false);
   });
 
-  test("is active elsewhere after its host has died, within the exclusion and the successor's turn", () => {
+  test("fails over within the exclusion period plus the successor's delay when its holder dies", () => {
     const world = running();
     world.run(2_345);
     world.hosts[0]!.isAlive = false;
@@ -56,13 +56,13 @@ describe('one lease, three voters', () => {
       { epoch: 2, host },
       { epoch: 2, host },
     ]);
-    // Records on a disk may come from an old copy of it.
+    // Grants from before a reboot are not reported, because the disk may have been restored from an old backup.
     const rebooted = world.hosts[2]!;
     rebooted.restart({ isIntact: false, isFreshBoot: true });
     expect(rebooted.lease().granted).toBeUndefined();
   });
 
-  test('has the history of all holders on every guard', () => {
+  test('has all holders in its history on every guard', () => {
     const world = running();
     for (let moves = 0; moves < 2; moves++) {
       const before = world.holder()!;
@@ -81,7 +81,7 @@ describe('one lease, three voters', () => {
     }
   });
 
-  test('goes on after a release without waiting for the exclusion, and does not return for a while', () => {
+  test('moves immediately after a release, and does not return to the old holder for a while', () => {
     const world = running();
     world.run(1_000);
     const id = world.hosts[0]!.command({ kind: 'release', name: db, reason: 'asked' });
@@ -101,7 +101,7 @@ describe('one lease, three voters', () => {
     ['all', false],
     ['all but one that has not heard of it', true],
   ])(
-    'is granted, and kept parked, by voters whose disks take most of a second for a write: %s',
+    'is granted and parked by voters whose disk writes take most of a second: %s',
     (_, isOneLate) => {
       const world = new BenchWorld({ hosts: 3 });
       if (isOneLate) world.hosts[2]!.desire({ leases: [] });
@@ -134,7 +134,7 @@ describe('one lease, three voters', () => {
     },
   );
 
-  test('needs one more short attempt when a rival was faster at one voter, though another voter is dead', () => {
+  test('needs only one short retry when a competitor was faster at one voter and another voter is dead', () => {
     const world = new BenchWorld({ hosts: 3, lease: { candidates: [hostId(0)] } });
     const [asker, rival, dead] = world.hosts as [Bench, Bench, Bench];
     dead.isAlive = false;
@@ -173,7 +173,7 @@ describe('one lease, three voters', () => {
     expect(host.replies.get(parking)).toMatchObject({ isOk: true });
   });
 
-  test('is not disturbed by candidates that wait: voters see few of their messages', () => {
+  test('is not disturbed by waiting candidates, which send few requests', () => {
     const world = running();
     world.run(5_000);
     world.sent.length = 0;
@@ -184,8 +184,8 @@ describe('one lease, three voters', () => {
   });
 });
 
-describe('the time for which a holder may act', () => {
-  test('is counted from before the first message, out of the exclusion that travels', () => {
+describe("a holder's authority", () => {
+  test('is measured from before the first message and derived from the requested exclusion period', () => {
     const world = running();
     const host = world.hosts[0]!;
     const { exclusionMs } = accepts(world, 'acquire')[0]!;
@@ -195,14 +195,14 @@ describe('the time for which a holder may act', () => {
     expect(remainMs).toBeLessThanOrEqual(Math.min(1_500, authorityWithin(exclusionMs)));
   });
 
-  test('is not extended by a renewal whose last answer is handled after the old end', () => {
+  test('is not extended by a renewal whose last response is handled after the lease expired', () => {
     const world = running();
     const host = world.hosts[0]!;
     world.run(200);
     world.park = ({ to, message }) => to === host.self && message.kind === 'accepted';
     world.run(400);
     expect(world.parked.length).toBeGreaterThan(0);
-    // The process stands still; the answers come before any timer.
+    // The process stalls, and the responses are handled before any timer fires.
     world.nowMs += 1_400;
     const late = world.parked.splice(0);
     world.park = () => false;
@@ -211,7 +211,7 @@ describe('the time for which a holder may act', () => {
     expect(host.gate).toBe('frozen');
   });
 
-  test('needs different voters: two answers of one count once', () => {
+  test('needs distinct voters, so duplicate responses count only once', () => {
     const world = new BenchWorld({ hosts: 4, voters: 3, lease: { candidates: [hostId(3)] } });
     world.lose = ({ from, to }) => from === hostId(3) && to !== hostId(0);
     world.begin();
@@ -224,7 +224,7 @@ describe('the time for which a holder may act', () => {
     expect(world.hosts[3]!.lease().state).not.toBe('active');
   });
 
-  test('continues when a renewal comes before its end, and a frozen gate thaws', () => {
+  test('continues if a renewal succeeds before expiry, and the frozen gate thaws', () => {
     const world = running();
     const host = world.hosts[0]!;
     world.lose = ({ from }) => from === host.self;
@@ -236,10 +236,10 @@ describe('the time for which a holder may act', () => {
     expect(host.noticesOf('open').at(-1)).toMatchObject({ isResumed: true });
   });
 
-  test('goes on under a higher epoch when a rival outran the holder, and the workload keeps its own', () => {
+  test("continues with a higher epoch after a competitor's partial grant, while the workload keeps its own", () => {
     const world = running();
     const [holder, , voter] = world.hosts;
-    // The third voter granted it to a rival that got no further.
+    // The third voter grants the lease to a competitor that gets no other votes.
     const flight = { from: hostId(1), to: voter!.self };
     voter!.restart({ isIntact: false, isFreshBoot: true });
     const ballot = { counter: 1_000, host: hostId(1), session: 'x'.repeat(24) };
@@ -249,15 +249,15 @@ describe('the time for which a holder may act', () => {
     world.run(4_000);
     expect(holder!.lease()).toMatchObject({ state: 'active', epoch: 1 });
     expect(accepts(world, 'renew').at(-1)!.epoch).toBe(3);
-    // And that voter alone keeps it alive now.
+    // The holder now depends on that voter for its majority.
     world.lose = ({ from, to }) => from === hostId(1) || to === hostId(1);
     world.run(5_000);
     expect(holder!.lease().state).toBe('active');
   });
 });
 
-describe('a restart of a guard', () => {
-  test('with intact state is not noticed, and the session stays the same', () => {
+describe('a guard restart', () => {
+  test('with intact state goes unnoticed and keeps the session', () => {
     const world = running();
     const host = world.hosts[0]!;
     const { session } = host.core.status(host.now());
@@ -270,7 +270,7 @@ describe('a restart of a guard', () => {
     expect(host.effects.slice(count).filter(({ kind }) => kind === 'gate')).toEqual([]);
   });
 
-  test('lets it tell the others again who holds the lease, with the first renewal', () => {
+  test('announces the holder to the other guards again with the first renewal', () => {
     const world = running();
     const host = world.hosts[0]!;
     world.run(200);
@@ -284,7 +284,7 @@ describe('a restart of a guard', () => {
     expect(told[0]?.message).toMatchObject({ state: 'active', epoch: 1 });
   });
 
-  test('after it was killed together with its daemon causes an alarm, and a move where one is wanted', () => {
+  test('after being killed along with the daemon raises an alarm, and moves the lease if so configured', () => {
     const world = running({ lease: { onDaemonDown: 'move' } });
     const [host, best] = world.hosts;
     host!.restart({ isIntact: true });
@@ -298,7 +298,7 @@ describe('a restart of a guard', () => {
   });
 
   test.each(['comes back', 'had said that it stops'])(
-    'after it was killed does not make it miss a daemon that %s',
+    'after a kill raises no alarm for a daemon that %s',
     (why) => {
       const world = running({ lease: { onDaemonDown: 'move' } });
       const host = world.hosts[0]!;
@@ -313,7 +313,7 @@ describe('a restart of a guard', () => {
     },
   );
 
-  test('without its memory makes it silent for a while, under another session, and it kills what it finds', () => {
+  test('without saved state starts a new session, abstains for a while, and kills leftover processes', () => {
     const world = running();
     const host = world.hosts[0]!;
     const before = host.core.status(host.now()).session;
@@ -333,7 +333,7 @@ describe('a restart of a guard', () => {
     expect(answers).toEqual([]);
   });
 
-  test('after a reboot makes it silent for a time that counts from the boot of the kernel', () => {
+  test("after a reboot measures the abstention period from the kernel's boot", () => {
     const world = running();
     world.hosts[2]!.restart({ isIntact: false, isFreshBoot: true });
     expect(world.hosts[2]!.core.status(world.hosts[2]!.now()).silentMs).toBe(0);
@@ -341,7 +341,7 @@ describe('a restart of a guard', () => {
 });
 
 describe('voters', () => {
-  test('that are a pair cut apart let the holder run on alone, and the other side never takes over', () => {
+  test('in a partitioned pair let the holder continue alone, and the other side never takes over', () => {
     const world = running({ hosts: 2 });
     world.lose = () => true;
     world.run(60_000);
@@ -353,7 +353,7 @@ describe('voters', () => {
     expect(world.holder()).toBeNull();
   });
 
-  test('that are a pair about to change are both needed for every renewal', () => {
+  test('in a pair that intends to reconfigure are both needed for every renewal', () => {
     const world = new BenchWorld({ hosts: 2 });
     world.hosts[0]!.durable.push({ kind: 'intent', n: 0, isOn: true });
     world.hosts[0]!.restart({ isIntact: false, isFreshBoot: true });
@@ -365,13 +365,13 @@ describe('voters', () => {
     expect(world.holder()).toBeNull();
   });
 
-  test('that have become a pair must both have granted before a holder can renew with one of them', () => {
+  test('in a new pair must both grant the lease before one is enough to renew it', () => {
     const world = running({ hosts: 2, voters: 1, lease: { candidates: [hostId(1), hostId(0)] } });
     const [old, holder] = world.hosts;
     expect(world.holder()).toBe(holder);
     const { config } = world.chosen;
     const next = { ...config, n: 1, voters: [hostId(0), hostId(1)] };
-    // Only the holder hears of the new link; its own new acceptor must not be enough.
+    // Only the holder learns of the new configuration. Its own new acceptor must not be enough to renew.
     world.lose = ({ from, to }) => from !== to;
     holder!.durable.push({
       kind: 'chosen',
@@ -385,7 +385,7 @@ describe('voters', () => {
     expect(old!.lease().state).toBe('active');
   });
 
-  test('tell a host that acts under older voters of the present ones, and grant it nothing', () => {
+  test('grant nothing under a different configuration, and update whichever host is behind', () => {
     const world = running();
     const host = world.hosts[1]!;
     const accept = accepts(world, 'acquire')[0]!;
@@ -400,7 +400,7 @@ describe('voters', () => {
     expect(world.sent).toMatchObject([{ to: hostId(0), message: { kind: 'config-ask' } }]);
   });
 
-  test('do not answer a host whose ballot belongs to another one', () => {
+  test('ignore a request whose ballot belongs to another host', () => {
     const world = running();
     const message = accepts(world, 'acquire')[0]!;
     world.sent.length = 0;
@@ -408,7 +408,7 @@ describe('voters', () => {
     expect(world.sent).toEqual([]);
   });
 
-  test('begin with the founder', () => {
+  test('initially consist of the founder', () => {
     const world = new BenchWorld({ hosts: 1 });
     const host = world.hosts[0]!;
     host.durable = [];
@@ -423,7 +423,7 @@ describe('voters', () => {
     world.runUntil(() => world.holder() !== null, 500);
   });
 
-  test('are not changed while they keep a lease parked', () => {
+  test('are not changed while they store a parked lease', () => {
     const world = running();
     world.hosts[0]!.command({ kind: 'park', name: db });
     world.run(100);
@@ -438,8 +438,11 @@ describe('voters', () => {
   });
 });
 
-describe('voters that keep a lease which a dead host had parked', () => {
-  /** A dead host has parked the lease. The others have heard what is `lost`, and want other voters. */
+describe('voters that store a lease parked by a dead host', () => {
+  /**
+   * Sets up a lease parked by a dead host. The others drop the lease or host as `lost` specifies, and request new
+   * voters.
+   */
   function without(lost: { readonly lease: boolean; readonly host: boolean }): BenchWorld {
     const world = running({ hosts: 4, voters: 3 });
     const [dead, ...others] = world.hosts;
@@ -461,12 +464,12 @@ describe('voters that keep a lease which a dead host had parked', () => {
   const votersOf = (world: BenchWorld) =>
     world.hosts[1]!.core.status(world.hosts[1]!.now()).chosen?.config.voters;
 
-  test('are changed when that host has left and nobody wants the lease any more', () => {
+  test('can be changed once that host has left and the lease is no longer configured', () => {
     const world = without({ lease: true, host: true });
     expect(votersOf(world)).toEqual([hostId(1), hostId(2), hostId(3)]);
   });
 
-  test('are not changed while that host is a member, or the lease is wanted: the work may run on', () => {
+  test('are not changed while that host is a member or the lease is configured, since the workload may still run', () => {
     for (const lost of [
       { lease: true, host: false },
       { lease: false, host: true },
@@ -474,7 +477,7 @@ describe('voters that keep a lease which a dead host had parked', () => {
       expect(votersOf(without(lost))).toEqual([hostId(0), hostId(1), hostId(2)]);
   });
 
-  test('are not changed before their guards have heard which leases are wanted', () => {
+  test('are not changed before their guards have received a desired state', () => {
     const world = running({ hosts: 3 });
     const [holder, ...others] = world.hosts;
     holder!.command({ kind: 'park', name: db });
@@ -495,7 +498,7 @@ describe('voters that keep a lease which a dead host had parked', () => {
 });
 
 describe('parking a lease', () => {
-  test('lets the workload run on for hours with no guard, and nobody takes over', () => {
+  test('lets the workload run for hours without a guard, and no host takes over', () => {
     const world = running();
     const host = world.hosts[0]!;
     const id = host.command({ kind: 'park', name: null });
@@ -512,7 +515,7 @@ describe('parking a lease', () => {
     expect(host.noticesOf('open')).toHaveLength(1);
   });
 
-  test('ends with a reboot of the host that parked, and others take the lease', () => {
+  test('ends when the parking host reboots, and another host acquires the lease', () => {
     const world = running();
     const host = world.hosts[0]!;
     host.command({ kind: 'park', name: db });
@@ -528,7 +531,7 @@ describe('parking a lease', () => {
     expect(world.holder()).not.toBe(host);
   });
 
-  test('of replicated storage outlasts a reboot until its host has had time to take it again', () => {
+  test('for replicated storage outlasts a reboot until its host has had time to reclaim it', () => {
     const world = running();
     const host = world.hosts[0]!;
     host.command({ kind: 'park', name: db });
@@ -543,7 +546,7 @@ describe('parking a lease', () => {
     expect(world.holder()).not.toBe(host);
   });
 
-  test('can be overridden by force after the longest time that the holder may act, and the old host stops', () => {
+  test('can be overridden by force after the maximum lease duration, and the old host stops its workload', () => {
     const world = running();
     const host = world.hosts[0]!;
     host.command({ kind: 'park', name: db });
@@ -561,7 +564,7 @@ describe('parking a lease', () => {
     expect(host.lease().state).not.toBe('parked');
   });
 
-  test('is not overridden when the operator has named another host', () => {
+  test('is not overridden if the operator named a different host', () => {
     for (const named of [2, null]) {
       const world = running();
       const [holder, taker] = world.hosts;
@@ -579,7 +582,7 @@ describe('parking a lease', () => {
     }
   });
 
-  test('leaves nothing behind when it has ended, also not in the history of holders', () => {
+  test('leaves no trace in the history once it is unparked', () => {
     const world = running();
     const holder = world.holder()!;
     const before = holder.lease();
@@ -592,7 +595,7 @@ describe('parking a lease', () => {
     expect(holder.lease().history.length).toBe(before.history.length);
   });
 
-  test('releases a lease instead under which nothing runs, so that others go on', () => {
+  test('releases it instead if it has no workload, so that another host can take over', () => {
     const world = running({ lease: { gate: null, traffic: [] } });
     world.hosts[0]!.command({ kind: 'park', name: null });
     world.runUntil(() => world.holder() === world.hosts[1], 500);
@@ -610,7 +613,7 @@ describe('a handover', () => {
     if (step === 'settle') host.command({ kind: 'settled', name, id, isSettled: true, why: '' });
   }
 
-  test('goes through every step, with a gap of a few messages', () => {
+  test('completes all steps with a gap of only a few messages', () => {
     const world = running();
     const [from, , to] = world.hosts;
     const id = from!.command({ kind: 'switch', name: db, to: to!.self, reason: 'asked' });
@@ -625,7 +628,7 @@ describe('a handover', () => {
     expect(release?.message).toMatchObject({ successor: to!.self });
   });
 
-  test('leaves the lease with the holder, under its epoch, when the target dies at any step before the release', () => {
+  test('leaves the holder with its lease and epoch if the target dies at any step before the release', () => {
     for (const step of ['prepare', 'stop', 'settle'] as const) {
       const world = running();
       const [from, , to] = world.hosts;
@@ -634,7 +637,7 @@ describe('a handover', () => {
       if (step === 'settle') answered(world, from!, 'stop');
       world.run(1);
       to!.isAlive = false;
-      // The holder stops its workload to the end first: only then is the target asked again.
+      // The holder finishes stopping its workload before it contacts the target again.
       if (step === 'stop') answered(world, from!, 'stop');
       const { silentMsMax, resendMs } = handoverLimits;
       world.runUntil(() => from!.replies.has(id), silentMsMax + resendMs);
@@ -646,7 +649,7 @@ describe('a handover', () => {
     }
   });
 
-  test('gives a slow target its time to get ready and to settle', () => {
+  test('gives a slow target time to prepare and to sync', () => {
     const world = running();
     const [from, , to] = world.hosts;
     const id = from!.command({ kind: 'switch', name: db, to: to!.self, reason: 'asked' });
@@ -664,7 +667,7 @@ describe('a handover', () => {
     expect(from!.replies.get(id)).toMatchObject({ isOk: true, holder: to!.self });
   });
 
-  test('waits a moment for a target whose daemon is gone, and no longer', () => {
+  test('waits only briefly for a target whose daemon is down', () => {
     const world = running();
     const [from, , to] = world.hosts;
     const id = from!.command({ kind: 'switch', name: db, to: to!.self, reason: 'asked' });
@@ -680,7 +683,7 @@ describe('a handover', () => {
     expect(world.holder()).toBe(from);
   });
 
-  test('with several targets leaves out those that are not there', () => {
+  test('with several targets drops the unreachable ones', () => {
     const world = running();
     const [from, best, to] = world.hosts;
     const id = from!.command({ kind: 'switch', name: db, to: null, reason: 'asked' });
@@ -695,7 +698,7 @@ describe('a handover', () => {
     expect(from!.replies.get(id)).toMatchObject({ isOk: true, holder: to!.self });
   });
 
-  test('ends when the target was restarted and has forgotten it: the holder resumes its work', () => {
+  test('is aborted if the target restarts and loses its state, and the holder resumes its workload', () => {
     const world = running();
     const [from, , to] = world.hosts;
     from!.command({ kind: 'switch', name: db, to: to!.self, reason: 'asked' });
@@ -707,7 +710,7 @@ describe('a handover', () => {
     expect(from!.lease()).toMatchObject({ state: 'active', epoch: 1 });
   });
 
-  test('follows failing probes to a host that is ready, and does not happen when none is', () => {
+  test('is triggered by failing probes, but only once another host is ready', () => {
     const world = running();
     const [from, best] = world.hosts;
     from!.desire({ failingProbes: ['engine'] });
@@ -723,7 +726,7 @@ describe('a handover', () => {
     });
   });
 
-  test('does not happen by itself after three moves until the work is changed; requested moves do not count', () => {
+  test('stops happening automatically after three moves until the workload changes, not counting requested moves', () => {
     const world = running();
     const move = (why: string, begin: (from: Bench) => void): void => {
       const from = world.holder()!;
@@ -758,7 +761,7 @@ describe('a handover', () => {
     move('failing: engine', () => undefined);
   });
 
-  test('moves a lease that only a daemon needs when the holder has none any more, and only to a host with one', () => {
+  test("moves a daemon-only lease when the holder's daemon is down, and only to a host with a daemon", () => {
     for (const isStopped of [false, true]) {
       const planner = { gate: null, traffic: [], onDaemonDown: 'move' } as const;
       const world = running({ lease: planner });
@@ -769,7 +772,7 @@ describe('a handover', () => {
       world.run(moveLimits.daemonGoneMs - 1_000);
       expect(world.holder()).toBe(first);
       world.runUntil(() => world.holder() === world.hosts[1], 12_000);
-      // The only one with a daemon dies: the others have no use for it.
+      // The only host with a daemon dies, and the others cannot use the lease.
       world.hosts[1]!.isAlive = false;
       world.run(10_000);
       expect(world.holder()).toBeNull();
@@ -779,7 +782,7 @@ describe('a handover', () => {
     }
   });
 
-  test('moves work from a guard that could start nothing to one that can', () => {
+  test('skips a guard that has no daemon to start the workload', () => {
     const world = running();
     const [first, best, last] = world.hosts;
     best!.event({ kind: 'daemon', isConnected: false });
@@ -790,14 +793,14 @@ describe('a handover', () => {
     expect(best!.lease().why).toBe('');
   });
 
-  test('moves work that is being stopped on a host without a daemon to one that can start it', () => {
+  test('moves a workload that is being stopped on a host without a daemon to one that can start it', () => {
     const world = running();
     const [first] = world.hosts;
     first!.isPopulated = true;
     first!.event({ kind: 'daemon', isConnected: false });
     world.lose = () => true;
     world.runUntil(() => first!.lease().state !== 'active', 5_000);
-    // Not gone yet; a lease that was taken now would be held for an empty gate.
+    // The workload is still being killed, so acquiring the lease now would hold it for an empty gate.
     expect([first!.isPopulated, first!.lease().mayAcquire]).toEqual([true, false]);
     world.run(2_000);
     world.lose = () => false;
@@ -805,19 +808,19 @@ describe('a handover', () => {
     expect(world.holder()).not.toBe(first);
   });
 
-  test('moves work that was stopped after a late renewal when its host has no daemon', () => {
+  test('moves a workload that was killed after a late renewal if its host has no daemon', () => {
     const world = running();
     const [first] = world.hosts;
     first!.isPopulated = true;
     first!.event({ kind: 'daemon', isConnected: false });
     world.lose = () => true;
     world.runUntil(() => !first!.isPopulated, 5_000);
-    // The holder is back in time for the lease, and too late for what ran under it.
+    // The partition heals in time to keep the lease, but too late for its workload.
     world.lose = () => false;
     world.runUntil(() => ![null, first].includes(world.holder()), 4_000);
   });
 
-  test('is not needed for work that stands frozen in its gate: that goes on without a daemon', () => {
+  test('is not needed for a frozen workload, which can resume without a daemon', () => {
     const world = running({ lease: { onLoss: 'freeze' } });
     const [first] = world.hosts;
     first!.isPopulated = true;
@@ -830,7 +833,7 @@ describe('a handover', () => {
     world.runUntil(() => world.holder() === first, 5_000);
   });
 
-  test('moves a lease that only a daemon needs as often as it has to', () => {
+  test('moves a daemon-only lease without any rate limit', () => {
     const world = running({ lease: { gate: null, traffic: [], onDaemonDown: 'move' } });
     for (let moves = 0; moves < 6; moves++) {
       const before = world.holder()!;
@@ -841,7 +844,7 @@ describe('a handover', () => {
     }
   });
 
-  test('is refused while the lease is frozen, to strangers, and where the lease is not held', () => {
+  test('is refused for a frozen, unknown or unheld lease, and for a target that is not a candidate', () => {
     const world = running();
     const [holder, other] = world.hosts;
     const code = (host: Bench, id: number) => host.replies.get(id);
@@ -859,7 +862,7 @@ describe('a handover', () => {
 });
 
 describe('interruptions', () => {
-  test('while leases are frozen nothing is acquired, but renewals and fencing go on', () => {
+  test('frozen leases are not acquired, but renewals and fencing continue', () => {
     const world = running();
     for (const host of world.hosts) host.desire({ isFrozen: true });
     world.run(10_000);
@@ -873,7 +876,7 @@ describe('interruptions', () => {
     world.runUntil(() => world.holder() === world.hosts[1], 2_000);
   });
 
-  test('a host that was suspended drops its gates, its session and its grants', () => {
+  test('a suspended host closes its gates and discards its session and grants', () => {
     const world = running();
     const host = world.hosts[0]!;
     const { session } = host.core.status(host.now());
@@ -885,7 +888,7 @@ describe('interruptions', () => {
     expect(host.lease().state).not.toBe('active');
   });
 
-  test('a step of the wall clock freezes the work, renews once and thaws it', () => {
+  test('a wall clock step freezes the workload until the next renewal', () => {
     const world = running();
     const host = world.hosts[0]!;
     world.run(100);
@@ -900,7 +903,7 @@ describe('interruptions', () => {
     expect(host.lease()).toMatchObject({ state: 'active', epoch: 1 });
   });
 
-  test('without a daemon renewals go on, and an alarm says so', () => {
+  test('renewals continue without a daemon, and an alarm is raised', () => {
     const world = running();
     const host = world.hosts[0]!;
     host.event({ kind: 'daemon', isConnected: false });
@@ -911,7 +914,7 @@ describe('interruptions', () => {
 });
 
 describe('the gate of a new holder', () => {
-  test('stays closed when it cannot be emptied: the lease runs out, and another host takes it', () => {
+  test('stays closed if it cannot be emptied, so the lease expires and another host acquires it', () => {
     const world = new BenchWorld({ hosts: 3 });
     const host = world.hosts[0]!;
     host.clearAnswers.push('empty', 'populated', 'populated', 'populated', 'populated');
@@ -925,7 +928,7 @@ describe('the gate of a new holder', () => {
     expect(released).toBe(false);
   });
 
-  test('is closed when the workload did not start: the lease is given up, and not tried here again', () => {
+  test('is closed after a failed start, and the lease is released and not retried on this host', () => {
     const world = running();
     const host = world.hosts[0]!;
     host.command({ kind: 'start-failed', name: db, epoch: 1, why: 'no such image' });
@@ -937,7 +940,7 @@ describe('the gate of a new holder', () => {
     ]);
   });
 
-  test('is opened after an expiry only when the fence command has run, and not when that failed', () => {
+  test('opens after an expiry only once the fence command has succeeded', () => {
     const world = running({ lease: { fence: 'command', fenceCommand: ['off'] } });
     world.hosts[0]!.isAlive = false;
     const winner = world.hosts[1]!;
@@ -951,7 +954,7 @@ describe('the gate of a new holder', () => {
     expect(winner.gate).toBe('open');
   });
 
-  /** The first has lost its power; the command of the second, which took over, is running. */
+  /** Sets up a first holder that has lost power and a second that took over and is running the fence command. */
   function fencing(hosts = 3): { world: BenchWorld; second: Bench; third: Bench } {
     const world = running({ hosts, lease: { fence: 'command', fenceCommand: ['off'] } });
     world.hosts[0]!.isAlive = false;
@@ -963,7 +966,7 @@ describe('the gate of a new holder', () => {
   const fencedBy = (host: Bench) =>
     host.effects.flatMap((effect) => (effect.kind === 'fence' ? [effect.victim] : []));
 
-  test('stays closed after a failed fence command, and the next holder has to fence the same host', () => {
+  test('stays closed after a failed fence command, and the next holder must fence the same host', () => {
     const { world, second, third } = fencing();
     second.event({ kind: 'fenced', name: db, epoch: 2, isFenced: false });
     world.runUntil(() => fencedBy(third).length > 0, 3_000);
@@ -975,7 +978,7 @@ describe('the gate of a new holder', () => {
     expect(third.gate).toBe('open');
   });
 
-  test('stays closed when the host dies during its fence command, and the next holder fences both hosts', () => {
+  test('stays closed if the host dies during its fence command, and the next holder fences both hosts', () => {
     const { world, second, third } = fencing(5);
     second.isAlive = false;
     world.runUntil(() => fencedBy(third).length > 0, 10_000);
@@ -988,7 +991,7 @@ describe('the gate of a new holder', () => {
     expect(third.gate).toBe('open');
   });
 
-  test('is opened after a restart of the guard only when the fence command has run again', () => {
+  test('opens after a guard restart only once the fence command has run again', () => {
     const { world, second } = fencing();
     second.effects.length = 0;
     second.restart({ isIntact: true });
@@ -1000,7 +1003,7 @@ describe('the gate of a new holder', () => {
     expect(second.gate).toBe('open');
   });
 
-  test('is opened when an operator takes the fence command away, whatever a hanging one reports later', () => {
+  test("opens when an operator removes the fence command, regardless of a hung command's later result", () => {
     const { world, second } = fencing();
     second.desire({ leases: [{ ...world.leases[0]!, fence: 'none', fenceCommand: [] }] });
     world.settle();
@@ -1013,7 +1016,7 @@ describe('the gate of a new holder', () => {
 });
 
 describe('locks', () => {
-  test('are taken by command, refused while held, free after their release', () => {
+  test('are acquired by command, refused while held, and available after release', () => {
     const world = running();
     const lock = leaseOf({ name: 'lock/backup', gate: null, traffic: [], candidates: [] });
     const [one, two] = world.hosts;
@@ -1034,8 +1037,8 @@ describe('locks', () => {
   });
 });
 
-describe('messages while nothing happens', () => {
-  /** Kinds of messages between hosts, with when they were sent. */
+describe('messages in the steady state', () => {
+  /** Records the kind and time of every message between hosts. */
   function listen(world: BenchWorld): { kind: string; from: string; to: string; atMs: number }[] {
     const sent: { kind: string; from: string; to: string; atMs: number }[] = [];
     world.lose = ({ from, to, message }) => {
@@ -1045,7 +1048,7 @@ describe('messages while nothing happens', () => {
     return sent;
   }
 
-  test('are renewals, the news with them and greetings, as candidates that vote wait with their own voter', () => {
+  test('consist of renewals, hints sent with them, and liveness queries, since voting candidates watch their local voter', () => {
     const world = running();
     world.run(15_000);
     const sent = listen(world);
@@ -1065,7 +1068,7 @@ describe('messages while nothing happens', () => {
     );
     const told = others.filter(({ kind }) => kind === 'learn');
     const news = told.filter(({ from, to, atMs }) => withRenewal.has(`${from} ${to} ${atMs}`));
-    // The rest answers greetings.
+    // The remaining hints are responses to liveness queries.
     expect(told.length - news.length).toBeLessThanOrEqual(greetings.length);
     expect(news.length).toBeGreaterThanOrEqual(2 * 3);
     expect(news.length).toBeLessThanOrEqual(2 * 4);
@@ -1073,7 +1076,7 @@ describe('messages while nothing happens', () => {
     expect(renewals / 20 / 4).toBeLessThan(1_000 / (400 * 0.9));
   });
 
-  test('let every voter hear of every other one, so that nobody doubts a majority that is there', () => {
+  test('keep all voters in contact, so that no host wrongly reports a lost quorum', () => {
     const world = running({ hosts: 6, voters: 5 });
     world.run(10_000);
     for (let look = 0; look < 120; look++) {
@@ -1103,7 +1106,7 @@ describe('messages while nothing happens', () => {
       'is drained, or no candidate any more',
       (index) => ({ leases: [leaseOf({ candidates: [hostId(0)], mayAcquire: index === 0 })] }),
     ],
-  ])('tell a host that %s of every voter too', (_why, change) => {
+  ])('also keep a host that %s in contact with every voter', (_why, change) => {
     const world = running({ hosts: 7, voters: 5 });
     world.hosts.forEach((host, index) => host.desire(change(index)));
     world.run(10_000);
@@ -1116,7 +1119,7 @@ describe('messages while nothing happens', () => {
     }
   });
 
-  test('show voters that ask and do not answer as silent, and a majority of them is no quorum', () => {
+  test('reveal voters that send requests but no responses as abstaining, which does not count toward a quorum', () => {
     const world = running({ hosts: 4, voters: 3 });
     const beyond = { env, generation: 0, n: 0, ttlMsMax: 5_000 };
     for (const host of world.hosts.slice(1, 3)) {
@@ -1134,7 +1137,7 @@ describe('messages while nothing happens', () => {
   });
 
   test.each([9, 16, 40])(
-    'come from a host that neither votes nor may hold: it asks for each of %i leases in turn',
+    'include round-robin queries for all %i leases from a host that is neither a voter nor a candidate',
     (count) => {
       const world = running({ hosts: 4, voters: 3 });
       const candidates = world.ids.slice(0, 3);
@@ -1157,7 +1160,7 @@ describe('messages while nothing happens', () => {
     },
   );
 
-  test('reach voters among hundreds of hosts', () => {
+  test("keep the voters' contact times even among hundreds of hosts", () => {
     const world = running({ hosts: 7, voters: 5 });
     const host = world.hosts[6]!;
     host.restart({ isIntact: false });
@@ -1171,7 +1174,7 @@ describe('messages while nothing happens', () => {
     expect(voters.every(({ isReachable }) => isReachable)).toBe(true);
   });
 
-  test('tell a host that neither votes nor may hold of a park, and of its end', () => {
+  test('tell a host that is neither a voter nor a candidate when a lease is parked and unparked', () => {
     const world = new BenchWorld({ hosts: 5, voters: 3 });
     world.leases = [
       leaseOf({ name: `planner/${env}`, gate: null, candidates: world.ids }),
@@ -1189,7 +1192,7 @@ describe('messages while nothing happens', () => {
     expect(heard()).not.toBe('parked');
   });
 
-  test('tell a host that neither votes nor may hold whether the holder goes on', () => {
+  test('tell a host that is neither a voter nor a candidate whether the holder is still renewing', () => {
     const world = new BenchWorld({ hosts: 5, voters: 3 });
     world.leases = [
       leaseOf({ name: `planner/${env}`, gate: null, candidates: world.ids }),
@@ -1208,7 +1211,7 @@ describe('messages while nothing happens', () => {
     expect(world.runUntil(() => heard() === null, 30_000)).toBeLessThan(20_000);
   });
 
-  test('of candidates that do not vote go to all voters', () => {
+  test('from non-voting candidates go to all voters', () => {
     const world = running({ hosts: 4, voters: 3 });
     world.run(5_000);
     const sent = listen(world);
@@ -1218,7 +1221,7 @@ describe('messages while nothing happens', () => {
     expect(watches.length / 3).toBeGreaterThanOrEqual(3);
   });
 
-  test('of a candidate go to the other voters when its own hears nothing of the holder, and it takes over if they say so', () => {
+  test('from a candidate go to remote voters if its local voter is cut off from the holder, so that it can take over', () => {
     const world = running();
     world.run(3_000);
     const [holder, candidate] = [hostId(0), hostId(1)];
@@ -1237,7 +1240,7 @@ describe('messages while nothing happens', () => {
     expect(world.holder()!.self).toBe(candidate);
   });
 
-  test('of a candidate go to the other voters when its own is silent', () => {
+  test('from a candidate go to remote voters while its local voter abstains', () => {
     const world = running();
     world.run(3_000);
     world.hosts[1]!.event({ kind: 'clock', what: 'suspend' });
@@ -1248,7 +1251,7 @@ describe('messages while nothing happens', () => {
   });
 });
 
-test('renewals of one host are sent together', () => {
+test('a host sends the renewals of its leases together', () => {
   const names = Array.from({ length: 20 }, (_, index) => `service/${env}/s${index}`);
   const world = new BenchWorld({ hosts: 3 });
   world.leases = names.map((name) => leaseOf({ name, candidates: world.ids }));
@@ -1265,6 +1268,6 @@ test('renewals of one host are sent together', () => {
   ).toBeGreaterThan(0);
 });
 
-test('voter configurations of the test are whole', () => {
+test("the test's voter configurations start at number 0", () => {
   expect(chosenOf([hostId(0)]).config.n).toBe(0);
 });

@@ -15,18 +15,18 @@ function bytesOf(text: string): Uint8Array {
 }
 
 describe('golden bytes of version 1', () => {
-  test('this version writes the same', () => {
+  test('match what this version writes', () => {
     expect(goldenFiles()).toEqual(golden.files);
   });
 
-  test('a log is read', () => {
+  test('decode to the sample log', () => {
     expect(decodeLog(bytesOf(golden.files.log))).toMatchObject({
       records: sampleRecords,
       damage: null,
     });
   });
 
-  test('the state of the chain is read', () => {
+  test("decode to the voter chain's state", () => {
     const state = sampleRecords.find((record) => record.kind === 'chain')?.state;
     expect(readChainState(state)).toEqual(state);
     expect(readChainState({ ...(state as object), v: 2 })).toBeNull();
@@ -34,21 +34,21 @@ describe('golden bytes of version 1', () => {
   });
 });
 
-describe('a log of another version', () => {
-  test('is read up to the first part of a newer version', () => {
+describe('a log from another version', () => {
+  test('is read up to the first frame from a newer version', () => {
     const newer = encodeBatch([], 2);
     const bytes = Uint8Array.from([...encodeBatch(sampleRecords), ...newer]);
     const goodBytes = bytes.length - newer.length;
     expect(decodeLog(bytes)).toEqual({ records: sampleRecords, damage: 'newer', goodBytes });
   });
 
-  test('is read without records of unknown kinds', () => {
+  test('is read, skipping records of unknown kinds', () => {
     const unknown = { kind: 'later', what: 1 } as unknown as (typeof sampleRecords)[0];
     const read = decodeLog(encodeBatch([...sampleRecords, unknown]));
     expect(read).toMatchObject({ records: sampleRecords, damage: null });
   });
 
-  test('is corrupt when a record makes no sense', () => {
+  test('is corrupt if a record is invalid', () => {
     const wrong = {
       kind: 'epoch',
       name: 'lock/x',

@@ -1,4 +1,7 @@
-/** A longer profile is wanted than the lease was granted under: deadlines of the deadman, and gates that are opened again, meanwhile. */
+/**
+ * Tests deadman deadlines and gate repair while the configured profile is longer than the one that the lease was
+ * granted with.
+ */
 import { expect, test } from 'vitest';
 import type { LeaseDesired } from '../../../daemon/lease/guard-api.ts';
 import type { DeadmanEntry } from '../../../daemon/guard/gates/deadman.ts';
@@ -29,7 +32,7 @@ function world(wanted: LeaseDesired['profile']) {
   return { effects, armed, acts };
 }
 
-test('a guard uses the safety margins of the profile under which the lease was granted', async () => {
+test('a guard uses the safety margins of the profile that the lease was granted with', async () => {
   const { effects, armed, acts } = world('fenced');
   effects.resumeOpen([{ name: db, untilMs: 11_000, profile: 'fast' }]);
   expect(armed.at(-1)).toEqual([{ gate: 'db', deadlineMs: 10_850 }]);
@@ -44,7 +47,7 @@ test('a guard uses the safety margins of the profile under which the lease was g
   expect(acts).toEqual(['thaw']);
 });
 
-test('work that ran before this guard is known to run, and until when', () => {
+test('a restarted guard knows the deadline of a workload that was already running', () => {
   const { effects } = world('fast');
   expect(effects.openUntilMs(db)).toBe(Infinity);
   effects.resumeOpen([{ name: db, untilMs: 11_000, profile: 'fast' }]);

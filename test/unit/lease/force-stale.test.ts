@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { BenchWorld, db } from './bench-world.ts';
 
-test('a host with a stale copy takes over only by force', () => {
+test('a host with a stale replica takes over only by force', () => {
   const world = new BenchWorld({ hosts: 3 });
   const [holder, , stale] = world.hosts;
   const [first, , last] = world.ids;
@@ -14,7 +14,7 @@ test('a host with a stale copy takes over only by force', () => {
   world.run(2_000);
   expect(world.holder()).toBe(holder);
   holder!.isAlive = false;
-  // The stale host would not get the lease by an attempt of its own.
+  // The stale host does not acquire the lease on its own.
   world.run(10_000);
   expect(world.holder()).toBeNull();
   const id = stale!.command({ kind: 'force-active', name: db, of: world.ids[0]! });
@@ -25,7 +25,7 @@ test('a host with a stale copy takes over only by force', () => {
   expect(world.holder()).toBe(stale);
 });
 
-test('a holder that was declared dead and lives is named, though nothing was heard of it for long', () => {
+test('a forced takeover names a holder that is still alive, even without recent hints from it', () => {
   const world = new BenchWorld({ hosts: 3 });
   const [holder, , other] = world.hosts;
   world.begin();
@@ -41,7 +41,7 @@ test('a holder that was declared dead and lives is named, though nothing was hea
   expect(world.holder()).toBe(holder);
 });
 
-test('a host that is neither a candidate nor has a stale copy cannot take the lease, even by force', () => {
+test('a host that is neither a candidate nor has a stale replica cannot take the lease, even by force', () => {
   const world = new BenchWorld({ hosts: 3 });
   world.leases = world.leases.map((lease) => ({ ...lease, candidates: [world.ids[0]!] }));
   world.begin();
@@ -49,18 +49,18 @@ test('a host that is neither a candidate nor has a stale copy cannot take the le
   expect(world.hosts[1]!.replies.get(id)).toMatchObject({ isOk: false, code: 'LEASE_DENIED' });
 });
 
-test('forcing a lease away from a former holder leaves it to the present one', () => {
+test('a forced takeover that names a previous holder does not displace the current one', () => {
   for (const isCut of [false, true]) {
     const world = new BenchWorld({ hosts: 3 });
     const [first, second, third] = world.hosts;
     world.begin();
     world.run(2_000);
     expect(world.holder()).toBe(first);
-    // The lease moves on, and the operator still means the first holder.
+    // The lease fails over, but the operator still names the first holder.
     world.lose = ({ from, to }) => from === first!.self || to === first!.self;
     world.run(10_000);
     expect(world.holder()).toBe(second);
-    // Others wait for its end; by force or in their turn is one here.
+    // The other hosts are waiting for the lease to expire, so a forced attempt behaves like a normal one here.
     world.leases = world.leases.map((lease) => ({ ...lease, candidates: [...world.ids] }));
     if (isCut) second!.isAlive = false;
     const id = third!.command({ kind: 'force-active', name: db, of: first!.self });

@@ -1,9 +1,12 @@
-/** Work that `onLoss: freeze` left frozen goes on when nobody else held the lease meanwhile, whatever became of attempts in between. */
+/**
+ * Tests that a workload frozen by `onLoss: freeze` resumes if no other host held the lease in between, regardless of
+ * failed attempts.
+ */
 import { describe, expect, test } from 'vitest';
 import type { Bench, Flight } from './bench-world.ts';
 import { BenchWorld } from './bench-world.ts';
 
-/** The first host ran it, was cut off, and is the only one that may have it again. */
+/** Sets up a first host that ran the workload, was partitioned, and is the only one that can reacquire the lease. */
 function frozen(): { readonly world: BenchWorld; readonly first: Bench } {
   const world = new BenchWorld({ hosts: 3, lease: { onLoss: 'freeze' } }).begin();
   world.runUntil(() => world.holder() !== null, 2_000);
@@ -17,7 +20,10 @@ function frozen(): { readonly world: BenchWorld; readonly first: Bench } {
   return { world, first: first! };
 }
 
-/** Loses the messages that `isLost` names for `forMs` from the first of them on, until the first host holds the lease again. */
+/**
+ * Drops the messages that `isLost` selects for `forMs` from the first one, and runs until the first host holds the
+ * lease again. Returns the number of attempts.
+ */
 function acquireAfter(
   { world, first }: ReturnType<typeof frozen>,
   forMs: number,
@@ -38,8 +44,8 @@ function acquireAfter(
   return new Set(ballots).size;
 }
 
-describe('frozen work', () => {
-  test("continues after an attempt that only its own host's voter granted", () => {
+describe('a frozen workload', () => {
+  test('resumes after an attempt that only the local voter granted', () => {
     const start = frozen();
     const attempts = acquireAfter(start, 1_000, ({ message }) => message.kind === 'accept');
     expect(attempts).toBe(2);
@@ -47,7 +53,7 @@ describe('frozen work', () => {
     expect(start.first.noticesOf('open').at(-1)).toMatchObject({ isResumed: true });
   });
 
-  test('continues after any number of attempts that a majority granted without the host hearing of it', () => {
+  test('resumes after any number of attempts that a majority granted but whose responses were lost', () => {
     const start = frozen();
     const attempts = acquireAfter(start, 3_000, ({ message }) => message.kind === 'accepted');
     expect(attempts).toBeGreaterThan(2);
@@ -55,7 +61,7 @@ describe('frozen work', () => {
     expect(start.first.noticesOf('open').at(-1)).toMatchObject({ isResumed: true });
   });
 
-  test('continues with what a restarted guard remembers', () => {
+  test('resumes after a guard restart with intact state', () => {
     const start = frozen();
     start.first.restart({ isIntact: true });
     start.first.event({ kind: 'daemon', isConnected: true });

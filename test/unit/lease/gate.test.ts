@@ -42,7 +42,7 @@ class Bench {
     );
   }
 
-  /** Emptied and opened under epoch 1 until 11500. */
+  /** Empties the gate and opens it in epoch 1 until time 11500. */
   opened(): this {
     this.settle('open');
     this.answer('empty');
@@ -53,7 +53,7 @@ class Bench {
 }
 
 describe('opening a gate', () => {
-  test('needs an emptied gate for this tenure, and enough time for which the holder may act', () => {
+  test('requires that it was emptied for this epoch and that enough lease time remains', () => {
     const bench = new Bench();
     expect(bench.settle('open')).toEqual(['freeze', 'clear']);
     expect(bench.settle('open')).toEqual([]);
@@ -67,21 +67,21 @@ describe('opening a gate', () => {
     expect(bench.notices()).toEqual(['open']);
   });
 
-  test('kills what came into a closed gate that was empty before', () => {
+  test('kills processes that entered the closed gate after it was emptied', () => {
     const bench = new Bench().opened();
     bench.settle('empty', 1, 0);
     bench.answer('empty');
     expect(bench.settle('open', 2, 11_500)).toEqual(['clear']);
   });
 
-  test('does not follow an answer to an earlier request', () => {
+  test('ignores the result of an earlier operation', () => {
     const bench = new Bench();
     bench.settle('open');
     expect(bench.answer('empty', bench.turn.token - 1)).toEqual([]);
     expect(bench.settle('open')).toEqual([]);
   });
 
-  test('never happens when the gate could not be emptied: there is an alarm, and another try later', () => {
+  test('fails with an alarm if the gate cannot be emptied, and is retried later', () => {
     const bench = new Bench('stop', 'panic');
     bench.settle('open');
     bench.answer('populated');
@@ -92,7 +92,7 @@ describe('opening a gate', () => {
     expect(bench.settle('open', 1, 20_000)).toEqual(['freeze', 'clear']);
   });
 
-  test('is undone at once when the time of the holder has ended meanwhile', () => {
+  test('is reverted immediately if the lease has expired in the meantime', () => {
     const bench = new Bench();
     bench.settle('open');
     bench.answer('empty');
@@ -102,8 +102,8 @@ describe('opening a gate', () => {
   });
 });
 
-describe('when the time of a holder runs out', () => {
-  test('with onLoss: stop the work is frozen, killed, and fenced when the gate is not empty in time', () => {
+describe('when a lease expires', () => {
+  test('with onLoss: stop, the workload is frozen and killed, and the host is fenced if the gate is not empty in time', () => {
     const bench = new Bench('stop', 'panic').opened();
     bench.nowMs = 11_199;
     expect(bench.settle('open')).toEqual([]);
@@ -119,7 +119,7 @@ describe('when the time of a holder runs out', () => {
     expect(bench.settle('open')).toEqual([]);
   });
 
-  test('with onLoss: stop a renewal between freeze and kill thaws the work', () => {
+  test('with onLoss: stop, a renewal between the freeze and the kill thaws the workload', () => {
     const bench = new Bench().opened();
     bench.nowMs = 11_250;
     bench.settle('open');
@@ -132,7 +132,7 @@ describe('when the time of a holder runs out', () => {
     });
   });
 
-  test('with onLoss: freeze the work goes on later if no other host held the lease, and is killed otherwise', () => {
+  test('with onLoss: freeze, the workload resumes later if no other host held the lease, and is killed otherwise', () => {
     for (const isResumable of [true, false]) {
       const bench = new Bench('freeze').opened();
       bench.nowMs = 11_300;
@@ -146,7 +146,7 @@ describe('when the time of a holder runs out', () => {
     }
   });
 
-  test('with onLoss: keep the work runs on with an alarm, until the gate has to be empty', () => {
+  test('with onLoss: keep, the workload keeps running with an alarm until the gate must be emptied', () => {
     const bench = new Bench('keep').opened();
     bench.nowMs = 11_500;
     expect(bench.settle('closed', 1, 0)).toEqual([]);
@@ -154,7 +154,7 @@ describe('when the time of a holder runs out', () => {
     expect(bench.settle('empty', 1, 0)).toEqual(['freeze', 'clear']);
   });
 
-  test('after everything stood still the kill still has its time before the host panics', () => {
+  test('after a system-wide stall, the kill still gets its time before the host panics', () => {
     const bench = new Bench('stop', 'panic').opened();
     bench.nowMs = 20_000;
     expect(bench.settle('closed', 1, 0)).toEqual(['freeze', 'clear']);
@@ -167,7 +167,7 @@ describe('when the time of a holder runs out', () => {
     expect(bench.gate.isSafe(bench.nowMs)).toBe(true);
   });
 
-  test('with onLoss: freeze the freeze has its time after a stall too, and no longer when it came in time', () => {
+  test('with onLoss: freeze, a freeze gets extra time after a stall, but not when it started on time', () => {
     const late = new Bench('freeze', 'panic').opened();
     late.nowMs = 20_000;
     expect(late.settle('closed', 1, 0)).toEqual(['freeze']);
@@ -183,7 +183,7 @@ describe('when the time of a holder runs out', () => {
     expect(inTime.settle('open')).toEqual(['panic']);
   });
 
-  test('a guard that was killed and comes back late has its time again for what it repeats', () => {
+  test('a guard that restarts late gets the full time for the operation that it repeats', () => {
     for (const onLoss of ['stop', 'freeze'] as const) {
       const before = new Bench(onLoss, 'panic').opened();
       before.nowMs = 11_400;
@@ -216,7 +216,7 @@ test('a parked gate has no deadline', () => {
   expect(bench.gate.nextMs()).toBe(Infinity);
 });
 
-test('after a restart the guard repeats its open requests, and writes the lease file again', () => {
+test('after a restart, the guard repeats pending gate operations and rewrites the lease file', () => {
   const bench = new Bench().opened();
   const after = new Bench();
   after.gate.resume(bench.gate.volatile());
@@ -236,7 +236,7 @@ test('after a restart the guard repeats its open requests, and writes the lease 
   expect(closing.settle('open')).toEqual(['freeze']);
 });
 
-describe('a guard that was killed while it opened a gate', () => {
+describe('a guard that was killed while opening a gate', () => {
   const resumed = (nowMs: number): Bench => {
     const bench = new Bench();
     bench.settle('open');
@@ -248,27 +248,27 @@ describe('a guard that was killed while it opened a gate', () => {
     return after;
   };
 
-  test('opens it when it is back in time, once', () => {
+  test('opens it once if it restarts in time', () => {
     const bench = resumed(10_500);
     expect(bench.settle('open')).toEqual(['thaw']);
     expect(bench.settle('open')).toEqual([]);
   });
 
-  test('opens nothing for a moment when its time is over, whatever is to become of the lease', () => {
+  test('never opens it, even briefly, if the lease has expired', () => {
     expect(resumed(11_300).settle('open')).toEqual(['freeze']);
     expect(resumed(14_000).settle('closed', 1, 11_500)).toEqual(['freeze', 'clear']);
     expect(resumed(14_000).settle('empty', 0, 0)).toEqual(['freeze', 'clear']);
-    // Somebody else had it meanwhile, or had it not.
+    // Another host held the lease in between in the first case, but not in the second.
     expect(resumed(14_000).settle('open', 3, 15_500)).toEqual(['freeze', 'clear']);
     expect(resumed(14_000).settle('open', 3, 15_500, true)).toEqual(['thaw']);
   });
 
-  test('opens it when the lease was parked', () => {
+  test('opens it if the lease was parked', () => {
     expect(resumed(14_000).settle('parked', 1, 0)).toEqual(['thaw']);
   });
 });
 
-test('a lease without a gate changes its state at once', () => {
+test('a lease without a gate changes state immediately', () => {
   const bench = new Bench();
   Object.assign(bench.gate, { hasGate: false, hasTraffic: false });
   bench.settle('empty', 0, 0);

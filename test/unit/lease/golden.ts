@@ -1,7 +1,6 @@
 /**
- * Output of this version: durable records, and frames of one message each on new connections, with a renewal as it looks when
- * all was said before. Run this file to print it; a new version's fixture is kept beside the old ones in
- * `test/fixtures/golden/`.
+ * Generates this version's encodings: durable records, one frame per message kind on a new connection, and a repeated
+ * renewal. Run this file to print them. Add a new version's fixture next to the old ones in `test/fixtures/golden/`.
  */
 import { hex } from '../../../crdt/ids.ts';
 import { FrameEncoder } from '../../../daemon/lease/wire/codec.ts';
