@@ -1,4 +1,4 @@
-/** The small parts of the guard's process that need no kernel. */
+/** Tests the small components of the guard process that do not need cgroups. */
 import {
   existsSync,
   mkdirSync,
@@ -53,7 +53,7 @@ describe('clocks', () => {
     raw.wall += ms;
   };
 
-  test('that advance alike have not jumped, however much time has passed', () => {
+  test('report no jump while they advance together, however much time passes', () => {
     const c = clocks();
     for (const ms of [1, 20, 10_000, 3_600_000]) {
       pass(ms);
@@ -61,7 +61,7 @@ describe('clocks', () => {
     }
   });
 
-  test('show that the host slept when the boot clock gained more than half a second', () => {
+  test('detect a suspend when the boot clock gains more than half a second', () => {
     const c = clocks();
     pass(20);
     raw.boot += 400;
@@ -74,7 +74,7 @@ describe('clocks', () => {
     expect(c.jump()).toBeNull();
   });
 
-  test('report a wall clock that was set once, in both directions', () => {
+  test('report a wall clock step once, in either direction', () => {
     const c = clocks();
     for (const step of [3_600_000, -7_200_000, 600]) {
       pass(20);
@@ -85,7 +85,7 @@ describe('clocks', () => {
     }
   });
 
-  test('never go back, and time asleep counts against the holder', () => {
+  test('never go backward, and count suspended time against the holder', () => {
     const c = clocks();
     const before = c.now();
     raw.boot += 5_000;
@@ -97,7 +97,7 @@ describe('clocks', () => {
     expect(c.now()).toEqual(slept);
   });
 
-  test('count from the boot of the kernel', () => {
+  test("count from the kernel's boot", () => {
     const now = new Clocks().now();
     expect(now.authorityMs).toBeGreaterThanOrEqual(now.monoMs);
     expect(now.authorityMs - now.monoMs).toBeLessThan(24 * 3_600_000);
@@ -105,7 +105,7 @@ describe('clocks', () => {
 });
 
 describe('lines', () => {
-  test('arrive whole, whatever the pieces are', () => {
+  test('are reassembled regardless of chunk size', () => {
     const text = 'one\ntwo two\n\n{"a":"ü"}\n';
     for (const size of [1, 2, 3, 7, 100]) {
       const splitter = new LineSplitter(64);
@@ -118,7 +118,7 @@ describe('lines', () => {
     }
   });
 
-  test('without an end are refused', () => {
+  test('are rejected when they exceed the length limit', () => {
     const splitter = new LineSplitter(8);
     expect(splitter.push(Buffer.from('12345678'))).toEqual([]);
     expect(splitter.push(Buffer.from('9'))).toBeNull();
@@ -135,7 +135,7 @@ describe('state on tmpfs', () => {
     return value;
   };
 
-  test('is found again as it was last written', () => {
+  test('is recovered as it was last written', () => {
     const store = new VolatileStore(dir, slotBytes);
     expect(store.read()).toBeNull();
     for (const n of [1, 2, 3]) store.write({ n, text: 'x'.repeat(n * 1_000) });
@@ -148,7 +148,7 @@ describe('state on tmpfs', () => {
     expect(found()).toEqual({ n: 4 });
   });
 
-  test('has the former version when a write was torn at any place', () => {
+  test('falls back to the previous version after a write is torn at any byte', () => {
     const store = new VolatileStore(dir, slotBytes);
     store.write({ n: 1 });
     store.write({ n: 2, text: 'x'.repeat(300) });
@@ -165,7 +165,7 @@ describe('state on tmpfs', () => {
     }
   });
 
-  test('counts as lost when both versions are damaged', () => {
+  test('counts as lost when both slots are corrupt', () => {
     const store = new VolatileStore(dir, slotBytes);
     store.write({ n: 1 });
     store.write({ n: 2 });
@@ -182,7 +182,7 @@ describe('the durable log', () => {
     owner,
   });
 
-  test('keeps the last record of each key, in an order that can be applied', async () => {
+  test('keeps the last record for each key, in a valid replay order', async () => {
     const log = new DurableLog(dir, quietLog);
     let done = 0;
     for (const n of [1, 2, 3]) {
@@ -198,7 +198,7 @@ describe('the durable log', () => {
     ]);
   });
 
-  test('writes records together that come while the disk is busy', async () => {
+  test('batches records that arrive while the disk is busy', async () => {
     const log = new DurableLog(dir, quietLog);
     let done = 0;
     for (let n = 1; n <= 100; n += 1) log.append([epoch('a', n)], () => (done += 1));
@@ -207,10 +207,10 @@ describe('the durable log', () => {
     await log.close();
   });
 
-  test('does not grow while the mark beside it cannot be written', async () => {
+  test('does not grow while its marker file cannot be written', async () => {
     let tries = 0;
     const log = new DurableLog(dir, { ...quietLog, error: () => (tries += 1) });
-    // No file can take the place of a directory.
+    // A nonempty directory at the marker's path makes the write fail.
     mkdirSync(join(dir, 'link.json', 'x'), { recursive: true });
     let done = 0;
     log.append([{ kind: 'chosen', chosen: firstConfig('e', host) }], () => (done += 1));
@@ -224,7 +224,7 @@ describe('the durable log', () => {
     await log.close();
   });
 
-  test('is rewritten when it has grown', async () => {
+  test('is compacted when it has grown', async () => {
     const log = new DurableLog(dir, quietLog);
     let done = 0;
     const many = Array.from({ length: 4_000 }, (_, n) => epoch('a', n));
@@ -238,7 +238,7 @@ describe('the durable log', () => {
     expect(new DurableLog(dir, quietLog).records()).toEqual([epoch('a', 3_999)]);
   });
 
-  describe('after it has lost', () => {
+  describe('detecting lost records', () => {
     const link = (n: number, ttlMsMax = 5_000): DurableRecord => {
       const { config } = firstConfig('prod', owner.host);
       const electorate = n === 0 ? [] : [owner.host];
@@ -265,7 +265,7 @@ describe('the durable log', () => {
     const found = () => new DurableLog(dir, quietLog).records();
     const lost = { kind: 'forgotten', isOn: true } as const;
 
-    test('its middle says so at every start, with the newest link that it had', async () => {
+    test('reports corruption in the middle at every start, with the newest configuration that it had', async () => {
       await written([link(0)]);
       await written([link(1, 15_000)]);
       const end = statSync(join(dir, 'log')).size;
@@ -280,7 +280,7 @@ describe('the durable log', () => {
       expect(found()).toEqual([link(3)]);
     });
 
-    test('everything says so, also when it was put back from an earlier time', async () => {
+    test('reports a deleted log, and one restored from an earlier time', async () => {
       await written([link(0)]);
       const early = readFileSync(join(dir, 'log'));
       await written([link(1)]);
@@ -291,7 +291,7 @@ describe('the durable log', () => {
       expect(found()).toEqual([{ ...lost, beyond }]);
     });
 
-    test('everything and its mark does not even know the link', async () => {
+    test('reports an unknown configuration if the marker file is lost too', async () => {
       await written([link(0)]);
       await written([link(1)]);
       flip(40);
@@ -299,7 +299,7 @@ describe('the durable log', () => {
       expect(found()).toEqual([{ ...lost, beyond: null }]);
     });
 
-    test('nothing says nothing: a cut tail was never promised, and older logs have no marks', async () => {
+    test('reports no loss for a truncated tail, which was never acknowledged, or for an older log without a marker', async () => {
       await written([link(0)]);
       await written([link(1)]);
       rmSync(join(dir, 'link.json'));
@@ -309,12 +309,12 @@ describe('the durable log', () => {
     });
   });
 
-  test('remembers the leases that the daemon wants, and the boot', async () => {
+  test('stores the desired state and the boot id', async () => {
     const file = new DesiredFile(dir);
     expect(file.read(quietLog)).toBeNull();
     const desired = desiredOf();
     file.keep({ ...desired, isFounder: true }, quietLog);
-    // Only the newest counts, and nobody waits.
+    // The write is asynchronous, and only the newest state is kept.
     expect(existsSync(join(dir, 'desired.json'))).toBe(false);
     file.keep(desired, quietLog);
     await file.settled();
@@ -326,13 +326,13 @@ describe('the durable log', () => {
     ]);
   });
 
-  test('writes wanted leases again that could not be written, and reports only the first failure', async () => {
+  test('retries a failed write of the desired state, and reports only the first failure', async () => {
     const file = new DesiredFile(dir);
     const errors: string[] = [];
     const log = { ...quietLog, error: (event: string) => errors.push(event) };
     mkdirSync(join(dir, 'desired.json.tmp'));
     file.keep({ v: 1 } as never, log);
-    // Said while the disk is still busy with the one before.
+    // This state arrives while the previous write is still in progress.
     file.keep({ v: 2 } as never, log);
     await file.settled();
     file.keepAgain(log);
@@ -344,7 +344,7 @@ describe('the durable log', () => {
     expect(readFileSync(join(dir, 'desired.json'), 'utf8')).toBe('{"v":2}');
   });
 
-  test('keeps the second of two lists of wanted leases that come at once', async () => {
+  test('keeps the later of two desired states that arrive together', async () => {
     const file = new DesiredFile(dir);
     file.keep({ v: 1 } as never, quietLog);
     await file.settled();
@@ -354,7 +354,7 @@ describe('the durable log', () => {
     expect(readFileSync(join(dir, 'desired.json'), 'utf8')).toBe('{"v":2}');
   });
 
-  test('sets a damaged list of wanted leases aside', () => {
+  test('quarantines a corrupt desired state file', () => {
     writeFileSync(join(dir, 'desired.json'), '{"v');
     expect(new DesiredFile(dir).read(quietLog)).toBeNull();
     expect(readdirSync(dir)).toContain('desired.json.damaged-1');
@@ -380,7 +380,7 @@ test('a lease directory changes its epoch only when the lease becomes active', (
   expect(read('epoch')).toBe('4\n');
 });
 
-test('leases that nobody wants any more are known until they were fenced', () => {
+test('removed leases are remembered, up to a limit, so that they can be fenced', () => {
   const lease = (name: string): LeaseDesired =>
     ({ name, gate: 'g-1', traffic: [], fence: 'none', fenceCommand: [], onLoss: 'stop' }) as never;
   const table = new LeaseTable();
@@ -397,7 +397,7 @@ test('leases that nobody wants any more are known until they were fenced', () =>
   expect(table.get('a')).toBeNull();
 });
 
-test('a gate with processes inside stays with its lease, though the daemon names none any more', () => {
+test('a gate with processes stays with its lease even after the daemon drops it', () => {
   const table = new LeaseTable();
   table.setDesired(desiredOf({ leases: [leaseOf({ gate: 'g-1' })] }));
   const gateOf = (gate: string | null, isPopulated: boolean) =>
@@ -409,14 +409,14 @@ test('a gate with processes inside stays with its lease, though the daemon names
   ]);
 });
 
-test("a gate's name cannot lead to another directory", () => {
+test('a gate name cannot be used for path traversal', () => {
   expect(isGateName('trellis-x-0a0a0a0a-web-010203')).toBe(true);
   for (const bad of ['', '..', '../x', 'a/b', 'A', '-a', 'a'.repeat(81), null]) {
     expect(isGateName(bad)).toBe(false);
   }
 });
 
-test('a guard may make its host panic only when the operator allows it', () => {
+test('a guard can panic its host only if the operator allows it', () => {
   const path = join(dir, 'sysrq');
   fenceByPanic(null, quietLog);
   expect(readdirSync(dir)).toEqual([]);
@@ -424,7 +424,7 @@ test('a guard may make its host panic only when the operator allows it', () => {
   expect(readFileSync(path, 'utf8')).toBe('b');
 });
 
-test('a fence command runs without a shell, and is told which host to fence', async () => {
+test('a fence command runs without a shell and is told which host to fence', async () => {
   const about = { name: 'service/p/a', victim: host, victimName: 'h1' };
   const out = join(dir, 'out');
   const run = (...command: string[]): Promise<string | null> => runFenceCommand(command, about);
@@ -438,7 +438,7 @@ test('a fence command runs without a shell, and is told which host to fence', as
   expect(await run()).toBe('no fence command is set');
 });
 
-test('the log of the guard has a limit', () => {
+test("the guard's log is limited in size and rate", () => {
   let nowMs = 0;
   const log = createGuardLog(() => nowMs);
   log.toFile(join(dir, 'guard.log'));
@@ -454,7 +454,7 @@ test('the log of the guard has a limit', () => {
   expect(lines() - before).toBeLessThan(30);
 });
 
-test('the arguments of the guard are checked', () => {
+test('the guard validates its arguments', () => {
   const ok = readSettings(['--state', '/s', '--run', '/r', '--listen', '[::1]:7']);
   expect(ok).toMatchObject({
     stateDir: '/s',

@@ -1,4 +1,4 @@
-/** A guard starts in the same way wherever it is started from. */
+/** Tests that every launcher starts the guard with the same settings. */
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
@@ -8,7 +8,7 @@ import { guardMallocSettings, guardNodeFlags } from '../../../daemon/lease/guard
 const root = path.join(import.meta.dirname, '../../..');
 const textOf = (file: string): string => readFileSync(path.join(root, 'bootstrap', file), 'utf8');
 
-test('this Node knows every flag that guards are started with', () => {
+test('this Node.js version supports every flag that guards are started with', () => {
   const out = execFileSync(process.execPath, [...guardNodeFlags, '-p', '6 * 7']);
   expect(out.toString()).toBe('42\n');
 });

@@ -1,4 +1,4 @@
-/** The history of a lease outlives the guard that saw it. */
+/** Tests that lease history survives a guard restart. */
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -36,8 +36,8 @@ function sourceOf(changes: number, histories: Record<string, LeaseHistory[]>): H
   return { changes, leases: () => leases };
 }
 
-describe('the history of leases', () => {
-  test('comes back after a restart, with its times', async () => {
+describe('the lease history', () => {
+  test('is restored after a restart, with its timestamps', async () => {
     const file = new HistoryFile(dir, quietLog);
     await file.keep(life, sourceOf(2, { [db]: entries(2) }), 0);
     const again = new HistoryFile(dir, quietLog).read(life, now, wallMs + 500);
@@ -48,14 +48,14 @@ describe('the history of leases', () => {
     ]);
   });
 
-  test('is written down by a guard that ends, and not when nothing is new', async () => {
+  test('is written when the guard exits, but only if it has changed', async () => {
     const file = new HistoryFile(dir, quietLog);
     await file.keep(life, sourceOf(1, { [db]: entries(1) }), 0);
     writeFileSync(path(), 'untouched');
     await file.keep(life, sourceOf(1, { [db]: entries(1) }), 1_000);
     await file.settle(life, sourceOf(1, { [db]: entries(1) }), 2_000);
     expect(readFileSync(path(), 'utf8')).toBe('untouched');
-    // Also when the write before it is still under way.
+    // The final write also succeeds while a previous one is in progress.
     const before = file.keep(life, sourceOf(2, { [db]: entries(2) }), 3_000);
     await file.settle(life, sourceOf(3, { [db]: entries(3) }), 3_000);
     await before;
@@ -66,12 +66,12 @@ describe('the history of leases', () => {
     ['environment', { ...life, env: 'stage' }],
     ['cluster', { ...life, clusterId: 'd'.repeat(32) }],
     ['host', { ...life, self: hostId(1) }],
-  ])('of another %s is ignored', async (_what, other) => {
+  ])('from another %s is ignored', async (_what, other) => {
     await new HistoryFile(dir, quietLog).keep(life, sourceOf(1, { [db]: entries(1) }), 0);
     expect(new HistoryFile(dir, quietLog).read(other, now, wallMs).size).toBe(0);
   });
 
-  test('is bounded, however many leases and entries there are', async () => {
+  test('is bounded in size regardless of the number of leases and entries', async () => {
     const file = new HistoryFile(dir, quietLog);
     const many = Object.fromEntries(
       Array.from({ length: 4_000 }, (_, at) => [`service/prod/s${at}`, entries(32)] as const),
@@ -94,7 +94,7 @@ describe('the history of leases', () => {
       'with a strange entry',
       JSON.stringify({ v: 1, ...life, leases: [{ name: db, history: [{ epoch: -1 }] }] }),
     ],
-  ])('that is %s is ignored and replaced', async (_what, text) => {
+  ])('is ignored and replaced if its file is invalid: %s', async (_what, text) => {
     writeFileSync(path(), text);
     const file = new HistoryFile(dir, quietLog);
     expect(file.read(life, now, wallMs).size).toBe(0);
@@ -102,7 +102,7 @@ describe('the history of leases', () => {
     expect(new HistoryFile(dir, quietLog).read(life, now, wallMs).get(db)).toHaveLength(1);
   });
 
-  test('that cannot be written does no harm, and is tried again a minute later', async () => {
+  test('retries a failed write after a minute, without other effects', async () => {
     const missing = join(dir, 'missing');
     const file = new HistoryFile(missing, quietLog);
     const source = sourceOf(1, { [db]: entries(1) });
@@ -116,8 +116,8 @@ describe('the history of leases', () => {
   });
 });
 
-describe('a guard that remembers', () => {
-  test('goes on with the history, and does not repeat what it heard of before', () => {
+describe('a guard with a saved history', () => {
+  test('continues the history without duplicating known entries', () => {
     const world = new BenchWorld({ hosts: 3 }).begin();
     world.runUntil(() => world.holder() !== null, 2_000);
     world.run(10_000);

@@ -1,9 +1,9 @@
-/** Work that may go on without its lease (`onLoss: keep`), and a guard that has lost its memory of it. */
+/** Tests workloads that may run without their lease (`onLoss: keep`), including after the guard has lost its state. */
 import { expect, test } from 'vitest';
 import { leaseStatus } from '../../../daemon/lease/status.ts';
 import { BenchWorld } from './bench-world.ts';
 
-test('work with onLoss: keep ends when another host has the lease, although its guard has forgotten the work', () => {
+test('a workload with onLoss: keep is killed once another host has the lease, even if its guard lost its state', () => {
   const world = new BenchWorld({ hosts: 3, lease: { onLoss: 'keep' } }).begin();
   world.runUntil(() => world.holder() !== null, 5_000);
   const [first, second] = world.hosts;
@@ -20,7 +20,7 @@ test('work with onLoss: keep ends when another host has the lease, although its 
   expect(world.holder()).toBe(second);
 });
 
-test('work with onLoss: keep is reported under the epoch that it had, even if another host has a newer one', () => {
+test('a workload with onLoss: keep is reported with its old epoch, even if another host has a newer one', () => {
   const statusOf = (onLoss: string, state: string) =>
     leaseStatus({
       isHolding: false,

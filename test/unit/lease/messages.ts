@@ -1,4 +1,4 @@
-/** One message of every kind, with every field set to something that can be told from its neighbours. */
+/** One sample message of every kind, with a distinguishable value in each field. */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { DurableRecord } from '../../../daemon/lease/core-api.ts';
 import type { Message } from '../../../daemon/lease/wire/messages.ts';

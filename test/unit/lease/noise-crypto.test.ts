@@ -1,4 +1,4 @@
-/** The guard's ciphers against the ones that Noise brings. */
+/** Compares the guard's crypto primitives with those of the Noise library. */
 import { randomBytes } from 'node:crypto';
 import { pureJsCrypto } from '@libp2p/noise';
 import { describe, expect, test } from 'vitest';
@@ -7,18 +7,21 @@ import { noiseCrypto } from '../../../daemon/guard/mesh/noise-crypto.ts';
 const bytesOf = (given: Uint8Array | { subarray(): Uint8Array }): Uint8Array =>
   Uint8Array.from(given.subarray());
 
-describe('the ciphers of a guard', () => {
-  test.each([0, 1, 16, 1_199, 1_200, 65_519])('seal %i bytes as other programs do', (length) => {
-    const [key, nonce, ad] = [randomBytes(32), randomBytes(12), randomBytes(32)];
-    const text = randomBytes(length);
-    const sealed = bytesOf(noiseCrypto.chaCha20Poly1305Encrypt(text, nonce, ad, key));
-    const theirs = pureJsCrypto.chaCha20Poly1305Encrypt(text, nonce, ad, key);
-    expect(sealed).toEqual(bytesOf(theirs));
-    const opened = noiseCrypto.chaCha20Poly1305Decrypt(sealed, nonce, ad, key);
-    expect(bytesOf(opened)).toEqual(Uint8Array.from(text));
-  });
+describe("the guard's crypto primitives", () => {
+  test.each([0, 1, 16, 1_199, 1_200, 65_519])(
+    'encrypt %i bytes exactly like the Noise library',
+    (length) => {
+      const [key, nonce, ad] = [randomBytes(32), randomBytes(12), randomBytes(32)];
+      const text = randomBytes(length);
+      const sealed = bytesOf(noiseCrypto.chaCha20Poly1305Encrypt(text, nonce, ad, key));
+      const theirs = pureJsCrypto.chaCha20Poly1305Encrypt(text, nonce, ad, key);
+      expect(sealed).toEqual(bytesOf(theirs));
+      const opened = noiseCrypto.chaCha20Poly1305Decrypt(sealed, nonce, ad, key);
+      expect(bytesOf(opened)).toEqual(Uint8Array.from(text));
+    },
+  );
 
-  test('open nothing that was changed, cut, or sealed for another purpose', () => {
+  test('reject ciphertext that was modified, truncated, or has different associated data', () => {
     const [key, nonce, ad] = [randomBytes(32), randomBytes(12), randomBytes(32)];
     const sealed = bytesOf(noiseCrypto.chaCha20Poly1305Encrypt(randomBytes(40), nonce, ad, key));
     const changed = sealed.with(3, (sealed[3] ?? 0) ^ 1);

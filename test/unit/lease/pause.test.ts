@@ -25,7 +25,7 @@ const gateActs = (): string[] =>
   holder.effects.flatMap((effect) => (effect.kind === 'gate' ? [effect.act] : []));
 
 describe('a pause', () => {
-  test('freezes the work, and a resume in time confirms that it stood still until then', () => {
+  test('freezes the workload, and a timely resume confirms that it stayed frozen', () => {
     const { epoch } = holder.lease();
     expect(holder.replies.get(pause())).toMatchObject({ isOk: true, epoch });
     expect(holder.gate).toBe('frozen');
@@ -33,12 +33,12 @@ describe('a pause', () => {
     world.run(300);
     expect(resume()).toMatchObject({ isOk: true });
     expect(holder.gate).toBe('open');
-    // Nobody had to look again: it is the same tenure, and nothing was closed.
+    // No further notices are sent, because the epoch is unchanged and the gate never closed.
     expect(holder.noticesOf('closed')).toEqual([]);
     expect(holder.noticesOf('open')).toHaveLength(1);
   });
 
-  test('ends by itself, whatever becomes of the program that asked for it', () => {
+  test('ends automatically, even if the client that requested it disconnects', () => {
     pause();
     holder.event({ kind: 'daemon', isConnected: false });
     world.run(499);
@@ -48,7 +48,7 @@ describe('a pause', () => {
     expect(resume()).toMatchObject({ isOk: false, code: 'LEASE_BUSY' });
   });
 
-  test('does not keep the lease from being renewed', () => {
+  test('does not prevent the lease from being renewed', () => {
     const { epoch } = holder.lease();
     pause(1_000);
     world.run(1_500);
@@ -58,7 +58,7 @@ describe('a pause', () => {
     expect(holder.lease().epoch).toBe(epoch);
   });
 
-  test('never lasts longer than the holder may act: paused work is then killed like running work', () => {
+  test('never outlasts the lease, and a paused workload is killed like a running one', () => {
     world.lose = () => true;
     world.run(900);
     pause(1_000);
@@ -75,18 +75,18 @@ describe('a pause', () => {
     expect(holder.gate).toBe('frozen');
   });
 
-  test('is not ended by a resume that comes after that time', () => {
+  test('is not thawed by a resume that arrives after the lease has expired', () => {
     world.lose = () => true;
     world.run(900);
     pause(1_000);
     holder.effects.length = 0;
-    // Nothing of the guard ran meanwhile.
+    // The guard is stalled for this whole time.
     world.nowMs += 2_000;
     resume();
     expect(gateActs()).not.toContain('thaw');
   });
 
-  test('is refused where no work is active, and twice within two seconds', () => {
+  test('is refused without an active workload, with an invalid duration, and twice within two seconds', () => {
     const other = world.hosts[1]!;
     const id = other.command({ kind: 'pause', name: db, maxMs: 500 });
     expect(other.replies.get(id)).toMatchObject({ isOk: false, code: 'LEASE_NOT_HELD' });
@@ -101,7 +101,7 @@ describe('a pause', () => {
     expect(holder.replies.get(pause())).toMatchObject({ isOk: true });
   });
 
-  test('that the kernel does not carry out in time is refused and taken back', () => {
+  test('fails and is reverted if the kernel does not freeze the workload in time', () => {
     holder.isGateHeld = true;
     const id = pause(200);
     expect(holder.replies.get(id)).toBeUndefined();
@@ -115,7 +115,7 @@ describe('a pause', () => {
     expect(holder.lease()).toMatchObject({ state: 'active', gate: 'open' });
   });
 
-  test('is over after a restart of the guard, which opens the gates of held leases again', () => {
+  test('ends with a guard restart, which reopens the gates of held leases', () => {
     const { epoch } = holder.lease();
     pause();
     holder.restart({ isIntact: true });
@@ -136,7 +136,7 @@ describe('a pause', () => {
     expect(holder.lease().state).toBe('active');
   });
 
-  test('goes on during a park, and ends', () => {
+  test('still ends on time when the lease is parked', () => {
     pause(1_000);
     const parked = holder.command({ kind: 'park', name: db });
     world.settle();

@@ -1,4 +1,4 @@
-/** A lease whose profile is changed while it is held: it goes on, under the margins of what was granted. */
+/** Tests changing the profile of a held lease, which continues with the margins that it was granted with. */
 import { expect, test } from 'vitest';
 import { profiles } from '../../../daemon/lease/profiles.ts';
 import { BenchWorld, db } from './bench-world.ts';
@@ -26,9 +26,9 @@ test.each([
   ['fast', 'fenced'],
   ['fenced', 'fast'],
 ] as const)(
-  'a lease that changes from %s to %s is renewed at once, and its work never stands still',
+  'a lease that changes from %s to %s is renewed immediately, and its workload is never frozen',
   (from, to) => {
-    // At any moment between two renewals.
+    // Try the change at different points between two renewals.
     for (let afterMs = 0; afterMs < 4_000; afterMs += 130) {
       const { world, host } = held(from);
       world.run(afterMs);
@@ -43,7 +43,7 @@ test.each([
   },
 );
 
-test('until a renewal has come through, the margins of the granted profile count', () => {
+test('the margins of the granted profile apply until a renewal succeeds', () => {
   const { world, host } = held('fast');
   world.run(1_000);
   world.lose = ({ from }) => from === host.self;
@@ -59,12 +59,12 @@ test('until a renewal has come through, the margins of the granted profile count
   world.runUntil(() => host.lease().state === 'active', 200);
 });
 
-test('a lease that changes its profile is renewed as often as the shorter one needs', () => {
+test('a lease that changes its profile is renewed as often as the shorter profile requires', () => {
   for (let afterMs = 1_000; afterMs < 1_400; afterMs += 20) {
     const { world, host } = held('fast');
     world.run(afterMs);
     const changedMs = world.nowMs;
-    // The first renewal is lost, and the longer profile would send it again only after a second.
+    // The first renewal is lost, and the longer profile would retransmit it only after a second.
     world.lose = ({ from }) => from === host.self && world.nowMs < changedMs + 50;
     change(world, 'fenced');
     world.run(10_000);

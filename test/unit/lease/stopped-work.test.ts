@@ -10,7 +10,7 @@ import { quietLog } from '../../conformance/lease/scratch-gates.ts';
 
 const [h1, h2, h3] = ['1', '2', '3'].map((digit) => digit.repeat(32)) as [HostId, HostId, HostId];
 const db = 'service/prod/db';
-/** Answers that are on their way have arrived. */
+/** Waits until pending replies have been delivered. */
 const nextTurn = (): Promise<void> => new Promise((done) => setImmediate(done));
 
 let dir: string;
@@ -19,16 +19,16 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(dir, { recursive: true, force: true }));
 
-/** A guard of h1 that holds db; what it asks of its core is done at once. */
+/** Simulates the guard on h1, which holds db. Its lease core completes commands immediately. */
 class Holder {
   nowMs = 0;
   state = 'active';
-  /** The core acts on a command only after this; null: at once. */
+  /** If set, the core waits for this promise before it runs a command. */
   answering: Promise<void> | null = null;
   readonly asked: string[] = [];
   said = 0;
   isReplicated = false;
-  /** The holder of another lease, as this host's vote knows it. */
+  /** The holder of another lease, as seen by this host's voter. */
   other: LeaseStatus['holder'] = null;
   readonly heardMs = new Map<HostId, number>();
   readonly work: StoppedWork;
@@ -56,7 +56,7 @@ class Holder {
     for (const host of hosts) this.heardMs.set(host, this.nowMs);
   }
 
-  /** Once all answers have arrived that are on their way. */
+  /** Resumes parked leases after all pending replies have been delivered. */
   async takeUp(): Promise<void> {
     await nextTurn();
     await this.work.takeUp();
@@ -86,12 +86,12 @@ class Holder {
 
 describe('a holder whose voters are stopped', () => {
   test.each([0, 4_000, 6_000, 8_100, 60_000])(
-    'parks when the second one, %i ms after the first, takes the majority with it, and goes on later',
+    'parks when a second voter stops %i ms after the first and the quorum is lost, and resumes later',
     async (laterMs) => {
       const holder = new Holder([h1, h2, h3]);
       holder.work.onStopping(h2);
       expect(holder.asked).toEqual([]);
-      // Host h2 stays for a moment, for those who need it.
+      // Host h2 stays up briefly for holders that need its vote.
       holder.nowMs = 1_300;
       holder.hear(h2, h3);
       holder.nowMs = Math.max(laterMs, 1_300);
@@ -118,7 +118,7 @@ describe('a holder whose voters are stopped', () => {
     });
   });
 
-  test('counts a voter again that was only replaced', () => {
+  test('counts a voter again after it has restarted', () => {
     const holder = new Holder([h1, h2, h3]);
     holder.work.onStopping(h2);
     holder.nowMs = 6_000;
@@ -134,13 +134,13 @@ describe('a holder whose voters are stopped', () => {
     holder.work.onAccepted(h2);
     holder.work.onStopping(h3);
     expect(holder.asked).toEqual([]);
-    // Host h3 still votes for a renewal before it ends.
+    // Host h3 still grants a renewal before it exits.
     holder.work.onAccepted(h3);
     holder.work.onStopping(h2);
     expect(holder.asked).toEqual([`park ${db}`]);
   });
 
-  test('takes the lease up again even if the majority comes back while it is parking', async () => {
+  test('resumes the lease even if the quorum returns while it is being parked', async () => {
     const holder = new Holder([h1, h2, h3]);
     const voters = Promise.withResolvers<void>();
     holder.answering = voters.promise;
@@ -158,7 +158,7 @@ describe('a holder whose voters are stopped', () => {
     expect(holder.asked).toEqual([`park ${db}`, `unpark ${db}`]);
   });
 
-  test('parks again when the majority goes while it takes the lease up', async () => {
+  test('parks again if the quorum is lost while the lease is being resumed', async () => {
     const holder = new Holder([h1, h2, h3]);
     holder.work.onStopping(h2);
     holder.work.onStopping(h3);
@@ -177,7 +177,7 @@ describe('a holder whose voters are stopped', () => {
     expect(holder.asked).toEqual([`park ${db}`, `unpark ${db}`, `park ${db}`]);
   });
 
-  test('parks when the only voter stops, and does not mind hosts that do not vote', () => {
+  test('parks when the only voter stops, and ignores non-voters', () => {
     const holder = new Holder([h2]);
     holder.work.onStopping(h3);
     expect(holder.asked).toEqual([]);
@@ -185,7 +185,7 @@ describe('a holder whose voters are stopped', () => {
     expect(holder.asked).toEqual([`park ${db}`]);
   });
 
-  test('leaves a lease alone that an operator parks meanwhile', async () => {
+  test('does not resume a lease that an operator has parked in the meantime', async () => {
     const holder = new Holder([h1, h2]);
     holder.work.onStopping(h2);
     expect(holder.work.onCommand({ kind: 'park', name: db })).toBeNull();
@@ -196,15 +196,15 @@ describe('a holder whose voters are stopped', () => {
   });
 });
 
-describe('a holder that is stopped itself', () => {
-  test('says so and parks, and the next guard knows what to take up', async () => {
+describe('a holder that is being stopped', () => {
+  test('announces it and parks, and the next guard knows which leases to resume', async () => {
     const holder = new Holder([h1, h2, h3]);
     await holder.work.end(() => Promise.resolve(false));
     expect([holder.said, holder.asked]).toEqual([1, [`park ${db}`]]);
     expect(readFileSync(join(dir, 'stopped-work'), 'utf8')).toBe(`${db}\n`);
     const next = new Holder([h1, h2, h3]);
     next.state = 'parked';
-    // A command to move the work is refused now; asked again later, it finds the work taken up.
+    // A command to move the lease is refused for now. A later retry finds the lease resumed.
     const move = { kind: 'switch', name: db, to: null, reason: '' } as const;
     expect(next.work.onCommand(move)).toMatchObject({ code: 'GUARD_UNREACHABLE' });
     const lease = { name: db, state: 'parked' } as LeaseStatus;
@@ -217,7 +217,7 @@ describe('a holder that is stopped itself', () => {
     expect(next.work.onCommand(move)).toBeNull();
   });
 
-  test('moves nothing any more, neither before it has parked nor after', async () => {
+  test('refuses to move leases, both before and after parking', async () => {
     const holder = new Holder([h1, h2, h3]);
     holder.nowMs = 60_000;
     holder.hear(h2, h3);
@@ -232,20 +232,20 @@ describe('a holder that is stopped itself', () => {
     expect(holder.work.onCommand(move)).toMatchObject({ code: 'GUARD_UNREACHABLE' });
   });
 
-  test('together with its machine leaves its leases to others', async () => {
+  test('releases its leases if the machine is shutting down', async () => {
     const holder = new Holder([h1, h2, h3]);
     await holder.work.end(() => Promise.resolve(true));
     expect(holder.asked).toEqual([`release ${db}`]);
   });
 
-  test('together with its machine parks replicated storage, whose last writes only it has', async () => {
+  test('parks replicated storage if the machine is shutting down, because only it has the last writes', async () => {
     const holder = new Holder([h1, h2, h3]);
     holder.isReplicated = true;
     await holder.work.end(() => Promise.resolve(true));
     expect(holder.asked).toEqual([`park ${db}`]);
   });
 
-  test('leaves leases parked that somebody else parked', async () => {
+  test('does not resume leases that it did not park automatically', async () => {
     writeFileSync(join(dir, 'stopped-work'), 'service/prod/other\n');
     const holder = new Holder([h1, h2, h3]);
     holder.state = 'parked';
@@ -257,7 +257,7 @@ describe('a holder that is stopped itself', () => {
 describe('a voter whose machine shuts down', () => {
   const renewing = { owner: { host: h2, session: 's' }, state: 'active', remainMs: 900 } as const;
 
-  test('stays while a holder needs its vote', async () => {
+  test('stays up while a holder needs its vote', async () => {
     const voter = new Holder([h1, h2, h3]);
     voter.other = renewing;
     voter.work.onStopping(h3);
@@ -267,7 +267,7 @@ describe('a voter whose machine shuts down', () => {
     await ending;
   });
 
-  test('leaves at once if the other voters are a quorum', async () => {
+  test('exits immediately if the other voters form a quorum', async () => {
     const voter = new Holder([h1, h2, h3]);
     voter.other = renewing;
     await voter.work.end(() => Promise.resolve(true));

@@ -1,4 +1,4 @@
-/** A gate that must be empty: the guard may end whatever is inside. */
+/** Tests when a gate must be empty, so that the guard may kill any process in it. */
 import { expect, test } from 'vitest';
 import { BenchWorld, db } from './bench-world.ts';
 
@@ -8,7 +8,7 @@ function running(lease: ConstructorParameters<typeof BenchWorld>[0]['lease'] = {
   return world;
 }
 
-test('the gate of a holder need not be empty, also paused or parked; the gates of all others must', () => {
+test("every gate must be empty except the holder's, even while that is paused or parked", () => {
   const world = running();
   const holder = world.holder()!;
   const vacant = () => world.hosts.filter((host) => host.core.isVacant(db));
@@ -29,19 +29,22 @@ test('the gate of a holder need not be empty, also paused or parked; the gates o
 test.each([
   ['stop', true],
   ['freeze', false],
-] as const)('the gate has to be empty after a loss with onLoss %s: %s', (onLoss, isVacant) => {
-  const world = running({ onLoss });
-  const holder = world.holder()!;
-  holder.isPopulated = true;
-  expect(holder.core.isVacant(db)).toBe(false);
-  world.lose = ({ from, to }) => from === holder.self || to === holder.self;
-  world.runUntil(() => holder.gate === 'frozen', 5_000);
-  // Closed with the work still inside.
-  expect(holder.core.isVacant(db)).toBe(false);
-  world.run(1_000);
-  expect(holder.core.isVacant(db)).toBe(isVacant);
-});
+] as const)(
+  'whether the gate must be empty after losing the lease with onLoss %s: %s',
+  (onLoss, isVacant) => {
+    const world = running({ onLoss });
+    const holder = world.holder()!;
+    holder.isPopulated = true;
+    expect(holder.core.isVacant(db)).toBe(false);
+    world.lose = ({ from, to }) => from === holder.self || to === holder.self;
+    world.runUntil(() => holder.gate === 'frozen', 5_000);
+    // The gate is closed, but the workload is still inside.
+    expect(holder.core.isVacant(db)).toBe(false);
+    world.run(1_000);
+    expect(holder.core.isVacant(db)).toBe(isVacant);
+  },
+);
 
-test('a guard knows nothing of the gate of a lease that it has never heard of', () => {
+test('the gate of an unknown lease is not considered empty', () => {
   expect(running().hosts[0]!.core.isVacant('service/prod/none')).toBe(false);
 });

@@ -1,7 +1,7 @@
 import type { HostId } from '../../../crdt/ids.ts';
 import type { VoterHost } from '../../../daemon/lease/chain/voters.ts';
 
-/** A host that is alive and has just started, with nothing against it, apart from `changes`. */
+/** Builds a live, eligible host that has just started, with `changes` applied. */
 export function voterHost(host: HostId, changes: Partial<VoterHost> = {}): VoterHost {
   return {
     host,

@@ -1,4 +1,4 @@
-/** Voters change one step after the other, from those that vote to the hosts that are there: no lease is lost on the way. */
+/** Tests that no lease is lost while the voters change step by step to match the available hosts. */
 import { describe, expect, test } from 'vitest';
 import type { HostId } from '../../../crdt/ids.ts';
 import { nextWanted } from '../../../daemon/lease/chain/voters.ts';
@@ -26,7 +26,7 @@ class Hosts {
     return this.world.hosts.filter(({ isAlive }) => isAlive);
   }
 
-  /** Takes steps as daemons do: told at every look, by what they see. */
+  /** Updates each guard's desired voters once a second, as the daemons would. */
   run(looks: number): void {
     for (let look = 0; look < looks; look++) {
       for (const host of this.live) this.#tell(host);
@@ -55,7 +55,7 @@ class Hosts {
 
 describe('voters', () => {
   test.each([0, 1, 2])(
-    'of three hosts leave the vote to one of the others when number %i is dead and removed',
+    'shrink from three to one live host when voter %i is dead and removed',
     (gone) => {
       const hosts = new Hosts(3, 3);
       const dead = hosts.world.hosts[gone];
@@ -74,7 +74,7 @@ describe('voters', () => {
     },
   );
 
-  test('do not become a pair with a dead host before it is back', () => {
+  test('do not form a pair with a dead host until it returns', () => {
     const hosts = new Hosts(2, 1);
     const [first, second] = hosts.world.hosts;
     if (first === undefined || second === undefined) throw new Error('there are two');
