@@ -35,11 +35,11 @@ const acquire = (name: string) => ({
 describe('invalid client messages', () => {
   test.each([
     ['no command', undefined],
-    ['one of a later release', { kind: 'dance', name: planner }],
-    ['one without its name', { kind: 'switch', to: null, reason: '' }],
-    ['one for a lease that is none', { kind: 'acquire', waitMs: 10 }],
-    ['one for ever', { kind: 'acquire', waitMs: Infinity, lease: {} }],
-    ['one with a list that is none', { kind: 'force-voters' }],
+    ['a kind from a newer release', { kind: 'dance', name: planner }],
+    ['a missing name', { kind: 'switch', to: null, reason: '' }],
+    ['a missing lease', { kind: 'acquire', waitMs: 10 }],
+    ['an infinite wait', { kind: 'acquire', waitMs: Infinity, lease: {} }],
+    ['a missing list', { kind: 'force-voters' }],
   ])('rejects an invalid command (%s) and keeps running', async (_what, command) => {
     await holding();
     const client = guard.client();

@@ -61,7 +61,7 @@ describe.each(cgroupRoots())('a restarted guard on cgroup $version at $root', ({
 
   test.each([
     ['in time', 0, 'open'],
-    ['too late, since this process stood still', 5_000, 'closed'],
+    ['too late after a stall', 5_000, 'closed'],
   ] as const)(
     'reopens an externally closed gate unless the lease is about to expire: %s',
     async (_, lateMs, stands) => {

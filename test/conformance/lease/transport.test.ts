@@ -207,8 +207,8 @@ async function raw(
 
 describe('members', () => {
   test.each([
-    ['of another version of frames', [5, 6]],
-    ['of before versions were named', undefined],
+    ['a newer range', [5, 6]],
+    ['no range', undefined],
   ])(
     'with an incompatible wire version (%s) receive our version and are disconnected, which is logged once',
     async (_what, wire) => {
@@ -248,23 +248,19 @@ describe('members', () => {
 
 describe('unauthenticated peers', () => {
   test.each([
-    ['who is not listed', (b: Node) => b.certificate(), false],
+    ['a host that is not listed', (b: Node) => b.certificate(), false],
     [
-      'whose certificate is for another lease key',
+      'a certificate for another lease key',
       (b: Node) => b.certificate({ leaseKey: 'ab'.repeat(32) }),
       true,
     ],
     [
-      'of another cluster',
+      'a certificate for another cluster',
       (b: Node) => b.certificate({ clusterId: 'cd'.repeat(16) as ClusterId }),
       true,
     ],
-    ['whose certificate nobody signed', (b: Node) => b.certificate({ sig: 'ef'.repeat(64) }), true],
-    [
-      'who say that they are somebody else',
-      (b: Node) => b.certificate({ host: '12'.repeat(16) as HostId }),
-      true,
-    ],
+    ['an invalid signature', (b: Node) => b.certificate({ sig: 'ef'.repeat(64) }), true],
+    ['a forged host id', (b: Node) => b.certificate({ host: '12'.repeat(16) as HostId }), true],
   ] as const)('are rejected: %s', async (_what, certificateOf, isListed) => {
     const a = await new Node().start();
     const b = new Node();

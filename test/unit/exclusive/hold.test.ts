@@ -101,14 +101,14 @@ describe('a granted lease', () => {
 
 describe('a lost lease', () => {
   const ways: readonly (readonly [string, () => void])[] = [
-    ['ran out', () => void guard.leases.splice(0)],
-    ['is another’s of this host', () => Object.assign(guard.leases[0] as object, { epoch: 8 })],
-    ['is about to end', () => Object.assign(guard.leases[0] as object, { state: 'opening' })],
+    ['it expired', () => void guard.leases.splice(0)],
+    ['another local task holds it', () => Object.assign(guard.leases[0] as object, { epoch: 8 })],
+    ['it is about to expire', () => Object.assign(guard.leases[0] as object, { state: 'opening' })],
     [
-      'was released by somebody',
+      'another client released it',
       () => Object.assign(guard.leases[0] as object, { state: 'handing-over' }),
     ],
-    ['has no guard any more', () => (guard.isConnected = false)],
+    ['the guard disconnected', () => (guard.isConnected = false)],
   ];
 
   test.each(ways)(

@@ -26,7 +26,7 @@ async function started(): Promise<{ readonly pid: number; readonly ended: Promis
 
 test.each([
   ['without cgroup.kill, as before Linux 5.14', false],
-  ['where cgroup.kill passes over one', true],
+  ['when cgroup.kill skips one', true],
 ])('cgroup v2 kills every process in the gate and its descendants %s', async (_, hasKill) => {
   const [first, second] = [await started(), await started()];
   mkdirSync(join(dir, 'container'));

@@ -185,22 +185,22 @@ const pair: Scene = {
 test.each<[string, Scene, number]>([
   ['a voter is added to three', add, 1_000],
   [
-    'a voter is removed, its initiator crashes, disks are slow',
+    'a voter is removed, the proposer crashes, and disks are slow',
     { ...remove, crashesMax: 1, crasher: 'a', hasSlowDisks: true },
     1_000,
   ],
   [
-    'a voter is removed, another crashes, disks are slow',
+    'a voter is removed, another crashes, and disks are slow',
     { ...remove, crashesMax: 1, crasher: 'c', hasSlowDisks: true },
     300,
   ],
-  ['two initiators want different things', duel, 200],
+  ['two proposers have different goals', duel, 200],
   [
-    'two initiators, and the voter between them crashes',
+    'two proposers compete and their shared voter crashes',
     { ...duel, crashesMax: 1, crasher: 'c' },
     1_000,
   ],
-  ['a pair becomes three, one of it crashes', { ...pair, crasher: 'c' }, 1_500],
+  ['a pair grows to three and one voter crashes', { ...pair, crasher: 'c' }, 1_500],
 ])('the voter chain keeps its invariants in every order of events: %s', (_, scene, statesMin) => {
   const orders = explored(scene, 10_000);
   expect(orders.states).toBeGreaterThan(statesMin);

@@ -260,13 +260,16 @@ describe('invalid voter configurations', () => {
 
   test.each<[string, ChosenConfig]>([
     ['without a majority', { ...next, votes: hosts('a') }],
-    ['with votes of strangers', { ...next, votes: hosts('ad') }],
+    ['with votes from non-voters', { ...next, votes: hosts('ad') }],
     ['with a vote counted twice', { ...next, votes: hosts('aa') }],
-    ['voted by others than the voters', { ...next, electorate: hosts('abd'), votes: hosts('abd') }],
-    ['that follow another', { ...next, config: { ...next.config, prevHash: '0'.repeat(64) } }],
-    ['that swap a voter', { ...next, config: { ...next.config, voters: hosts('abd') } }],
-    ['of another environment', { ...next, config: { ...next.config, env: 'test' } }],
-    ['founded by somebody else', firstConfig(worldEnv, host('d'))],
+    ['elected by the wrong voters', { ...next, electorate: hosts('abd'), votes: hosts('abd') }],
+    [
+      'with the wrong predecessor',
+      { ...next, config: { ...next.config, prevHash: '0'.repeat(64) } },
+    ],
+    ['swapping a voter in one step', { ...next, config: { ...next.config, voters: hosts('abd') } }],
+    ['from another environment', { ...next, config: { ...next.config, env: 'test' } }],
+    ['from another founder', firstConfig(worldEnv, host('d'))],
     ['unsorted', { ...next, config: { ...next.config, voters: [...hosts('abcd')].toReversed() } }],
     ['far ahead without votes', { ...next, config: { ...next.config, n: 99 }, votes: [] }],
   ])('are rejected: %s', (_, chosen) => {
@@ -410,11 +413,11 @@ describe('forcing new voters', () => {
 
   test.each([
     ['a host that is not among the survivors', 'b', 'ac', /not among the survivors/],
-    ['an open voter', 'a', 'b', /neither survivor nor named dead: c/],
-    ['somebody both dead and alive', 'ab', 'bc', /named dead/],
-    ['somebody who is no voter', 'ad', 'bc', /not a voter now: d/],
-    ['nobody', '', 'abc', /each survivor once/],
-    ['somebody twice', 'aa', 'bc', /each survivor once/],
+    ['an unlisted voter', 'a', 'b', /neither survivor nor named dead: c/],
+    ['a host listed as both dead and alive', 'ab', 'bc', /named dead/],
+    ['a survivor that is not a voter', 'ad', 'bc', /not a voter now: d/],
+    ['an empty survivor list', '', 'abc', /each survivor once/],
+    ['a duplicate survivor', 'aa', 'bc', /each survivor once/],
   ])('is rejected for %s', (_, survivors, dead, reason) => {
     const world = grown('abcd', 'abc');
     const answer = force(world, 'a', survivors, dead);

@@ -98,8 +98,8 @@ describe('one lease with three voters', () => {
   });
 
   test.each([
-    ['all', false],
-    ['all but one that has not heard of it', true],
+    ['all voters', false],
+    ['all but one that does not know the lease', true],
   ])(
     'is granted and parked by voters whose disk writes take most of a second: %s',
     (_, isOneLate) => {
@@ -297,7 +297,7 @@ describe('a guard restart', () => {
     expect(best!.noticesOf('prepare')).toHaveLength(1);
   });
 
-  test.each(['comes back', 'had said that it stops'])(
+  test.each(['comes back', 'announced its shutdown'])(
     'after a kill raises no alarm for a daemon that %s',
     (why) => {
       const world = running({ lease: { onDaemonDown: 'move' } });
@@ -1103,7 +1103,7 @@ describe('messages in the steady state', () => {
     ['is frozen', () => ({ isFrozen: true })],
     ['only votes', (index) => (index === 0 ? {} : { isWitness: true })],
     [
-      'is drained, or no candidate any more',
+      'is drained or no longer a candidate',
       (index) => ({ leases: [leaseOf({ candidates: [hostId(0)], mayAcquire: index === 0 })] }),
     ],
   ])('also keep a host that %s in contact with every voter', (_why, change) => {

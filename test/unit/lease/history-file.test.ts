@@ -87,11 +87,11 @@ describe('the lease history', () => {
   });
 
   test.each([
-    ['torn', '{"v":1,"clusterId":'],
-    ['of no object', '[]'],
-    ['of a later version', '{"v":2}'],
+    ['truncated', '{"v":1,"clusterId":'],
+    ['not an object', '[]'],
+    ['from a newer version', '{"v":2}'],
     [
-      'with a strange entry',
+      'with an invalid entry',
       JSON.stringify({ v: 1, ...life, leases: [{ name: db, history: [{ epoch: -1 }] }] }),
     ],
   ])('is ignored and replaced if its file is invalid: %s', async (_what, text) => {
