@@ -1,6 +1,6 @@
 /**
- * A directory as a .tar.gz whose bytes depend on its contents alone: sorted names, no times, no owners. Every member so
- * serves the same bundle of a version, and a build twice gives the same file.
+ * Packs a directory into a reproducible .tar.gz, with sorted names and no timestamps or owners. Every member therefore
+ * serves an identical bundle for a version, and repeated builds produce the same file.
  */
 import { createHash } from 'node:crypto';
 import { createReadStream, createWriteStream } from 'node:fs';
@@ -13,25 +13,28 @@ import { pack, type Pack } from 'tar-stream';
 
 export interface Archive {
   readonly file: string;
-  /** Of the archive, lower-case hex. */
+  /** The archive's SHA-256, in lowercase hex. */
   readonly sha256: string;
   readonly sizeBytes: number;
 }
 
 interface Entry {
-  /** Relative, '/' between parts. */
+  /** The path relative to the archive root, with '/' as the separator. */
   readonly name: string;
   readonly isDirectory: boolean;
   readonly isExecutable: boolean;
   readonly sizeBytes: number;
 }
 
-/** Written to a draft beside `file` and renamed when complete and on disk. `top` is the one directory inside. */
+/**
+ * Writes the archive to a temporary file next to `file`, syncs it and renames it into place. `top` is the archive's
+ * single top-level directory.
+ */
 export async function writeArchive(options: {
   readonly dir: string;
   readonly file: string;
   readonly top: string;
-  /** Names directly in `dir` that stay out. */
+  /** Names of top-level entries in `dir` to leave out. */
   readonly exclude?: readonly string[];
 }): Promise<Archive> {
   const draft = `${options.file}.${process.pid}.draft`;
@@ -60,7 +63,7 @@ export async function writeArchive(options: {
   return { file: options.file, sha256: hash.digest('hex'), sizeBytes };
 }
 
-/** One hash for everything in a directory: names, modes and bytes. */
+/** Computes one hash over the names, modes and contents of everything in a directory. */
 export async function contentHash(dir: string, exclude: readonly string[] = []): Promise<string> {
   const hash = createHash('sha256');
   for (const entry of await listEntries(dir, exclude)) {
@@ -70,7 +73,7 @@ export async function contentHash(dir: string, exclude: readonly string[] = []):
   return hash.digest('hex');
 }
 
-/** sha-256 of a file, lower-case hex. */
+/** Returns the SHA-256 of a file in lowercase hex. */
 export async function fileHash(file: string): Promise<string> {
   const hash = createHash('sha256');
   await pipeline(createReadStream(file), hash);
@@ -124,7 +127,10 @@ function addEntry(tar: Pack, header: Parameters<Pack['entry']>[0]): Promise<void
   });
 }
 
-/** In pieces: the runtime alone is 120 MB, which a daemon that packs its bundle must not hold at once. */
+/**
+ * Streams a file into the archive. The Node runtime alone is 120 MB, which the daemon must not load into memory at
+ * once.
+ */
 async function addFile(
   tar: Pack,
   header: Parameters<Pack['entry']>[0],

@@ -1,13 +1,16 @@
 /**
- * The release bundle: the daemon, the CLI, the guard of leases and the reader of large files as one file each, the CRDT's wasm, a Node runtime, a wrapper, licences.
+ * Builds the release bundle: the daemon, the CLI, the guard and the reader for large files as one file each, plus the
+ * Automerge wasm, a Node runtime, a wrapper script and licenses.
  *
- * Only releases are built; in development Node runs the sources. One file per program because loading some hundred
- * packages file by file costs the daemon 40 MB and 170 ms (see ADR 2).
+ * Only releases are built. In development, Node runs the sources directly. Each program is bundled into one file
+ * because loading hundreds of packages file by file costs the daemon 40 MB and 170 ms (see ADR 2).
  *
- *   trellis/VERSION bundle.json
- *   trellis/bin/trellis            what /usr/local/bin/trellis links to
- *   trellis/lib/daemon.mjs cli.mjs guard.mjs reader.mjs automerge_wasm_bg.wasm node and what the daemon serves
- *   trellis/share/                 licences, installer
+ * Layout under `trellis/`:
+ * - `VERSION` and `bundle.json`
+ * - `bin/trellis`, the target of the /usr/local/bin/trellis link
+ * - `lib/`, with daemon.mjs, cli.mjs, guard.mjs, reader.mjs, automerge_wasm_bg.wasm, node and the files that the daemon
+ *   serves
+ * - `share/`, with the licenses and the installer
  */
 import { chmod, copyFile, cp, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { existsSync } from 'node:fs';
@@ -23,7 +26,7 @@ import { addRuntime } from './runtime.ts';
 
 const root = path.dirname(path.dirname(fileURLToPath(import.meta.url)));
 
-/** Program name in lib/ and its source. */
+/** The entry point of each program, keyed by its name in lib/. */
 const programs = {
   daemon: 'daemon/main.ts',
   cli: 'daemon/cli/main.ts',
@@ -33,13 +36,13 @@ const programs = {
 
 type Program = keyof typeof programs;
 
-/** Text files that the daemon reads at run time, and that therefore lie beside it. */
+/** Text files that the daemon reads at run time. They are copied next to it in lib/. */
 export const besides = [
   ...['join.sh.template', ...installParts].map((file) => `bootstrap/${file}`),
   'daemon/api/openapi.json',
 ];
 
-/** For people, and for `install.sh` from a bundle. */
+/** Files copied to share/: documentation, and the scripts that `install.sh` needs to install from a bundle. */
 const shares = [
   ...['install.sh', ...installParts].map((file) => `bootstrap/${file}`),
   'README.md',
@@ -48,11 +51,11 @@ const shares = [
 
 export interface Bundle extends Archive {
   readonly version: string;
-  /** 'x64' or 'arm64'. */
+  /** The CPU architecture: 'x64' or 'arm64'. */
   readonly arch: string;
 }
 
-/** Makes `<outDir>/trellis-<version>-linux-<arch>.tar.gz`. Takes about 6 s of one core. */
+/** Builds `<outDir>/trellis-<version>-linux-<arch>.tar.gz`. Takes about 6 seconds of CPU time. */
 export async function buildBundle(outDir: string): Promise<Bundle> {
   const work = await mkdtemp(path.join(os.tmpdir(), 'trellis-build-'));
   try {
@@ -66,13 +69,13 @@ export async function buildBundle(outDir: string): Promise<Bundle> {
   }
 }
 
-/** Everything of the bundle, unpacked, in the empty directory `dir`. Programs say that they are of `version`. */
+/** Writes the unpacked bundle into the empty directory `dir`. The programs report `version` as their version. */
 export async function layOut(dir: string, version: string): Promise<void> {
   await layOutPrograms(dir, version);
   await addRuntime(dir, version);
 }
 
-/** The same without a runtime. */
+/** Writes the unpacked bundle without the Node runtime. */
 export async function layOutPrograms(dir: string, version: string): Promise<void> {
   const lib = path.join(dir, 'lib');
   const share = path.join(dir, 'share');
@@ -97,7 +100,10 @@ export async function layOutPrograms(dir: string, version: string): Promise<void
   await writeFile(path.join(dir, 'VERSION'), `${version}\n`);
 }
 
-/** Returns the package directories (relative to the root) whose code or files went in. */
+/**
+ * Builds the web UI into `dir`. Returns the directories, relative to the repository root, of the packages that it
+ * includes.
+ */
 export async function layOutPage(dir: string): Promise<string[]> {
   const { files, metafile } = await buildPage();
   await mkdir(dir);
@@ -105,12 +111,12 @@ export async function layOutPage(dir: string): Promise<string[]> {
   return [...packagesOf(metafile), 'node_modules/lucide-static'];
 }
 
-/** One of the programs as it is in a bundle. */
+/** Builds a single program exactly as it appears in a bundle. */
 export async function buildProgram(name: Program, outfile: string): Promise<void> {
   await bundleProgram(name, outfile, version);
 }
 
-// ESM output of CommonJS packages needs what CommonJS has.
+// Defines the CommonJS globals that bundled CommonJS packages need in ESM output.
 const banner = [
   "import { createRequire as trellisCreateRequire } from 'node:module';",
   'const require = trellisCreateRequire(import.meta.url);',
@@ -118,7 +124,7 @@ const banner = [
   'const __dirname = import.meta.dirname;',
 ].join('');
 
-/** Package directories (relative to the root) whose code went in. */
+/** Bundles one program. Returns the directories, relative to the repository root, of the packages that it includes. */
 async function bundleProgram(name: Program, outfile: string, release: string): Promise<string[]> {
   const { metafile } = await build({
     entryPoints: [path.join(root, programs[name])],
@@ -128,7 +134,7 @@ async function bundleProgram(name: Program, outfile: string, release: string): P
     target: 'node24',
     format: 'esm',
     absWorkingDir: root,
-    // Names are kept for stack traces; the rest halves what has to be parsed at start.
+    // Keep identifiers for readable stack traces. Minifying the rest halves the code to parse at startup.
     minifySyntax: true,
     minifyWhitespace: true,
     legalComments: 'none',
@@ -140,11 +146,14 @@ async function bundleProgram(name: Program, outfile: string, release: string): P
   return packagesOf(metafile);
 }
 
-/** Building needs a clone; a bundle only packs what it was installed from. */
+/**
+ * Keeps the build tools out of the bundle. Building requires a source checkout, and an installed bundle only repacks
+ * its own files.
+ */
 const ofClone: Plugin = {
   name: 'of-clone',
   setup(setup) {
-    // Other modules may have these names, too: they are loaded at the start, and go in.
+    // Exclude only dynamic imports. Statically imported modules with the same file names must still be bundled.
     setup.onResolve({ filter: /^\.\/(page-)?build\.ts$/ }, ({ path: name, kind }) =>
       kind === 'dynamic-import' ? { path: name, external: true } : undefined,
     );
@@ -152,10 +161,10 @@ const ofClone: Plugin = {
 };
 
 /**
- * Parts of packages that we never call, though they are loaded with them. Of the engine's client: ssh (which has a native
- * part that a single file cannot carry), and gRPC, by which it builds images. gRPC alone is a seventh
- * of the code and costs the idle daemon several MB. Of Noise: keys and ciphers in JavaScript and WebAssembly. A guard has
- * Ed25519 keys and the ciphers of Node, see `guard/noise-crypto.ts`; a stranger with another kind of key ends in an error.
+ * Dependencies that get loaded but are never called, and are replaced with stubs. The Docker client's ssh support has a
+ * native addon that cannot be bundled. Its gRPC support, used for image builds, is a seventh of the code and costs the
+ * idle daemon several MB. The guard does not need Noise's JavaScript and WebAssembly crypto, because it uses Ed25519
+ * keys and Node's ciphers (see `guard/noise-crypto.ts`). A peer with another key type gets an error.
  */
 const ofEngineClient = /^(ssh2|cpu-features|@grpc\/grpc-js|@grpc\/proto-loader)$/;
 const unused: Record<Program, RegExp> = {
@@ -179,7 +188,7 @@ function without(names: RegExp): Plugin {
   };
 }
 
-/** In place of `daemon/version.ts`. */
+/** An esbuild plugin that replaces `daemon/version.ts` with the given release version. */
 function saying(release: string): Plugin {
   return {
     name: 'release',
@@ -192,13 +201,15 @@ function saying(release: string): Plugin {
   };
 }
 
-/** Noise makes one when it is loaded, and uses it only when it is given nothing else. */
+/**
+ * Stub for the wasm ciphers. Noise instantiates one on load, but uses it only if no other implementation is supplied.
+ */
 const initialised = 'module.exports = { newInstance() {}, ChaCha20Poly1305: class {} };';
 
 function packagesOf(metafile: Metafile): string[] {
   const found = new Set<string>();
   for (const name of Object.keys(metafile.inputs)) {
-    // A file that a plugin has read is named with the plugin in front, and with its whole path.
+    // Files loaded by a plugin are listed with a namespace prefix and an absolute path.
     const input = path.relative(root, path.resolve(root, name.replace(/^[\w-]+:/, '')));
     const place = /^(.*node_modules\/(?:@[^/]+\/)?[^/]+)\//.exec(input)?.[1];
     if (place !== undefined) found.add(place);
@@ -223,7 +234,7 @@ const licenceNames = [
   'NOTICE',
 ];
 
-/** Fails for a place that is no package. */
+/** Collects the license texts of the given package directories. Throws if a directory is not a package. */
 export async function licences(places: readonly string[]): Promise<string> {
   const runtime = path.join(path.dirname(path.dirname(process.execPath)), 'LICENSE');
   const parts = [`Trellis contains the following third-party software.\n`];

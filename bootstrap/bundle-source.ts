@@ -1,7 +1,8 @@
 /**
- * The bundle that a member hands to joining hosts: the archive it was installed from, else packed again from what
- * is installed, where npm installed it with the runtime that it runs on, or built when the daemon runs from a clone.
- * Made on the first request and kept in a cache directory; at most one version is kept.
+ * Provides the release bundle that a member serves to joining hosts. It uses the archive that the host was installed
+ * from if that exists. Otherwise it repacks the installed files (adding the current Node runtime for an npm install),
+ * or builds a bundle from the source checkout. The bundle is created on first request and cached, keeping at most one
+ * version.
  */
 import { existsSync } from 'node:fs';
 import {
@@ -21,26 +22,33 @@ import { contentHash, fileHash, writeArchive, type Archive } from './archive.ts'
 import { addRuntime, type About } from './runtime.ts';
 
 export interface ServedBundle extends Archive {
-  /** 'x64' or 'arm64': hosts of another architecture need a bundle from a member of theirs. */
+  /**
+   * The CPU architecture, 'x64' or 'arm64'. A host with another architecture needs a bundle from a member that shares
+   * it.
+   */
   readonly arch: string;
   readonly version: string;
 }
 
-/** Calls at the same time share one build. `cacheDir` is this daemon's alone. */
+/** Creates and caches the release bundle. Concurrent calls share one build. No other daemon may use `cacheDir`. */
 export class BundleSource {
   readonly #cacheDir: string;
   readonly #home: string;
   #made: Promise<ServedBundle> | null = null;
 
-  /** `home`: where the bundle is unpacked; the default is right in a bundle, and in a clone it names none. */
+  /**
+   * `home` is the directory of the unpacked bundle. The default is correct for an installed bundle. In a source
+   * checkout it points to a directory that has none.
+   */
   constructor(cacheDir: string, home = path.dirname(import.meta.dirname)) {
     this.#cacheDir = cacheDir;
     this.#home = home;
   }
 
   /**
-   * File behind /bundle/<name>, null when there is none: `trellis-linux-<arch>.tar.gz` and the same with `.sha256`.
-   * Rejects when there is no room or a clone lacks its build tools; the next call tries again.
+   * Returns the file to serve for /bundle/<name>, or null unless the name is `trellis-linux-<arch>.tar.gz` or its
+   * `.sha256`. Rejects if the disk is full or a source checkout lacks its build tools, and tries again on the next
+   * call.
    */
   async file(name: string): Promise<string | null> {
     const served = `trellis-linux-${process.arch}.tar.gz`;
@@ -48,7 +56,10 @@ export class BundleSource {
     return name === `${served}.sha256` ? sumFile((await this.bundle()).file) : null;
   }
 
-  /** The bundle that an installed host serves; null in a clone, where it would have to be built first. */
+  /**
+   * Returns the bundle if this host was installed from one. Returns null in a source checkout, where it would have to
+   * be built first.
+   */
   async known(): Promise<ServedBundle | null> {
     return existsSync(path.join(this.#home, 'bundle.json')) ? this.bundle() : null;
   }
@@ -81,7 +92,7 @@ export class BundleSource {
     return buildBundle(this.#cacheDir);
   }
 
-  /** The programs that npm installed, with this Node. */
+  /** Packs the programs that npm installed together with the current Node runtime. */
   async #complete(): Promise<ServedBundle> {
     await this.#clear(null);
     const version = (await readFile(path.join(this.#home, 'VERSION'), 'utf8')).trim();
@@ -96,7 +107,10 @@ export class BundleSource {
     }
   }
 
-  /** The archive that this host was installed from: kept beside the programs, else packed again, since equal contents give equal bytes. */
+  /**
+   * Returns the archive that this host was installed from. If it was not kept next to the programs, it is repacked,
+   * which reproduces the same bytes.
+   */
   async #installed({ version, arch, content }: About): Promise<ServedBundle> {
     const kept = path.join(this.#home, keptArchive);
     if (existsSync(kept)) {
@@ -147,6 +161,6 @@ function sumFile(file: string): string {
   return `${file}.sha256`;
 }
 
-/** Files that installing and running add to a bundle: its own archive, and compiled code. */
+/** Files that are added to a bundle's directory after unpacking: its own archive and the compile cache. */
 const keptArchive = 'bundle.tar.gz';
 const installedExtras = [keptArchive, 'cache'];

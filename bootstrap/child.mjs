@@ -1,13 +1,15 @@
-// Runs a command in the foreground for `npm start`, `npm test` and the others. Plain JavaScript, for any Node from 18.
+// Runs a command in the foreground for `npm start`, `npm test` and the other npm scripts. Written in plain JavaScript
+// so that it runs on Node 18 and later.
 import { spawn } from 'node:child_process';
 import os from 'node:os';
 import { say } from './setup.mjs';
 
-/** Interval of looking whether npm, the parent, still lives: when npm was killed, the program must be told to end. */
+/** How often to check that the parent npm process is still alive, so that the child can be stopped if npm is killed. */
 const parentLookMs = 250;
 
 /**
- * Passes signals on, and gives the exit status (128 + signal number, as shells do).
+ * Runs a program, forwards signals to it, and resolves to its exit status (128 plus the signal number if it was killed,
+ * as in a shell).
  *
  * @param {string} program
  * @param {readonly string[]} args
@@ -17,7 +19,8 @@ const parentLookMs = 250;
 export function run(program, args, { env }) {
   return new Promise((resolve) => {
     const child = spawn(program, args, { stdio: 'inherit', env });
-    // A terminal's ^C reaches the child by itself: it is in our process group. A second one could mean "now".
+    // Do not forward Ctrl-C from a terminal. The child is in our process group and already gets it, and could take a
+    // second one as a request to exit immediately.
     const pass = (signal) => (signal === 'SIGINT' && process.stdin.isTTY) || child.kill(signal);
     const signals = ['SIGINT', 'SIGTERM', 'SIGHUP'];
     for (const signal of signals) process.on(signal, pass);
@@ -35,7 +38,7 @@ export function run(program, args, { env }) {
   });
 }
 
-/** A signal to npm ends the shell between it and us, which passes nothing on. */
+/** Stops the child when our parent exits. A signal to npm kills the intermediate shell, which does not forward it. */
 function endWithParent(child) {
   if (process.env.npm_lifecycle_event === undefined) return () => undefined;
   const parent = process.ppid;

@@ -1,6 +1,6 @@
 /**
- * `node bootstrap/describe-api.ts`: writes `daemon/api/openapi.json`, which the daemon answers at `/openapi.json`, and the types of the
- * page's client. Run it after a change of an operation, an answer, a route or an error. `--check` only compares.
+ * Generates `daemon/api/openapi.json` and the web UI's API types. Run `node bootstrap/describe-api.ts` after changing
+ * an operation, response, route or error. With `--check`, it only verifies that the files are up to date.
  */
 import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -13,7 +13,7 @@ import { describeApi } from './api-description/document.ts';
 import type { ApiDocument } from './api-description/document.ts';
 import { schemasOfTypes } from './api-description/type-schemas.ts';
 
-/** Operations are only described here, never run, so that they need nothing to work with. */
+/** The operations are only described, never run, so their dependencies can be stubs. */
 const operations = allOperations({ clock: { monotonicMs: () => 0 } } as unknown as OperationsDeps);
 
 function render(): ReadonlyMap<string, string> {
@@ -31,7 +31,7 @@ function formatted(text: string): string {
   return execFileSync(formatter, ['--stdin-filepath=types.ts'], { input: text, encoding: 'utf8' });
 }
 
-/** One line for each path and schema: short, and two people who add something do not meet. */
+/** Serializes the document with one line per path and schema, which keeps the file short and avoids merge conflicts. */
 function asText({ paths, components, ...head }: ApiDocument): string {
   const lines = (parts: object): string =>
     Object.entries(parts)

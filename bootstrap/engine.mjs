@@ -1,5 +1,6 @@
-// A container engine for `npm start`: used as it is when one answers, installed and started as root on Debian when none
-// does, and never insisted on: without one the daemon runs and says what is missing.
+// Ensures that a container engine is available for `npm start`. A running engine is used as is. Otherwise Docker is
+// installed (on Debian) and started, which requires root. If that is not possible, the daemon still runs and reports
+// what is missing.
 import { spawn, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, openSync } from 'node:fs';
 import net from 'node:net';
@@ -12,7 +13,7 @@ const logFile = '/var/log/trellis-dockerd.log';
 
 export async function ensureEngine() {
   const endpoint = process.env['DOCKER_HOST'] ?? 'unix:///var/run/docker.sock';
-  if (!endpoint.startsWith('unix://')) return; // Someone else's engine, perhaps remote: the daemon reports on it.
+  if (!endpoint.startsWith('unix://')) return; // A custom, possibly remote engine is left alone. The daemon reports its status.
   const socket = endpoint.slice('unix://'.length);
   if (await answers(socket)) return;
   const isOurPlace = socket === '/var/run/docker.sock' || socket === '/run/docker.sock';
@@ -67,7 +68,7 @@ async function startEngine(socket) {
   );
 }
 
-/** True when an engine at this unix socket answers a ping within two seconds. */
+/** Whether a container engine on this unix socket responds to a ping within two seconds. */
 function answers(socket) {
   return new Promise((resolve) => {
     const connection = net.connect(socket);

@@ -1,6 +1,6 @@
 /**
- * `daemon/docs/errors.md` from the error table. A test compares the two; after a change of the table run
- * `node bootstrap/error-docs.ts`.
+ * Generates the manual's error reference from the error table. A test compares the two, so run `node
+ * bootstrap/error-docs.ts` after changing the table.
  */
 import { writeFileSync } from 'node:fs';
 import { errorTable, retiredCodes, type ErrorKind } from '../daemon/errors.ts';

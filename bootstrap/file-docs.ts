@@ -1,6 +1,6 @@
 /**
- * `daemon/docs/file-format.md` from the tables of fields in `crdt/kinds/`. A test compares the two; after a change of a table run
- * `node bootstrap/file-docs.ts`.
+ * Generates the manual's reference for the desired-state file from the field tables in `crdt/kinds/`. A test compares
+ * the two, so run `node bootstrap/file-docs.ts` after changing a table.
  */
 import { writeFileSync } from 'node:fs';
 import { fileReference } from '../crdt/kinds/reference.ts';
@@ -52,7 +52,9 @@ export function renderFileDocs(): string {
   return [head, ...fileReference().map(sectionOf)].join('\n');
 }
 
-/** Fields that services and storage both have are told of once. */
+/**
+ * Renders the section for one kind of object. Nested fields that services and storage share are documented only once.
+ */
 function sectionOf(
   { name, about, fields }: KindReference,
   place: number,

@@ -1,10 +1,10 @@
 /**
- * The way from a bare machine to a member: the installer script that every member serves, the one line that starts it,
- * and the same as cloud-init user data.
+ * Generates what a new machine needs to join the cluster: the installer script that every member serves, the one-line
+ * command that runs it, and the equivalent cloud-init user data.
  *
- * The line trusts nothing before it is checked: it carries the cluster's certificate, and curl must see a member's
- * certificate signed by it before a byte of the script is run. The code travels on standard input, never as an argument
- * or in an environment that other users of the machine could read.
+ * The command embeds the cluster's CA certificate, and curl must verify a member's certificate against it before any of
+ * the script runs. The invitation code is passed on standard input, never in arguments or environment variables, which
+ * other users of the machine could read.
  */
 import type { InvitationForm } from '../daemon/trust/invites.ts';
 import { readFileSync } from 'node:fs';
@@ -12,35 +12,38 @@ import { hostMinimums, type Minimums } from '../crdt/facts/minimums.ts';
 import { ClusterError } from '../daemon/errors.ts';
 
 export interface JoinTarget {
-  /** The certificate that signs every member's API certificate, PEM. Public. */
+  /** The public CA certificate, in PEM format, that signs every member's API certificate. */
   readonly caPem: string;
-  /** A DNS label; members answer as '<name>.trellis.internal'. */
+  /** The cluster name, a DNS label. Members serve HTTPS as '<name>.trellis.internal'. */
   readonly clusterName: string;
-  /** 'address:port' or '[v6]:port' of HTTPS APIs, tried in this order. */
+  /** The members' HTTPS API addresses, as 'address:port' or '[v6]:port', in the order to try them. */
   readonly peers: readonly string[];
 }
 
 const peersMax = 16;
-/** Peers, guards and API, as `trellis daemon` has them. */
+/** The default ports of `trellis daemon` for peer traffic, lease traffic and the API. */
 const daemonPorts = [7440, 7441, 8443];
 const domain = 'trellis.internal';
-/** Scripts that `install.sh` reads, too, in this order. */
+/** Shell scripts shared by the join script and `install.sh`, in the order in which they are loaded. */
 export const installParts = ['install-common.sh', 'install-engine.sh', 'install-service.sh'];
 
 interface ScriptOptions {
   readonly minimums?: Minimums;
-  /** TCP ports that must be free on the host; the default is what `trellis daemon` listens on. */
+  /** TCP ports that must be free on the host. Defaults to the ports that `trellis daemon` listens on. */
   readonly ports?: readonly number[];
 }
 
-/** The script that `/join` answers (text/x-shellscript), with what lines of the first release do not bring. Holds nothing secret. Fails with INVALID. */
+/**
+ * Renders the script served at `/join`, which includes the cluster details that join commands of the first release do
+ * not supply. It contains no secrets. Throws INVALID.
+ */
 export function renderJoinScript(target: JoinTarget & ScriptOptions): string {
   const { caPem, clusterName, peers } = checked(target);
   const known = `cluster=${clusterName}\npeers='${peers.join(' ')}'\nca='${caPem.trim()}'\n`;
   return `#!/bin/sh\n${known}${pinnedScript(target)}`;
 }
 
-/** The script that `/join/script` answers: the same on every member of this release. */
+/** Renders the script served at `/join/script`, which is identical on every member that runs this release. */
 export function pinnedScript({
   minimums = hostMinimums,
   ports = daemonPorts,
@@ -62,17 +65,25 @@ export function pinnedScript({
   });
 }
 
-/** Hashes that a line names so that no member can change it. Absent: as lines of the first release, which run what the member gives. */
+/**
+ * Hashes embedded in a join command so that no member can tamper with what it downloads. Without them the command runs
+ * whatever the member serves, as in the first release.
+ */
 export interface Pins {
-  /** SHA-256 of `pinnedScript`, hex. */
+  /** The SHA-256 of `pinnedScript`, in hex. */
   readonly script: string;
-  /** Of the bundle, with its architecture; absent where it is still to be made. */
+  /** The bundle's architecture and hash. Omitted if the bundle has not been built yet. */
   readonly bundle?: { readonly arch: string; readonly sha256: string };
-  /** Stands for the code before members, see `daemon/trust/codes.ts`. */
+  /**
+   * A key derived from the invitation code, which is shown to members instead of the code. See `daemon/trust/codes.ts`.
+   */
   readonly codeKey?: string;
 }
 
-/** A clock that is wrong makes every certificate invalid, and nothing else says so. */
+/**
+ * Shell snippet that prints the host's time. A wrong clock makes every certificate look invalid, and no other message
+ * points to it.
+ */
 const sayClock =
   "date '+trellis: the clock of this host says %F %R %Z; if that is wrong, set it and try again' >&2";
 
@@ -80,13 +91,13 @@ type LineTarget = JoinTarget & {
   readonly code: string;
   readonly options?: readonly string[];
   readonly pins?: Pins;
-  /** Id of the invitation: the member that gives the script can tell people that somebody has asked for it. */
+  /** The invitation ID, which lets the member that serves the script report that a host has requested it. */
   readonly invite?: string;
 };
 
 /**
- * One line for a root shell, or for a user who may use sudo: works in sh, bash and zsh with curl 7.49 or newer.
- * It runs in a subshell, so that the code stays in no variable of the shell it was typed into.
+ * Renders the one-line join command, for root or a user with sudo. It works in sh, bash and zsh with curl 7.49 or
+ * newer. It runs in a subshell so that the invitation code is not left in a variable of the user's shell.
  */
 export function renderJoinCommand(target: LineTarget): string {
   const { caPem, clusterName, peers, pins } = checked(target);
@@ -95,13 +106,16 @@ export function renderJoinCommand(target: LineTarget): string {
   return (
     `(c=${code}; a=$(printf '%s\\n' ${pemLines(caPem)}); for p in ${peers.map(quotedPeer).join(' ')}; do ` +
     `s=$(printf '%s\\n' "$a" | ${fetch} 'https://${clusterName}.${domain}${pathOf(target)}'); r=$?; ` +
-    // 60: the certificate does not hold, which curl says in a line of its own.
+    // curl exits with 60 if certificate verification fails, and prints its own message about it.
     `${isIt(pins)} && break; s=; [ $r != 60 ] || ${sayClock}; done; ` +
     `${runIt(target, options)})`
   );
 }
 
-/** The same for machines without curl: openssl checks the certificate, the rest is the same script. */
+/**
+ * Renders the join command for machines without curl. It uses openssl to verify the certificate and fetch the same
+ * script.
+ */
 export function renderJoinCommandWithoutCurl(target: LineTarget): string {
   const { caPem, clusterName, peers, pins } = checked(target);
   const { code, options } = checkedCode(target);
@@ -124,14 +138,17 @@ function pathOf({ pins, invite }: Pick<LineTarget, 'pins' | 'invite'>): string {
   return isId ? `/join/script?invite=${invite}` : '/join/script';
 }
 
-/** Is what came what the line was made for? */
+/**
+ * Returns a shell test that checks the downloaded script against the pinned hash, or only for a shebang if there is no
+ * pin.
+ */
 function isIt(pins: Pins | undefined): string {
   return pins === undefined
     ? `case $s in '#!/bin/sh'*) : ;; *) false ;; esac`
     : `[ "$(printf '%s\\n' "$s" | sha256sum)" = '${pins.script}  -' ]`;
 }
 
-/** The script on standard input of a shell, with what the line knows in front of it. */
+/** Returns the shell code that pipes the script to `sh`, preceded by the invitation's values as variables. */
 function runIt(target: LineTarget, options: readonly string[]): string {
   const { clusterName, peers, pins } = checked(target);
   const shell = `$([ "$(id -u)" = 0 ] || echo sudo) sh${asArguments(options)}`;
@@ -151,8 +168,8 @@ function runIt(target: LineTarget, options: readonly string[]): string {
 }
 
 /**
- * cloud-init user data that does what the line does. Cloud-init keeps user data on the host's disk: use an invite with
- * one use and a short life.
+ * Renders cloud-init user data that runs the join command. Cloud-init stores user data on the host's disk, so use a
+ * short-lived, single-use invitation.
  */
 export function renderCloudInit(target: LineTarget): string {
   const line = renderJoinCommand(target);
@@ -196,14 +213,14 @@ function checked<T extends JoinTarget>(target: T): T {
   }
   if (peers.length === 0)
     throw new ClusterError('INVALID', { reason: 'no address of a member is known' });
-  // A host that says nonsense of itself must not keep others from inviting.
+  // Skip malformed addresses, so that one host reporting a bad address cannot block all invitations.
   const usable = peers.filter((peer) => isPeer(peer));
   if (usable.length === 0)
     throw new ClusterError('INVALID', { reason: `${peers[0]} is not ADDRESS:PORT` });
   return { ...target, peers: usable.slice(0, peersMax) };
 }
 
-/** Can it stand in the line? */
+/** Whether the text is an ADDRESS:PORT that is safe to embed in a shell command. */
 function isPeer(text: string): boolean {
   return /^(\[[0-9A-Fa-f:]+\]|[A-Za-z0-9.-]+):\d{1,5}$/.test(text);
 }
@@ -230,12 +247,12 @@ function asArguments(options: readonly string[]): string {
   return options.length === 0 ? '' : ` -s -- ${options.join(' ')}`;
 }
 
-/** zsh would take brackets for a pattern. */
+/** Quotes an IPv6 address, because zsh would treat its brackets as a glob pattern. */
 function quotedPeer(peer: string): string {
   return peer.startsWith('[') ? `'${peer}'` : peer;
 }
 
-/** As arguments of printf: a PEM reader wants its lines. */
+/** Converts a PEM certificate to printf arguments, one per line, because PEM parsers require the line breaks. */
 function pemLines(pem: string): string {
   return pem
     .trim()
@@ -244,7 +261,7 @@ function pemLines(pem: string): string {
     .join(' ');
 }
 
-/** Files beside this one in a clone, and beside the daemon in a bundle. */
+/** Reads a file that is stored next to this module in a source checkout, or next to the daemon in a bundle. */
 function beside(name: string): string {
   return readFileSync(new URL(name, import.meta.url), 'utf8');
 }

@@ -1,4 +1,7 @@
-/** TypeScript types from the OpenAPI document, and from nothing else: what they lack, every other client would lack, too. */
+/**
+ * Generates the web UI's API types from the OpenAPI document alone, so that anything missing from the document is
+ * noticed before other clients need it.
+ */
 import type { ApiDocument } from './document.ts';
 import { toNamed } from './schema.ts';
 import type { Schema } from './schema.ts';
@@ -16,7 +19,7 @@ export function clientTypes({ paths, components }: ApiDocument): string {
   });
   const operations = Object.entries(paths).flatMap(([path, { post }]) => {
     const name = /^\/api\/v1\/([\w-]+\/[\w-]+)$/.exec(path)?.[1];
-    // Joining is between hosts.
+    // Skip the join routes, which only hosts call.
     return post === undefined || name === undefined || path.startsWith('/api/v1/join/')
       ? []
       : [`${comment(post['summary'], '  ')}  '${name}': ${operationOf(post)};\n`];
@@ -48,7 +51,10 @@ function contentOf(part: unknown): Readonly<Record<string, Schema>> {
   return Object.fromEntries(Object.entries(content).map(([type, { schema }]) => [type, schema]));
 }
 
-/** `absent`: how else than by its absence an optional field may be left out. */
+/**
+ * Converts a JSON Schema to a TypeScript type. `absent` is appended to the type of optional fields, such as ' |
+ * undefined'.
+ */
 function typeOf(schema: Schema, indent: string, absent = ''): string {
   const { $ref, const: only, enum: words, type } = schema;
   if (typeof $ref === 'string') return localName($ref.slice(toNamed.length));
@@ -101,7 +107,7 @@ function grouped(type: string): string {
   return /[ |]/.test(type) && !type.startsWith('{') ? `(${type})` : type;
 }
 
-/** The name is that of a class which every program has. */
+/** Renames the `Error` schema, which would shadow JavaScript's global class. */
 function localName(name: string): string {
   return name === 'Error' ? 'ErrorBody' : name;
 }

@@ -1,6 +1,6 @@
 /**
- * The OpenAPI 3.1 document that a daemon answers at `/openapi.json`. Nothing in it is written a second time: parameters come from the
- * operations' own schemas and from the command line's help, answers from `Answers`, errors from the error table.
+ * Builds the OpenAPI 3.1 document served at `/openapi.json`. Nothing is duplicated here: parameters come from the
+ * operations' schemas and the CLI help, responses from `Answers`, and errors from the error table.
  */
 import type { ZodType } from 'zod';
 import { camelCase } from '../../daemon/cli/args.ts';
@@ -24,7 +24,7 @@ export interface ApiDocument {
 export interface Described {
   readonly operations: readonly Operation[];
   readonly commands: readonly Command[];
-  /** Of the tables in `daemon/operations/answer-table.ts`. */
+  /** Schemas generated from the type tables in `daemon/operations/answer-table.ts`. */
   readonly types: TypeSchemas;
 }
 
@@ -48,7 +48,7 @@ export function describeApi({ operations, commands, types }: Described): ApiDocu
     openapi: '3.1.0',
     info: {
       title: 'Trellis',
-      // The daemon puts its own here.
+      // Placeholder that the daemon replaces with its own version.
       version: '0',
       description: about,
       license: { name: 'Apache-2.0', identifier: 'Apache-2.0' },
@@ -137,7 +137,7 @@ function upgraded(input: Schema): Schema {
   };
 }
 
-/** Lines that are the same in every answer. */
+/** Schemas of the progress and error lines, which are the same for every operation. */
 const lineSchemas: Readonly<Record<string, Schema>> = {
   ProgressLine: line('progress', 'text', { type: 'string' }),
   ErrorLine: line('error', 'error', { $ref: `${toNamed}Fault` }),
@@ -151,7 +151,7 @@ function line(type: string, field: string, schema: Schema): Schema {
   };
 }
 
-/** One line of the answer. */
+/** Builds the schema for one line of an operation's streamed response. */
 function linesOf(answer: Schema, message: Schema | undefined): Schema {
   const hasData = message !== undefined && message['type'] !== 'null';
   return {
@@ -165,7 +165,7 @@ function linesOf(answer: Schema, message: Schema | undefined): Schema {
   };
 }
 
-/** With the words that the command line has for them. */
+/** Builds the schema of an operation's parameters, using the CLI's flag help as their descriptions. */
 function paramsOf(params: ZodType, command: Command | undefined): Schema {
   const schema = schemaOf(params, 'input');
   const words = new Map(
@@ -186,7 +186,7 @@ function paramsOf(params: ZodType, command: Command | undefined): Schema {
   };
 }
 
-/** Shared schemas that something refers to, also through others. */
+/** Returns the shared schemas that `from` references, directly or indirectly. */
 function usedOf(
   schemas: Readonly<Record<string, Schema>>,
   from: unknown,

@@ -1,4 +1,4 @@
-/** Errors in the description of the API: their shape, and with which statuses an operation may answer. */
+/** The error schemas of the OpenAPI document, and the HTTP statuses that each operation can return. */
 import { errorTable } from '../../daemon/errors.ts';
 import type { ErrorKind } from '../../daemon/errors.ts';
 import type { Operation } from '../../daemon/operations/operation.ts';
@@ -52,7 +52,7 @@ const statuses = [...new Set(kinds.map(([, { http }]) => http))]
   .filter((status) => status !== 405)
   .toSorted((a, b) => a - b);
 
-/** By name: each status with the codes that have it. */
+/** The named error responses: one for each HTTP status, listing the error codes that use it. */
 export const refusals: Readonly<Record<string, Schema>> = Object.fromEntries([
   ...statuses.map((status) => {
     const codes = kinds.filter(([, { http }]) => http === status);
@@ -74,7 +74,7 @@ function nameOf(status: number): string {
   return `Refused${status}`;
 }
 
-/** Responses by status, for those that are named. */
+/** Returns references to the error responses for the given HTTP statuses. */
 export function refusedWith(...named: readonly number[]): Readonly<Record<string, Schema>> {
   return Object.fromEntries(
     named.map((status) => [status, { $ref: `#/components/responses/${nameOf(status)}` }]),
@@ -82,8 +82,9 @@ export function refusedWith(...named: readonly number[]): Readonly<Record<string
 }
 
 /**
- * The bus refuses parameters, callers, hosts that are no members and too many calls at once; it ends what takes too long.
- * Changes may also fail for an engine, a registry or a full disk, and other hosts refuse for reasons of their own.
+ * Lists the error responses of an operation. Any call can fail because of invalid parameters, missing permissions, a
+ * host that is not in a cluster, too many concurrent calls, or a timeout. Changes can also fail because of the
+ * container engine, a registry or a full disk, and other hosts can return any error.
  */
 export function refused(operation: Operation): Readonly<Record<string, Schema>> {
   const { access, isMutation } = operation;
@@ -96,7 +97,7 @@ export function refused(operation: Operation): Readonly<Record<string, Schema>> 
       409,
       413,
       415,
-      // Logins, which strangers may try.
+      // Public operations such as logins are rate limited.
       ...(access === 'public' ? [429] : []),
       500,
       503,

@@ -1,4 +1,7 @@
-/** Routes beside the operations, for the description of the API. A test compares them with what the daemon serves. */
+/**
+ * OpenAPI descriptions of the routes that are not operations. A test compares them with the routes that the daemon
+ * serves.
+ */
 import type { ZodType } from 'zod';
 import { inputSchema, startSchema } from '../../daemon/api/calls.ts';
 import { introduceBodySchema } from '../../daemon/trust/introduce.ts';
@@ -14,7 +17,10 @@ import type { Schema } from './schema.ts';
 
 type Path = Readonly<Record<string, Schema>>;
 
-/** `answers`: `RouteAnswers` of `daemon/operations/answer-table.ts`. */
+/**
+ * Builds the OpenAPI paths for these routes. `answers` holds the schemas of `RouteAnswers` in
+ * `daemon/operations/answer-table.ts`.
+ */
 export function routePaths(
   answers: Readonly<Record<string, Schema>>,
 ): Readonly<Record<string, Path>> {
@@ -82,7 +88,7 @@ export function routePaths(
   };
 }
 
-/** Of a browser, which cannot upgrade a connection. */
+/** Describes the route for bidirectional calls from browsers, which cannot upgrade a connection. */
 function calls(first: Schema): Path {
   return {
     post: {

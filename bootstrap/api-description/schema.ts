@@ -1,4 +1,4 @@
-/** JSON Schema as values: what a zod schema says, and where shared ones lie. */
+/** JSON Schema helpers: conversion from zod schemas, and the `$ref` prefix of shared schemas. */
 import { z } from 'zod';
 import type { ZodType } from 'zod';
 

@@ -1,20 +1,26 @@
-/** JSON Schemas (2020-12) of TypeScript types: the answers are written down once, as types that the compiler checks. */
+/**
+ * Generates JSON Schemas (2020-12) from TypeScript types, so that API responses are defined only once, as types that
+ * the compiler checks.
+ */
 import path from 'node:path';
 import { createGenerator } from 'ts-json-schema-generator';
 import { toNamed } from './schema.ts';
 import type { Schema } from './schema.ts';
 
 export interface TypeSchemas {
-  /** By type, then by property: an interface whose properties are what is asked for. */
+  /** Schemas by interface name and then by property name. Each interface is a lookup table of the types to describe. */
   readonly tables: Readonly<Record<string, Readonly<Record<string, Schema>>>>;
-  /** Types that these refer to, by name. */
+  /** Schemas of the named types that the tables reference. */
   readonly named: Readonly<Record<string, Schema>>;
 }
 
 const root = path.resolve(import.meta.dirname, '../..');
 const from = '#/definitions/';
 
-/** Takes about 4 s: a compiler reads the types and all that they refer to. */
+/**
+ * Generates schemas for the given types. Takes about 4 seconds, because the compiler loads everything that they
+ * reference.
+ */
 export function schemasOfTypes(file: string, types: readonly string[]): TypeSchemas {
   const generator = createGenerator({
     path: path.join(root, file),
@@ -23,7 +29,7 @@ export function schemasOfTypes(file: string, types: readonly string[]): TypeSche
     topRef: false,
     expose: 'export',
     jsDoc: 'extended',
-    // Answers gain fields with each release.
+    // Allow unknown properties, because new releases add response fields.
     additionalProperties: true,
     functions: 'fail',
   });
@@ -37,7 +43,10 @@ export function schemasOfTypes(file: string, types: readonly string[]): TypeSche
   return { tables: Object.fromEntries(tables), named };
 }
 
-/** 'Rows<"hosts">' becomes 'RowsHosts': OpenAPI allows letters, digits and three signs. */
+/**
+ * Converts a type name such as 'Rows<"hosts">' to 'RowsHosts', because OpenAPI names allow only letters, digits, '.',
+ * '-' and '_'.
+ */
 function plainName(name: string): string {
   return decodeURIComponent(name)
     .split(/[^A-Za-z0-9]+/)
@@ -45,7 +54,7 @@ function plainName(name: string): string {
     .join('');
 }
 
-/** Of draft 7, which the generator writes, only the place of shared schemas is another. */
+/** Converts the generator's draft 7 output to 2020-12. Only the location of shared schemas differs. */
 function modern(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(modern);
   if (typeof value !== 'object' || value === null) return value;

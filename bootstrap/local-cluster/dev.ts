@@ -1,7 +1,7 @@
 /**
- * `trellis dev`: a cluster of several hosts on one machine, for trying things out. Each host has its own root, network
- * and engine; the daemons run the work tree, found one cluster and join it with the same commands that people use.
- * Needs root; `devDown` leaves nothing. The CLI runs this file as a program of its own.
+ * Implements `trellis dev`, which runs a multi-host cluster on one machine for experiments. Each host has its own root
+ * file system, network and container engine. The daemons run from the working tree and form a cluster using the normal
+ * CLI commands. Requires root, and `devDown` removes everything. The CLI runs this file as a separate process.
  */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
@@ -15,9 +15,9 @@ import type { CommandResult } from './run-command.ts';
 import { readRecord, removeRun, runsDir } from './run-record.ts';
 
 export interface DevUpOptions {
-  /** 1 to 10. */
+  /** The number of hosts, from 1 to 10. */
   readonly hosts: number;
-  /** Called before each step, for people. */
+  /** Called with a progress message before each step. */
   readonly progress: (text: string) => void;
 }
 
@@ -25,18 +25,21 @@ export interface DevHost {
   readonly name: string;
   readonly ip: string;
   readonly isOn: boolean;
-  /** Works from the machine: `TRELLIS_SOCKET=… trellis status`; null while it is off. */
+  /**
+   * The daemon's socket path as seen from this machine, for `TRELLIS_SOCKET=… trellis status`. Null while the host is
+   * off.
+   */
   readonly socket: string | null;
-  /** Command for a shell inside; null while it is off. */
+  /** A command that opens a shell on the host. Null while the host is off. */
   readonly enter: string | null;
 }
 
 export interface DevStatus {
   readonly isUp: boolean;
-  /** `trellis dev up` is at work. Absent: it is not. */
+  /** Set while `trellis dev up` is still running. */
   readonly isStarting?: true;
   readonly hosts: readonly DevHost[];
-  /** On the machine, readable by root; null when it is down. */
+  /** Path of the operator's passphrase file, readable by root. Null if the cluster is down. */
   readonly passphraseFile: string | null;
 }
 
@@ -47,8 +50,9 @@ const tools = ['ip', 'nsenter', 'unshare', 'nft', 'curl', 'dockerd', 'docker', '
 const passphrasePath = '/root/trellis-passphrase';
 
 /**
- * Hosts of a cluster that is there and are off are started, whatever number is wanted. After a failure nothing is left of a new cluster.
- * Fails with CONFLICT when all of it is up, TOOL_MISSING, COMMAND_FAILED.
+ * Creates the local cluster, or restarts the stopped hosts of an existing one regardless of the requested count. A new
+ * cluster is removed again if creating it fails. Throws CONFLICT if all hosts are already running, TOOL_MISSING or
+ * COMMAND_FAILED.
  */
 export async function devUp({ hosts, progress }: DevUpOptions): Promise<DevStatus> {
   if (!Number.isInteger(hosts) || hosts < 1 || hosts > hostsMax) {
@@ -85,7 +89,7 @@ function isThere(): boolean {
   return readRecord(join(runsDir(), lanName)) !== null;
 }
 
-/** Switches the hosts on again, with their disks as they were. */
+/** Boots the stopped hosts again, keeping their disks. */
 async function startAgain(progress: DevUpOptions['progress']): Promise<void> {
   const lan = LocalLan.open(lanName);
   const off = lan?.hosts.filter(({ isOn }) => !isOn) ?? [];
@@ -100,7 +104,7 @@ async function startAgain(progress: DevUpOptions['progress']): Promise<void> {
   await Promise.all(
     off.map(async (host) => {
       await bootWhole(host);
-      // One that was removed from the cluster is on all the same.
+      // The login fails on a host that was removed from the cluster, but the host should stay running.
       const { code, stderr } = await login(host, passphrase);
       if (code !== 0)
         progress(`${host.name} is on, and nobody is logged in there: ${stderr.trim()}`);
@@ -108,7 +112,10 @@ async function startAgain(progress: DevUpOptions['progress']): Promise<void> {
   );
 }
 
-/** A host that came up in part is off again, so that the next `trellis dev up` starts it once more. */
+/**
+ * Boots a host with its engine and daemon. If any step fails, powers the host off so that the next `trellis dev up`
+ * retries it.
+ */
 async function bootWhole(host: LocalHost): Promise<void> {
   await host.boot();
   try {
@@ -120,7 +127,7 @@ async function bootWhole(host: LocalHost): Promise<void> {
   }
 }
 
-/** Kills the hosts and removes all they have. Returns false when there was nothing. */
+/** Kills the local hosts and deletes all their data. Returns false if there was no local cluster. */
 export async function devDown(): Promise<boolean> {
   const record = readRecord(join(runsDir(), lanName));
   if (record === null) return false;
@@ -202,7 +209,7 @@ async function joinHost(
   });
 }
 
-/** Edits from any host are what a cluster is for. */
+/** Logs the operator in on a host, so that changes can be made from any host of the local cluster. */
 async function login(host: LocalHost, passphrase: string): Promise<CommandResult> {
   host.writeFile(passphrasePath, `${passphrase}\n`, 0o600);
   const words = ['login', '--operator', operator, '--passphrase-file', passphrasePath];
@@ -254,7 +261,7 @@ async function main(argv: readonly string[]): Promise<void> {
   const print = (data: unknown, text: string) =>
     process.stdout.write(values.json ? `${JSON.stringify(data)}\n` : `${text}\n`);
   if (positionals[0] === 'up') {
-    // Half a cluster is worth nothing to anybody; one that was there before is not taken away.
+    // On Ctrl-C, remove a partially created cluster, but never one that already existed.
     if (!isThere()) process.once('SIGINT', () => void devDown().finally(() => process.exit(130)));
     const status = await devUp({ hosts: Number(values.nodes), progress });
     print(status, `${describe(status)}\n\nTake it away with: trellis dev down`);
@@ -264,7 +271,7 @@ async function main(argv: readonly string[]): Promise<void> {
   } else if (positionals[0] === 'status') {
     const status = devStatus();
     print(status, describe(status));
-    // As `trellis status`: not what was asked for is exit code 1.
+    // Like `trellis status`, exit with code 1 if the cluster is not up.
     if (!status.isUp) process.exitCode = 1;
   } else throw new ClusterError('USAGE', { reason: 'use up, down or status', command: 'dev' });
 }

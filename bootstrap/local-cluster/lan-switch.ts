@@ -1,10 +1,11 @@
 /**
- * The switch that joins local hosts: a bridge in a network namespace of its own, so that no engine's packet filter on
- * the machine sees its frames. It can cut, lose and slow, per host and per direction.
+ * The virtual switch that connects local hosts. It is a bridge in its own network namespace, so the packet filters of
+ * container engines on the machine never see its frames. It can disconnect hosts, drop packets and limit bandwidth, per
+ * host and per direction.
  *
- * Losses and one-way cuts are an nftables bridge table that is rendered whole from what is wanted and replaced in one
- * transaction at each change. The switch itself has the gateway address, so that a host which is cut off also loses
- * its gateway, and knows no other network: packets to anywhere else are answered "unreachable" at once.
+ * Packet loss and one-way cuts use an nftables bridge table that is regenerated and replaced atomically on every
+ * change. The switch owns the gateway address, so a disconnected host also loses its gateway. It has no other routes,
+ * so packets to any other network get an immediate "unreachable" reply.
  */
 import { mustRun } from './run-command.ts';
 import { ClusterError } from '../../daemon/errors.ts';
@@ -16,28 +17,28 @@ export function hostAddress(index: number): string {
   return `10.44.0.${index + 1}`;
 }
 
-/** Bytes at the host's port of the switch, from the host's side. */
+/** Byte counters of a host's switch port, from the host's point of view. */
 export interface Traffic {
   readonly sentBytes: number;
   readonly receivedBytes: number;
 }
 
 export class LanSwitch {
-  /** Process that keeps the namespace. */
+  /** The process that keeps the network namespace alive. */
   readonly pid: number;
   readonly #cut = new Set<number>();
-  /** 'from>to' */
+  /** Directions in which all frames are dropped, as 'from>to'. */
   readonly #dropped = new Set<string>();
   readonly #lossPercent = new Map<number, number>();
   readonly #kbit = new Map<number, number>();
-  /** One change at a time: two renders must not overtake each other. */
+  /** Serializes changes, so that an older rule set cannot overwrite a newer one. */
   #queue: Promise<unknown> = Promise.resolve();
 
   constructor(pid: number) {
     this.pid = pid;
   }
 
-  /** Makes the bridge; once per namespace. */
+  /** Creates the bridge. Call it once per namespace. */
   async setUp(): Promise<void> {
     await this.#inside(`
       ip link set lo up
@@ -47,7 +48,7 @@ export class LanSwitch {
       echo 1 > /proc/sys/net/ipv4/ip_forward`);
   }
 
-  /** Plugs a host in: its end becomes eth0 in the namespace of `initPid`. */
+  /** Connects a host with a veth pair, whose far end becomes eth0 in the namespace of `initPid`. */
   async plug(host: number, initPid: number): Promise<void> {
     await this.unplug(host);
     await this.#inside(`
@@ -57,12 +58,15 @@ export class LanSwitch {
       ${this.#slowCommand(host)}`);
   }
 
-  /** Removes the port and with it the host's eth0, if there is one. */
+  /** Removes the host's switch port, and its eth0 along with it, if they exist. */
   async unplug(host: number): Promise<void> {
     await this.#inside(`ip link del ${port(host)} 2>/dev/null || true`);
   }
 
-  /** Nothing in, nothing out: the link is down at the switch, the host still believes in its own. One that is off boots so. */
+  /**
+   * Blocks all traffic to and from a host by taking its switch port down, while the host's own interface stays
+   * configured. A host that is off boots disconnected.
+   */
   async cut(host: number): Promise<void> {
     this.#cut.add(host);
     await this.#inside(
@@ -70,7 +74,7 @@ export class LanSwitch {
     );
   }
 
-  /** Undoes everything that was done to this host: cut, one-way cuts, loss, slowness. */
+  /** Removes all faults from a host: disconnection, one-way cuts, packet loss and bandwidth limits. */
   async heal(host: number): Promise<void> {
     this.#cut.delete(host);
     this.#lossPercent.delete(host);
@@ -91,13 +95,13 @@ export class LanSwitch {
     for (const host of hosts) await this.heal(host);
   }
 
-  /** Drops every frame from one host to another; the way back stays open. */
+  /** Drops every frame from one host to another, leaving the opposite direction open. */
   async oneWay(from: number, to: number): Promise<void> {
     this.#dropped.add(`${from}>${to}`);
     await this.#render();
   }
 
-  /** Loses this share of the frames from and, independently, to the host; 0 ends it. */
+  /** Drops this percentage of the frames from the host and, independently, to the host. Pass 0 to stop. */
   async lose(host: number, percent: number): Promise<void> {
     if (!(percent >= 0 && percent <= 100))
       throw new ClusterError('INVALID', { reason: `loss of ${percent} percent` });
@@ -105,7 +109,10 @@ export class LanSwitch {
     await this.#render();
   }
 
-  /** Limits what reaches the host to this rate; 0 ends it. (What it sends is limited at the receivers.) */
+  /**
+   * Limits the bandwidth toward the host. Pass 0 to remove the limit. Outgoing traffic is limited only at its
+   * receivers.
+   */
   async slow(host: number, kbit: number): Promise<void> {
     const wasSlow = this.#kbit.has(host);
     if (kbit > 0) this.#kbit.set(host, kbit);
@@ -115,7 +122,10 @@ export class LanSwitch {
     );
   }
 
-  /** Hosts of different groups cannot reach each other; replaces earlier partitions and one-way cuts. */
+  /**
+   * Partitions the network so that hosts in different groups cannot reach each other. Replaces earlier partitions and
+   * one-way cuts.
+   */
   async partition(groups: readonly (readonly number[])[]): Promise<void> {
     this.#dropped.clear();
     groups.forEach((group, i) => {
@@ -125,7 +135,7 @@ export class LanSwitch {
     await this.#render();
   }
 
-  /** Bytes since the host was plugged in (frames, with their headers). */
+  /** Returns the bytes sent and received since the host was connected, including frame headers. */
   async traffic(host: number): Promise<Traffic> {
     const [link] = JSON.parse(await this.#inside(`ip -s -j link show ${port(host)}`)) as [
       { stats64: { rx: { bytes: number }; tx: { bytes: number } } },
@@ -172,12 +182,15 @@ export class LanSwitch {
     const run = () =>
       mustRun('nsenter', ['-t', String(this.pid), '-n', '--', ...command], { input });
     const result = this.#queue.then(run);
-    this.#queue = result.catch(() => undefined); // The caller gets the error; the next change goes on.
+    this.#queue = result.catch(() => undefined); // The caller receives the error, and the queue continues with the next change.
     return result;
   }
 }
 
-/** A card keeps its address over a reboot; a new one would hide behind the neighbours' caches for seconds. */
+/**
+ * Returns a stable MAC address for a host. A new address after a reboot would be unreachable for seconds because of
+ * stale ARP caches.
+ */
 function macAddress(host: number): string {
   return `02:54:00:00:00:${(host + 1).toString(16).padStart(2, '0')}`;
 }
