@@ -88,7 +88,7 @@ async function listEntries(dir: string, exclude: readonly string[] = []): Promis
       const place = below === '' ? name : `${below}/${name}`;
       const info = await lstat(path.join(dir, place));
       if (!info.isDirectory() && !info.isFile())
-        throw new Error(`${place} is neither file nor directory`);
+        throw new Error(`${place} is not a regular file or a directory`);
       const isExecutable = (info.mode & 0o100) !== 0;
       entries.push({
         name: place,

@@ -135,7 +135,7 @@ export class BundleSource {
     const found = await contentHash(this.#home, [...installedExtras, 'bundle.json']);
     if (found !== content) {
       throw new Error(
-        `the installed files in ${this.#home} were changed; install the bundle again`,
+        `the installed files in ${this.#home} have been modified; reinstall the bundle`,
       );
     }
     const packed = await writeArchive({

@@ -18,25 +18,25 @@ export async function ensureEngine() {
   if (await answers(socket)) return;
   const isOurPlace = socket === '/var/run/docker.sock' || socket === '/run/docker.sock';
   if (!isOurPlace) {
-    say(`no container engine answers at ${endpoint}; going on without one`);
+    say(`no container engine is responding at ${endpoint}; continuing without one`);
     return;
   }
   if (process.getuid?.() !== 0) {
     say(
-      `no container engine answers at ${endpoint}, and installing or starting one needs root; going on without one`,
+      `no container engine is responding at ${endpoint}, and installing or starting one requires root; continuing without one`,
     );
     return;
   }
   const missing = missingPackages(enginePackages);
   if (missing.length > 0 && !onPath('apt-get')) {
     say(
-      `no container engine here, and this is not Debian: install Docker yourself; going on without one`,
+      'no container engine found, and automatic installation requires Debian: install Docker yourself; continuing without one',
     );
     return;
   }
   if (missing.length > 0) {
     say(
-      `no container engine here: installing ${missing.join(' ')} (refuse with: npm start -- --no-engine)`,
+      `no container engine found: installing ${missing.join(' ')} (to skip this, run: npm start -- --no-engine)`,
     );
     installPackages(missing);
   }
@@ -48,7 +48,9 @@ async function startEngine(socket) {
     say('starting the container engine: systemctl start docker');
     spawnSync('systemctl', ['start', 'docker'], { stdio: ['ignore', 2, 2] });
   } else {
-    say(`starting the container engine: dockerd, log in ${logFile} (it stays when this ends)`);
+    say(
+      `starting the container engine: dockerd, logging to ${logFile} (it keeps running after Trellis exits)`,
+    );
     mkdirSync('/var/log', { recursive: true });
     const log = openSync(logFile, 'a', 0o640);
     const child = spawn('dockerd', ['--live-restore'], {
@@ -60,11 +62,11 @@ async function startEngine(socket) {
   }
   const deadline = Date.now() + readyWithinMs;
   while (Date.now() < deadline) {
-    if (await answers(socket)) return say('the container engine answers');
+    if (await answers(socket)) return say('the container engine is ready');
     await pause(200);
   }
   say(
-    `the container engine did not answer within ${readyWithinMs / 1000} s (see ${logFile} or the journal); going on without it`,
+    `the container engine did not respond within ${readyWithinMs / 1000} s (see ${logFile} or the journal); continuing without it`,
   );
 }
 

@@ -9,7 +9,7 @@ export const errorDocsFile = new URL('../daemon/docs/errors.md', import.meta.url
 
 const exits: Readonly<Record<ErrorKind['exit'], string>> = {
   1: 'failed',
-  2: 'wrong usage',
+  2: 'usage error',
   3: 'refused',
   4: 'not found',
   5: 'timed out',
@@ -28,17 +28,17 @@ export function renderErrorDocs(): string {
   return [
     '# Errors',
     '',
-    'Every operating error has a code, which programs may branch on, and a text that says what happened and what to do. The',
-    'command prints `error CODE: text` on stderr, or with `--json` `{"error":{"code","message","details"}}`. Names in braces are filled',
-    'in from `details`. This page is made from `daemon/errors.ts` by `node bootstrap/error-docs.ts`.',
+    'Every error has a stable code that scripts can branch on, and a message that says what happened and what to do. The CLI',
+    'prints `error CODE: message` to stderr, or `{"error":{"code","message","details"}}` with `--json`. Placeholders in braces are filled',
+    'in from `details`. This page is generated from `daemon/errors.ts` by `node bootstrap/error-docs.ts`.',
     '',
-    '| code | exit | HTTP | text |',
+    '| Code | Exit code | HTTP status | Message |',
     '|---|---|---|---|',
     ...rows,
     '',
     '## Retired codes',
     '',
-    `Were used by an earlier version and are never used again. ${retired}`,
+    `Codes that an earlier version used are never reused. ${retired}`,
     '',
   ].join('\n');
 }

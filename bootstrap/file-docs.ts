@@ -75,7 +75,7 @@ function sectionOf(
 }
 
 function partsOf(field: FieldReference): readonly string[] {
-  const words = field.isList ? 'Each has:' : 'It has:';
+  const words = field.isList ? 'Each item has these fields:' : 'It has these fields:';
   return [`### \`${field.path}\``, '', words, '', tableOf(field.fields)];
 }
 
@@ -83,16 +83,16 @@ function tableOf(fields: readonly FieldReference[]): string {
   const rows = fields.map(
     ({ name, about, type, isRequired, default: value, level, change, example }) => {
       const notes = [
-        isRequired ? 'Must be there.' : null,
+        isRequired ? 'Required.' : null,
         value === null ? null : `Default: \`${value}\`.`,
-        level > 1 ? `Level ${level}.` : null,
+        level > 1 ? `Requires feature level ${level}.` : null,
       ].filter((note) => note !== null);
       const title = `\`${name}\`${change === 'restart' ? ' ⟳' : ''}`;
       const text = [about, ...notes].join(' ');
       return `| ${[title, text, type, example === null ? '' : `\`${example}\``].map(cell).join(' | ')} |`;
     },
   );
-  return ['| field | what it is | value | example |', '|---|---|---|---|', ...rows, ''].join('\n');
+  return ['| Field | Description | Type | Example |', '|---|---|---|---|', ...rows, ''].join('\n');
 }
 
 function cell(text: string): string {

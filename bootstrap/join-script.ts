@@ -85,7 +85,7 @@ export interface Pins {
  * points to it.
  */
 const sayClock =
-  "date '+trellis: the clock of this host says %F %R %Z; if that is wrong, set it and try again' >&2";
+  "date '+trellis: the clock on this host shows %F %R %Z; if that is wrong, correct it and try again' >&2";
 
 type LineTarget = JoinTarget & {
   readonly code: string;
@@ -160,7 +160,8 @@ function runIt(target: LineTarget, options: readonly string[]): string {
     ...(codeKey === undefined ? [] : [`code_key=${codeKey}`]),
     ...(bundle === undefined ? [] : [`bundle=${bundle.arch}:${bundle.sha256}`]),
   ];
-  const none = `echo 'trellis: no member answered with the script that this line was made for; if they are there and the clock of this host is right, make a new line: trellis invite; without curl here: trellis invite --form openssl' >&2`;
+  const none =
+    "echo 'trellis: no cluster host served the installer that this invitation expects; if the hosts are reachable and the clock on this host is correct, create a new invitation: trellis invite; if curl is not installed here, use: trellis invite --form openssl' >&2";
   return (
     `{ [ -n "$s" ] || { ${none}; false; }; } && ` +
     `printf '%s\\n' "code=$c" ${known.map((value) => `"${value}"`).join(' ')} "ca='$a'" "$s" | ${shell}`
@@ -206,17 +207,19 @@ function checked<T extends JoinTarget>(target: T): T {
   );
   if (!isPem)
     throw new ClusterError('INVALID', {
-      reason: 'the cluster certificate is not one PEM certificate',
+      reason: 'the cluster certificate must be a single PEM certificate',
     });
   if (!/^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/.test(clusterName)) {
-    throw new ClusterError('INVALID', { reason: `cluster name ${clusterName} is not a DNS label` });
+    throw new ClusterError('INVALID', {
+      reason: `cluster name ${clusterName} is not a valid DNS label`,
+    });
   }
   if (peers.length === 0)
-    throw new ClusterError('INVALID', { reason: 'no address of a member is known' });
+    throw new ClusterError('INVALID', { reason: 'no cluster host has a known address' });
   // Skip malformed addresses, so that one host reporting a bad address cannot block all invitations.
   const usable = peers.filter((peer) => isPeer(peer));
   if (usable.length === 0)
-    throw new ClusterError('INVALID', { reason: `${peers[0]} is not ADDRESS:PORT` });
+    throw new ClusterError('INVALID', { reason: `${peers[0]} is not in the form ADDRESS:PORT` });
   return { ...target, peers: usable.slice(0, peersMax) };
 }
 
@@ -236,10 +239,12 @@ function checkedCode({
   options: readonly string[];
 } {
   if (!/^[A-Za-z0-9_-]{1,200}$/.test(code))
-    throw new ClusterError('INVALID', { reason: 'malformed code' });
+    throw new ClusterError('INVALID', { reason: 'the invitation code is malformed' });
   const bad = options.find((option) => !/^[A-Za-z0-9.:=_-]+$/.test(option));
   if (bad !== undefined)
-    throw new ClusterError('INVALID', { reason: `option ${bad} cannot stand in the line` });
+    throw new ClusterError('INVALID', {
+      reason: `option ${bad} contains characters that are not allowed in a join command`,
+    });
   return { code, options };
 }
 

@@ -6,7 +6,8 @@ import type { ApiDocument } from './document.ts';
 import { toNamed } from './schema.ts';
 import type { Schema } from './schema.ts';
 
-const head = `/** Made from \`daemon/api/openapi.json\` by \`node bootstrap/describe-api.ts\`. Types only: they cost the page nothing. */\n`;
+const head =
+  '/** Generated from `daemon/api/openapi.json` by `node bootstrap/describe-api.ts`. Contains only types, so it adds nothing to the bundle. */\n';
 
 export function clientTypes({ paths, components }: ApiDocument): string {
   const named = Object.entries(components['schemas'] ?? {}).map(([name, schema]) => {
@@ -24,7 +25,7 @@ export function clientTypes({ paths, components }: ApiDocument): string {
       ? []
       : [`${comment(post['summary'], '  ')}  '${name}': ${operationOf(post)};\n`];
   });
-  const all = `/** By group and command. */\nexport interface Operations {\n${operations.join('')}}\n`;
+  const all = `/** All API operations, keyed by '<group>/<command>'. */\nexport interface Operations {\n${operations.join('')}}\n`;
   return [head, ...named, all].join('\n');
 }
 

@@ -53,7 +53,7 @@ export function describeApi({ operations, commands, types }: Described): ApiDocu
       description: about,
       license: { name: 'Apache-2.0', identifier: 'Apache-2.0' },
     },
-    servers: [{ url: '/', description: 'any host, at port 8443; or its unix socket' }],
+    servers: [{ url: '/', description: 'Any cluster host on port 8443, or its unix socket' }],
     paths,
     components: {
       securitySchemes: {
@@ -61,7 +61,7 @@ export function describeApi({ operations, commands, types }: Described): ApiDocu
           type: 'http',
           scheme: 'bearer',
           description:
-            '`token` in the answer of operator/login. Good at the host that gave it, for at most 12 hours.',
+            'The `token` returned by operator/login. It is valid for up to 12 hours, and only on the host that issued it.',
         },
       },
       responses: refusals,
@@ -71,20 +71,20 @@ export function describeApi({ operations, commands, types }: Described): ApiDocu
 }
 
 const about = [
-  'Every command of `trellis` as one POST with its parameters as a JSON object. Log in with operator/login for a bearer token.',
-  'On the unix socket no token is needed: whoever may open it may look, and changes are made under the login of that host.',
-  'With `accept: application/x-ndjson` every operation answers with lines of JSON and tells its progress.',
-  'An error before the first line is an ordinary answer with its own status; after it the last line is an error.',
-  'Parameters that do not exist are refused. Answers gain fields with each release, and lose none.',
-  'A route asked with another method than its own answers 405 and says in `allow` which it has.',
+  'Each `trellis` command is one POST request with its parameters as a JSON object. Call operator/login to get a bearer token.',
+  'No token is needed on the unix socket: anyone who can open it has read access, and changes are made as the operator who is logged in on that host.',
+  'With `accept: application/x-ndjson`, any operation streams its response as JSON lines, including progress messages.',
+  'An error before the first line is a normal response with an error status. A later error is sent as the last line.',
+  'Unknown parameters are rejected. New releases may add response fields but never remove them.',
+  'A request with the wrong method gets status 405 and an `allow` header that lists the supported methods.',
 ].join(' ');
 
 const needs: Readonly<Record<Access, string>> = {
-  public: 'Needs no login.',
-  viewer: 'Needs the right to look.',
-  local: 'Needs the right `operator`; none on the unix socket of the host that it is about.',
-  operator: 'Needs the right `operator`.',
-  admin: 'Needs the right `admin`.',
+  public: 'Does not require a login.',
+  viewer: 'Requires the `viewer` permission.',
+  local: 'Requires the `operator` permission, except on the unix socket of the affected host.',
+  operator: 'Requires the `operator` permission.',
+  admin: 'Requires the `admin` permission.',
 };
 
 function describe(
@@ -127,12 +127,12 @@ function describe(
 }
 
 const twoWay =
-  'It takes input while it runs. Browsers start it with `/api/v1/calls`; others send `connection: upgrade`, `upgrade: trellis-stream`, the parameters as base64url of JSON in the header `trellis-params`, and no body.';
+  'This operation accepts input while it runs. Browsers start it through `/api/v1/calls`. Other clients send `connection: upgrade`, `upgrade: trellis-stream`, the parameters as base64url-encoded JSON in the `trellis-params` header, and no body.';
 
 function upgraded(input: Schema): Schema {
   return {
     description:
-      'From now on both sides send lines of JSON: the caller these, the host those of status 200.',
+      'The connection is upgraded and both sides send JSON lines. The client sends the lines described here, and the server sends those described for status 200.',
     content: { 'application/x-ndjson': { schema: input } },
   };
 }
@@ -155,7 +155,7 @@ function line(type: string, field: string, schema: Schema): Schema {
 function linesOf(answer: Schema, message: Schema | undefined): Schema {
   const hasData = message !== undefined && message['type'] !== 'null';
   return {
-    description: 'One line. The last is a result or an error.',
+    description: 'One line of the response stream. The last line is a result or an error.',
     oneOf: [
       { $ref: `${toNamed}ProgressLine` },
       ...(hasData ? [line('data', 'data', message)] : []),

@@ -18,18 +18,22 @@ export const errorSchemas: Readonly<Record<string, Schema>> = {
     required: ['code', 'message', 'details'],
     properties: {
       code: { $ref: `${toNamed}ErrorCode` },
-      message: { type: 'string', description: 'For people: what happened, and what to do.' },
+      message: {
+        type: 'string',
+        description: 'A human-readable description of what happened and what to do next.',
+      },
       details: {
         type: 'object',
         additionalProperties: {},
-        description: 'What the message was made of, by name.',
+        description: 'The named values that the message was built from.',
       },
     },
   },
   ErrorCode: {
     type: 'string',
     enum: kinds.map(([code]) => code),
-    description: 'Branch on it. Releases add codes, and give none another meaning.',
+    description:
+      'A stable error code for clients to branch on. New releases may add codes but never change their meaning.',
   },
 };
 
@@ -37,7 +41,8 @@ const headers: Readonly<Record<number, Schema>> = {
   401: {
     'www-authenticate': {
       schema: { type: 'string' },
-      description: '`Bearer`; with `error="invalid_token"` when a token was sent and is not good.',
+      description:
+        'Always `Bearer`, with `error="invalid_token"` if the request had an invalid token.',
     },
   },
   429: {
@@ -59,7 +64,7 @@ export const refusals: Readonly<Record<string, Schema>> = Object.fromEntries([
     const description = codes.map(([code, { text }]) => `- \`${code}\`: ${text}`).join('\n');
     return [nameOf(status), answer(description, headers[status])] as const;
   }),
-  ['Refused', answer('Another status of the error table.')],
+  ['Refused', answer('An error with any other status from the error table.')],
 ]);
 
 function answer(description: string, sent?: Schema): Schema {

@@ -25,29 +25,32 @@ export function routePaths(
   answers: Readonly<Record<string, Schema>>,
 ): Readonly<Record<string, Path>> {
   return {
-    '/': get('root', 'leads to the web page', { 302: { description: 'To `/ui/`.' } }),
-    '/ui': get('ui', 'leads to the web page', { 302: { description: 'To `/ui/`.' } }),
+    '/': get('root', 'Redirect to the web UI', { 302: { description: 'Redirects to `/ui/`.' } }),
+    '/ui': get('ui', 'Redirect to the web UI', { 302: { description: 'Redirects to `/ui/`.' } }),
     '/ui/{file}': page,
-    '/healthz': get('healthz', 'is the daemon up', {
-      200: json('It is ready.', status('ok')),
-      503: json('It is still starting.', status('starting')),
+    '/healthz': get('healthz', 'Check whether the daemon is ready', {
+      200: json('The daemon is ready.', status('ok')),
+      503: json('The daemon is still starting.', status('starting')),
     }),
-    '/openapi.json': get('openapi', 'this description', {
-      200: json('OpenAPI 3.1.', { type: 'object' }),
+    '/openapi.json': get('openapi', 'Get this API description', {
+      200: json('An OpenAPI 3.1 document.', { type: 'object' }),
     }),
     '/metrics': get(
       'metrics',
-      'figures of this daemon, for Prometheus',
-      { 200: text('text/plain', 'Text format 0.0.4.'), ...refusedWith(401, 500) },
+      "Get this daemon's Prometheus metrics",
+      {
+        200: text('text/plain', 'Metrics in the Prometheus text format, version 0.0.4.'),
+        ...refusedWith(401, 500),
+      },
       { needsToken: true },
     ),
     '/api/v1/events': get(
       'events',
-      'what happens on all hosts, from what is kept on, until the login ends',
+      'Stream retained and live events from all hosts until the login ends',
       {
         200: {
           description:
-            'Server-sent events: `id`, `event` with the kind, `data` with this as JSON. A comment every 15 s when nothing happens.',
+            'Server-sent events, each with an `id`, its kind as `event`, and this object as JSON in `data`. A keep-alive comment is sent every 15 seconds.',
           content: { 'text/event-stream': { schema: answers['GET /api/v1/events'] } },
         },
         ...refusedWith(401, 409, 500, 503),
@@ -58,28 +61,31 @@ export function routePaths(
     '/api/v1/calls/{number}/input': callInput,
     '/join': get(
       'join',
-      'the installer for a new host, with what lines of the first release lack',
+      'Get the installer for a new host, including the cluster details that first-release invitations lack',
       {
-        200: text('text/x-shellscript', 'For `sh`.'),
+        200: text('text/x-shellscript', 'A shell script for `sh`.'),
         ...refusedWith(409, 500),
       },
     ),
-    '/join/script': get('join-script', 'the installer for a new host', {
-      200: text('text/x-shellscript', 'For `sh`; the same on every host of this release.'),
+    '/join/script': get('join-script', 'Get the installer for a new host', {
+      200: text(
+        'text/x-shellscript',
+        'A shell script for `sh`, identical on every host that runs this release.',
+      ),
       ...refusedWith(500),
     }),
     '/bundle/{file}': bundle,
-    '/api/v1/join': join('admit', 'admit a host that has a code', {
+    '/api/v1/join': join('admit', 'Admit a host that presents an invitation code', {
       body: schemaOf(joinRequestSchema, 'input'),
       answer: schemaOf(joinAnswerSchema, 'output'),
     }),
-    '/api/v1/join/check': join('check', 'is this code good; uses nothing up', {
+    '/api/v1/join/check': join('check', 'Validate an invitation code without using it up', {
       body: schemaOf(checkRequestSchema, 'input'),
       answer: schemaOf(checkAnswerSchema, 'output'),
     }),
     '/api/v1/join/introduce': join(
       'introduce',
-      'a member shows one that does not know it who admitted it',
+      'Prove membership to a host that does not know the caller yet',
       {
         body: schemaOf(introduceBodySchema, 'input'),
         answer: answers['POST /api/v1/join/introduce'] ?? {},
@@ -94,13 +100,13 @@ function calls(first: Schema): Path {
     post: {
       operationId: 'calls-start',
       tags: ['routes'],
-      summary: 'start a stream that takes input by further requests',
+      summary: 'Start a streaming call that receives its input through separate requests',
       security: [{ bearer: [] }],
       requestBody: { required: true, content: body(startSchema) },
       responses: {
         200: {
           description:
-            'Lines of JSON: this one first, with the number of the call, then those of the operation that was asked for. Empty lines say nothing.',
+            "JSON lines. The first line contains the call's ID, and the rest come from the requested operation. Empty lines are heartbeats.",
           content: { 'application/x-ndjson': { schema: { anyOf: [first, { type: 'object' }] } } },
         },
         ...refusedWith(400, 401, 403, 404, 409, 413, 415, 500, 502, 503, 504),
@@ -113,15 +119,17 @@ const callInput: Path = {
   post: {
     operationId: 'calls-input',
     tags: ['routes'],
-    summary: 'input for such a call, in the order of `seq`',
+    summary: 'Send input to a streaming call, in `seq` order',
     security: [{ bearer: [] }],
     parameters: [{ name: 'number', in: 'path', required: true, schema: { type: 'string' } }],
     requestBody: { required: true, content: body(inputSchema) },
     responses: {
-      200: json('It was taken. The same `seq` again changes nothing.', {
+      200: json('The input was accepted. Repeating a `seq` has no effect.', {
         type: 'object',
         required: ['next'],
-        properties: { next: { type: 'integer', description: 'The `seq` to go on with.' } },
+        properties: {
+          next: { type: 'integer', description: 'The `seq` to use for the next request.' },
+        },
       }),
       ...refusedWith(400, 401, 409, 413, 415, 500, 503),
     },
@@ -130,9 +138,12 @@ const callInput: Path = {
 
 const page: Path = get(
   'page',
-  'the web page and its files; any other name is the address of a view',
+  "Get a file of the web UI; any other path returns the UI's index page",
   {
-    200: { description: 'Compressed as `accept-encoding` allows.', content: { '*/*': {} } },
+    200: {
+      description: 'The file, compressed if `accept-encoding` allows it.',
+      content: { '*/*': {} },
+    },
     ...refusedWith(404, 500),
   },
   {
@@ -142,12 +153,12 @@ const page: Path = get(
 
 const bundle: Path = get(
   'bundle',
-  'the release that this host runs, or its SHA-256',
+  'Download the release bundle that this host runs, or its SHA-256 checksum',
   {
     200: bytes('The whole file.'),
     206: bytes('The rest of the file, for `range: bytes=N-`.'),
     ...refusedWith(404),
-    416: { description: 'The file ends before that.' },
+    416: { description: 'The requested range starts beyond the end of the file.' },
     ...refusedWith(500, 503),
   },
   {
@@ -158,7 +169,7 @@ const bundle: Path = get(
         required: true,
         schema: { type: 'string' },
         description:
-          '`trellis-linux-x64.tar.gz` or `trellis-linux-arm64.tar.gz`, as the host is; with `.sha256` its hash.',
+          "`trellis-linux-x64.tar.gz` or `trellis-linux-arm64.tar.gz`, depending on the host's architecture. Append `.sha256` to get the checksum.",
       },
       { name: 'range', in: 'header', schema: { type: 'string', pattern: '^bytes=\\d+-$' } },
     ],
@@ -194,7 +205,7 @@ function join(
       operationId: `join-${id}`,
       tags: ['routes'],
       summary,
-      description: 'Between hosts.',
+      description: 'Used only between hosts.',
       security: [],
       requestBody: { required: true, content: { 'application/json': { schema: body } } },
       responses: {

@@ -56,20 +56,22 @@ const passphrasePath = '/root/trellis-passphrase';
  */
 export async function devUp({ hosts, progress }: DevUpOptions): Promise<DevStatus> {
   if (!Number.isInteger(hosts) || hosts < 1 || hosts > hostsMax) {
-    throw new ClusterError('INVALID', { reason: `a local cluster has 1 to ${hostsMax} hosts` });
+    throw new ClusterError('INVALID', {
+      reason: `a local cluster must have 1 to ${hostsMax} hosts`,
+    });
   }
   checkTools();
   if (isBeingMade(lanName))
     throw new ClusterError('CONFLICT', {
-      reason: 'another `trellis dev up` is making the local cluster',
-      todo: 'wait for it, and look with `trellis dev status`',
+      reason: 'another `trellis dev up` is already creating the local cluster',
+      todo: 'wait for it to finish, and check with `trellis dev status`',
     });
   await whileMaking(lanName, () => (isThere() ? startAgain(progress) : make({ hosts, progress })));
   return devStatus();
 }
 
 async function make({ hosts, progress }: DevUpOptions): Promise<void> {
-  progress(`starting ${hosts} ${hosts === 1 ? 'host' : 'hosts'} with engines`);
+  progress(`starting ${hosts} ${hosts === 1 ? 'host' : 'hosts'} with container engines`);
   const lan = await LocalLan.create({
     name: lanName,
     hosts,
@@ -95,19 +97,18 @@ async function startAgain(progress: DevUpOptions['progress']): Promise<void> {
   const off = lan?.hosts.filter(({ isOn }) => !isOn) ?? [];
   if (lan === null || off.length === 0) {
     throw new ClusterError('CONFLICT', {
-      reason: 'the local cluster is up already',
-      todo: 'look with `trellis dev status`, or `trellis dev down` first',
+      reason: 'the local cluster is already running',
+      todo: 'check it with `trellis dev status`, or run `trellis dev down` first',
     });
   }
-  progress(`the local cluster is there: starting ${off.map(({ name }) => name).join(', ')}`);
+  progress(`the local cluster already exists: starting ${off.map(({ name }) => name).join(', ')}`);
   const passphrase = readFileSync(join(lan.dir, 'passphrase'), 'utf8').trim();
   await Promise.all(
     off.map(async (host) => {
       await bootWhole(host);
       // The login fails on a host that was removed from the cluster, but the host should stay running.
       const { code, stderr } = await login(host, passphrase);
-      if (code !== 0)
-        progress(`${host.name} is on, and nobody is logged in there: ${stderr.trim()}`);
+      if (code !== 0) progress(`${host.name} is running, but the login failed: ${stderr.trim()}`);
     }),
   );
 }
@@ -158,7 +159,7 @@ async function foundCluster(lan: LocalLan, progress: (text: string) => void): Pr
   progress('starting daemons');
   await Promise.all(lan.hosts.map(startDaemon));
   const [first, ...others] = lan.hosts as [LocalHost, ...LocalHost[]];
-  progress(`making the cluster on ${first.name}`);
+  progress(`creating the cluster on ${first.name}`);
   const made = JSON.parse(
     await first.mustExec(`trellis init --name ${lanName} --operator ${operator} --json`, {
       timeoutMs: 60_000,
@@ -230,7 +231,7 @@ async function waitUntilReady(host: LocalHost, count: number): Promise<void> {
       throw new ClusterError('TIMED_OUT', {
         what: 'waiting for the hosts',
         seconds: readyWithinMs / 1000,
-        todo: `the last answer was: ${answer.stdout.slice(0, 500) || answer.stderr.slice(0, 500)}`,
+        todo: `the last response was: ${answer.stdout.slice(0, 500) || answer.stderr.slice(0, 500)}`,
       });
     }
     await new Promise((next) => setTimeout(next, 100));
@@ -264,29 +265,29 @@ async function main(argv: readonly string[]): Promise<void> {
     // On Ctrl-C, remove a partially created cluster, but never one that already existed.
     if (!isThere()) process.once('SIGINT', () => void devDown().finally(() => process.exit(130)));
     const status = await devUp({ hosts: Number(values.nodes), progress });
-    print(status, `${describe(status)}\n\nTake it away with: trellis dev down`);
+    print(status, `${describe(status)}\n\nTo remove it, run: trellis dev down`);
   } else if (positionals[0] === 'down') {
     const wasUp = await devDown();
-    print({ wasUp }, wasUp ? 'the local cluster is gone' : 'there was no local cluster');
+    print({ wasUp }, wasUp ? 'removed the local cluster' : 'there is no local cluster to remove');
   } else if (positionals[0] === 'status') {
     const status = devStatus();
     print(status, describe(status));
     // Like `trellis status`, exit with code 1 if the cluster is not up.
     if (!status.isUp) process.exitCode = 1;
-  } else throw new ClusterError('USAGE', { reason: 'use up, down or status', command: 'dev' });
+  } else throw new ClusterError('USAGE', { reason: 'expected up, down or status', command: 'dev' });
 }
 
 function describe(status: DevStatus): string {
   if (status.isStarting === true)
-    return 'the local cluster is not up yet: `trellis dev up` is at work';
-  if (!status.isUp) return 'no local cluster is up; make one with: trellis dev up -n 3';
+    return 'the local cluster is still starting: `trellis dev up` is running';
+  if (!status.isUp) return 'no local cluster is running; create one with: trellis dev up -n 3';
   const rows = status.hosts.map(({ name, ip, enter }) => `${name}  ${ip}  ${enter ?? 'off'}`);
   const socket = status.hosts.find((host) => host.socket !== null)?.socket ?? '';
   return [
-    'host, address, shell inside:',
+    'Hosts, with their addresses and the command for a shell on each:',
     ...rows,
     '',
-    `From here: TRELLIS_SOCKET=${socket} trellis status`,
+    `From this machine: TRELLIS_SOCKET=${socket} trellis status`,
     `Operator ${operator}, passphrase in ${status.passphraseFile}`,
   ].join('\n');
 }

@@ -104,7 +104,9 @@ export class LanSwitch {
   /** Drops this percentage of the frames from the host and, independently, to the host. Pass 0 to stop. */
   async lose(host: number, percent: number): Promise<void> {
     if (!(percent >= 0 && percent <= 100))
-      throw new ClusterError('INVALID', { reason: `loss of ${percent} percent` });
+      throw new ClusterError('INVALID', {
+        reason: `packet loss must be from 0 to 100 percent, not ${percent}`,
+      });
     this.#lossPercent.set(host, percent);
     await this.#render();
   }
