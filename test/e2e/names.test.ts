@@ -1,4 +1,7 @@
-/** Service names and numbers with real packets, in namespaces, without an engine: containers are namespaces on a bridge. */
+/**
+ * Tests service names and cluster ports with real packets but without a container engine. Containers are simulated by
+ * network namespaces on a bridge.
+ */
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 import { eventually } from '../await.ts';
@@ -19,11 +22,14 @@ let h1: LocalHost;
 let h2: LocalHost;
 
 const url = `http://${virtualAddress}:20001/`;
-/** Address as programs expect it: the service's own, with the port that it has inside. */
+/** The URL that applications would use: the service address with the container port. */
 const plainUrl = `http://${ownAddress}/`;
 const loseAddresses = `ip route del local ${ownAddress}/32 dev lo; ip addr del ${virtualAddress}/32 dev lo`;
 
-/** A network namespace on the host's bridge with a web server that answers its name; address 172.31.N.M. */
+/**
+ * Simulates a container with a network namespace on the host's bridge, and a web server that responds with its name.
+ * Returns its address, 172.31.N.M.
+ */
 async function addContainer(host: LocalHost, name: string, last: number): Promise<string> {
   const address = `172.31.${host.index}.${last}`;
   await host.mustExec(`
@@ -60,7 +66,7 @@ async function setUpBridge(host: LocalHost): Promise<void> {
     ${engineRules(host, 'iptables-nft')}`);
 }
 
-/** Rules as an engine sets them up: nothing passes but what its containers begin. */
+/** Returns commands that create Docker-like rules, which forward only connections that containers initiate. */
 function engineRules({ index }: LocalHost, iptables: string): string {
   return `${iptables} -P FORWARD DROP
     ${iptables} -t nat -A POSTROUTING -s 172.31.${index}.0/24 ! -o tb0 -j MASQUERADE
@@ -68,7 +74,7 @@ function engineRules({ index }: LocalHost, iptables: string): string {
     ${iptables} -A FORWARD -i tb0 ! -o tb0 -j ACCEPT`;
 }
 
-/** Answers of 30 requests, each with how often it came. */
+/** Sends 30 requests and counts how often each response occurred. */
 async function ask(host: LocalHost, to: string, from?: string): Promise<Record<string, number>> {
   const enter = from === undefined ? '' : `nsenter --net=/run/netns/${from}`;
   const script = `for i in $(seq 30); do ${enter} curl -s -m 1 ${to} || echo FAILED; done | sort | uniq -c`;
@@ -104,12 +110,12 @@ describe.each(['iptables-nft', 'iptables-legacy'])('service addresses with %s', 
 
   beforeAll(async () => {
     if (iptables !== 'iptables-legacy') return;
-    // The legacy tables do not see the set-up that was made with the others.
+    // The legacy tables do not contain the rules that were set up with iptables-nft.
     const flush = 'iptables-nft -F; iptables-nft -t nat -F; iptables-nft -P FORWARD ACCEPT';
     for (const host of bed.hosts) await host.mustExec(`${flush}\n${engineRules(host, iptables)}`);
   });
 
-  it('lead hosts and containers to local and remote instances in equal shares', async () => {
+  it('balance traffic from hosts and containers across local and remote instances', async () => {
     const [result] = await Promise.all([
       callNames(h1, { action: 'reconcile', view: both(), config, times: 2 }),
       callNames(h2, { action: 'reconcile', view: second(), config }),
@@ -132,13 +138,13 @@ describe.each(['iptables-nft', 'iptables-legacy'])('service addresses with %s', 
     const fromSecond = await ask(h2, url, 'd1');
     expect(fromSecond['FAILED']).toBeUndefined();
     expect(Object.keys(fromSecond).every((name) => ['c1', 'c2'].includes(name))).toBe(true);
-    // By name, as programs on the host do.
+    // Connect by name, as processes on the host do.
     const named = Object.keys(await ask(h2, 'http://site.prod.internal:20001/'));
     expect(named).toContain('d1');
     expect(named).not.toContain('FAILED');
   });
 
-  it('that belong to one service answer on its container port, in equal shares', async () => {
+  it('accept connections on the container port and balance them across instances', async () => {
     expect(Object.keys(await ask(h1, plainUrl)).toSorted()).toEqual(['c1', 'c2', 'd1']);
     expect(Object.keys(await ask(h1, plainUrl, 'c1')).toSorted()).toEqual(['c2', 'd1']);
     const fromSecond = Object.keys(await ask(h2, plainUrl, 'd1'));
@@ -147,7 +153,7 @@ describe.each(['iptables-nft', 'iptables-legacy'])('service addresses with %s', 
     expect(Object.keys(await ask(h2, plainUrl)).toSorted()).toEqual(['c1', 'c2', 'd1']);
   });
 
-  it('that belong to one service lead nowhere on other ports', async () => {
+  it('refuse connections on all other ports', async () => {
     const another = portOf({ number: 20_021, container: 81, local: [c2] });
     const fixed = { number: 8086, reach: 'host' as const, isPublic: true };
     const routes = [
@@ -162,8 +168,8 @@ describe.each(['iptables-nft', 'iptables-legacy'])('service addresses with %s', 
     });
     for (const enter of ['', 'nsenter --net=/run/netns/c1', 'nsenter --net=/run/netns/c2']) {
       expect((await h1.exec(`${enter} curl -s -m 2 ${plainUrl}`)).stdout).toBe('c1\n');
-      // This address answers neither on a port that another service has on this host, nor on that of a program of the host. Connections are
-      // refused at once.
+      // The service address must not expose a port that another service publishes on this host, or the port of a host
+      // process. Connections are refused immediately.
       for (const port of [8086, 8087])
         expect((await h1.exec(`${enter} curl -s -m 2 http://${ownAddress}:${port}/`)).code).toBe(7);
     }
@@ -171,7 +177,7 @@ describe.each(['iptables-nft', 'iptables-legacy'])('service addresses with %s', 
     await listener.exited;
   });
 
-  it("lead from a host's advertised address to the instances of that host only", async () => {
+  it("route a host's advertised address only to the instances on that host", async () => {
     await callNames(h1, { action: 'reconcile', view: both(), config });
     const own = `http://${h1.ip}:20001/`;
     for (const answers of [
@@ -194,7 +200,7 @@ describe.each(['iptables-nft', 'iptables-legacy'])('service addresses with %s', 
     expect(await ask(h1, url, 'c1')).toEqual({ c1: 30 });
     expect(await ask(h1, plainUrl, 'c1')).toEqual({ c1: 30 });
     expect(await ask(h1, `http://${h1.ip}:20001/`, 'c1')).toEqual({ c1: 30 });
-    // The same on hosts that do not show bridged frames to the packet filter.
+    // The same must work on hosts that do not pass bridged frames to the packet filter.
     const bridgeFilter = '/proc/sys/net/bridge/bridge-nf-call-iptables';
     const usual = await h1.mustExec(`cat ${bridgeFilter} 2>/dev/null || echo none`);
     if (usual.trim() !== '1') return;
@@ -204,7 +210,7 @@ describe.each(['iptables-nft', 'iptables-legacy'])('service addresses with %s', 
     await h1.mustExec(`echo 1 > ${bridgeFilter}`);
   });
 
-  it('follow changing targets without a failed request, also while the plugin does not run', async () => {
+  it('follow target changes without a failed request, and keep working while the plugin is not running', async () => {
     await callNames(h2, { action: 'reconcile', view: second(), config });
     await callNames(h1, { action: 'reconcile', view: both(), config });
     const loop = await requestLoop(h1, { url, everyMs: 10 });
@@ -225,16 +231,16 @@ describe.each(['iptables-nft', 'iptables-legacy'])('service addresses with %s', 
     expect(failed).toBe(0);
   });
 
-  it('refuse connections at once when no instance is live', async () => {
+  it('refuse connections immediately when no instance is running', async () => {
     await callNames(h1, { action: 'reconcile', view: viewOf(h1, [portOf({})]), config });
     for (const enter of ['', 'nsenter --net=/run/netns/c1']) {
-      // Exit code of curl for a refused connection; 28 would be a time-out.
+      // curl exits with 7 for a refused connection, and with 28 for a timeout.
       for (const to of [url, plainUrl])
         expect((await h1.exec(`${enter} curl -s -m 2 ${to}`)).code).toBe(7);
     }
   });
 
-  it('are repaired when somebody flushes their rules', async () => {
+  it('are repaired after their rules are flushed', async () => {
     const view = both();
     await callNames(h1, { action: 'reconcile', view, config });
     await h1.mustExec(
@@ -245,7 +251,7 @@ describe.each(['iptables-nft', 'iptables-legacy'])('service addresses with %s', 
     for (const to of [url, plainUrl]) expect((await ask(h1, to, 'c1'))['FAILED']).toBeUndefined();
   });
 
-  it('leave a port number to another program that listens on it', async () => {
+  it('do not take over a cluster port that another process listens on', async () => {
     const view = both();
     const listener = await h1.spawn(['busybox', 'httpd', '-f', '-p', '20001', '-h', '/tmp']);
     await eventually(
@@ -266,7 +272,7 @@ describe.each(['iptables-nft', 'iptables-legacy'])('service addresses with %s', 
     expect((await ask(h2, `http://${h1.ip}:20001/`))['FAILED']).toBeUndefined();
   });
 
-  it('lead fixed ports to where their service runs, and let in only those who may use them', async () => {
+  it("route published ports to the service's host, and admit only permitted clients", async () => {
     const fixed = (number: number, changes: object = {}) => ({
       fixed: { number, reach: 'host' as const, isPublic: false, ...changes },
     });
@@ -291,24 +297,24 @@ describe.each(['iptables-nft', 'iptables-legacy'])('service addresses with %s', 
       host.exec(`${enter} curl -s -m 2 http://${to}/`).then(({ stdout }) => stdout.trim());
     const answers = async (host: LocalHost, at: string, enter = '') =>
       Promise.all([8080, 8081, 8082, 8083].map((port) => get(host, `${at}:${port}`, enter)));
-    // From the host itself by both addresses, from another host, and from a container beside it.
+    // Connect from the host itself on both of its addresses, from another host, and from containers on the same host.
     expect(await answers(h1, h1.ip)).toEqual(['c1', 'c1', '', 'c1']);
     expect(await answers(h1, '127.0.0.1')).toEqual(['', 'c1', 'c1', 'c1']);
     expect(await answers(h2, h1.ip)).toEqual(['c1', 'c1', '', 'c1']);
     expect(await answers(h1, h1.ip, 'nsenter --net=/run/netns/c2')).toEqual(['c1', 'c1', '', 'c1']);
     expect(await answers(h1, h1.ip, 'nsenter --net=/run/netns/c1')).toEqual(['c1', 'c1', '', 'c1']);
-    // The other host answers for the one that the cluster has, from outside and from its containers.
+    // The other host serves only the cluster-wide port, both to outside clients and to its own containers.
     expect(await answers(h1, h2.ip)).toEqual(['', '', '', 'c1']);
     expect(await answers(h2, h2.ip)).toEqual(['', '', '', 'c1']);
     expect(await answers(h2, h2.ip, 'nsenter --net=/run/netns/d1')).toEqual(['', '', '', 'c1']);
-    // The service moves.
+    // Move the service to the other host.
     await callNames(h1, { action: 'reconcile', view: viewOf(h1, ports([], [h2.ip])), config });
     await callNames(h2, { action: 'reconcile', view: viewOf(h2, ports([d1], [])), config });
     expect(await answers(h1, h1.ip)).toEqual(['', '', '', 'd1']);
     expect(await answers(h1, h2.ip)).toEqual(['d1', 'd1', '', 'd1']);
   });
 
-  it('keep containers away from programs that listen only on 127.0.0.1 of the host', async () => {
+  it("block containers from reaching processes that listen only on the host's 127.0.0.1", async () => {
     const fixed = { number: 8081, reach: 'host' as const, isPublic: true };
     const open = viewOf(h1, [portOf({ local: [c1], fixed })]);
     await callNames(h1, { action: 'reconcile', view: open, config });
@@ -325,7 +331,7 @@ describe.each(['iptables-nft', 'iptables-legacy'])('service addresses with %s', 
     await eventually(async () => (await h1.exec(`curl -s -m 1 ${url}`)).code === 0, {
       withinMs: 10_000,
     });
-    // This container sends packets for its own 127.0.0.1 to its gateway.
+    // Make this container route packets for 127.0.0.1 to its gateway.
     await h1.mustExec(`
       nsenter --net=/run/netns/c2 sh -c 'echo 1 > /proc/sys/net/ipv4/conf/all/route_localnet'
       ip -n c2 addr del 127.0.0.1/8 dev lo
@@ -338,12 +344,12 @@ describe.each(['iptables-nft', 'iptables-legacy'])('service addresses with %s', 
     });
     const ask = `nsenter --net=/run/netns/c2 curl -s -m 2 ${url}`;
     expect((await h1.exec(ask)).code).toBe(28);
-    // Without our rule it would be let in.
+    // Check that the request would succeed without the Trellis rule.
     await h1.mustExec(`${iptables} -D INPUT -j TRELLIS-IN-00000000`);
     expect((await h1.exec(ask)).stdout).toBe('c1\n');
   });
 
-  it('leave a fixed port to the program that had it first, and report one that came later', async () => {
+  it('leave a published port to a process that had it first, and report a process that binds it later', async () => {
     const view = viewOf(h1, [
       portOf({ local: [c1], fixed: { number: 8085, reach: 'host', isPublic: true } }),
     ]);
@@ -368,10 +374,10 @@ describe.each(['iptables-nft', 'iptables-legacy'])('service addresses with %s', 
     const free = await callNames(h1, { action: 'reconcile', view, config });
     expect(free.outcomes[0]?.failures).toEqual([]);
     expect(await h2.mustExec(status)).toBe('200');
-    // No daemon runs now, so that another program can take the port.
+    // No daemon is running now, so another process can bind the port.
     const second = await open();
     const contested = await callNames(h1, { action: 'reconcile', view, config });
-    // The service has its port, and the program is the one that nobody reaches.
+    // The service keeps the port, and the other process is the one that is unreachable.
     const reason = expect.stringMatching(/busybox \(process \d+\) listens there too/) as string;
     expect(contested.outcomes[0]?.failures).toMatchObject([
       { item: 'site/http', code: 'CONFLICT', details: { reason } },
@@ -381,13 +387,13 @@ describe.each(['iptables-nft', 'iptables-legacy'])('service addresses with %s', 
     await second.exited;
   });
 
-  it('move datagrams of a known flow to a new target', async () => {
+  it('redirect an existing UDP flow to a new target', async () => {
     const udp = portOf({ name: 'dns', protocol: 'udp', number: 20_002, container: 5300 });
     const answer = (name: string) =>
       `require('dgram').createSocket('udp4').on('message',function(m,r){this.send('${name}',r.port,r.address)}).bind(5300)`;
     for (const name of ['c1', 'c2'])
       await h1.spawn(['nsenter', `--net=/run/netns/${name}`, process.execPath, '-e', answer(name)]);
-    // One socket, one flow: asks every 20 ms and prints each answer.
+    // A client that uses one socket, and therefore one flow. It sends a request every 20 ms and prints each response.
     const client = (to: string) =>
       `const s=require('dgram').createSocket('udp4');s.on('message',m=>console.log(String(m)));s.bind(0);setInterval(()=>s.send('x',${to}),20)`;
     await callNames(h1, {
@@ -412,7 +418,7 @@ describe.each(['iptables-nft', 'iptables-legacy'])('service addresses with %s', 
     for (const one of asking) await one.signal('KILL');
   });
 
-  it('end connections to the former host of an exclusive service, and no others', async () => {
+  it('close connections to the previous host of an exclusive service, and no other connections', async () => {
     const exclusive = portOf({ name: 'sql', number: 20_003, container: 5400, isExclusive: true });
     const shared = portOf({ name: 'chat', number: 20_004, container: 5400 });
     const on = (address: string) =>
@@ -432,12 +438,13 @@ describe.each(['iptables-nft', 'iptables-legacy'])('service addresses with %s', 
           what: `somebody listens on ${address}`,
         },
       );
-    // Asks all the time, without a limit for the answer; a connection that ends is made anew.
+    // A client that sends requests continuously without a timeout, and reconnects when its connection closes.
     const client = `const go=(n)=>{const s=require('net').connect(n,'${virtualAddress}');
       const t=setInterval(()=>s.write('?'),20);const say=(what)=>console.log(n+' '+what);
       s.on('data',say).on('error',e=>say(e.code)).on('close',()=>{clearInterval(t);setTimeout(go,20,n)})};
       go(20003);go(20004)`;
-    // This client waits, and has nothing to send any more: only its own kernel can tell it that the connection has ended.
+    // A client that only waits and sends nothing more, so only its own kernel can tell it that the connection has
+    // closed.
     const waiting = (to: string) => `require('net').connect(${to}).on('connect',function(){
       this.write('.')}).on('error',e=>console.log(e.code))`;
     const inside = ['nsenter', '--net=/run/netns/c2'];
@@ -463,7 +470,7 @@ describe.each(['iptables-nft', 'iptables-legacy'])('service addresses with %s', 
     await eventually(() => said().includes('20003 c1') && said().includes('20004 c1'), {
       withinMs: 10_000,
     });
-    // Like a host without power: nobody there says that the connection is gone.
+    // Simulate a host that has lost power, and therefore sends no TCP reset.
     await h1.mustExec('ip link set vc1 down');
     onTestFinished(async () => {
       await asking.signal('KILL');
@@ -484,7 +491,7 @@ describe.each(['iptables-nft', 'iptables-legacy'])('service addresses with %s', 
     expect(said().filter((line) => /^20004 (?!(c1)+$)/.test(line))).toEqual([]);
   });
 
-  it('are restored after a reboot from what was left on disk', async () => {
+  it('are restored from disk after a reboot', async () => {
     const sorted = async () => (await tablesOf(h1, iptables)).split('\n').toSorted();
     const own = viewOf(h1, [portOf({ local: [c1, c2] })]);
     await callNames(h1, { action: 'reconcile', view: own, config });
@@ -498,7 +505,8 @@ describe.each(['iptables-nft', 'iptables-legacy'])('service addresses with %s', 
     expect((await h1.exec(`curl -s -m 2 ${url}`)).code).not.toBe(0);
     await h1.mustExec(script);
     await h1.mustExec(script);
-    // A host that boots alone reaches what it runs itself; others are asked again when a daemon knows of them.
+    // After booting, a host reaches only its local instances. Remote instances are added again once the daemon knows
+    // about them.
     expect(await sorted()).toEqual(ownRules);
     for (const to of [url, plainUrl])
       for (const from of ['c1', undefined])
@@ -508,7 +516,7 @@ describe.each(['iptables-nft', 'iptables-legacy'])('service addresses with %s', 
     expect(await sorted()).toEqual(rules);
   });
 
-  it('are removed without a trace, and nothing else is removed', async () => {
+  it('are removed completely, and nothing else is removed', async () => {
     await callNames(h1, { action: 'purge', view: both(), config });
     await h1.mustExec(
       `${iptables} -A INPUT -s 9.9.9.9/32 -j DROP; ${iptables} -t nat -N MINE || true; ${iptables} -t nat -A MINE -p tcp --dport 20001 -j RETURN`,
@@ -532,7 +540,7 @@ describe.each(['iptables-nft', 'iptables-legacy'])('service addresses with %s', 
 });
 
 describe('service names on unusual hosts', () => {
-  it('keep working where iptables is missing, and say what to install', async () => {
+  it('keep working if iptables is missing, and report what to install', async () => {
     const view = viewOf(h1, [portOf({ local: [c1] })]);
     const { outcomes } = await callNames(h1, {
       action: 'reconcile',

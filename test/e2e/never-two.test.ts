@@ -1,6 +1,7 @@
 /**
- * At most one is active, whatever happens to its host, its network and its processes; and when its host dies it is elsewhere
- * in about two seconds. The workload writes down itself when it was active.
+ * Tests that at most one instance of an exclusive workload is active, whatever happens to its host, network and
+ * processes, and that it fails over in about two seconds when its host dies. The workload itself logs when it was
+ * active.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { eventually } from '../await.ts';
@@ -12,8 +13,8 @@ import { ExclusiveRig, lease } from '../testbed/exclusive-rig.ts';
 let rig: ExclusiveRig;
 const takeoverMs: number[] = [];
 /**
- * When the target of a switch dies, counted from when the holder begins to stop, which takes five seconds. Later than that either
- * side may have the workload, or the third host.
+ * The times at which the target of a switchover loses power, measured from when the holder starts to stop the workload,
+ * which takes five seconds. After that, the workload may end up on any of the three hosts.
  */
 const targetDiesMs = [0, 4_900, 5_100, 5_300, 5_600, 6_000].slice(0, extent({ quick: 1, full: 6 }));
 const switchEnds: string[] = [];
@@ -31,7 +32,7 @@ afterAll(async () => {
 const nameOf = (index: number): string => rig.cluster.bed.host(index).name;
 
 describe('an exclusive workload', { timeout: 240_000 }, () => {
-  it('runs elsewhere soon after the power of its host is cut, and never twice', async () => {
+  it('fails over soon after its host loses power, and never runs twice', async () => {
     for (let round = 0; round < 3; round++) {
       const index = await rig.holder();
       const cutMs = monotonicMs();
@@ -43,7 +44,7 @@ describe('an exclusive workload', { timeout: 240_000 }, () => {
     }
   });
 
-  it('stops on a host that is cut off before it starts on the other side, and stays there afterwards', async () => {
+  it('stops on a disconnected host before it starts on the other side, and does not move back', async () => {
     const index = await rig.holder();
     const before = rig.size;
     const cutMs = monotonicMs();
@@ -56,7 +57,7 @@ describe('an exclusive workload', { timeout: 240_000 }, () => {
     const { tenures } = rig.proof(before);
     const last = tenures.find(({ host }) => host === nameOf(index));
     report['cutGapMs'] = Math.round(next.firstMs - (last?.lastMs ?? cutMs));
-    // After the cut the winner still runs alone, without a new start.
+    // After the partition heals, the new holder still runs the only instance, and has not restarted it.
     expect((await rig.waitWriting()).epoch).toBe(next.epoch);
   });
 
@@ -74,7 +75,7 @@ describe('an exclusive workload', { timeout: 240_000 }, () => {
     }
   });
 
-  it('stays on its host when daemon, guard or engine is killed', async () => {
+  it('stays on its host when the daemon, guard or engine is killed', async () => {
     const first = await rig.waitWriting();
     const backMs = await rig.cluster.replaceGuard(await rig.holder(), 'KILL');
     report['guardBackMs'] = Math.round(backMs);
@@ -91,7 +92,7 @@ describe('an exclusive workload', { timeout: 240_000 }, () => {
     rig.expectNeverTwo();
   });
 
-  it('stays where it is when the target of a switch does not answer, and moves when it does', async () => {
+  it('stays on its host while the target of a switchover is unresponsive, and moves once the target responds', async () => {
     const index = await rig.holder();
     const target = (index + 1) % 3;
     const before = await rig.waitWriting();
@@ -101,7 +102,7 @@ describe('an exclusive workload', { timeout: 240_000 }, () => {
     const moving = rig.cluster.trellis(index, args);
     let isAnswered = false;
     void moving.finally(() => (isAnswered = true));
-    // The switch is given up long before the three minutes that a target has to get ready.
+    // The switchover must be aborted long before the three minutes that a target is given to get ready.
     await eventually(() => isAnswered, { withinMs: 30_000, what: 'the switch is given up' });
     const { code, data, stderr } = await moving;
     expect([code, data], stderr).toMatchObject([1, { error: { code: 'HANDOVER_ABORTED' } }]);
@@ -110,7 +111,7 @@ describe('an exclusive workload', { timeout: 240_000 }, () => {
     expect([later.host, later.epoch]).toEqual([before.host, before.epoch]);
     await rig.cluster.signalGuard(target, 'CONT');
     await rig.waitReady();
-    // The guard was replaced a moment ago: the command waits for the new one.
+    // Replace the guard process just before the command, which must wait for the new one.
     await rig.cluster.signalGuard(index, 'TERM');
     const moved = await rig.cluster.trellis(index, args);
     expect(moved.code, `${moved.stdout}${moved.stderr}`).toBe(0);
@@ -119,13 +120,13 @@ describe('an exclusive workload', { timeout: 240_000 }, () => {
     rig.expectNeverTwo();
   });
 
-  it('stays where it is when the target of a switch dies while the holder stops the work', async () => {
+  it('stays on its host if the target of a switchover dies while the holder is stopping the workload', async () => {
     for (const afterMs of targetDiesMs) {
       const index = await rig.holder();
       const target = (index + 1) % 3;
       const before = await rig.waitWriting();
       await rig.cluster.login(index);
-      // The container stands still, so that it does not hear that it shall end, and is killed at the end of its grace.
+      // Pause the container, so that it cannot handle the stop signal and is killed at the end of its grace period.
       const container = 'docker ps -q --filter label=trellis.service=writer';
       await rig.cluster.bed.host(index).mustExec(`docker kill -s STOP $(${container})`);
       const args = ['lease', 'switch', 'writer-disk', '--to', nameOf(target), '--yes', '--json'];
@@ -151,7 +152,7 @@ describe('an exclusive workload', { timeout: 240_000 }, () => {
     }
   });
 
-  it('raises no suspicion of tampering when the engine tidies up by itself', () => {
+  it('does not report tampering when Docker does its own cleanup', () => {
     for (const host of rig.cluster.bed.hosts)
       expect(host.readFile('/run/trellis/guard/guard.log')).not.toContain('gate-tampered');
   });

@@ -1,4 +1,7 @@
-/** The page while hosts die and networks part: which host it speaks to, what that one knows, and that nothing typed is lost. */
+/**
+ * Tests the web UI during host failures and network partitions: which host it connects to, what that host knows, and
+ * that no form input is lost.
+ */
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
@@ -8,7 +11,7 @@ import type { WatchedPage } from '../testbed/browser.ts';
 import { TestCluster } from '../testbed/cluster.ts';
 
 let cluster: TestCluster;
-/** A machine in the network that is no host of the cluster. */
+/** A machine on the network that is not part of the cluster. */
 let laptop: LocalHost;
 const browsers: Browser[] = [];
 const watched: WatchedPage[] = [];
@@ -22,7 +25,7 @@ afterAll(async () => {
   await cluster?.destroy();
 });
 
-/** Opens the browser of a person who sits at `from` and has accepted the certificates of `trusted`. */
+/** Opens a browser on the machine `from` that trusts the certificates of the hosts in `trusted`. */
 async function sitAt(from: LocalHost, trusted: readonly number[]): Promise<Page> {
   const hosts = trusted.map((index) => cluster.bed.host(index));
   const browser = await browserOn(cluster.bed, from, hosts);
@@ -40,13 +43,13 @@ async function logIn(page: Page): Promise<void> {
   await page.getByRole('button', { name: 'Log in' }).click();
 }
 
-it('a browser accepts the certificate of the host that was opened, and of no other', async () => {
+it('a browser accepts only the certificate of the host that it trusts', async () => {
   const page = await sitAt(laptop, [0]);
   await page.goto(addressOf(0));
   await expect(page.goto(addressOf(1))).rejects.toThrow(/ERR_CERT/);
 });
 
-it('a host without power becomes one finding within seconds, and its page says so', async () => {
+it('a host that loses power produces one finding within seconds, and the Hosts page shows it', async () => {
   const page = await sitAt(laptop, [0]);
   await page.goto(addressOf(0));
   await logIn(page);
@@ -62,7 +65,7 @@ it('a host without power becomes one finding within seconds, and its page says s
   await page.getByRole('link', { name: /h3 ready/ }).waitFor({ timeout: 60_000 });
 });
 
-it('when the serving host dies, the page names the next one and keeps a half-filled form', async () => {
+it('when the serving host dies, the web UI offers another host and keeps a half-filled form', async () => {
   const page = await sitAt(laptop, [0, 1]);
   await page.goto(addressOf(0, 'hosts/invite'));
   await logIn(page);
@@ -75,13 +78,13 @@ it('when the serving host dies, the page names the next one and keeps a half-fil
   await logIn(page);
   await page.getByText('Live from h2').waitFor();
   expect(await page.getByLabel('Roles it gets').inputValue()).toBe('web, cache');
-  // Texts that came along in the address are not kept in it.
+  // Form values that were passed in the URL are removed from it.
   expect(page.url()).not.toContain('cache');
   await cluster.powerOn(0);
   await cluster.waitReady(3);
 });
 
-it('the end of a session loses nothing that was typed, and the passphrase brings it back', async () => {
+it('an expired session loses no form input, and entering the passphrase restores it', async () => {
   const page = await sitAt(laptop, [1]);
   await page.goto(addressOf(1, 'hosts/invite'));
   await logIn(page);
@@ -94,7 +97,7 @@ it('the end of a session loses nothing that was typed, and the passphrase brings
   expect(await page.getByLabel('Roles it gets').inputValue()).toBe('mail');
 });
 
-it('during a partition both sides say so and take changes; one click ends the conflict afterwards', async () => {
+it('both sides report a partition and accept changes, and one click resolves the conflict afterwards', async () => {
   const left = await sitAt(cluster.bed.host(0), [0]);
   const right = await sitAt(cluster.bed.host(1), [1]);
   await left.goto(addressOf(0));
@@ -124,6 +127,6 @@ it('during a partition both sides say so and take changes; one click ends the co
   );
 });
 
-it('no page had a hidden error', () => {
+it('no page logged an error', () => {
   expect(watched.flatMap(({ errors }) => errors)).toEqual([]);
 });

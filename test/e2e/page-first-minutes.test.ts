@@ -1,4 +1,7 @@
-/** A new user with nothing but the address that the first host printed: a service, a second host, and the line that says what is wrong. */
+/**
+ * Follows a new user who has only the URL that the first host printed. They add a service, add a second host, and find
+ * the log line that explains a failure.
+ */
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
@@ -16,7 +19,8 @@ let page: Page;
 const startMs = performance.now();
 
 beforeAll(async () => {
-  // As after `npm start` in a clone: the daemon builds the web UI and the bundle for the second host from the sources.
+  // Run from source, as `npm start` does in a clone. The daemon then builds the web UI and the bundle for the second
+  // host.
   process.env['TRELLIS_LOCAL_COMMAND'] = '';
   cluster = new TestCluster(await Testbed.create({ hosts: 1 }));
   await cluster.found();
@@ -35,7 +39,7 @@ afterAll(async () => {
   );
 });
 
-it('the address that a host prints logs in once, and is not stored', async () => {
+it('the URL that a host prints logs in only once, and its token is not kept', async () => {
   const { url } = await cluster.json<{ url: string }>(0, ['ui']);
   await page.goto(url);
   await page.getByRole('heading', { name: 'First steps' }).waitFor();
@@ -45,7 +49,7 @@ it('the address that a host prints logs in once, and is not stored', async () =>
   await again.page.getByRole('alert').filter({ hasText: 'trellis ui' }).waitFor();
 });
 
-it('a service that was made with four fields runs, and its page opens', async () => {
+it('a service created with four form fields runs, and its page opens', async () => {
   await page.getByRole('link', { name: 'Add a service' }).click();
   await page.getByLabel('Name', { exact: true }).fill('site');
   await page.getByLabel('Image', { exact: true }).fill('demo/site:1');
@@ -66,7 +70,7 @@ it('an invited host is shown while it joins', async () => {
   expect((await joined).code).toBe(0);
 }, 300_000);
 
-it('a service in trouble leads to the log line that says why, without leaving the overview', async () => {
+it('the overview shows the log line that explains why a service is failing', async () => {
   const file = `apiVersion: trellis/v1
 services:
   mail:
@@ -81,6 +85,6 @@ services:
   await needed.getByText('smtp: cannot bind port 25').first().waitFor({ timeout: 60_000 });
 });
 
-it('the page had no hidden error', () => {
+it('the web UI logged no error', () => {
   expect(watched.errors).toEqual([]);
 });

@@ -1,4 +1,7 @@
-/** Three hosts parted and healed: what both sides did is kept, what they disagree on is shown, and a pick ends it. */
+/**
+ * Partitions three hosts and heals the partition. Changes from both sides are kept, conflicts are listed, and picking a
+ * value resolves them.
+ */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { ConflictRow, HistoryRow } from '../../daemon/operations/history/history-answers.ts';
 import type { StatusAnswer } from '../../daemon/operations/overview/overview-answers.ts';
@@ -27,7 +30,7 @@ services:${services.join('')}
 `;
 const base = (level: string) => file(['web'], [service('base', 'web', level)]);
 
-/** Two engines are enough: h3 only takes part in what is agreed. */
+/** Only two hosts need a container engine. h3 only replicates the configuration. */
 async function start(): Promise<void> {
   cluster = new TestCluster(await Testbed.create({ hosts: 3, engines: false }));
   await Promise.all([0, 1].map((index) => cluster.bed.host(index).startEngine()));
@@ -73,7 +76,7 @@ const ourContainers = async () =>
     names.map((name) => name.replace(/^trellis-[0-9a-f]{8}-([a-z]+)-.*$/, '$1')),
   );
 
-/** The same non-empty answer on all hosts, which is returned. */
+/** Waits until all hosts give the same response, and returns it. */
 function sameEverywhere<T>(ask: (index: number) => Promise<T>, what: string): Promise<T> {
   return eventually(
     async () => {
@@ -86,7 +89,7 @@ function sameEverywhere<T>(ask: (index: number) => Promise<T>, what: string): Pr
 }
 
 describe('a partition', { timeout: 120_000 }, () => {
-  it('lets the same operator work on both sides', async () => {
+  it('lets the same operator make changes on both sides', async () => {
     await cluster.bed.switch.partition([[0], [1, 2]]);
     await eventually(
       async () =>
@@ -103,10 +106,10 @@ describe('a partition', { timeout: 120_000 }, () => {
     await cluster.json(1, ['role', 'add', 'cold', '--host', 'h3']);
     await cluster.json(0, ['host', 'set', 'h1', 'rack=a']);
     await cluster.json(1, ['host', 'set', 'h2', 'rack=b']);
-    // Both sides change the same things: a field of a service, one of a host, and a name that is new to both.
+    // Both sides change the same things: a service field, a host field, and a new service with the same name.
     await cluster.json(0, ['host', 'set', 'h3', 'dc=east']);
     await cluster.json(1, ['host', 'set', 'h3', 'dc=west']);
-    // Apply does not wait: the instance of the other side cannot be seen to run.
+    // Do not wait for the rollout, because the instance on the other side cannot be observed.
     await cluster.mustApply(0, base('debug'), ['--source', 'base']);
     await cluster.mustApply(1, base('trace'), ['--source', 'base']);
     const twin = (role: string) => file([], [service('twin', role, role)]);
@@ -126,7 +129,7 @@ describe('a partition', { timeout: 120_000 }, () => {
     expect(await conflicts(1)).toEqual([]);
   });
 
-  it('ends with the changes of both sides in force, and all their services run without a command', async () => {
+  it('heals with the changes of both sides active, and all their services run automatically', async () => {
     const startMs = performance.now();
     await cluster.bed.switch.healAll();
     await cluster.bed.switch.partition([]);
@@ -155,7 +158,7 @@ describe('a partition', { timeout: 120_000 }, () => {
     timings['healed to both running'] = Math.round(performance.now() - startMs);
   });
 
-  it('lists on every host which fields both sides changed and who did, with one value in force everywhere', async () => {
+  it('lists on every host the fields that both sides changed and who changed them, with the same value active everywhere', async () => {
     const listed = await sameEverywhere(conflicts, 'the same conflicts everywhere');
     expect(listed.map(({ subject, pointer }) => `${subject} ${pointer}`).toSorted()).toEqual([
       expect.stringMatching(/^host h3 .*\/meta\/dc$/),
@@ -175,13 +178,13 @@ describe('a partition', { timeout: 120_000 }, () => {
     expect([status.code, (status.data as StatusAnswer).conflicts]).toEqual([1, 3]);
   });
 
-  it('leaves a conflict that ends when somebody picks a value, on any host', async () => {
+  it('leaves conflicts that can be resolved on any host by picking a value', async () => {
     await cluster.login(2);
     const listed = await conflicts(2);
     const pick = async (part: string) => {
       const startMs = performance.now();
       const entry = listed.find((row) => `${row.subject} ${row.pointer}`.includes(part));
-      // The value not in force, so that the pick is seen to decide.
+      // Pick the inactive value, so that the pick has a visible effect.
       const other = entry?.values.find(({ inForce }) => !inForce);
       await cluster.json(2, ['conflicts', 'pick', entry?.id ?? '', String(other?.n), '--wait']);
       timings[`pick ${part}`] = Math.round(performance.now() - startMs);
@@ -218,7 +221,7 @@ describe('a partition', { timeout: 120_000 }, () => {
         );
         for (const index of everywhere) {
           const status = (await cluster.trellis(index, ['status', '--json'])).data as StatusAnswer;
-          // The alarm about two hosts that vanished at once stays for a while.
+          // The alarm about two hosts that disappeared at once stays active for a while.
           const lasting = status.differences.filter((line) => !line.startsWith('alarm on'));
           expect([status.problems, lasting]).toEqual([[], []]);
         }
@@ -230,7 +233,7 @@ describe('a partition', { timeout: 120_000 }, () => {
     expect(history.every(({ message }) => message.startsWith('pick'))).toBe(true);
   });
 
-  it('that comes again makes a new conflict when both sides pick opposite values', async () => {
+  it('creates a new conflict when it recurs and the two sides pick different values', async () => {
     await cluster.bed.switch.partition([[0], [1, 2]]);
     await eventually(async () => (await stateOf(0, 'h2')) === 'dead', {
       withinMs: 30_000,

@@ -1,6 +1,6 @@
 /**
- * A program that is stopped, restarted, changed or moved because somebody asked for it has not failed, however it takes it: `status`
- * is read all the while. The program takes no notice of SIGTERM and is killed each time.
+ * Tests that a process does not count as failed when an operator stops, restarts, updates or moves it, however it
+ * exits. The process ignores SIGTERM and is killed each time, while the test polls `status` throughout.
  */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { StatusAnswer } from '../../daemon/operations/overview/overview-answers.ts';
@@ -50,7 +50,7 @@ async function apply(tag: string): Promise<void> {
 const runsOn = async (service: string): Promise<string> =>
   (await cluster.ps(0, service)).find(({ state }) => state === 'running')?.host ?? '';
 
-/** Collects what hosts say of ended programs until `act` is done. */
+/** Collects the status messages about exited processes that the hosts report while `act` runs. */
 async function saidDuring(
   act: () => Promise<unknown>,
   indexes: readonly number[] = [0, 1, 2],
@@ -83,11 +83,11 @@ it.each(['shop-db', 'site'])(
   180_000,
 );
 
-it('a project does not count as failed when it is changed', async () => {
+it('a project does not count as failed when it is updated', async () => {
   expect(await saidDuring(() => apply('two'))).toEqual([]);
 }, 180_000);
 
-it('a daemon that restarts while a service is stopped knows why the service does not run', async () => {
+it('a daemon that restarts while a service is stopped does not report the service as failed', async () => {
   const at = Number((await runsOn('shop-db')).slice(1)) - 1;
   const act = async (): Promise<void> => {
     await cluster.json(at, ['service', 'stop', 'shop-db', '--wait']);
@@ -100,7 +100,7 @@ it('a daemon that restarts while a service is stopped knows why the service does
 }, 180_000);
 
 it.each(['shop-db', 'site'])(
-  '%s does not count as failed when it leaves a drained host',
+  '%s does not count as failed when it moves off a drained host',
   async (service) => {
     const host = await runsOn(service);
     const act = async (): Promise<void> => {

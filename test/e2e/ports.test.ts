@@ -1,6 +1,6 @@
 /**
- * Fixed ports on real engines: rules of ours lead them to containers, whatever becomes of addresses, daemons, engines and
- * firewalls.
+ * Tests published ports on real container engines. Trellis's own rules route them to containers, despite address
+ * changes, daemon and engine restarts, and firewall flushes.
  */
 import { resolve } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -11,7 +11,7 @@ import { TestCluster } from '../testbed/cluster.ts';
 import { webImage } from '../testbed/image.ts';
 import { Testbed } from '../testbed/testbed.ts';
 
-/** A daemon without the right to write rules, as in a container that was not given it. */
+/** A cluster whose daemons lack the capability to write firewall rules, as in a container without NET_ADMIN. */
 class PoorCluster extends TestCluster {
   isPoor = true;
 
@@ -54,7 +54,7 @@ let h2: LocalHost;
 
 const get = async (from: LocalHost, at: string): Promise<string> =>
   (await from.exec(['curl', '-s', '-m', '3', `http://${at}/`])).stdout.trim();
-/** Which of the three ports of `open` answer at an address. */
+/** Returns the responses from the three ports of the `open` service at an address. */
 const openAt = async (from: LocalHost, address: string): Promise<string[]> =>
   Promise.all([8081, 8082, 25565].map((port) => get(from, `${address}:${port}`)));
 const reached = (from: LocalHost, at: string, withinMs = 30_000) =>
@@ -84,14 +84,14 @@ beforeAll(async () => {
 
 afterAll(() => cluster?.destroy());
 
-describe('fixed ports', { timeout: 240_000 }, () => {
-  it('are published by the engine where the daemon may not write rules', async () => {
+describe('published ports', { timeout: 240_000 }, () => {
+  it('are published by Docker if the daemon cannot write firewall rules', async () => {
     expect((await h1.docker(['port', await containerOf(h1, 'open')])).stdout).toContain(':8081');
     await reached(h2, `${h1.ip}:8081`);
     expect(await openAt(h1, '127.0.0.1')).toEqual(['site', 'site', '']);
   });
 
-  it('keep working in the same container when the daemon may write rules again, also at another address', async () => {
+  it('keep working in the same container once the daemon can write rules, even after an address change', async () => {
     const before = await containerOf(h1, 'open');
     cluster.isPoor = false;
     for (const index of [0, 1]) {
@@ -103,7 +103,7 @@ describe('fixed ports', { timeout: 240_000 }, () => {
     await reached(h2, `${h1.ip}:25565`, 60_000);
     expect(await containerOf(h1, 'open')).toBe(before);
     await cluster.login(0);
-    // Ports of containers that are made from now on are published by Trellis, not by the engine.
+    // For containers created from now on, Trellis publishes the ports instead of Docker.
     await cluster.json(0, ['service', 'restart', 'open', '--wait']);
     await cluster.json(0, ['service', 'restart', 'wiki', '--wait']);
     for (const host of [h1, h2])
@@ -115,7 +115,7 @@ describe('fixed ports', { timeout: 240_000 }, () => {
     expect(await openAt(h1, '127.0.0.1')).toEqual(['site', 'site', '']);
   });
 
-  it('at one address are answered only by the host that has it, wherever the service runs', async () => {
+  it('bound to one address are served only by the host with that address, wherever the service runs', async () => {
     const [address, v6] = ['10.44.0.99', 'fd44::99'];
     const bound = `
     ports:
@@ -132,14 +132,14 @@ describe('fixed ports', { timeout: 240_000 }, () => {
       expect(await get(host, '127.0.0.1:8090')).toBe('');
       await host.mustExec(`ip -6 addr add ${v6}/64 dev eth0 nodad`);
       await reached(host, `[${v6}]:8090`);
-      // The address moves to the other host, as a shared address does.
+      // Move the address to the other host, like a floating IP.
       await host.mustExec(`ip addr del ${address}/24 dev eth0`);
       await host.mustExec(`ip -6 addr del ${v6}/64 dev eth0`);
       expect(await get(host, `${address}:8090`)).toBe('');
     }
   });
 
-  it('of one host come before those of the whole cluster on that host, and nowhere else', async () => {
+  it('bound to one host take precedence over cluster-wide ports on that host only', async () => {
     await webImage(h1, 'demo/cloud:1', 'cloud');
     const cloud = `  cloud:
     role: web
@@ -167,12 +167,12 @@ describe('fixed ports', { timeout: 240_000 }, () => {
     await leadsTo('site');
   });
 
-  it('cannot be opened by another program', async () => {
+  it('cannot be bound by another process', async () => {
     const program = await h1.exec(['busybox', 'httpd', '-f', '-p', '8081']);
     expect([program.code, program.stderr]).toEqual([1, expect.stringMatching(/in use/i)]);
   });
 
-  it('are closed by rules that an operator writes into DOCKER-USER', async () => {
+  it('are blocked by rules that an operator adds to DOCKER-USER', async () => {
     const rule = 'DOCKER-USER -p tcp -m conntrack --ctorigdstport 8081 -j REJECT';
     await h1.mustExec(`iptables -I ${rule}`);
     expect(await openAt(h2, h1.ip)).toEqual(['', '', 'site']);
@@ -180,7 +180,7 @@ describe('fixed ports', { timeout: 240_000 }, () => {
     expect(await openAt(h2, h1.ip)).toEqual(['site', '', 'site']);
   });
 
-  it('of the whole cluster are answered by every host, wherever the service runs, also without its daemon', async () => {
+  it('that are cluster-wide are served by every host wherever the service runs, even with the daemon stopped', async () => {
     const everywhere = async () => {
       for (const host of [h1, h2])
         for (const at of [h1.ip, h2.ip, '127.0.0.1']) await reached(host, `${at}:8080`);
@@ -212,7 +212,7 @@ describe('fixed ports', { timeout: 240_000 }, () => {
       });
   });
 
-  it('work again after somebody flushed all rules, and so does the way out of containers', async () => {
+  it('work again after all rules are flushed, and so does outbound traffic from containers', async () => {
     await h2.spawn(['busybox', 'httpd', '-f', '-p', '7777', '-h', '/etc']);
     const out = `${await inNetworkOf(h1, 'open')} curl -s -m 2 http://${h2.ip}:7777/hostname`;
     const isOut = async () => (await h1.exec(out)).stdout.trim() !== '';
@@ -223,7 +223,7 @@ describe('fixed ports', { timeout: 240_000 }, () => {
     await reached(h1, '127.0.0.1:8082', 20_000);
   });
 
-  it("do not keep containers from getting the host's new name servers within a minute", async () => {
+  it("do not stop containers from picking up the host's new DNS servers within a minute", async () => {
     const serve = (host: LocalHost, address: string, answer: string) =>
       host.spawn([process.execPath, resolve('test/testbed/name-server.mjs'), address, answer]);
     const first = await serve(h2, h2.ip, '10.1.1.1');
@@ -248,14 +248,14 @@ describe('fixed ports', { timeout: 240_000 }, () => {
     });
   });
 
-  it('work again when the engine is killed right after their service was restarted', async () => {
+  it('work again when Docker is killed right after their service was restarted', async () => {
     await cluster.json(0, ['service', 'restart', 'open', '--wait']);
     await h1.stopEngine('kill');
     await h1.startEngine();
     await reached(h2, `${h1.ip}:8081`, 90_000);
   });
 
-  it('work after a boot without a daemon, even before the host has its address', async () => {
+  it('work after a boot without the daemon, even before the host has its address', async () => {
     h1.bootCommands.push('/var/lib/trellis/plugins/names/restore.sh', 'ip addr flush dev eth0');
     await h1.powerCut();
     await h1.boot();

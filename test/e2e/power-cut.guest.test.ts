@@ -1,6 +1,6 @@
 /**
- * A power cut that loses the page cache, which a testbed host cannot do. In an emulated guest, PostgreSQL writes to storage that the
- * storage plugin has put into a pool: btrfs on a loop device, whose image is a file on ext4.
+ * Tests a power cut that loses the page cache, which a testbed host cannot simulate. In an emulated VM, PostgreSQL
+ * writes to storage that the storage plugin has placed in a pool: btrfs on a loop device, backed by a file on ext4.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

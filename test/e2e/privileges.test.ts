@@ -1,4 +1,4 @@
-/** An operator who is not an admin tries, with the command line, each way to read, write or run something as root. */
+/** An operator who is not an admin uses the CLI to try each way of reading, writing or running something as root. */
 import { existsSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { eventually } from '../await.ts';
@@ -45,7 +45,7 @@ test.each([
     `${service('ports: [{ name: http, container: 80 }]')}sites: { a.test: { service: app, tls: 'off', include: 'http-request return file /etc/shadow' } }\n`,
   ],
 ])(
-  'apply refuses a file, with the reason: %s',
+  'apply rejects a file with the reason: %s',
   async (reason, text) => {
     cluster.bed.host(operator).writeFile('/root/mine/tried.yaml', text);
     const { code, stderr } = await cluster.trellis(operator, [
@@ -65,7 +65,7 @@ test.each([
   ['lb adopt /etc/shadow --yes', 'have haproxy run a configuration file as root'],
   ['env set acme.dnsHook /srv/mine/hook', 'runs a program as root'],
 ])(
-  '`trellis %s` is refused with the reason',
+  '`trellis %s` is rejected with a reason',
   async (command, reason) => {
     const { code, stderr } = await cluster.trellis(operator, command.split(' '));
     expect([code, stderr]).toEqual([3, expect.stringContaining(reason)]);
@@ -73,7 +73,7 @@ test.each([
   60_000,
 );
 
-test("an operator deploys beside an admin's system file, on all hosts, and cannot change that file", async () => {
+test("an operator can deploy to all hosts alongside an admin's system file, but cannot change that file", async () => {
   await cluster.mustApply(admin, cron('# admin'), ['--source', 'cron', '--wait']);
   for (const host of cluster.bed.hosts) await host.mustExec('mkdir -p /mnt/photos');
   const mine = service('count: { perHost: 1 }, hostPaths: { /photos: /mnt/photos }');
@@ -87,7 +87,7 @@ test("an operator deploys beside an admin's system file, on all hosts, and canno
   expect(await cluster.bed.host(admin).mustExec('trellis findings')).not.toContain('privilege');
 }, 120_000);
 
-test('a file in a data directory is not written through a link to a system directory', async () => {
+test('a file in a data directory is not written through a symlink to a system directory', async () => {
   const host = cluster.bed.host(admin);
   await host.mustExec('mkdir -p /srv/mine /etc/sudoers.d && ln -s /etc/sudoers.d /srv/mine/conf');
   const file = native("files: { ben: { role: web, path: /srv/mine/conf/ben, content: '# ben' } }");

@@ -1,6 +1,6 @@
 /**
- * Everyday work, on any host: an image that one host has runs on all, is reached by its name, and is looked at, scaled, restarted
- * and moved away.
+ * Tests everyday tasks from any host. An image from one host runs on all of them, and its service is reached by name,
+ * inspected, scaled, restarted and moved.
  */
 import { beforeAll, expect, it } from 'vitest';
 import type {
@@ -34,7 +34,7 @@ beforeAll(async () => {
 
 const running = async (from = 0): Promise<InstanceRow[]> =>
   (await cluster.ps(from, 'shop')).filter(({ state }) => state === 'running');
-/** The host that was asked has waited; what the others have heard may be a moment older. */
+/** The host that ran the command has waited for the result, but other hosts may lag slightly. */
 const runs = (count: number): Promise<boolean> =>
   eventually(async () => (await running()).length === count, {
     withinMs: 20_000,
@@ -44,7 +44,7 @@ const runs = (count: number): Promise<boolean> =>
 const idsOn = (index: number): Promise<string> =>
   cluster.bed.host(index).mustExec('docker ps -q --no-trunc | sort');
 
-it('an image that one host has runs on others, under one name everywhere', async () => {
+it('an image from one host runs on the others, and its service has the same name everywhere', async () => {
   await runs(2);
   const { address, ports } = await cluster.json<ServiceDetails>(0, ['service', 'show', 'shop']);
   const ask = ['curl', '-fsS', '--max-time', '5', `http://${address}:${ports[0]?.number}/`];
@@ -56,7 +56,7 @@ it('an image that one host has runs on others, under one name everywhere', async
     });
 });
 
-it('a second apply changes nothing, and a killed container comes back', async () => {
+it('a second apply changes nothing, and a killed container is restarted', async () => {
   const [one] = await running();
   const index = everywhere.find((at) => `h${at + 1}` === one?.host) ?? 0;
   const host = cluster.bed.host(index);
@@ -76,11 +76,11 @@ it('a second apply changes nothing, and a killed container comes back', async ()
     },
     { withinMs: 30_000, everyMs: 100, what: 'it runs again' },
   );
-  // This container looks like one of ours, but is not.
+  // This container is named like a Trellis container but is not managed by Trellis, so it must still exist.
   expect(await host.mustExec('docker rm -f trellis-lookalike')).toContain('trellis-lookalike');
 });
 
-it('output, commands and input reach an instance on any host from any other host', async () => {
+it('logs and exec with stdin work for an instance on any host from any other host', async () => {
   const [one] = await running();
   const from = everywhere.find((at) => `h${at + 1}` !== one?.host) ?? 0;
   const instance = ['--instance', one?.instance ?? ''];
@@ -112,7 +112,7 @@ it('output, commands and input reach an instance on any host from any other host
   await eventually(hears, { withinMs: 20_000, everyMs: 100, what: 'its output' });
 });
 
-it('a service is scaled, stopped, started and restarted, and leaves a drained host', async () => {
+it('a service can be scaled, stopped, started and restarted, and moves off a drained host', async () => {
   await cluster.json(1, ['service', 'scale', 'shop', '3', '--wait']);
   await runs(3);
   await cluster.json(2, ['service', 'stop', 'shop', '--wait']);
@@ -137,7 +137,7 @@ it('a service is scaled, stopped, started and restarted, and leaves a drained ho
   expect((await cluster.trellis(1, ['status'])).code).toBe(0);
 });
 
-it('every host answers errors with their codes', async () => {
+it('every host returns errors with the right codes', async () => {
   expect((await cluster.trellis(1, ['service', 'show', 'nope'])).code).toBe(4);
   expect((await cluster.trellis(2, ['host', 'remove', 'h1', '--json'])).data).toMatchObject({
     error: { code: 'CONFLICT' },
