@@ -1,6 +1,7 @@
 /**
- * PostgreSQL, and WordPress with MariaDB, from ordinary Compose files on three hosts with systemd. Both projects run on the same
- * host under write load, so each event tests both. Lost seconds and downtime depend on the machine: they are printed, not asserted.
+ * Runs PostgreSQL, and WordPress with MariaDB, from ordinary Compose files on three hosts with systemd. Both projects
+ * run on the same host under write load, so each event tests both. Data loss and downtime depend on the machine, so
+ * they are printed rather than asserted.
  */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { StorageRow } from '../../daemon/operations/storage/storage-answers.ts';
@@ -47,7 +48,7 @@ afterAll(async () => {
 const next = (index: number): number => (index + 1) % all.length;
 const seconds = (ms: number): number => Math.round(ms / 100) / 10;
 
-/** The only host that holds the project's lease. */
+/** Returns the only host that holds the project's lease. */
 async function primaryOf({ project }: WriteLoad): Promise<number> {
   const holders = await eventually(
     async () => {
@@ -80,7 +81,7 @@ async function waitForReplicas(): Promise<void> {
   await eventually(areReady, { withinMs: 180_000, everyMs: 500, what: 'replicas are in sync' });
 }
 
-/** Lets the load run, with both projects on one host and the clients on another. Returns the primary. */
+/** Runs the load with both projects on one host and the clients on another, and returns the primary. */
 async function prepareEvent(): Promise<number> {
   await waitForReplicas();
   const primary = await primaryOf(loads[0]!);
@@ -93,7 +94,9 @@ async function prepareEvent(): Promise<number> {
   return primary;
 }
 
-/** After an event that began at `startMs`: checks the database and its storage, and returns the writes that were lost. */
+/**
+ * Checks the database and its storage after an event that started at `startMs`, and returns the writes that were lost.
+ */
 async function verify(load: WriteLoad, event: string, startMs: number): Promise<Write[]> {
   await load.waitForWrites(1);
   const primary = await primaryOf(load);
@@ -128,12 +131,12 @@ async function move(moved: readonly WriteLoad[], target: number, event: string):
 async function cutPower(primary: number, event: string): Promise<void> {
   const startMs = Date.now();
   await cluster.host(primary).powerCut();
-  // The projects are back while their previous primary is still off, and no operator has run a command.
+  // The projects must recover while their previous primary is still off, without any operator command.
   await Promise.all(loads.map((load) => load.waitForWrites(1)));
   const checks = loads.map(async (load) => {
     const [firstLost, ...moreLost] = await verify(load, event, startMs);
     if (firstLost === undefined) return;
-    // Only the last writes before the cut may be missing.
+    // Only the last writes before the power cut may be missing.
     expect(firstLost.sentMs).toBeGreaterThan(previousCutMs);
     const { number: lastNumber } = moreLost.at(-1) ?? firstLost;
     const isAmongLost = ({ number, acknowledgedMs }: Write): boolean =>

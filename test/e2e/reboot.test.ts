@@ -1,6 +1,6 @@
 /**
- * One host alone: its link is cut, its power goes, and it comes back with nobody to ask, once with its daemon and once without. Then
- * every daemon of the cluster is stopped, and nothing else notices.
+ * Disconnects a host and reboots it without peers, once with its daemon and once without. Then stops every daemon in
+ * the cluster, which must not affect the services.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
@@ -51,7 +51,7 @@ beforeAll(async () => {
       '/bin/serve': '#!/bin/sh\nhttpd -f -p 80 -h /www &\ntrap exit TERM\nwait\n',
     },
     command: ['/bin/serve'],
-    // Static busybox cannot resolve names.
+    // A static busybox cannot resolve names, so the image includes curl.
     programs: ['/usr/bin/curl'],
   });
   await cluster.mustApply(0, desired);
@@ -60,7 +60,7 @@ beforeAll(async () => {
   virtualAddress = (await h2.mustExec(`getent hosts ${details.address}`)).split(' ')[0] ?? '';
   before = await containersOf(h2);
   await eventually(async () => (await get(h2, url)) === 'site', { withinMs: 20_000, what: url });
-  // On an installed host, a unit of the service manager runs this script at boot.
+  // On an installed host, a systemd unit runs this script at boot.
   h2.bootCommands.push('/var/lib/trellis/plugins/names/restore.sh');
 }, 120_000);
 
@@ -69,7 +69,7 @@ afterAll(async () => {
   console.log('reboot, ms:', timings);
 });
 
-/** Ids and names of running containers; a recreated one has another id. */
+/** Lists the IDs and names of the running containers. A recreated container has a different ID. */
 const containersOf = (host: LocalHost) =>
   host.mustExec(`docker ps --no-trunc --format '{{.ID}} {{.Names}}' | sort`);
 const startedOn = (host: LocalHost) =>
@@ -77,7 +77,10 @@ const startedOn = (host: LocalHost) =>
 const get = async (host: LocalHost, to: string) =>
   (await host.exec(['curl', '-fsS', '-m', '3', to])).stdout.trim();
 
-/** Expects the host's own containers, names, numbers and published ports to work, from the host and from a container. */
+/**
+ * Expects the host's containers, service names, cluster ports and published ports to work, both from the host and from
+ * a container.
+ */
 async function expectWork(): Promise<void> {
   await eventually(
     async () => {
@@ -107,22 +110,22 @@ async function cutAndReboot(): Promise<void> {
   await h2.startEngine();
 }
 
-describe('a host alone', { timeout: 120_000 }, () => {
-  it('comes back from its own disk without its daemon', async () => {
+describe('a disconnected host', { timeout: 120_000 }, () => {
+  it('recovers from its own disk without its daemon', async () => {
     const start = performance.now();
     await cutAndReboot();
     await expectWork();
     timings['power back to work, no daemon'] = Math.round(performance.now() - start);
-    // The other host cannot be asked: everything goes to its own instance.
+    // The other host is unreachable, so all requests must go to the local instance.
     const loop = await requestLoop(h2, { url, everyMs: 20, timeoutMs: patientMs });
     await eventually(() => loop.peek().samples.length > 50, { withinMs: 20_000 });
     expect((await loop.stop()).lost).toBe(0);
   });
 
-  it('comes back from its own disk with its daemon, which restarts nothing', async () => {
+  it('recovers from its own disk with its daemon, which restarts nothing', async () => {
     const start = performance.now();
     await cutAndReboot();
-    // Not one request fails while the daemon finds out what it can of a cluster that it does not reach.
+    // No request may fail while the daemon starts up and finds that it cannot reach the cluster.
     await eventually(async () => (await get(h2, url)) === 'site', { withinMs: 10_000, what: url });
     const started = await startedOn(h2);
     const loop = await requestLoop(h2, { url, everyMs: 50, timeoutMs: patientMs });
@@ -146,7 +149,7 @@ describe('a host alone', { timeout: 120_000 }, () => {
     expect([result.lost, result.ok > 10]).toEqual([0, true]);
   });
 
-  it('takes no edit back and restarts nothing when it meets the others again', async () => {
+  it('reverts no edit and restarts nothing when it reconnects', async () => {
     const started = await startedOn(h2);
     await cluster.bed.switch.heal(1);
     await cluster.waitReady(2);
@@ -158,10 +161,10 @@ describe('a host alone', { timeout: 120_000 }, () => {
     expect(await containersOf(h2)).toBe(before);
   });
 
-  it('still answers requests of other hosts while its daemon is stopped', async () => {
+  it('still serves requests from other hosts while its daemon is stopped', async () => {
     const lone = await cluster.json<ServiceDetails>(1, ['service', 'show', 'lone']);
     const loneUrl = `http://${lone.address}:${lone.ports[0]?.number}/`;
-    // The host of this service was cut off a moment ago.
+    // This service's host was unreachable until just now, so wait for it.
     const isReached = async () => (await h2.exec(`curl -sf -m 2 ${loneUrl}`)).code === 0;
     await eventually(isReached, { withinMs: 20_000, what: loneUrl });
     const loop = await requestLoop(h2, { url: loneUrl, everyMs: 50, timeoutMs: patientMs });
@@ -179,7 +182,7 @@ describe('a host alone', { timeout: 120_000 }, () => {
     expect(lost).toBe(0);
   });
 
-  it('keeps serving while every daemon of the cluster is stopped', async () => {
+  it('keeps serving while every daemon in the cluster is stopped', async () => {
     const hosts = [0, 1];
     const state = async () =>
       Promise.all(
@@ -195,10 +198,10 @@ describe('a host alone', { timeout: 120_000 }, () => {
           ];
         }),
       );
-    // Each host forwards to the other one, too.
+    // Wait until each host also forwards traffic to the other one.
     for (const [index, other] of [h2, cluster.bed.host(0)].entries()) {
       const count = `iptables-save -t nat | grep -c -- '--to-destination ${other.ip}:'`;
-      // Each port under its number, and under its own at the service's address.
+      // Each port has two rules: one for its cluster port, and one for its container port at the service address.
       const wanted = index === 0 ? '4' : '6';
       await eventually(
         async () => (await cluster.bed.host(index).exec(count)).stdout.trim() === wanted,
@@ -211,7 +214,8 @@ describe('a host alone', { timeout: 120_000 }, () => {
         requestLoop(cluster.bed.host(index), { url, everyMs: 50, timeoutMs: patientMs }),
       ),
     );
-    // All daemons end at once, or the last one would leave out the hosts of those that went before.
+    // Stop all daemons at once. Otherwise the last one would remove the routes to the hosts whose daemons stopped
+    // earlier.
     await Promise.all(hosts.map((index) => cluster.signalDaemon(index, 'TERM')));
     await eventually(() => loops.every((loop) => loop.peek().ok > 60), { withinMs: 30_000 });
     expect(await state()).toEqual(then);
@@ -222,7 +226,8 @@ describe('a host alone', { timeout: 120_000 }, () => {
       withinMs: 30_000,
       everyMs: 250,
     });
-    // The other host follows a moment after the one that was asked; a recreated container would have another time and id.
+    // The other host catches up shortly after the one that was queried. A recreated container would have a different ID
+    // and start time.
     await eventually(
       async () => {
         expect(await state()).toEqual(then);

@@ -1,6 +1,7 @@
 /**
- * From the first release and from the previous one to this one, host by host, and back, with people at work meanwhile on the host that is still old.
- * Nothing that runs is made anew unless somebody asked for it, and nothing that was written is lost.
+ * Upgrades hosts one at a time from the first release, and from the previous release, to this one, and then downgrades
+ * them. Meanwhile, operators run commands on a host that still has the old release. No container may be recreated
+ * unless requested, and no data may be lost.
  */
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import path from 'node:path';
@@ -37,7 +38,7 @@ const extra = `  more: { role: web, image: demo/site:1, stopGrace: 1s }
 
 let dir: string;
 let cluster: BundledCluster;
-/** Commit of the old release. */
+/** The Git commit of the old release. */
 let oldCommit: string;
 
 const bundle = (release: Release): string =>
@@ -68,7 +69,7 @@ async function startCluster(commit: string | undefined): Promise<void> {
   await cluster.mustApply(0, desired());
 }
 
-/** Identifiers of the containers that run, by host and name, without those of `except`. */
+/** Returns the IDs of the running containers by host and name, omitting the services in `except`. */
 async function running(except: readonly string[] = []): Promise<Record<string, string>> {
   const found: Record<string, string> = {};
   for (const index of indexes) {
@@ -82,7 +83,7 @@ async function running(except: readonly string[] = []): Promise<Record<string, s
   return found;
 }
 
-/** Keys of `running` for the containers on this host that were started beside their predecessors. */
+/** Returns the keys in `running` of this host's containers that were started alongside the containers they replaced. */
 async function onSecondAddress(index: number): Promise<string[]> {
   const filter = ['--filter', 'label=trellis.place', '--format', `h${index + 1} {{.Names}}`];
   const { stdout } = await cluster.bed.host(index).docker(['ps', ...filter]);
@@ -103,7 +104,10 @@ async function allIsWell(): Promise<void> {
   for (const index of indexes) await cluster.waitAsDesired(index);
 }
 
-/** While a daemon restarts slowly, another host runs a second instance of its services, and stops it a few seconds later. */
+/**
+ * Expects the same containers as before. While a daemon is slow to restart, another host may run a second instance of
+ * its services for a few seconds, so this first waits for those to stop.
+ */
 async function expectSameContainers(before: Record<string, string>): Promise<void> {
   await eventually(async () => Object.keys(await running()).every((key) => key in before), {
     withinMs: 60_000,
@@ -113,7 +117,7 @@ async function expectSameContainers(before: Record<string, string>): Promise<voi
   expect(await running(), indexes.map((one) => cluster.log(one)).join('\n')).toEqual(before);
 }
 
-/** Index of the host that runs the notes. */
+/** Returns the index of the host that runs the `notes` service. */
 async function notes(): Promise<number> {
   const [row] = await cluster.ps(0, 'notes');
   const index = indexes.find((one) => `h${one + 1}` === row?.host);
@@ -134,7 +138,7 @@ describe.each([
   afterAll(() => cluster?.destroy());
 
   test(
-    'hosts are upgraded one by one without recreating a container',
+    'hosts are upgraded one at a time without recreating a container',
     { timeout: 600_000 },
     async () => {
       await allIsWell();
@@ -150,7 +154,7 @@ describe.each([
   );
 
   test(
-    'commands on the host that is still old do what was asked, and nothing else',
+    'commands on a host with the old release do what was requested and nothing else',
     { timeout: 600_000 },
     async () => {
       const old = 2;
@@ -161,7 +165,7 @@ describe.each([
       await cluster.json(old, ['role', 'add', 'other', '--host', 'h1', '--wait']);
       await allIsWell();
       expect(await running(['more'])).toEqual(before);
-      // Instances of the drained host come back; the others are left as they are.
+      // The instances on the drained host are recreated, and all others are left unchanged.
       const kept = await notes();
       const name = `h${[0, 1].filter((index) => index !== kept)[0]! + 1}`;
       await cluster.json(old, ['host', 'drain', name, '--wait']);
@@ -175,14 +179,15 @@ describe.each([
   );
 
   test(
-    'the last host is upgraded, then all go back: everything runs on, and nothing is lost',
+    'everything keeps running and nothing is lost when the last host is upgraded and all are then downgraded',
     { timeout: 900_000 },
     async () => {
       await change(2, 'new');
       await allIsWell();
       await expectSameContainers(before);
       for (const index of indexes) {
-        // The first release has one address per instance, and recreates a container that a rolling update gave another one.
+        // The first release has only one address per instance, so it recreates any container that a rolling update
+        // moved to a second address.
         const recreated = release === 'first' ? await onSecondAddress(index) : [];
         await change(index, 'old');
         await allIsWell();

@@ -1,6 +1,6 @@
 /**
- * A host that was removed while it was off is switched on again, in a cluster of two: there it would even take over the other's
- * work, as it holds itself for cut off and its gateway answers.
+ * Powers on a host that was removed from a two-host cluster while it was off. Unless it learns of its removal, it would
+ * even take over the other host's services, because that host seems unreachable while the gateway still responds.
  */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { DoctorAnswer } from '../../daemon/operations/doctor/doctor-answers.ts';
@@ -33,7 +33,7 @@ afterAll(() => cluster?.destroy());
 const workOn = async (index: number): Promise<string[]> =>
   (await cluster.containers(index)).filter((name) => name.startsWith('trellis-'));
 
-it('a removed host that returns stops its work, keeps its storage and says so; the other host raises an alert', async () => {
+it('a removed host that returns stops its services, keeps its storage and reports its removal, and the other host raises an alert', async () => {
   const [one, two] = [cluster.bed.host(0), cluster.bed.host(1)];
   two.writeFile('/srv/files/kept', 'precious');
   await two.powerCut();
@@ -68,7 +68,7 @@ it('a removed host that returns stops its work, keeps its storage and says so; t
     (await cluster.ask<AlertRow[]>(0, 'alert/ls')).some(({ id }) => id === 'removed-host:h2');
   await eventually(isTold, { withinMs: 30_000, what: 'h1 raises an alert' });
 
-  // The way back that it names.
+  // Rejoin the cluster in the way that the error message suggests.
   await cluster.json(1, ['leave', '--yes']);
   expect(two.readFile('/srv/files/kept')).toBe('precious');
   const ticket = await cluster.trellis(0, ['invite', '--json', '--host-name', 'h2']);

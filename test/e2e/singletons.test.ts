@@ -1,4 +1,7 @@
-/** Some work is done by one daemon for its whole environment: automatic plans, uses of invitations, recurring jobs. No engines. */
+/**
+ * Tests tasks that one daemon performs for its whole environment: automatic plans, counting invitation uses, and
+ * recurring jobs. No container engines are needed.
+ */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { EventRow } from '../../daemon/operations/overview/overview-answers.ts';
 import type { EnvDetails } from '../../daemon/operations/environments/env-answers.ts';
@@ -6,11 +9,11 @@ import { eventually, measureFor } from '../await.ts';
 import { TestCluster } from '../testbed/cluster.ts';
 import { Testbed } from '../testbed/testbed.ts';
 
-/** The last two join in the middle of it. */
+/** The initial members. Two more hosts join during the tests. */
 const members = [0, 1, 2];
 const names = ['h1', 'h2', 'h3'];
 let cluster: TestCluster;
-/** Logs of all daemons, also of those that are gone. */
+/** Saved logs of daemons that are no longer running. */
 const logs: string[] = [];
 
 const desired = `
@@ -41,7 +44,10 @@ afterAll(async () => {
 
 const details = (index: number) => cluster.json<EnvDetails>(index, ['env', 'show']);
 
-/** Lets a fourth host join, which changes what automatic plans are made of. That host is no planner: it is frozen. */
+/**
+ * Joins a fourth host, which changes the inputs of automatic plans. That host is then frozen, so it never becomes the
+ * planner.
+ */
 async function joinFourth(from: number): Promise<void> {
   const ticket = await cluster.trellis(from, ['invite', '--json', '--role', 'web']);
   cluster.bed.host(3).writeFile('/run/ticket', ticket.stdout, 0o600);
@@ -52,7 +58,7 @@ async function freezeFourth(from: number): Promise<void> {
   await cluster.json(from, ['host', 'set', 'h4', '--frozen', 'on']);
 }
 
-/** Waits until there are three voters, and every host names the same planner. */
+/** Waits until there are three voters and every host reports the same planner. */
 async function whole(): Promise<{ readonly index: number; readonly epoch: number }> {
   return eventually(
     async () => {
@@ -70,7 +76,9 @@ async function whole(): Promise<{ readonly index: number; readonly epoch: number
   );
 }
 
-/** 'h1 under 3', as all of `from` tell it, oldest first. */
+/**
+ * Lists the automatic plans that the hosts in `from` report, oldest first, in the form 'h1 under 3' (host and epoch).
+ */
 async function automatic(from: readonly number[]): Promise<string[]> {
   const seen = await Promise.all(
     from.map(async (index) => {
@@ -101,7 +109,7 @@ async function oneMore(
     everyMs: 250,
     what: 'an automatic plan',
   });
-  // No other host follows with another plan.
+  // Wait to make sure that no other host commits a plan too.
   await measureFor(3_000);
   expect(await more()).toEqual([`${names[planner.index]} under ${planner.epoch}`]);
 }
@@ -116,7 +124,7 @@ describe('automatic plans', { timeout: 180_000 }, () => {
     await freezeFourth(planner.index);
   });
 
-  it('go on from another host, under a higher epoch, after the power of the first was cut', async () => {
+  it('continue from another host under a higher epoch after the planner loses power', async () => {
     const planner = await whole();
     const others = members.filter((index) => index !== planner.index);
     logs.push(cluster.log(planner.index));
@@ -144,7 +152,7 @@ describe('automatic plans', { timeout: 180_000 }, () => {
     await cluster.login(planner.index);
   });
 
-  it('are made by the majority of a partition, and never by the minority', async () => {
+  it('are created by the majority side of a partition, and never by the minority', async () => {
     const first = await whole();
     const joined = await automatic(members);
     await joinFourth(first.index);
@@ -178,7 +186,7 @@ describe('automatic plans', { timeout: 180_000 }, () => {
 });
 
 describe('an invitation', { timeout: 120_000 }, () => {
-  it('for one host admits only one, even when two use it at two members at the same moment', async () => {
+  it('for one host admits only one, even if two hosts use it through different members at the same time', async () => {
     await whole();
     const invite = await cluster.json<{ id: string; peers: string[] }>(0, [
       'invite',
@@ -190,7 +198,7 @@ describe('an invitation', { timeout: 120_000 }, () => {
     const joiners = [3, 4];
     await cluster.startDaemon(4);
     for (const [place, index] of joiners.entries()) {
-      // Each asks another member first, and the others after it.
+      // Each joining host contacts a different member first.
       const ordered = [...peers.slice(place), ...peers.slice(0, place)];
       const ticket = JSON.stringify({ ...invite, peers: ordered });
       cluster.bed.host(index).writeFile('/run/ticket', ticket, 0o600);
@@ -211,7 +219,7 @@ describe('an invitation', { timeout: 120_000 }, () => {
   });
 });
 
-it('no run of a recurring job began twice through all of this', () => {
+it('no run of a recurring job started twice during these tests', () => {
   const all = [...logs, ...members.map((index) => cluster.log(index))].join('\n');
   const ticks = all
     .split('\n')

@@ -1,4 +1,7 @@
-/** Sites on one host: taking over a published port, health checks, passwords, and certificates of an adopted configuration. */
+/**
+ * Tests site options on one host: taking over a published port, health checks, passwords, and certificates in an
+ * adopted haproxy configuration.
+ */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 import type { SiteAddAnswer, SiteRow } from '../../daemon/operations/sites/site-answers.ts';
@@ -27,7 +30,7 @@ const status = (domain: string, flags = ''): Promise<string> =>
   );
 
 describe('a site', { timeout: 300_000 }, () => {
-  it('takes over port 80 from a Compose project, whose file stays as it is', async () => {
+  it('takes over port 80 from a Compose project without a change to its file', async () => {
     await host.mustExec('mkdir -p /run/blog');
     host.writeFile(
       project,
@@ -42,7 +45,7 @@ describe('a site', { timeout: 300_000 }, () => {
     expect(again).toMatchObject({ changed: 0 });
   });
 
-  it('asks for a password', async () => {
+  it('can require a password', async () => {
     const made = await host.mustExec('echo sesame | trellis site hash-password ann');
     await add('blog.test', '--basic-auth', made.trim());
     expect([await status('blog.test'), await status('blog.test', '-u ann:sesame')]).toEqual([
@@ -62,7 +65,7 @@ describe('a site', { timeout: 300_000 }, () => {
     expect((await add('blog.test', '--protocol', 'http')).site?.state).toBe('serving');
   });
 
-  it('passes the health checks of a service that accepts only its own domain', async () => {
+  it('passes health checks for a service that accepts only its own domain', async () => {
     const script = String.raw`#!/bin/sh
 [ "$HTTP_HOST" = strict.test ] || printf 'Status: 400 Bad Request\r\n'
 printf 'Content-Type: text/plain\r\n\r\n'`;
@@ -85,8 +88,8 @@ printf 'Content-Type: text/plain\r\n\r\n'`;
   });
 });
 
-describe('an adopted configuration', { timeout: 300_000 }, () => {
-  it('serves its certificate after a renewal', async () => {
+describe('an adopted haproxy configuration', { timeout: 300_000 }, () => {
+  it('serves its new certificate after a renewal', async () => {
     const issue = (name: string): Promise<string> =>
       host.mustExec(
         `openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=${name} -keyout - >/run/new.pem 2>/dev/null && mv /run/new.pem /run/own.pem`,
@@ -102,7 +105,7 @@ describe('an adopted configuration', { timeout: 300_000 }, () => {
     expect(await subject()).toContain('first.test');
     await issue('renewed.test');
     await eventually(async () => (await subject()).includes('renewed.test'), soon);
-    // The relay's socket is passed on through reloads.
+    // Check that the relay's socket survives reloads.
     expect(await status('blog.test', '--http2-prior-knowledge -d x')).toBe('200');
   });
 });

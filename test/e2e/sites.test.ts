@@ -1,4 +1,7 @@
-/** Two balancers, three web hosts and a database under a lease, visited from outside while they change and fail. */
+/**
+ * Tests sites on two load balancers, backed by three web hosts and an exclusive database. An external client sends
+ * requests during updates and failures.
+ */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 import type { SiteDetails, SiteRow } from '../../daemon/operations/sites/site-answers.ts';
@@ -50,7 +53,10 @@ beforeAll(async () => {
 
 afterAll(() => cluster?.destroy());
 
-/** Through each balancer: 50 new connections a second, one that is kept, and a request of 20 s. */
+/**
+ * Runs `act` under load through each load balancer: 50 new connections per second, one keep-alive connection, and a 20
+ * s request.
+ */
 async function visited(
   what: string,
   act: () => Promise<unknown>,
@@ -85,7 +91,7 @@ const database = async (at: LocalHost): Promise<string> =>
   (await outside.visit(`http://${at.ip}:5432/`, undefined, ['-m', '2'])).body;
 
 describe('sites', { timeout: 600_000 }, () => {
-  it('answer on every balancer when apply has returned, and on no other host', async () => {
+  it('are served by every load balancer once apply returns, and by no other host', async () => {
     for (const at of balancers) {
       expect(await outside.visit('http://shop.test/', at)).toMatchObject({
         status: 200,
@@ -114,7 +120,7 @@ describe('sites', { timeout: 600_000 }, () => {
     expect(shown.hosts.map(({ count }) => count?.requests)).toEqual([1, 1]);
   });
 
-  it('are found by their domain from inside, without a name server', async () => {
+  it('are reachable by domain from inside the cluster without a DNS server', async () => {
     const inside = cluster.bed.host((await shopHosts())[0]!);
     await outside.point('shop.test', []);
     expect(await inside.mustExec('curl -s -m 5 http://shop.test/')).toMatch(/^1 shop-/);
@@ -124,17 +130,18 @@ describe('sites', { timeout: 600_000 }, () => {
     );
   });
 
-  it('lose no request in an update, which takes no reload', async () => {
+  it('lose no request during an update, which needs no haproxy reload', async () => {
     const before = await Promise.all(balancers.map(worker));
     const results = await visited('update', () => cluster.mustApply(0, file('2')));
     expect(complaints(results)).toEqual([]);
     expect(await Promise.all(balancers.map(worker))).toEqual(before);
-    // The kept connection has gone over to the new version, and was not left with the old one until that was killed.
+    // The keep-alive connection must have moved to the new version, rather than staying on the old instance until that
+    // was killed.
     for (const { samples } of results)
       expect(samples.findLast(({ kind }) => kind === 'kept')?.answer).toMatch(/^2 /);
   });
 
-  it('lose none when a site comes and goes, or a host is drained', async () => {
+  it('lose no request when a site is added or removed, or a host is drained', async () => {
     const drained = cluster.bed.host((await shopHosts())[0]!).name;
     const results = await visited('reloads and drain', async () => {
       await cluster.json(0, [
@@ -156,7 +163,7 @@ describe('sites', { timeout: 600_000 }, () => {
     await cluster.json(0, ['host', 'undrain', drained]);
   });
 
-  it('refuse lines that haproxy does not take, and name them', async () => {
+  it('reject custom lines that haproxy does not accept, and quote them', async () => {
     const bad = '  bad.test: { service: shop, tls: off, include: "http-request fly-away" }\n';
     const { code, stdout } = await cluster.apply(0, file('2', bad));
     expect([code, stdout]).toEqual([2, expect.stringContaining('`http-request fly-away`')]);
@@ -165,7 +172,7 @@ describe('sites', { timeout: 600_000 }, () => {
     );
   });
 
-  it('follow a lease without a reload, and end connections to the former holder', async () => {
+  it('follow a lease without a reload, and close connections to the previous holder', async () => {
     const [holder] = await cluster.holders('service db');
     const before = await Promise.all(balancers.map(worker));
     const open = await outside.host.spawn(['curl', '-sN', `http://${balancers[0]!.ip}:5432/slow`]);
@@ -178,7 +185,7 @@ describe('sites', { timeout: 600_000 }, () => {
     expect(await Promise.all(balancers.map(worker))).toEqual(before);
   });
 
-  it('answer 503 for a stopped service alone, also after haproxy was killed', async () => {
+  it('return 503 only for a stopped service, even after haproxy is killed', async () => {
     await cluster.json(0, ['service', 'stop', 'db', '--wait', '--yes']);
     const [at] = balancers;
     const before = await worker(at!);
@@ -200,7 +207,7 @@ describe('sites', { timeout: 600_000 }, () => {
     await cluster.json(0, ['service', 'start', 'db', '--wait']);
   });
 
-  it('follow a host to another address', async () => {
+  it('follow a host to its new address', async () => {
     const [holder] = await cluster.holders('service db');
     const moved = cluster.bed.host(holder!.index);
     await moved.changeAddress(moved.ip.replace(/\d+$/, '77'));
@@ -215,7 +222,7 @@ describe('sites', { timeout: 600_000 }, () => {
     await cluster.waitAsDesired(0, 120_000);
   });
 
-  it('go on when a web host loses its power', async () => {
+  it('keep working when a web host loses power', async () => {
     const dying = cluster.bed.host((await shopHosts())[0]!);
     const results = await visited(
       'power cut',
@@ -228,13 +235,13 @@ describe('sites', { timeout: 600_000 }, () => {
       },
       false,
     );
-    // A request that the host had taken may be lost with it. New ones go elsewhere.
+    // Requests that the host had already accepted may be lost with it. New requests go to other hosts.
     for (const { failed } of results) expect(failed).toBeLessThanOrEqual(3);
     await cluster.powerOn(dying.index);
     await cluster.waitAsDesired(0, 120_000);
   });
 
-  it('go on when all daemons are dead, and then the engines', async () => {
+  it('keep working when all daemons and then all engines are killed', async () => {
     const members = cluster.bed.hosts.slice(0, 5);
     const results = await visited('no daemon, no engine', async () => {
       await Promise.all(members.map(({ index }) => cluster.signalDaemon(index, 'KILL')));

@@ -1,4 +1,7 @@
-/** Somebody copied the keys of a host and of a login that is over: what these are still good for, and what to do after a takeover. */
+/**
+ * Tests what an attacker can still do with a copied host key and the key of a login that has ended, and how to recover
+ * after a compromise.
+ */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { repoDir } from '../../bootstrap/local-cluster/local-host.ts';
 import type { OperatorRow } from '../../daemon/operations/operators/operator-answers.ts';
@@ -20,7 +23,7 @@ afterAll(() => cluster?.destroy());
 const operators = async (index: number): Promise<string[]> =>
   (await cluster.json<OperatorRow[]>(index, ['operator', 'ls'])).map(({ name }) => name).toSorted();
 
-describe('the keys of a host and of a login', { timeout: 180_000 }, () => {
+describe('stolen host and login keys', { timeout: 180_000 }, () => {
   const loot = { hostKey: '/root/host.key', login: '/root/login.json' };
 
   async function steal(): Promise<Loot> {
@@ -58,7 +61,7 @@ describe('the keys of a host and of a login', { timeout: 180_000 }, () => {
     roles: (await cluster.json<{ name: string }[]>(0, ['role', 'ls'])).map(({ name }) => name),
   });
 
-  it('sign nothing that counts after the logout, and an alert says so; the removed host is not let in', async () => {
+  it('cannot sign valid records after the logout and trigger an alert, and the removed host is refused', async () => {
     const stolen = await steal();
     const before = await seen();
     await cluster.json(1, ['logout']);
@@ -75,7 +78,7 @@ describe('the keys of a host and of a login', { timeout: 180_000 }, () => {
     expect(await use(stolen)).toBe(false);
   });
 
-  it("become worthless by the steps of SECURITY.md: there is a new key, and the thief's changes are taken back", async () => {
+  it("become useless after the steps in SECURITY.md, which create a new key and revert the attacker's changes", async () => {
     const host = cluster.bed.host(0);
     cluster.bed.host(2).writeFile('/run/old', `${cluster.passphrase}\n`, 0o600);
     host.writeFile('/run/old', `${cluster.passphrase}\n`, 0o600);
@@ -86,7 +89,7 @@ describe('the keys of a host and of a login', { timeout: 180_000 }, () => {
     const list = ['operator', 'revert', 'admin'];
     const { changes } = await cluster.json<RevertAnswer>(0, [...list, '--dry-run']);
     const marked = changes.find(({ field }) => field.includes('marked'));
-    // People who are unsure do it twice.
+    // Run the command twice, as an unsure user might.
     for (const _ of [1, 2]) {
       await cluster.json(0, [...list, '--login', marked?.login ?? '', '--yes', '--wait']);
       const show = await cluster.json<{ meta: Record<string, string> }>(2, ['host', 'show', 'h3']);

@@ -1,4 +1,7 @@
-/** A Compose project through the storage commands: conversion from rsync, snapshots, rollback, and what a failover reports. */
+/**
+ * Tests the storage commands on a Compose project: conversion from rsync, snapshots, rollback, and what is reported
+ * after a failover.
+ */
 import { readFileSync } from 'node:fs';
 import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
@@ -13,7 +16,10 @@ import { TestCluster } from '../testbed/cluster.ts';
 import { makeImage } from '../testbed/image.ts';
 
 const data = '/srv/trellis/notes/volumes/data';
-/** The writer keeps its file open, so it would go on writing to the previous data if it were not restarted. */
+/**
+ * The writer keeps its file open, so after a rollback it would keep writing to the previous data unless it is
+ * restarted.
+ */
 const composeFile = (image: string): string => `name: notes
 x-trellis: { replication: rsync }
 services:
@@ -150,7 +156,7 @@ it('the web UI takes a snapshot, rolls back to it and deletes it', async () => {
   await manual.waitFor({ state: 'detached' });
 });
 
-it('the snapshot before an update has nothing that the new image wrote', async () => {
+it('the snapshot taken before an update contains nothing that the new image wrote', async () => {
   await apply('notes:2');
   expect(read(0, 'schema')).toBe('notes:2\n');
   const snapshot = '/srv/trellis/.notes.trellis/btrfs/snapshots/*_before-update/files';
@@ -159,7 +165,7 @@ it('the snapshot before an update has nothing that the new image wrote', async (
   );
 });
 
-it('status and findings say when no replica could take over', async () => {
+it('status and findings report when no replica could take over', async () => {
   await untilReplicated('snapshots');
   const standbys = cluster.bed.hosts.slice(1);
   const failing = 'mount --bind /bin/false "$(command -v btrfs)"';
@@ -191,7 +197,7 @@ it('a failover reports the missing writes and their host, which keeps them when 
   await cluster.powerOn(0);
   await untilReplicated('snapshots', 1);
   const aside = (await row(1)).hosts.find(({ host }) => host === 'h1')?.asides[0]?.name;
-  // Without writes after its last snapshot the host has nothing to keep.
+  // If the host wrote nothing after its last snapshot, it has no data to quarantine.
   if (aside !== undefined)
     await cluster.json(1, ['storage', 'discard', 'notes', aside, '--host', 'h1', '--yes']);
   await eventually(async () => (await row(1)).lostWrites === undefined, {
@@ -205,7 +211,8 @@ it('the loop devices of pools are released with their hosts', async () => {
   const devices = await Promise.all(
     cluster.bed.hosts.map(async (host) => (await host.mustExec(source)).trim()),
   );
-  // The kernel counts up when a device gets or loses its file; another test may take the device at once.
+  // The kernel increments `diskseq` whenever a loop device is attached or detached. Checking whether the device is free
+  // would not work, because another test may reuse it immediately.
   const attachment = (device: string): string =>
     readFileSync(`/sys/block/${device}/diskseq`, 'utf8');
   const before = devices.map(attachment);

@@ -1,6 +1,6 @@
 /**
- * Work whose files lie on one host alone stays there: no drain and no move begins it empty elsewhere. Every host has a disk of
- * its own, and only one of them ever gets the files.
+ * Tests that a service whose files exist on only one host stays on that host. Neither a drain nor a move may start it
+ * elsewhere with empty storage. Each host has its own disk, and only one of them ever has the files.
  */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { StorageRow } from '../../daemon/operations/storage/storage-answers.ts';
@@ -30,7 +30,7 @@ afterAll(() => cluster?.destroy());
 
 const counted = (): number => tenures.look().at(-1)?.to ?? 0;
 
-it('a service whose data only this host has is neither drained nor switched away, and the refusal says what to do', async () => {
+it('a service whose data exists on only one host cannot be drained or switched away, and the error says what to do', async () => {
   await eventually(() => counted() > 5, { withinMs: 120_000, everyMs: 200, what: 'it counts' });
   const [holder] = await cluster.holders('storage numbers');
   if (holder === undefined) throw new Error('nobody holds the storage');
@@ -56,7 +56,7 @@ it('a service whose data only this host has is neither drained nor switched away
   expect(tenures.look().map(({ host }) => host)).toEqual([here]);
 });
 
-it('a program that crashes again and again costs the service beside it neither its lease nor its files', async () => {
+it('a crash-looping process does not cost another service on the same storage its lease or its files', async () => {
   const [before] = await cluster.holders('storage numbers');
   const impatient = `
   impatient:
@@ -70,7 +70,7 @@ it('a program that crashes again and again costs the service beside it neither i
   expect(applied.stdout + applied.stderr).toMatch(/impatient.*exit code 7/);
   const ends = async (): Promise<number> =>
     Math.max(0, ...(await cluster.ps(0, 'impatient')).map(({ restarts }) => restarts));
-  // The third end within seconds once ended the lease, and with it everything under it.
+  // Regression check: three exits within seconds must not end the lease, which would stop every service under it.
   await eventually(async () => (await ends()) >= 5, { withinMs: 60_000, everyMs: 200 });
   const counting = counted();
   await eventually(() => counted() > counting + 5, { withinMs: 30_000, everyMs: 100 });

@@ -1,6 +1,6 @@
 /**
- * The power of a host is cut. What ran there runs elsewhere: the exclusive program with its storage, at no time twice, and what
- * may run anywhere. The host comes back with nobody to ask, works from its own disk, and takes its place again.
+ * Cuts the power of a host. Its services fail over: the regular ones, and the exclusive one with its storage, which
+ * never runs twice. The host then boots without reaching any peer, runs from its own disk, and rejoins the cluster.
  */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { ServiceDetails } from '../../../daemon/operations/services/service-answers.ts';
@@ -62,10 +62,10 @@ beforeAll(async () => {
 });
 afterAll(() => console.log('a host dies, ms:', timings));
 
-it('work of a dead host runs elsewhere: the exclusive program continues from its copied files and never runs twice', async () => {
+it('the services of a dead host fail over, and the exclusive one continues from its replicated files and never runs twice', async () => {
   const counted = tenures.look().at(-1)?.to ?? 0;
   const countedMs = performance.now();
-  /** By what is shown of them, both copies lack nothing that was written until then. */
+  /** Wait until both replicas are reported to contain everything written so far. */
   const haveIt = async (): Promise<boolean> => {
     const askedMs = performance.now();
     const [row] = await cluster.ask<StorageRow[]>(observer, 'storage/ls');
@@ -105,12 +105,12 @@ it('work of a dead host runs elsewhere: the exclusive program continues from its
   await loop.stop();
 });
 
-it('a host that reboots alone works from its own disk, without its daemon and without peers', async () => {
+it('a host that reboots while disconnected runs from its own disk, without its daemon or peers', async () => {
   const host = cluster.bed.host(victim);
   const url = await urlOf('page');
   await cluster.bed.switch.cut(victim);
   await host.boot();
-  // On an installed host, a unit of the service manager runs this script at boot.
+  // On an installed host, a systemd unit runs this script at boot.
   await host.mustExec('/var/lib/trellis/plugins/names/restore.sh');
   await host.startEngine();
   for (const to of [url, `http://${host.ip}:8080/`])
@@ -122,13 +122,13 @@ it('a host that reboots alone works from its own disk, without its daemon and wi
         what: to,
       },
     );
-  // No voter has granted this host the lease.
+  // The exclusive service must not run, because no voter has granted this host the lease.
   expect((await cluster.containers(victim)).filter((name) => name.includes('-counter-'))).toEqual(
     [],
   );
 });
 
-it('the host takes its place again, and everything runs as desired', async () => {
+it('the host rejoins the cluster, and everything reaches the desired state', async () => {
   await cluster.startDaemon(victim);
   await cluster.login(victim);
   await cluster.bed.switch.heal(victim);

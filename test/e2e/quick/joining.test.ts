@@ -1,6 +1,6 @@
 /**
- * A bare machine joins by one line, gets the next release under the exclusive program that it runs, and is as it was when Trellis
- * is taken away.
+ * A new machine joins with one command, is upgraded to the next release while it runs an exclusive service, and is back
+ * in its original state after Trellis is uninstalled.
  */
 import { mkdirSync, readdirSync } from 'node:fs';
 import path from 'node:path';
@@ -31,7 +31,7 @@ beforeAll(async () => {
 
 afterAll(() => host?.powerCut());
 
-/** All that is on the host's own disk by the name of Trellis. */
+/** Lists the files on the host's disk whose path contains "trellis". */
 function written(): string[] {
   const upper = path.join(host.dir, 'upper');
   return readdirSync(upper, { recursive: true, withFileTypes: true })
@@ -42,13 +42,13 @@ function written(): string[] {
 }
 
 const contentOf = (file: string): string => host.readFile(file).trim();
-/** The container and its start: others once it was started anew. */
+/** Returns the container's ID and start time, which change if it is restarted. */
 const program = (): Promise<string> =>
   host.mustExec(
     `docker inspect -f '{{.Id}} {{.State.StartedAt}}' $(docker ps -q --filter label=trellis.service=counter)`,
   );
 
-it('one command line makes a machine a member', async () => {
+it('a machine joins the cluster with a single command', async () => {
   const args = ['invite', '--role', 'fourth'];
   const { command } = await cluster.json<{ command: string }>(1, args);
   const started = performance.now();
@@ -58,7 +58,7 @@ it('one command line makes a machine a member', async () => {
   await cluster.waitReady(4, [0, 1, 2]);
 });
 
-it('the next release takes over running work without a restart and under the same epoch', async () => {
+it('the next release takes over a running service without a restart and under the same epoch', async () => {
   await counterImage(cluster.bed.host(0));
   await begin(cluster, 0, mine);
   const before = [await program(), await cluster.holders('service counter')];
@@ -84,7 +84,7 @@ it('the next release takes over running work without a restart and under the sam
   );
 });
 
-it('uninstalling leaves nothing on the host, and the cluster goes on without it', async () => {
+it('uninstalling leaves nothing on the host, and the cluster keeps working without it', async () => {
   const uninstall = `sh ${home}/share/install.sh uninstall`;
   const { code, stderr } = await host.exec(uninstall, { timeoutMs: 120_000 });
   expect({ code, stderr }).toMatchObject({ code: 0 });

@@ -1,4 +1,7 @@
-/** A second person joins with a code, does what his rights allow, and is out everywhere when he is removed. */
+/**
+ * A second operator joins with a code, does what their permissions allow, and loses access on all hosts when they are
+ * removed.
+ */
 import { beforeAll, expect, it } from 'vitest';
 import type {
   LoginsAnswer,
@@ -15,13 +18,13 @@ beforeAll(async () => {
   cluster = await sharedCluster();
 });
 
-/** On h2, with codes and without. */
+/** Whether h2 lists the operator ben, either as invited or as active. */
 const knowsBen = async (): Promise<boolean> =>
   (await cluster.json<OperatorRow[]>(1, ['operator', 'ls'])).some(({ name }) => name === 'ben');
 const who = async (): Promise<string> =>
   (await cluster.json<{ operator: string }>(1, ['whoami'])).operator;
 
-it('a new operator chooses a passphrase on any host, and may do what he was given rights for', async () => {
+it('a new operator chooses a passphrase on any host, and can do only what their permissions allow', async () => {
   const rights = ['--right', 'operator', '--env', 'prod'];
   const { code } = await cluster.json<{ code: string }>(0, ['operator', 'add', 'ben', ...rights]);
   const host = cluster.bed.host(1);
@@ -38,7 +41,7 @@ it('a new operator chooses a passphrase on any host, and may do what he was give
   expect(logins.map(({ operator, host: on }) => `${operator} ${on}`)).toContain('ben h2');
 });
 
-it('an operator who is removed on one host is out on all: his streams end, and his changes are taken back', async () => {
+it('an operator who is removed on one host loses access on all, their streams close, and their changes can be reverted', async () => {
   const host = cluster.bed.host(1);
   const curl = 'curl -skN -H content-type:application/json https://127.0.0.1:8443/api/v1';
   const login = JSON.stringify({ operator: 'ben', passphrase: bens });

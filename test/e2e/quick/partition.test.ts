@@ -1,6 +1,7 @@
 /**
- * The network is cut between one host and the two others. Both sides take edits; exclusive work goes on where a majority is. When
- * it is whole again all agree, and what both have changed is shown until somebody picks.
+ * Partitions one host from the other two. Both sides accept edits, and the exclusive service continues on the side with
+ * the quorum. After the partition heals, all hosts agree, and conflicting changes are listed until an operator picks a
+ * value.
  */
 import { beforeAll, expect, it } from 'vitest';
 import type { ConflictRow } from '../../../daemon/operations/history/history-answers.ts';
@@ -13,7 +14,7 @@ import { begin, sharedCluster } from '../../testbed/shared-cluster.ts';
 const everywhere = [0, 1, 2];
 let cluster: TestCluster;
 let tenures: Tenures;
-/** Index of the host that is alone on its side, with the exclusive program at first. */
+/** Index of the isolated host, which initially runs the exclusive service. */
 let lone: number;
 /** Index of a host on the other side. */
 let other: number;
@@ -33,7 +34,7 @@ const conflicts = (index: number) => cluster.ask<ConflictRow[]>(index, 'conflict
 const shelfOf = async (index: number, host: string): Promise<string | undefined> =>
   (await cluster.ask<HostRow>(index, 'host/show', { host })).meta['shelf'];
 
-/** The same on all hosts, which is returned. */
+/** Waits until all hosts give the same response, and returns it. */
 const agreed = <T>(ask: (index: number) => Promise<T>, what: string): Promise<{ answer: T }> =>
   eventually(
     async () => {
@@ -44,7 +45,7 @@ const agreed = <T>(ask: (index: number) => Promise<T>, what: string): Promise<{ 
     { withinMs: 30_000, everyMs: 100, what },
   );
 
-it('both sides take edits, and the exclusive program ends on one side before it starts on the other', async () => {
+it('both sides accept edits, and the exclusive service stops on one side before it starts on the other', async () => {
   const before = tenures.look().at(-1);
   await cluster.bed.switch.partition([[lone], everywhere.filter((index) => index !== lone)]);
   await cluster.json(lone, ['host', 'set', 'h1', 'left=1', 'shelf=low']);
@@ -57,7 +58,7 @@ it('both sides take edits, and the exclusive program ends on one side before it 
   tenures.expectNeverTwo();
 });
 
-it('after the cut all hosts have the edits of both sides, and one value where they differ', async () => {
+it('after the partition heals, all hosts have the edits of both sides and agree on conflicting values', async () => {
   await cluster.bed.switch.partition([]);
   await cluster.waitReady(3);
   const { answer } = await agreed(async (index) => {

@@ -1,4 +1,4 @@
-/** The README's tour, word for word, on a host with an engine and no registry. */
+/** Runs the README tour exactly as written, on a host with Docker and no registry. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { repoDir, type HostProcess } from '../../../bootstrap/local-cluster/local-host.ts';
 import { makeClient } from '../../../daemon/cli/client.ts';
@@ -27,7 +27,7 @@ async function startDaemon(): Promise<HostProcess> {
   return daemon;
 }
 
-/** Asks the socket of the daemon, for looks that are repeated: `npx` needs a second of a processor. */
+/** Calls the daemon's socket directly. This is used for polling, because each `npx` call takes a second of CPU time. */
 const ask = (call: string): Promise<unknown> =>
   makeClient(`${bed.host(0).rootPath}/run/trellis/trellis.sock`).call(
     call,
@@ -46,11 +46,11 @@ const startedAt = (service: 'site' | 'store'): Promise<string> =>
     );
 
 test(
-  'the five-minute tour works as printed, and the page outlives the daemon',
+  'the five-minute tour works as written, and the sample site keeps running without the daemon',
   { timeout: 400_000 },
   async () => {
     const daemon = await startDaemon();
-    // Newcomers go by this line.
+    // New users rely on this hint.
     const isInvited = (): boolean =>
       daemon.log().includes('In another terminal:  npx trellis status');
     await eventually(isInvited, { withinMs: 60_000, what: 'it says what to type' });
@@ -72,7 +72,7 @@ test(
     }
     expect(printed).toHaveLength(tourLines().length);
     expect(bed.host(0).readFile(tracked), 'the tour edits only its copy').toBe(original);
-    // 137 would mean that the replaced container ignored SIGTERM until it was killed.
+    // Exit code 137 would mean that the replaced container ignored SIGTERM and had to be killed.
     const exits = `docker events --since 10m --until "$(date +%s.%N)" --filter event=die --format '{{.Actor.Attributes.exitCode}}'`;
     expect(await bed.host(0).mustExec(exits)).toBe('143\n');
     expect(printed).toContain('Hello from Trellis, visitor 1\n');
