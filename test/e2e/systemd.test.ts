@@ -1,6 +1,6 @@
 /**
- * The life of a cluster on hosts with systemd: installed from the last release, upgraded, used, rebooted and uninstalled. The tests
- * share three hosts and run in order.
+ * Tests the lifecycle of a cluster on hosts with systemd: installed from the last release, upgraded, used, rebooted and
+ * uninstalled. The tests share three hosts and run in order.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -13,7 +13,7 @@ import { CounterProject } from '../testbed/counter-project.ts';
 import { SystemdCluster } from '../testbed/systemd-cluster.ts';
 import { tourLines } from '../testbed/tour.ts';
 
-/** The last release whose units have no `trellis-containers.service`. */
+/** The last release that does not install `trellis-containers.service`. */
 const previousRelease = '2d496073';
 const all = [0, 1, 2];
 const long = { timeout: 400_000 };
@@ -44,13 +44,13 @@ const run = (index: number, command: string): Promise<string> =>
 
 const othersThan = (index: number): number[] => all.filter((other) => other !== index);
 
-/** Every run of the counter since the log was emptied ended with its complete stop handler. */
+/** Expects every run of the counter since the log was cleared to have completed its stop handler. */
 async function expectCleanStops(primary: number): Promise<void> {
   const log = await counter.inContainer(primary, 'cat /data/log; echo started >/data/log');
   expect(log).toMatch(/^(started\nstopped\n)+started\n$/);
 }
 
-/** The journal of the last boot, from the start of its shutdown. */
+/** Returns the journal of the previous boot, starting at its shutdown. */
 async function shutdownJournal(index: number): Promise<string> {
   const journal = await cluster.host(index).journal('--boot=-1');
   const start = journal.indexOf('Stopping trellis-shutdown.service');
@@ -79,7 +79,7 @@ describe('an upgrade', () => {
 });
 
 describe('an installed host', () => {
-  test("runs the README's tour, and serves a site", long, async () => {
+  test('runs the README tour and serves a site', long, async () => {
     const root = `${cluster.host(0).rootPath}/root`;
     await mustRun('cp', ['-r', `${repoDir}/bootstrap`, root]);
     const printed: string[] = [];
@@ -132,7 +132,7 @@ describe('an installed host', () => {
     expect(result).toEqual({ lost: 0, failed: 0 });
   });
 
-  test('restricts the daemon', async () => {
+  test('sandboxes the daemon', async () => {
     const report = await run(0, 'systemd-analyze security --no-pager trellis');
     expect(Number(/exposure level for trellis.service: ([\d.]+)/.exec(report)?.[1])).toBeLessThan(
       7.5,
@@ -208,7 +208,7 @@ describe('no write is lost', () => {
 });
 
 describe('a host whose guard has died', () => {
-  test('shuts down although its containers are frozen', long, async () => {
+  test('shuts down even though its containers are frozen', long, async () => {
     const primary = await counter.settledPrimary();
     const host = cluster.host(primary);
     host.writeFile(

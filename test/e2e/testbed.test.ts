@@ -38,7 +38,7 @@ const ping = (from: number, to: number) =>
     .then(({ code }) => code === 0);
 
 describe('testbed', { timeout: 60_000 }, () => {
-  it('gives every host a root, a name, a network and an engine of its own', async () => {
+  it('gives every host its own root file system, name, network and container engine', async () => {
     expect(await ping(0, 1)).toBe(true);
     expect((await bed.host(0).exec('hostname')).stdout.trim()).toBe('h1');
     bed.host(0).writeFile('/etc/only-here', 'x');
@@ -52,8 +52,8 @@ describe('testbed', { timeout: 60_000 }, () => {
     expect((await bed.host(0).exec('cat', { input: 'hello' })).stdout).toBe('hello');
   });
 
-  it('hides the state and the storage of a Trellis on the machine from its hosts', async () => {
-    // The first host stands in for a machine on which the README's tour was run.
+  it("hides the state and storage of the machine's own Trellis from its hosts", async () => {
+    // The first host plays the part of a machine on which the README tour has been run.
     const machine = bed.host(0);
     const files = ['/srv/trellis/sample/count', '/var/lib/trellis/host.id', '/srv/other/file'];
     for (const file of files) machine.writeFile(file, 'of the machine');
@@ -75,7 +75,7 @@ describe('testbed', { timeout: 60_000 }, () => {
     for (const file of files) expect(machine.readFile(file)).toBe('of the machine');
   });
 
-  it('cuts, heals, cuts one way, partitions, loses and slows', async () => {
+  it('simulates disconnects, one-way links, partitions, packet loss and slow links', async () => {
     await timed('cut', () => bed.switch.cut(1));
     expect(await ping(0, 1)).toBe(false);
     await timed('heal', () => bed.switch.heal(1));
@@ -109,7 +109,7 @@ describe('testbed', { timeout: 60_000 }, () => {
     await bed.switch.heal(1);
   });
 
-  it('runs containers that a power cut kills and that are on the disk after the next boot', async () => {
+  it('runs containers that a power cut kills and that are still on disk after the next boot', async () => {
     const host = bed.host(1);
     await timed('image', () => webImage(host, 'demo/site:1', 'one'));
     await host.mustExec('docker run -d --name web --restart unless-stopped -p 8080:80 demo/site:1');
@@ -144,7 +144,7 @@ describe('testbed', { timeout: 60_000 }, () => {
     timings['gap of the request loop'] = Math.round(result.longestGapMs);
   });
 
-  it('keeps containers when the engine is killed and stops them when it is stopped', async () => {
+  it('keeps containers running when the engine is killed, and stops them when it is stopped', async () => {
     const host = bed.host(0);
     await makeImage(host, 'demo/idle:1');
     await host.mustExec('docker run -d --name idle demo/idle:1');
@@ -163,7 +163,7 @@ describe('testbed', { timeout: 60_000 }, () => {
     expect((await bed.host(0).exec('busybox ping -c 1 -W 1 10.44.0.2')).code).not.toBe(0);
   });
 
-  it('brings up three more hosts with engines in time and leaves nothing behind', async () => {
+  it('starts three more hosts with engines in time, and leaves nothing behind', async () => {
     const start = performance.now();
     const second = await timed('three hosts with engines', () =>
       Testbed.create({ hosts: 3, engines: true }),
@@ -178,7 +178,7 @@ describe('testbed', { timeout: 60_000 }, () => {
       expect(existsSync(`/sys/fs/cgroup/memory/${cgroupName(second.dir, host.name)}`)).toBe(false);
   });
 
-  it('ends its hosts when the test run is killed, and a later run removes what is left', async () => {
+  it('stops its hosts when the test run is killed, and a later run removes the leftovers', async () => {
     const script = `
       import { Testbed } from '${import.meta.dirname}/../testbed/testbed.ts';
       const bed = await Testbed.create({ hosts: 1, engines: false });
@@ -200,7 +200,7 @@ describe('testbed', { timeout: 60_000 }, () => {
     expect(existsSync(dir)).toBe(false);
   });
 
-  it('ends hosts while their gates are being closed', async () => {
+  it('stops hosts while their cgroup gates are being frozen', async () => {
     const closing = await Testbed.create({ hosts: 2, engines: false });
     try {
       for (const [index, host] of closing.hosts.entries()) {
@@ -224,7 +224,7 @@ describe('testbed', { timeout: 60_000 }, () => {
     ).toEqual([]);
   });
 
-  it('brings up twenty hosts without engines quickly', async () => {
+  it('starts twenty hosts without engines quickly', async () => {
     const light = await timed('twenty hosts without engines', () =>
       Testbed.create({ hosts: 20, engines: false }),
     );

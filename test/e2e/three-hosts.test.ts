@@ -1,4 +1,7 @@
-/** The main journey on three hosts with real engines: apply, heal, adopt, fail over, come back. */
+/**
+ * Tests the main scenario on three hosts with real container engines: apply, self-healing, adopting containers,
+ * failover and recovery.
+ */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { eventually } from '../await.ts';
 import { TestCluster } from '../testbed/cluster.ts';
@@ -26,7 +29,7 @@ services:
     health: { http: { port: http, path: / }, interval: 1s, timeout: 1s, retries: 2, startPeriod: 5s }
 `;
 
-/** A service that is recreated whenever the address changes that it was given. */
+/** A service that is recreated whenever the address of the service it depends on changes. */
 const follower = `  follower:
     role: web
     image: demo/site:1
@@ -51,13 +54,16 @@ const running = async (from: number, service: string) =>
     (row) => row.state === 'running' && (row.health === 'none' || row.health === 'healthy'),
   );
 
-/** Ids of the service's containers on a host. */
+/** Returns the IDs of the service's containers on a host. */
 const idsOf = (index: number, service: string): Promise<string> =>
   cluster.bed
     .host(index)
     .mustExec(`docker ps -q --no-trunc --filter label=trellis.service=${service} | sort`);
 
-/** Asks from a container on every host, by a name and port that its program has built in. */
+/**
+ * Expects a container on every host to reach a URL with a plain service name and port, as an application would
+ * hard-code them.
+ */
 async function expectPlainName(url: string): Promise<void> {
   const ask = (container: string): string[] => ['docker', 'exec', container, 'wget', '-qO-', url];
   for (const [index, host] of cluster.bed.hosts.entries()) {
@@ -71,7 +77,7 @@ async function expectPlainName(url: string): Promise<void> {
 }
 
 describe('three hosts', { timeout: 180_000 }, () => {
-  it('agree on who is there', async () => {
+  it('agree on the list of members', async () => {
     for (const index of [0, 1, 2]) {
       expect((await cluster.hosts(index)).map((row) => [row.name, row.state, row.roles])).toEqual([
         ['h1', 'ready', ['web']],
@@ -81,13 +87,13 @@ describe('three hosts', { timeout: 180_000 }, () => {
     }
   });
 
-  it('run what was applied on any of them, from an image that one of them has', async () => {
+  it('run services applied on any host, from an image that only one host has', async () => {
     await webImage(cluster.bed.host(1), 'demo/site:1', 'site');
     await cluster.login(1);
     const start = performance.now();
     await cluster.mustApply(1, desired);
     timings['apply --wait'] = Math.round(performance.now() - start);
-    // The host that was asked has waited; what the others have heard of each other may be a moment older.
+    // The host that ran the command has waited for the result, but other hosts may lag slightly.
     for (const index of [0, 1, 2]) {
       await eventually(
         async () => {
@@ -103,7 +109,7 @@ describe('three hosts', { timeout: 180_000 }, () => {
     }
   });
 
-  it('answer on every host under the name and port of a service', async () => {
+  it('all reach a service by its name and cluster port', async () => {
     const details = await cluster.json<{ address: string; ports: { number: number }[] }>(0, [
       'service',
       'show',
@@ -121,11 +127,11 @@ describe('three hosts', { timeout: 180_000 }, () => {
     }
   });
 
-  it('let every container reach a service by its plain name, on its container port', async () => {
+  it('let every container reach a service by its plain name and container port', async () => {
     await expectPlainName('http://api/');
   });
 
-  it('restart a killed container and leave foreign ones alone', async () => {
+  it('restart a killed container, and leave containers not managed by Trellis alone', async () => {
     const host = cluster.bed.host(0);
     await host.mustExec(
       `docker run -d --name trellis-lookalike $(docker images -q | head -1) sleep 1000`,
@@ -195,7 +201,7 @@ describe('three hosts', { timeout: 180_000 }, () => {
     expect([await ids(), await started()]).toEqual(before);
   });
 
-  it('replace the work of a host that lost its power, and hand it back when the host returns', async () => {
+  it('fail over the services of a host that loses power, and move them back when it returns', async () => {
     const placed = (await running(0, 'api')).map((row) => row.host);
     const victim = placed.includes('h3') ? 2 : placed.includes('h2') ? 1 : 0;
     const observer = [0, 1, 2].find((index) => index !== victim) ?? 0;
@@ -251,7 +257,7 @@ describe('three hosts', { timeout: 180_000 }, () => {
       },
       { withinMs: 60_000, everyMs: 250 },
     );
-    // The successor's container is gone again; nothing else was restarted.
+    // The replacement container has been removed again, and nothing else was restarted.
     await eventually(async () => JSON.stringify(await startedAt()) === JSON.stringify(untouched), {
       withinMs: 30_000,
       everyMs: 250,
@@ -262,14 +268,14 @@ describe('three hosts', { timeout: 180_000 }, () => {
     expect(result.ok).toBeGreaterThan(100);
   });
 
-  it('restart no service that uses the address of another one when daemons restart', async () => {
+  it("do not restart a service that uses another service's address when daemons restart", async () => {
     await cluster.login(0);
     await cluster.mustApply(0, `${desired}${follower}`);
     const hosts = [0, 1, 2];
     const all = () => Promise.all(hosts.map((index) => idsOf(index, 'follower')));
     const before = await all();
     expect(before.join('')).not.toBe('');
-    // One host runs it, and only its image says on which port.
+    // Only one host runs this service, and its port is declared only by its image.
     await expectPlainName('http://follower:80/');
     for (const index of hosts) await cluster.signalDaemon(index, 'TERM');
     for (const index of hosts) await cluster.startDaemon(index);
@@ -281,7 +287,7 @@ describe('three hosts', { timeout: 180_000 }, () => {
     expect(await all()).toEqual(before);
   });
 
-  it('remove everything of Trellis, and nothing else, from a host that leaves', async () => {
+  it('remove everything that Trellis created, and nothing else, from a host that leaves', async () => {
     await cluster.json(2, ['leave', '--yes']);
     expect(await cluster.containers(2)).toEqual([]);
     await eventually(

@@ -1,4 +1,7 @@
-/** Two hosts with default settings: where exclusive work starts, and how they find each other after both have moved. */
+/**
+ * Tests two hosts with default settings: where exclusive services start, and how the hosts find each other after both
+ * change their address.
+ */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Finding } from '../../daemon/live/topics.ts';
 import { eventually } from '../await.ts';
@@ -22,7 +25,7 @@ afterAll(() => cluster?.destroy());
 const findingsOn = (index: number): Promise<Finding[]> => cluster.ask(index, 'cluster/findings');
 
 describe('two hosts', { timeout: 180_000 }, () => {
-  it('start exclusive services on the voter, and say which failure they survive', async () => {
+  it('start exclusive services on the voter, and report which host failure they survive', async () => {
     const { code, stdout, stderr } = await cluster.apply(0, desired);
     expect(code, stderr).toBe(0);
     expect(stdout + stderr).toContain('service a survives a failure of h2, but not of h1');
@@ -38,7 +41,7 @@ describe('two hosts', { timeout: 180_000 }, () => {
     });
   });
 
-  it('start a Compose project on the voter, also when it is applied on the other host', async () => {
+  it('start a Compose project on the voter, even if it is applied on the other host', async () => {
     await cluster.login(1);
     const compose =
       'name: shop\nservices: { web: { image: "demo/idle:1", init: true, volumes: ["data:/data"] } }\nvolumes: { data: }\n';
@@ -48,7 +51,7 @@ describe('two hosts', { timeout: 180_000 }, () => {
     expect(await cluster.json(0, ['lease', 'show', 'shop'])).toMatchObject({ holder: 'h1' });
   });
 
-  it('find each other with one command after both addresses have changed', async () => {
+  it('reconnect with one command after both addresses have changed', async () => {
     for (const index of [0, 1]) await cluster.signalDaemon(index, 'TERM');
     for (const index of [0, 1]) await cluster.bed.host(index).changeAddress(`10.44.0.7${index}`);
     for (const index of [0, 1]) await cluster.startDaemon(index);
@@ -65,7 +68,7 @@ describe('two hosts', { timeout: 180_000 }, () => {
       wasConnected: false,
     });
     await cluster.waitReady(2);
-    // The guards follow: the second host needs the voter to take a lease.
+    // Check that the guards have reconnected too: the second host needs the voter to acquire a lease.
     await eventually(
       async () =>
         (await cluster.trellis(0, ['lease', 'switch', 'service a', '--to', 'h2', '--yes'])).code ===

@@ -1,7 +1,7 @@
 /**
- * Another release under a running exclusive workload, host by host: a bundle beside the old one, the command led to it, daemon
- * and guard started anew. Both bundles are of this work tree and differ in their version, so hosts of two releases work
- * together for a while.
+ * Upgrades hosts one at a time while an exclusive workload runs. On each host, the new bundle is placed next to the old
+ * one, the `trellis` command is pointed at it, and the daemon and guard are restarted. Both bundles are built from this
+ * work tree with different version numbers, so two releases coexist for a while.
  */
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import path from 'node:path';
@@ -42,7 +42,7 @@ afterAll(async () => {
   rmSync(dir, { recursive: true, force: true });
 });
 
-/** The guard to which the daemon is connected, as the daemon's log has it. */
+/** Returns the guard process that the daemon is connected to, according to the daemon's log. */
 function guardOf(index: number): { readonly pid: number; readonly version: string } | null {
   const said = cluster
     .log(index)
@@ -51,7 +51,7 @@ function guardOf(index: number): { readonly pid: number; readonly version: strin
   return said === undefined ? null : (JSON.parse(said) as { pid: number; version: string });
 }
 
-/** Text that changes with every start of the workload. */
+/** Returns a string that changes every time the workload starts. */
 async function startedAt(index: number): Promise<string> {
   const { stdout } = await cluster.bed
     .host(index)
@@ -61,11 +61,12 @@ async function startedAt(index: number): Promise<string> {
 }
 
 describe('an upgrade to another release', { timeout: 240_000 }, () => {
-  it('of all daemons and guards, one after the other, causes no failover and no restart', async () => {
+  it('causes no failover or restart when all daemons and guards are replaced one at a time', async () => {
     const before = await rig.waitWriting();
     const holder = await rig.holder();
     const started = await startedAt(holder);
-    // The last guard to be replaced may be the holder's, which has parked it for a moment.
+    // Wait for the lease to be active. The last guard to be replaced may be the holder's, which parks the lease
+    // briefly.
     const story = (): Promise<LeaseDetails> =>
       eventually(
         async () => {
@@ -77,14 +78,14 @@ describe('an upgrade to another release', { timeout: 240_000 }, () => {
       );
     const storyBefore = await story();
     const offset = rig.size;
-    // The holder's host is one of them.
+    // Upgrade every host, including the lease holder.
     for (const index of indexes) {
       await cluster.lead(index, path.join(dir, 'new'));
       await cluster.signalDaemon(index, 'TERM');
       await cluster.startDaemon(index);
       await cluster.login(index);
       expect(await cluster.json(index, ['info'])).toMatchObject({ version: releases.new });
-      // The daemon is new, the guard still old: they understand each other, and nothing was replaced behind anybody's back.
+      // The new daemon must work with the old guard process, and must not have replaced it silently.
       await eventually(() => guardOf(index)?.version === releases.old, {
         withinMs: 30_000,
         what: 'the new daemon works with the old guard',
@@ -100,7 +101,7 @@ describe('an upgrade to another release', { timeout: 240_000 }, () => {
     const after = await rig.waitWriting();
     expect([after.host, after.epoch]).toEqual([before.host, before.epoch]);
     expect(await startedAt(holder)).toBe(started);
-    // The history of the lease outlives both processes.
+    // The lease history survives the restart of both processes.
     const { history, since } = await story();
     expect(history).toHaveLength(storyBefore.history.length);
     expect(history.at(-1)).toMatchObject({
@@ -113,7 +114,7 @@ describe('an upgrade to another release', { timeout: 240_000 }, () => {
     rig.expectNeverTwo();
   });
 
-  it('can be taken back in the same way', async () => {
+  it('can be reverted in the same way', async () => {
     const before = await rig.waitWriting();
     const index = await rig.holder();
     await cluster.lead(index, path.join(dir, 'old'));

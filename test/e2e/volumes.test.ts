@@ -1,6 +1,6 @@
 /**
- * Work without storage whose image declares a volume. What has written there waits for its host, and says so; what has written
- * nothing goes on elsewhere. Its output is followed over restarts and moves.
+ * Tests services that have no storage but whose image declares a volume. A service that has written to the volume waits
+ * for its host and reports why, while one that has not fails over. Also tests following logs across restarts and moves.
  */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { PlanAnswer } from '../../daemon/operations/edit-answers.ts';
@@ -15,7 +15,7 @@ const desired = `apiVersion: trellis/v1
 roles: { data: {} }
 services:${service('db')}${service('plain')}
 `;
-/** Says when it begins, and every second that it lives. */
+/** Prints a line at startup, and then a heartbeat line every second. */
 const talk = `#!/bin/sh
 trap exit TERM
 echo "begins $(cat /proc/sys/kernel/random/uuid)"
@@ -42,7 +42,7 @@ afterAll(() => cluster?.destroy());
 const placeOf = async (name: string): Promise<readonly string[]> =>
   (await cluster.ps(1, name)).filter(({ state }) => state === 'running').map(({ host }) => host);
 
-it('a service with data in a volume stays on its host, which is announced before that host dies and after', async () => {
+it('a service with data in a volume stays on its host, and this is reported both before and after that host dies', async () => {
   const wrote = await cluster.trellis(0, ['exec', 'db', '--', 'sh', '-c', 'echo kept >/data/f']);
   expect(wrote.code, wrote.stderr).toBe(0);
   const warned = async (): Promise<boolean> =>

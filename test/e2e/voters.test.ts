@@ -1,6 +1,6 @@
 /**
- * The choice of voters, on hosts that need no engine: every choice of a cluster of two, growing to three while a lease is in use,
- * and voters replaced one by one until none of the first is left.
+ * Tests voter configuration on hosts without container engines: every option for a two-host cluster, growing to three
+ * hosts while a lease is in use, and replacing all voters one at a time.
  */
 import { afterEach, describe, expect, it } from 'vitest';
 import type { DoctorAnswer } from '../../daemon/operations/doctor/doctor-answers.ts';
@@ -22,7 +22,10 @@ async function start(hosts: number): Promise<void> {
 
 const nameOf = (index: number): string => cluster.bed.host(index).name;
 
-/** Runs a command under the lease `lock/job` on that host; its epoch, or null when it was not acquired in time. */
+/**
+ * Runs a command under the lease `lock/job` on the host. Returns the epoch, or null if the lease was not acquired in
+ * time.
+ */
 async function epochOn(index: number, waitSeconds = 30): Promise<number | null> {
   const command = ['sh', '-c', 'echo $TRELLIS_EPOCH'];
   const result = await cluster.trellis(index, [
@@ -54,10 +57,10 @@ async function setVoters(choice: string, from = 0): Promise<void> {
 }
 
 describe('two hosts', { timeout: 300_000 }, () => {
-  it('with the first as only voter: it alone goes on when the other is gone', async () => {
+  it('with the first as the only voter keep working on that host when the other is unreachable', async () => {
     await start(2);
     await votersAre([nameOf(0)]);
-    // Without an engine it is not content, but it says what each choice loses.
+    // `doctor` fails because there is no container engine, but it still explains the drawback of each voter option.
     const { checks } = (await cluster.trellis(0, ['doctor', '--json'])).data as DoctorAnswer;
     const { detail, todo } = checks.find(({ name }) => name === 'voters') ?? {};
     expect(`${detail} ${todo}`).toMatch(/only voter.*pair.*witness/s);
@@ -68,7 +71,7 @@ describe('two hosts', { timeout: 300_000 }, () => {
     expect(await epochOn(0)).toBeGreaterThan(first ?? 0);
   });
 
-  it('that vote as a pair keep their leases through a cut, and neither side takes new ones', async () => {
+  it('that vote as a pair keep their leases during a partition, and neither side acquires new ones', async () => {
     await start(2);
     await setVoters('pair');
     await votersAre([nameOf(0), nameOf(1)]);
@@ -86,7 +89,7 @@ describe('two hosts', { timeout: 300_000 }, () => {
     await cluster.bed.switch.cut(1);
     expect(await epochOn(0, 3)).toBeNull();
     expect(await epochOn(1, 3)).toBeNull();
-    // After longer than any holder may act without renewal, the lease is still held.
+    // The lease is still held after longer than any holder may act without a renewal.
     const { leases } = await cluster.leaseStatus(0);
     expect(leases.find(({ name }) => name === 'lock/held')?.state).toBe('active');
     await cluster.bed.switch.heal(1);
@@ -96,7 +99,7 @@ describe('two hosts', { timeout: 300_000 }, () => {
     await held.exited;
   });
 
-  it('grow to three while a lease is used all the time: epochs only rise', async () => {
+  it('grow to three while a lease is in constant use, and epochs only increase', async () => {
     await start(2);
     await setVoters('pair');
     await votersAre([nameOf(0), nameOf(1)]);
@@ -118,17 +121,17 @@ describe('two hosts', { timeout: 300_000 }, () => {
     expect(epochs).toEqual(epochs.toSorted((a, b) => a - b));
     expect(new Set(epochs).size).toBe(epochs.length);
     expect(epochs[0]).toBeGreaterThan(0);
-    // Three voters stand the loss of one.
+    // Three voters tolerate the loss of one.
     await cluster.bed.host(0).powerCut();
     expect(await epochOn(1)).toBeGreaterThan(epochs.at(-1) ?? 0);
   });
 });
 
 describe('three hosts', { timeout: 300_000 }, () => {
-  it('lose no lease when a host breaks off its leave, or when a dead one is removed', async () => {
+  it('lose no lease when a host aborts leaving the cluster, or when a dead host is removed', async () => {
     await start(3);
     await cluster.waitVoters(3);
-    // Nobody can take over the vote of this host meanwhile.
+    // Pause the other guards, so that no host can take over this host's vote.
     for (const index of [0, 1]) await cluster.signalGuard(index, 'STOP');
     const leave = await cluster.bed
       .host(2)
@@ -170,8 +173,8 @@ describe('three hosts', { timeout: 300_000 }, () => {
   });
 });
 
-describe('the last of three hosts', { timeout: 300_000 }, () => {
-  it('goes on when the only other voter was removed after it was gone for good', async () => {
+describe('the last remaining host of three', { timeout: 300_000 }, () => {
+  it('keeps working after the only voter is lost permanently and removed', async () => {
     await start(3);
     await cluster.waitVoters(3);
     await cluster.json(0, ['host', 'remove', nameOf(1), '--force', '--yes']);
@@ -205,7 +208,7 @@ describe('the last of three hosts', { timeout: 300_000 }, () => {
 });
 
 describe('six hosts', { timeout: 300_000 }, () => {
-  it('replace their voters one by one until none of the first is left; the epoch never falls', async () => {
+  it('replace all their voters one at a time, and the epoch never decreases', async () => {
     await start(6);
     await setVoters([0, 1, 2].map(nameOf).join(','));
     await votersAre([0, 1, 2].map(nameOf));
@@ -228,8 +231,8 @@ describe('six hosts', { timeout: 300_000 }, () => {
   });
 });
 
-describe('a majority that is gone for good', { timeout: 300_000 }, () => {
-  it('is replaced by force, with two confirmations, and returning old voters step back', async () => {
+describe('a permanently lost quorum', { timeout: 300_000 }, () => {
+  it('can be replaced by force with two confirmations, and old voters that return step down', async () => {
     await start(3);
     await votersAre([0, 1, 2].map(nameOf));
     const before = (await epochOn(0)) ?? 0;
@@ -248,7 +251,7 @@ describe('a majority that is gone for good', { timeout: 300_000 }, () => {
     await votersAre([nameOf(0)]);
     const after = (await epochOn(0)) ?? 0;
     expect(after).toBeGreaterThan(before);
-    // An old voter comes back from the dead and learns that it does not vote any more.
+    // A previous voter comes back and learns that it is no longer a voter.
     await cluster.bed.host(1).boot();
     await cluster.startDaemon(1);
     await eventually(
