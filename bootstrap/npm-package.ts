@@ -1,6 +1,7 @@
 /**
- * The package for npm, laid out in `dist/package`: the programs of the release bundle without a runtime, which is a package
- * of its own. Node reads no TypeScript below `node_modules`, so the sources themselves cannot be installed.
+ * Builds the npm package in `dist/package`. It contains the bundled programs without the Node runtime, which is a
+ * separate package. The sources cannot be published directly, because Node does not run TypeScript under
+ * `node_modules`.
  */
 import { mkdir, rename, rm } from 'node:fs/promises';
 import path from 'node:path';

@@ -1,4 +1,4 @@
-// Debian packages that tests and engines need: the one list, and how they are installed.
+// Lists and installs the Debian packages that the tests and the container engine need.
 import { spawnSync } from 'node:child_process';
 import {
   closeSync,
@@ -13,54 +13,54 @@ import {
 import path from 'node:path';
 import { fail, say } from './setup.mjs';
 
-/** For `npm test`. Debian package, and how to see that it (or an equal of another vendor) is there. */
+/** Debian packages that `npm test` needs, each with a check for whether it or an equivalent is installed. */
 export const testPackages = [
   { name: 'docker.io', has: () => onPath('dockerd') },
-  // Part of docker.io until Debian 12, a package of its own since.
+  // The Docker CLI was part of docker.io up to Debian 12 and is a separate package in later releases.
   { name: 'docker-cli', has: () => onPath('docker'), isPartOf: 'docker.io' },
   { name: 'iptables', has: () => onPath('iptables') },
   { name: 'iproute2', has: () => onPath('ip') },
-  // The tests' images are made of it, so it must need no shared library.
+  // The test images are built from busybox alone, so it must be statically linked.
   { name: 'busybox-static', has: () => isStatic(which('busybox')) },
   { name: 'conntrack', has: () => onPath('conntrack') },
   { name: 'curl', has: () => onPath('curl') },
   { name: 'rsync', has: () => onPath('rsync') },
   { name: 'btrfs-progs', has: () => onPath('btrfs') },
-  // The examples of the API.
+  // The API examples in the manual use jq.
   { name: 'jq', has: () => onPath('jq') },
-  // The line for machines without curl.
+  // The join command uses openssl on machines without curl.
   { name: 'openssl', has: () => onPath('openssl') },
   { name: 'ca-certificates', has: () => existsSync('/etc/ssl/certs/ca-certificates.crt') },
   { name: 'nftables', has: () => onPath('nft') },
   { name: 'haproxy', has: () => onPath('haproxy') },
-  // An authority for certificates, with a name server.
+  // Pebble is an ACME certificate authority for tests, and includes a DNS server.
   { name: 'pebble', has: () => onPath('pebble') },
   { name: 'ebtables', has: () => onPath('ebtables') },
   { name: 'procps', has: () => onPath('ps') },
   { name: 'util-linux', has: () => onPath('nsenter') && onPath('unshare') },
 ];
 
-/** Besides those, for what `npm test` leaves out: large, and a minute to install on a new machine. */
+/** Additional packages for the tests that `npm test` skips. They are large and take about a minute to install. */
 export const fullPackages = [
-  // A real database for tests of storage, which run it in containers of their own.
+  // The storage tests run a real database in their own containers.
   { name: 'postgresql', has: () => hasPostgres('/usr/lib/postgresql') },
   // Builds the root file system of hosts with systemd, and of emulated guests.
   { name: 'mmdebstrap', has: () => onPath('mmdebstrap') },
-  // The web page is used as people use it.
+  // The web UI tests run in a real browser.
   { name: 'chromium', has: () => onPath('chromium') },
-  // The lease protocol's models are searched by a program that Spin writes in C.
+  // Spin checks the lease protocol's models by generating a C program, which also needs a compiler.
   { name: 'spin', has: () => onPath('spin') },
   { name: 'gcc', has: () => onPath('gcc') },
   { name: 'libc6-dev', has: () => existsSync('/usr/include/stdio.h') },
 ];
 
-/** Besides both: what the emulated guest of some end-to-end tests is made and run with. */
+/** Additional packages for building and running the emulated guest that some end-to-end tests use. */
 export const guestPackages = [
   { name: 'qemu-system-x86', has: () => onPath('qemu-system-x86_64') },
   { name: 'e2fsprogs', has: () => onPath('mke2fs') },
 ];
 
-/** An engine, and what services need beside it; the installers for other hosts install the same. */
+/** The container engine and the tools that services need. The host installers install the same packages. */
 export const enginePackages = testPackages.filter(({ name }) =>
   [
     'docker.io',
@@ -74,12 +74,12 @@ export const enginePackages = testPackages.filter(({ name }) =>
   ].includes(name),
 );
 
-/** Names of the packages of `list` that are not there. */
+/** Returns the names of the packages in `list` that are not installed. */
 export function missingPackages(list) {
   return list.filter(({ has }) => !has()).map(({ name }) => name);
 }
 
-/** Installs what is missing when this is root on Debian; otherwise ends with a message that names it. */
+/** Installs any missing packages when running as root on Debian. Otherwise exits with a message that lists them. */
 export function needPackages(list, purpose) {
   const missing = missingPackages(list);
   if (missing.length === 0) return;
@@ -101,7 +101,7 @@ export function needPackages(list, purpose) {
     fail(`still missing after the installation: ${still.join(' ')}; install them and run it again`);
 }
 
-/** Root on Debian only. Ends with a message when apt-get fails. */
+/** Installs Debian packages, which requires root. Exits with a message if apt-get fails. */
 export function installPackages(names) {
   apt(['update', '-qq'], 'refresh the package lists');
   const known = [...new Set(names.map(knownAs))];
@@ -113,7 +113,7 @@ export function installPackages(names) {
   );
 }
 
-/** Name of the package that brings `name` on this release of the distribution. */
+/** Returns the package that provides `name` in this release of the distribution. */
 function knownAs(name) {
   const whole = testPackages.find((one) => one.name === name)?.isPartOf;
   if (whole === undefined) return name;
@@ -122,8 +122,8 @@ function knownAs(name) {
 }
 
 /**
- * Debian's postgresql makes a database of the machine's own and starts it, unless a setting says otherwise. It does for as
- * long as `install` runs; what the machine decides for itself before and after stays as it is.
+ * Runs `install` with a temporary setting that stops Debian's postgresql package from creating and starting a system
+ * database cluster. The machine's own configuration is not changed.
  */
 export function withoutCluster(names, install, dir = '/etc/postgresql-common/createcluster.d') {
   const file = path.join(dir, 'trellis-tests.conf');
@@ -134,7 +134,7 @@ export function withoutCluster(names, install, dir = '/etc/postgresql-common/cre
     '# While tests of Trellis install what they need.\ncreate_main_cluster = false\n',
   );
   const remove = () => rmSync(file, { force: true });
-  // An installation that fails ends the process.
+  // A failed installation exits the process, so clean up on exit too.
   process.once('exit', remove);
   try {
     return install();
@@ -145,8 +145,8 @@ export function withoutCluster(names, install, dir = '/etc/postgresql-common/cre
 }
 
 function apt(options, what) {
-  // A service that a package starts by itself would be the machine's, not ours; policy-rc.d is left alone all the same:
-  // what the administrator decided there holds.
+  // Packages may start their own system services. We deliberately do not override policy-rc.d, so the administrator's
+  // policy still applies.
   const done = spawnSync('apt-get', ['-o', 'DPkg::Lock::Timeout=120', ...options], {
     stdio: ['ignore', 2, 2],
     env: { ...process.env, DEBIAN_FRONTEND: 'noninteractive' },
@@ -157,7 +157,10 @@ function apt(options, what) {
     );
 }
 
-/** Full path of a command, looking in the system directories too, which a user's PATH may lack; null if absent. */
+/**
+ * Returns a command's full path, or null if it is not found. Also searches the sbin directories, which a user's PATH
+ * may lack.
+ */
 function which(command) {
   const dirs = [
     ...(process.env['PATH'] ?? '').split(path.delimiter),
@@ -176,7 +179,7 @@ export function onPath(command) {
   return which(command) !== null;
 }
 
-/** The server, not only a client. */
+/** Whether the PostgreSQL server is installed, not just the client. */
 function hasPostgres(dir) {
   return (
     existsSync(dir) &&
@@ -184,7 +187,7 @@ function hasPostgres(dir) {
   );
 }
 
-/** An ELF file without an interpreter: the name of the dynamic loader stands in the first page. */
+/** Whether an ELF file is statically linked. A dynamically linked one names its loader in the first page. */
 function isStatic(file) {
   if (file === null) return false;
   const page = Buffer.alloc(4096);

@@ -1,4 +1,7 @@
-/** The web page as static files, made by esbuild: by `npm run build` for the bundle, and by the daemon itself in a clone. */
+/**
+ * Builds the web UI's static files with esbuild. `npm run build` uses it for the bundle, and the daemon uses it when
+ * running from a source checkout.
+ */
 import { readFile } from 'node:fs/promises';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -10,7 +13,10 @@ const source = path.join(root, 'daemon/ui');
 const entry = 'daemon/ui/main.tsx';
 
 export interface BuiltPage {
-  /** By name, such as 'index.html' and 'main-K3J2.js'. Names of all but the first change with their content. */
+  /**
+   * The built files by name, such as 'index.html' and 'main-K3J2.js'. Every name except index.html includes a content
+   * hash.
+   */
   readonly files: ReadonlyMap<string, Uint8Array>;
   readonly metafile: Metafile;
 }
@@ -23,7 +29,7 @@ export async function buildPage(): Promise<BuiltPage> {
     bundle: true,
     splitting: true,
     format: 'esm',
-    // Two years of browsers.
+    // Support browsers that are up to two years old.
     target: ['chrome120', 'firefox121', 'safari17'],
     minify: true,
     entryNames: '[name]-[hash]',
@@ -43,7 +49,7 @@ export async function buildPage(): Promise<BuiltPage> {
   return { files, metafile };
 }
 
-/** The first file that a browser loads, with the names that this build gave. */
+/** Renders index.html with the hashed file names of this build. */
 async function indexPage(metafile: Metafile, files: readonly OutputFile[]): Promise<string> {
   const [name, output] =
     Object.entries(metafile.outputs).find(([, one]) => one.entryPoint === entry) ?? [];
@@ -65,7 +71,10 @@ async function indexPage(metafile: Metafile, files: readonly OutputFile[]): Prom
     );
 }
 
-/** `import shapes from 'icon:octagon-x'`: what is drawn, without the element around it, which is the same for all. */
+/**
+ * An esbuild plugin for `import shapes from 'icon:octagon-x'`. It yields the icon's shapes without the `<svg>` wrapper,
+ * which is the same for all icons.
+ */
 const icons: Plugin = {
   name: 'icons',
   setup(setup) {
@@ -81,7 +90,10 @@ const icons: Plugin = {
   },
 };
 
-/** `import address from 'file:@xterm/xterm/css/xterm.css'`: served as it is, for parts that load their styles late. */
+/**
+ * An esbuild plugin for `import address from 'file:@xterm/xterm/css/xterm.css'`. It emits the file unchanged, for
+ * components that load their styles lazily.
+ */
 const plainFiles: Plugin = {
   name: 'plain-files',
   setup(setup) {

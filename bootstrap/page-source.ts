@@ -1,6 +1,6 @@
 /**
- * Files of the web page that this host serves: those of its bundle, or in a clone built when somebody asks. Pages stay open over an
- * upgrade and load some parts late, so the files of the release before are kept as well.
+ * Provides the web UI's files, either from the bundle or built on demand in a source checkout. The previous release's
+ * files are kept too, because a browser tab that stays open across an upgrade may load parts of the UI lazily.
  */
 import { existsSync } from 'node:fs';
 import { cp, mkdir, readdir, readFile, rm, stat, utimes } from 'node:fs/promises';
@@ -10,10 +10,12 @@ import type { Log } from '../daemon/ports.ts';
 import { contentHash } from './archive.ts';
 
 export interface PageSourceOptions {
-  /** This daemon's alone. */
+  /** Directory for the copies of this and the previous release's files. No other daemon may use it. */
   readonly keptDir: string;
   readonly log: Pick<Log, 'warn'>;
-  /** Absent: beside this program, where a bundle has the page and a clone has nothing. */
+  /**
+   * Directory of the bundled web UI. Defaults to `ui` next to this program, which does not exist in a source checkout.
+   */
   readonly bundled?: string;
 }
 
@@ -33,7 +35,7 @@ export class PageSource {
     this.#bundled = bundled ?? path.join(import.meta.dirname, 'ui');
   }
 
-  /** Null: there is no such file. `name` is a plain name without a path. */
+  /** Returns a file of the web UI, or null if there is none. `name` must be a base name without a path. */
   async file(name: string): Promise<Uint8Array | null> {
     if (!existsSync(this.#bundled)) return (await this.#build()).get(name) ?? null;
     this.#former ??= this.#keep();
@@ -45,8 +47,8 @@ export class PageSource {
   }
 
   /**
-   * Directory of the release before; null: there is none. This release joins it, for the one after. Never rejects: on a full disk the page
-   * is needed most, and works without either.
+   * Saves a copy of this release's files for after the next upgrade, and returns the previous release's directory or
+   * null. Never rejects, because the web UI works without the copies and is needed most when the disk is full.
    */
   async #keep(): Promise<string | null> {
     let former: string | null = null;
@@ -69,7 +71,10 @@ export class PageSource {
     return former;
   }
 
-  /** Built again after every change of its sources: whoever works on the page reloads it and sees. */
+  /**
+   * Builds the web UI, and rebuilds it whenever its sources have changed, so that developers only need to reload the
+   * page.
+   */
   async #build(): Promise<ReadonlyMap<string, Uint8Array>> {
     const changedMs = await newestChange(path.join(import.meta.dirname, '../daemon/ui'));
     if (this.#built?.changedMs !== changedMs) {
@@ -86,12 +91,12 @@ export class PageSource {
   }
 }
 
-/** Says what is inside: of a copy that was cut short, or damaged since, the name is wrong. */
+/** Names a copy after its content hash, so that an incomplete or damaged copy no longer matches its name. */
 async function nameOf(dir: string): Promise<string> {
   return (await contentHash(dir)).slice(0, 16);
 }
 
-/** Complete copies, the one that was used last first. */
+/** Lists the intact copies, most recently used first. */
 async function wholeIn(keptDir: string): Promise<readonly string[]> {
   const found: { readonly dir: string; readonly usedMs: number }[] = [];
   for (const name of await readdir(keptDir)) {
@@ -105,7 +110,7 @@ async function copy(from: string, to: string): Promise<void> {
   try {
     await cp(from, to, { recursive: true });
   } catch (error) {
-    // A part of it would only take room, which is what was missing.
+    // Remove the partial copy, which would only waste space on a disk that is probably full.
     await rm(to, { recursive: true, force: true });
     throw error;
   }

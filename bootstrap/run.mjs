@@ -1,5 +1,5 @@
-// Entry point of `npm start`, `npm test` and the other scripts: sets up what is missing, then starts the target with Node 24.
-// Plain JavaScript without dependencies, for any Node from 18.
+// Entry point of `npm start`, `npm test` and the other npm scripts. It installs what is missing and then runs the
+// target with Node 24. Written in plain JavaScript without dependencies so that it runs on Node 18 and later.
 import path from 'node:path';
 import { run } from './child.mjs';
 import { ensureEngine } from './engine.mjs';
@@ -31,7 +31,7 @@ process.exitCode = await target(prepare(), rest);
 async function start(runtime, args) {
   if (!args.includes('--no-engine')) await ensureEngine();
   const daemonArgs = args.filter((argument) => argument !== '--no-engine');
-  // A small young generation keeps the idle daemon about 30 MB smaller; measured in ADR 2.
+  // A small young generation reduces the idle daemon's memory by about 30 MB, as measured in ADR 2.
   const options = [
     '--max-semi-space-size=1',
     'daemon/main.ts',
@@ -43,7 +43,7 @@ async function start(runtime, args) {
   return run(runtime, options, { env: toolEnv(runtime, cache) });
 }
 
-/** `npm test`: what is essential, in five minutes. */
+/** `npm test` runs the essential tests, which take five minutes. */
 async function test(runtime, args) {
   return tests(runtime, ['quick', ...args]);
 }
@@ -60,7 +60,7 @@ async function tests(runtime, args) {
   return run(runtime, ['test/run/main.ts', ...args], { env: toolEnv(runtime) });
 }
 
-/** All of them run even if one fails, so that one look shows everything. */
+/** Runs every static check even if one fails, so that a single run reports all problems. */
 async function check(runtime, args) {
   if (args.length > 0) fail(`check takes no arguments: ${args.join(' ')}`);
   const env = toolEnv(runtime);
@@ -104,8 +104,8 @@ async function build(runtime, args) {
 }
 
 /**
- * Run by npm before it packs this project, or installs it from a git address. `npm install` in a clone runs it too, and has nothing to do:
- * a clone runs its sources.
+ * Builds the npm package. npm runs this before packing the project or installing it from a Git URL. It also runs on
+ * `npm install` in a source checkout, where it does nothing because the sources run directly.
  */
 async function preparePackage(runtime) {
   const isPacked = ['pack', 'publish'].includes(process.env['npm_command'] ?? '');

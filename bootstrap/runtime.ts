@@ -1,6 +1,7 @@
 /**
- * Parts that turn laid-out programs into a release bundle: a Node runtime that runs on any host, and `bundle.json`. Apart from the build, because
- * a host that was installed by npm has the programs without a runtime, and puts its own into the bundle that it hands to joining hosts.
+ * Completes a release bundle by adding a self-contained Node runtime and `bundle.json`. This is separate from the build
+ * because a host installed with npm has only the programs, and adds its own runtime to the bundle that it serves to
+ * joining hosts.
  */
 import { chmod, copyFile, writeFile } from 'node:fs/promises';
 import path from 'node:path';
@@ -8,10 +9,13 @@ import { contentHash } from './archive.ts';
 
 export interface About {
   readonly version: string;
-  /** 'x64' or 'arm64': hosts of another architecture need a bundle from a member of theirs. */
+  /**
+   * The CPU architecture, 'x64' or 'arm64'. A host with another architecture needs a bundle from a member that shares
+   * it.
+   */
   readonly arch: string;
   readonly node: string;
-  /** Hash of everything else in the bundle. */
+  /** The hash of all other files in the bundle. */
   readonly content: string;
 }
 
@@ -35,7 +39,7 @@ export async function addRuntime(dir: string, version: string): Promise<About> {
   return about;
 }
 
-/** Names of what a distribution's Node has outside its own file, by the settings it was built with. */
+/** Lists the shared libraries that a distribution's Node binary depends on, according to its build settings. */
 export function sharedLibraries(settings: object): string[] {
   return Object.entries(settings)
     .filter(

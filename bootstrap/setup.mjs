@@ -1,5 +1,6 @@
-// Set-up of a clone: locked dependencies and a Node 24 runtime. Plain JavaScript without dependencies, because it runs
-// first, on any Node from 18. With nothing to do it reads two small files.
+// Sets up a source checkout with its locked dependencies and a Node 24 runtime. It runs first, so it is plain
+// JavaScript without dependencies that works on Node 18 and later. If everything is up to date, it only reads two small
+// files.
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import {
@@ -20,13 +21,13 @@ export const root = path.dirname(path.dirname(fileURLToPath(import.meta.url)));
 const modules = path.join(root, 'node_modules');
 const stampFile = path.join(modules, '.trellis-setup');
 
-/** Told to people on stderr, so that `--json` output and pipes stay clean. */
+/** Prints a message to stderr, so that `--json` output and pipes stay clean. */
 export function say(text) {
   process.stderr.write(`trellis: ${text}\n`);
 }
 
 /**
- * Ends with a message that says what to do.
+ * Prints an error message and exits with code 1.
  *
  * @param {string} text
  * @returns {never}
@@ -36,7 +37,7 @@ export function fail(text) {
   process.exit(1);
 }
 
-/** Makes node_modules what package-lock.json says, if it is not, and returns the path of the Node 24 runtime. */
+/** Brings node_modules in line with package-lock.json if necessary, and returns the path of the Node 24 runtime. */
 export function prepare() {
   const stamp = lockStamp();
   if (read(stampFile) !== stamp) {
@@ -62,20 +63,23 @@ export function prepare() {
   return runtime;
 }
 
-/** The registry's runtime, so that everybody runs the same; else the running Node if it is new enough; else null. */
+/**
+ * Returns the Node runtime to use. Prefers the one from the npm registry, so that everyone runs the same version, and
+ * then the current one if it is new enough. Otherwise returns null.
+ */
 function findRuntime() {
   const packaged = path.join(modules, `node-${process.platform}-${process.arch}`, 'bin', 'node');
   if (existsSync(packaged)) return packaged;
   return isNewEnough(process.versions.node) ? process.execPath : null;
 }
 
-/** `version` such as '24.21.0'; the first with stable type stripping is 24.12. */
+/** Whether a version such as '24.21.0' is at least 24.12, the first with stable type stripping. */
 function isNewEnough(version) {
   const [major = 0, minor = 0] = version.split('.').map(Number);
   return major > 24 || (major === 24 && minor >= 12);
 }
 
-/** PATH for what we start: our tools and our Node first. */
+/** Returns the environment for child processes, with our Node runtime and tools first in PATH. */
 export function toolEnv(runtime, extra = {}) {
   const dirs = [path.dirname(runtime), path.join(modules, '.bin'), process.env['PATH'] ?? ''];
   return { ...process.env, PATH: dirs.join(path.delimiter), ...extra };
@@ -92,7 +96,7 @@ function lockStamp() {
   );
 }
 
-/** True when npm's own record of node_modules has every package of the lock at the locked version. */
+/** Whether npm's record of node_modules lists every package of the lock file at its locked version. */
 function isInstalled() {
   try {
     const installed =
@@ -113,7 +117,8 @@ function install(why) {
   const dir = mkdtempSync(path.join(os.tmpdir(), 'trellis-setup-'));
   try {
     const node = isNewEnough(process.versions.node) ? process.execPath : fetchRuntime(dir);
-    // --include wins over an `omit` in the user's npmrc or NODE_ENV=production. Our dependencies run no install scripts.
+    // `--include` overrides an `omit` in the user's npmrc and NODE_ENV=production. Our dependencies need no install
+    // scripts.
     const options = [
       '--ignore-scripts',
       '--include=dev',
@@ -127,8 +132,8 @@ function install(why) {
 }
 
 /**
- * Gets the runtime first, checked against the lock file: npm under an older Node silently leaves out optional packages
- * whose `engines` want a newer one, and the native parts of the tools are such packages.
+ * Downloads the Node runtime first and verifies it against the lock file. Under an older Node, npm silently skips
+ * optional packages whose `engines` require a newer one, which includes the tools' native binaries.
  */
 function fetchRuntime(dir) {
   const name = `node-${process.platform}-${process.arch}`;
@@ -183,7 +188,7 @@ function writeStamp(stamp) {
   renameSync(draft, stampFile);
 }
 
-/** So that `npx trellis` and PATH=node_modules/.bin find the CLI of this clone. */
+/** Links the CLI into node_modules/.bin, so that `npx trellis` runs this checkout. */
 function linkCli() {
   const link = path.join(modules, '.bin', 'trellis');
   if (existsSync(link)) return;

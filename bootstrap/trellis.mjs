@@ -1,6 +1,7 @@
 #!/usr/bin/env node
-// The command of a clone, and of an installation by npm: finds Node 24 and runs the daemon, the guard or the CLI with it, with as little
-// start-up as possible. Plain JavaScript without dependencies, for any Node from 18; the release bundle has a shell wrapper instead.
+// The `trellis` command for a source checkout or an npm installation. It finds Node 24 and runs the daemon, the guard
+// or the CLI with minimal startup overhead. Written in plain JavaScript without dependencies so that it runs on Node 18
+// and later. The release bundle uses a shell wrapper instead.
 import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import module from 'node:module';
@@ -18,7 +19,7 @@ const programs = isClone
       cli: 'dist/package/lib/cli.mjs',
     };
 const small = ['--max-semi-space-size=1'];
-// As `guardNodeFlags` in the sources, which say why.
+// Must match `guardNodeFlags` in the sources, where the flags are explained.
 const guardFlags =
   '--heap-growing-percent=100 --v8-pool-size=1 --no-parallel-scavenge --no-maglev --max-lazy';
 const flagsOf = { daemon: small, guard: [...small, ...guardFlags.split(' ')], cli: [] };
@@ -45,7 +46,8 @@ if (isNewEnough && name === 'cli') {
     stdio: 'inherit',
     env: { ...process.env, NODE_COMPILE_CACHE: cache },
   });
-  // A terminal's ^C reaches the child by itself, as it is in our process group; what a service manager sends does not.
+  // Ctrl-C from a terminal reaches the child directly, because it is in our process group. Signals from a service
+  // manager must be forwarded.
   process.on('SIGINT', () => process.stdin.isTTY || child.kill('SIGINT'));
   for (const signal of ['SIGHUP', 'SIGTERM']) process.on(signal, () => child.kill(signal));
   child.on('error', (error) => {
@@ -55,7 +57,10 @@ if (isNewEnough && name === 'cli') {
   child.on('exit', (status, signal) => process.exit(status ?? 128 + os.constants.signals[signal]));
 }
 
-/** The runtime's package, which npm puts beside this one or below it; null: left out, or for another kind of machine. */
+/**
+ * Finds the Node binary of the runtime package that npm installs with Trellis. Returns null if it was omitted or is not
+ * available for this platform.
+ */
 function packagedNode() {
   const name = `node-${process.platform}-${process.arch}`;
   for (const modules of module.createRequire(import.meta.url).resolve.paths(name) ?? []) {

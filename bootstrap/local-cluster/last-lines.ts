@@ -1,7 +1,7 @@
-/** The end of a program's log, for an error message. Pure. */
+/** Extracts the end of a log for use in an error message. */
 const charsMax = 500;
 
-/** Whole lines; a single one that is too long is cut at its end. */
+/** Returns as many complete final lines as fit the size limit. If the last line alone is too long, it is truncated. */
 export function lastLines(log: string): string {
   const [last = '', ...before] = log.trim().split('\n').toReversed();
   let text = last.length > charsMax ? `${last.slice(0, charsMax)}…` : last;

@@ -1,7 +1,7 @@
 /**
- * One host on this machine: own root (overlay on the machine's), own network, processes, mounts and name, optionally an
- * own container engine. Killing its first process is an honest power cut: every process and container of it dies at
- * once, and what is left is its disk. See host-init.sh.
+ * A simulated host on this machine. It has its own root file system (an overlay on the machine's), its own network,
+ * PID, mount and UTS namespaces, and optionally its own container engine. Killing its init process simulates a power
+ * failure: all its processes and containers die at once, and only its disk remains. See host-init.sh.
  */
 import { spawn, type ChildProcess } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
@@ -25,13 +25,13 @@ import { gatesOf, removeCgroup, thawCgroup } from './run-record.ts';
 export const repoDir = resolve(import.meta.dirname, '../..');
 const nodeDir = dirname(process.execPath);
 
-/** Where the rest of the local network is reached; the network itself implements it. */
+/** What a local host needs from the network that it belongs to. `LocalLan` provides it. */
 export interface HostSurroundings {
   readonly lanSwitch: LanSwitch;
   readonly cgroup: string;
-  /** End with this process, even when it is killed. */
+  /** Whether the host is killed when this process exits, even if this process is killed. */
   readonly diesWithParent: boolean;
-  /** Called with every process made for the host and when one is gone, to keep the record true. */
+  /** Called whenever one of the host's processes starts or exits, to keep the run record up to date. */
   onProcesses(): void;
 }
 
@@ -39,11 +39,14 @@ export interface LocalHostOptions {
   readonly index: number;
   readonly name: string;
   readonly ip: string;
-  /** On the machine; holds upper, work, docker, logs. */
+  /** The host's directory on the machine, which contains upper, work, docker and logs. */
   readonly dir: string;
-  /** `/usr/local/bin/trellis` runs the work tree; false: absent, as on a machine that never saw Trellis. */
+  /**
+   * Whether to install a `/usr/local/bin/trellis` that runs the working tree. If false, the host looks as if Trellis
+   * was never installed.
+   */
   readonly hasTrellis: boolean;
-  /** Root of another system that the host is laid over; absent: the machine's. */
+  /** A root file system to use as the overlay's lower layer. Defaults to the machine's own root. */
   readonly lower?: string;
 }
 
@@ -53,19 +56,19 @@ export interface ExecOptions extends CommandOptions {
 
 export interface SpawnOptions {
   readonly env?: Readonly<Record<string, string>>;
-  /** Names the log file; default 'process'. */
+  /** Prefix of the log file's name. Defaults to 'process'. */
   readonly label?: string;
 }
 
-/** A process that was started in a host and goes on there. */
+/** A background process running on a local host. */
 export interface HostProcess {
-  /** Number inside the host. */
+  /** The PID in the host's PID namespace. */
   readonly pid: number;
-  /** On the machine: standard output and error. */
+  /** Path on the machine of the file that receives standard output and standard error. */
   readonly logFile: string;
   log(): string;
   signal(signal: 'TERM' | 'KILL' | 'STOP' | 'CONT' | 'HUP' | 'INT'): Promise<void>;
-  /** Exit code; 137 when killed, also by a power cut. */
+  /** Resolves to the exit code, which is 137 if the process was killed, including by a simulated power failure. */
   readonly exited: Promise<number>;
 }
 
@@ -74,7 +77,7 @@ export class LocalHost {
   readonly name: string;
   readonly dir: string;
   ip: string;
-  /** Run in order at the end of every boot, like units of a service manager. */
+  /** Commands that run in order at the end of every boot, like the units of a service manager. */
   readonly bootCommands: string[] = [];
   readonly #surroundings: HostSurroundings;
   readonly #hasTrellis: boolean;
@@ -98,12 +101,12 @@ export class LocalHost {
     return this.#init !== null;
   }
 
-  /** First process as the machine sees it; null while off. */
+  /** The PID of the host's init process in the machine's namespace, or null while the host is off. */
   get initPid(): number | null {
     return this.#init?.pid ?? null;
   }
 
-  /** The host's `/` as the machine sees it; only while it is on. */
+  /** The path on the machine to the host's root directory. Available only while the host is on. */
   get rootPath(): string {
     return `/proc/${this.#on().pid}/root`;
   }
@@ -112,17 +115,19 @@ export class LocalHost {
     return [this.#supervisor, this.#init].filter((id) => id !== null);
   }
 
-  /** The host's cgroups, as paths below each controller's root. */
+  /** The host's cgroups, as paths relative to each controller's root. */
   get cgroups(): readonly string[] {
     return [this.#surroundings.cgroup];
   }
 
-  /** Takes over a host that another run booted. */
+  /** Attaches to a host that another process booted. */
   adopt(initPid: number): void {
     this.#init = processId(initPid);
   }
 
-  /** Same disk, new boot id, no memory of rules, addresses or processes. */
+  /**
+   * Boots the host with its existing disk and a new boot ID. Firewall rules, addresses and processes are not preserved.
+   */
   async boot(): Promise<void> {
     if (this.isOn)
       throw new ClusterError('CONFLICT', {
@@ -141,33 +146,38 @@ export class LocalHost {
     for (const command of this.bootCommands) await this.mustExec(command);
   }
 
-  /** The command that starts the host's first process, which prints `ready PID`. */
+  /** Returns the command that starts the host's init process, which prints `ready PID`. */
   protected initCommand(): string[] {
     const unshare = ['unshare', '-m', '-u', '-i', '-n', '-p', '-f', '--kill-child'];
     return [...unshare, 'sh', join(import.meta.dirname, 'host-init.sh')];
   }
 
-  /** Options of nsenter for the namespaces that `initCommand` creates. */
+  /** Returns the nsenter options for the namespaces that `initCommand` creates. */
   protected namespaceFlags(): string[] {
     return ['-m', '-u', '-i', '-n', '-p'];
   }
 
-  /** Configures the host after its network cable is plugged in. */
+  /** Configures the host after it has been connected to the switch. */
   protected async finishBoot(isFresh: boolean): Promise<void> {
-    // New namespaces inherit this from the machine; on a real host it is off at boot, and the engine looks at it.
+    // New namespaces inherit IP forwarding from the machine. On a real host it is off at boot, and the container engine
+    // checks it.
     const forwarding = 'echo 0 > /proc/sys/net/ipv4/ip_forward';
     const firstBoot = isFresh ? this.#firstBootScript() : '';
     await this.mustExec([firstBoot, forwarding, this.#networkScript()].join('\n'));
   }
 
-  /** Everything of the host is dead when this resolves; unsynced writes of its programs are not lost (same kernel). */
+  /**
+   * Simulates a power failure and resolves once all of the host's processes are dead. Unsynced writes are not lost,
+   * because the kernel keeps running.
+   */
   async powerCut(): Promise<void> {
     const dead = this.processes;
     if (this.#init === null) return;
     killProcess(this.#init);
     const cgroups = () => [...this.cgroups, ...gatesOf(this.dir)];
     const isDead = () => {
-      // A frozen process dies only when it is thawed, and a guard that is still dying may freeze it again, or another one.
+      // A frozen process dies only after it is thawed. Thaw on every check, because a guard that is still exiting may
+      // freeze a cgroup again.
       for (const cgroup of cgroups()) thawCgroup(cgroup);
       return !dead.some(isRunning);
     };
@@ -178,14 +188,14 @@ export class LocalHost {
     this.#surroundings.onProcesses();
   }
 
-  /** Runs a command inside and waits for it. A string goes to the shell. */
+  /** Runs a command on the host and waits for it to finish. A string is run by the shell. */
   async exec(
     command: string | readonly string[],
     options: ExecOptions = {},
   ): Promise<CommandResult> {
     const timeoutMs = options.timeoutMs ?? 30_000;
     const inner = typeof command === 'string' ? ['sh', '-c', command] : command;
-    // `timeout` inside, because killing nsenter would leave the command running in the host.
+    // Run `timeout` inside the host, because killing nsenter would leave the command running.
     const limited = ['timeout', '-s', 'KILL', String(timeoutMs / 1000), ...inner];
     return runCommand('nsenter', this.#enter(limited, options.env), {
       ...options,
@@ -193,7 +203,7 @@ export class LocalHost {
     });
   }
 
-  /** Standard output; anything but exit code 0 is COMMAND_FAILED. */
+  /** Runs a command on the host and returns its standard output. Throws COMMAND_FAILED for a nonzero exit code. */
   async mustExec(command: string | readonly string[], options: ExecOptions = {}): Promise<string> {
     const result = await this.exec(command, options);
     if (result.code === 0) return result.stdout;
@@ -204,7 +214,7 @@ export class LocalHost {
     });
   }
 
-  /** Starts a command that goes on. Output goes to a file on the machine. */
+  /** Starts a background process on the host, with its output going to a log file on the machine. */
   async spawn(
     command: string | readonly string[],
     options: SpawnOptions = {},
@@ -236,7 +246,7 @@ export class LocalHost {
     };
   }
 
-  /** Runs `trellis …` of the work tree. */
+  /** Runs the working tree's `trellis` CLI on the host. */
   trellis(args: readonly string[], options: ExecOptions = {}): Promise<CommandResult> {
     return this.exec(['trellis', ...args], options);
   }
@@ -245,7 +255,7 @@ export class LocalHost {
     return this.exec(['docker', ...args], options);
   }
 
-  /** Starts dockerd and waits until it answers, at most 30 s. Does nothing when it runs. */
+  /** Starts dockerd and waits up to 30 seconds for it to respond. Does nothing if it is already running. */
   async startEngine(): Promise<void> {
     if (this.#engine !== null) return;
     this.#engine = await this.spawn(['dockerd'], { label: 'dockerd' });
@@ -263,7 +273,7 @@ export class LocalHost {
     });
   }
 
-  /** Adds to the engine's settings, e.g. { 'live-restore': true }; its next start reads them. */
+  /** Merges settings such as { 'live-restore': true } into dockerd's configuration. They apply at its next start. */
   configureEngine(settings: Readonly<Record<string, unknown>>): void {
     const path = '/etc/docker/daemon.json';
     const current = JSON.parse(this.readFile(path)) as Record<string, unknown>;
@@ -271,12 +281,12 @@ export class LocalHost {
   }
 
   /**
-   * `kill`: the engine dies without goodbye and containers go on in their shims; without live-restore its next start
-   * stops them, and leaves them stopped whatever their restart policy (dockerd 20.10). `stop`: as the service manager
-   * would; containers are stopped unless live-restore is set.
+   * Stops dockerd. With `stop`, it shuts down as under a service manager, stopping its containers unless live-restore
+   * is set. With `kill`, it dies abruptly and containers keep running in their shims. Without live-restore, its next
+   * start then stops them and leaves them stopped regardless of their restart policy (dockerd 20.10).
    */
   async stopEngine(how: 'stop' | 'kill' = 'stop'): Promise<void> {
-    // The engine may have been started by somebody else in the host (an installer): go by its pid file.
+    // Use the PID file, because something else on the host, such as an installer, may have started dockerd.
     const pid = (await this.exec('cat /run/docker.pid')).stdout.trim();
     if (pid !== '') {
       const script = `kill -s ${how === 'stop' ? 'TERM' : 'KILL'} ${pid}; while kill -0 ${pid} 2>/dev/null; do sleep 0.02; done`;
@@ -286,14 +296,14 @@ export class LocalHost {
     this.#engine = null;
   }
 
-  /** As if DHCP gave another one: the old address is gone at once. */
+  /** Changes the host's IP address as DHCP would. The old address is removed immediately. */
   async changeAddress(ip: string): Promise<void> {
     this.ip = ip;
     await this.mustExec(`ip addr flush dev eth0\n${this.#networkScript()}`);
     this.#surroundings.onProcesses();
   }
 
-  /** Path inside the host. */
+  /** Reads a file, given its path inside the host. */
   readFile(path: string): string {
     return readFileSync(this.#fileInside(path), 'utf8');
   }
@@ -309,7 +319,10 @@ export class LocalHost {
     return existsSync(this.#fileInside(path));
   }
 
-  /** While it is off only what the host itself has written is visible. */
+  /**
+   * Maps a path inside the host to one on the machine. While the host is off, only the files that it wrote itself are
+   * visible.
+   */
   #fileInside(path: string): string {
     return join(this.isOn ? this.rootPath : join(this.dir, 'upper'), path);
   }
@@ -343,7 +356,7 @@ export class LocalHost {
     ];
   }
 
-  /** Process number of the host's first process, as the machine sees it. */
+  /** Starts the host's init process and returns its PID in the machine's namespace. */
   async #startInit(): Promise<number> {
     const command = this.#surroundings.diesWithParent
       ? ['setpriv', '--pdeathsig', 'KILL', ...this.initCommand()]
@@ -372,7 +385,10 @@ export class LocalHost {
     throw new ClusterError('COMMAND_FAILED', { command: `boot of ${this.name}`, reason });
   }
 
-  /** A machine that never saw Trellis, whatever this one has; no resolver, because there is no outside. */
+  /**
+   * Returns the first-boot script. It removes any Trellis installation inherited from the machine, and clears the DNS
+   * configuration because the host has no internet access.
+   */
   #firstBootScript(): string {
     // Tests set this to a build of the work tree, which starts faster than the sources.
     const command = process.env['TRELLIS_LOCAL_COMMAND'] || `${repoDir}/bootstrap/trellis.mjs`;
@@ -410,7 +426,7 @@ export class LocalHost {
   }
 }
 
-/** Polls: what is awaited here (a process to die, a file to appear) gives no event across namespaces. */
+/** Polls until a condition holds. Process exits and new files produce no events across namespaces. */
 async function waitUntil(holds: () => boolean, withinMs: number, what: string): Promise<void> {
   const deadline = Date.now() + withinMs;
   while (!holds()) {

@@ -1,4 +1,4 @@
-/** Several local hosts on one switch, with the record that lets any later run remove them. */
+/** A network of local hosts on one virtual switch. It keeps a record on disk so that a later run can remove them. */
 import { spawn } from 'node:child_process';
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -17,20 +17,20 @@ import {
 } from './run-record.ts';
 
 export interface LanOptions {
-  /** Letters, digits and dashes; names directory and cgroups. */
+  /** The network's name, used for its directory and cgroups. It may contain letters, digits and dashes. */
   readonly name: string;
   readonly hosts: number;
-  /** Start a container engine in each. */
+  /** Whether to start a container engine on each host. */
   readonly engines: boolean;
-  /** End with this process; false for networks that outlive it (`trellis dev up`). */
+  /** Whether the hosts are killed when this process exits. False for networks that outlive it (`trellis dev up`). */
   readonly diesWithParent: boolean;
-  /** See LocalHostOptions. */
+  /** Whether the `trellis` command is installed on the hosts. See LocalHostOptions. */
   readonly hasTrellis: boolean;
-  /** One directory, `shared` in the network's own, is /srv/shared on every host. Default false. */
+  /** Whether to mount the network's `shared` directory at /srv/shared on every host. Defaults to false. */
   readonly hasSharedDisk?: boolean;
-  /** See LocalHostOptions. */
+  /** An alternative root file system for the hosts. See LocalHostOptions. */
   readonly lower?: string;
-  /** A subclass for hosts that boot in another way. */
+  /** A LocalHost subclass to use for hosts that boot differently. */
   readonly hostClass?: typeof LocalHost;
 }
 
@@ -50,7 +50,7 @@ export class LocalLan {
     this.#owner = owner;
   }
 
-  /** Needs root. Everything is up when it resolves; after a failure everything is gone again. */
+  /** Creates the network and boots its hosts, which requires root. If any step fails, everything is removed again. */
   static async create(options: LanOptions): Promise<LocalLan> {
     checkOptions(options);
     const lan = new LocalLan(options.name, options.diesWithParent ? processId(process.pid) : null);
@@ -79,7 +79,7 @@ export class LocalLan {
     }
   }
 
-  /** Takes over a network that another process made; null when there is none of that name. */
+  /** Attaches to a network that another process created. Returns null if there is none with this name. */
   static open(name: string): LocalLan | null {
     const record = readRecord(join(runsDir(), name));
     if (record === null || record.switchPid === null) return null;
@@ -114,7 +114,7 @@ export class LocalLan {
     return host;
   }
 
-  /** One more host, booted. */
+  /** Adds a host to the network and boots it. */
   async grow(options: {
     readonly engine: boolean;
     readonly hasTrellis?: boolean;
@@ -128,13 +128,13 @@ export class LocalLan {
     return host;
   }
 
-  /** Kills and removes everything; fine to call twice. */
+  /** Kills all hosts and removes their data. Safe to call more than once. */
   async destroy(): Promise<void> {
     await removeRun(this.#snapshot());
     this.#switch = null;
   }
 
-  /** For exit handlers, which cannot wait: kills the processes and leaves files to a later clean-up. */
+  /** Kills the processes synchronously, for exit handlers that cannot wait. A later cleanup removes the files. */
   kill(): void {
     killRun(this.#snapshot());
   }

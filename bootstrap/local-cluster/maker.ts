@@ -1,4 +1,7 @@
-/** The process that makes or starts a local network right now: until it ends, hosts may be on and not yet of any use. */
+/**
+ * Tracks the process that is currently creating or starting a local network. Until it finishes, hosts may be running
+ * but not yet usable.
+ */
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { isRunning, processId, type ProcessId } from './process-id.ts';

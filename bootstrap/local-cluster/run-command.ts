@@ -1,9 +1,12 @@
-/** Runs programs of this machine for the local cluster: bounded output, bounded time, never throws on a bad exit. */
+/**
+ * Runs commands on this machine for the local cluster, with limits on output size and run time. A nonzero exit code
+ * does not throw.
+ */
 import { spawn } from 'node:child_process';
 import { ClusterError } from '../../daemon/errors.ts';
 
 export interface CommandResult {
-  /** Exit code; 137 when killed for taking too long, 127 when the program could not be started. */
+  /** The exit code: 137 if the command was killed by the timeout, or 127 if it could not be started. */
   readonly code: number;
   readonly stdout: string;
   readonly stderr: string;
@@ -11,11 +14,11 @@ export interface CommandResult {
 
 export interface CommandOptions {
   readonly input?: string | Uint8Array;
-  /** Default 30 000. */
+  /** Time after which the command is killed. Defaults to 30 seconds. */
   readonly timeoutMs?: number;
 }
 
-/** Kept per stream; what comes beyond it is dropped from the front of nothing: the head is kept. */
+/** Maximum output to keep per stream. Anything after this is discarded. */
 const outputBytesMax = 16 << 20;
 
 export function runCommand(
@@ -34,13 +37,13 @@ export function runCommand(
     };
     child.on('error', (error) => finish(127, error.message));
     child.on('close', (code) => finish(code ?? 137, ''));
-    // A program that ends without reading its input breaks the pipe; its exit code says what matters.
+    // Ignore the broken pipe if the command exits without reading its input. Its exit code reports any failure.
     child.stdin.on('error', () => undefined);
     child.stdin.end(options.input ?? '');
   });
 }
 
-/** Same, but anything other than exit code 0 is COMMAND_FAILED. Returns what it printed. */
+/** Like `runCommand`, but returns standard output and throws COMMAND_FAILED for a nonzero exit code. */
 export async function mustRun(
   program: string,
   args: readonly string[],

@@ -1,6 +1,6 @@
 /**
- * The record of a local network of hosts: its processes, cgroups and files on this machine, written down before they are made, so that a
- * later run can remove what a killed run left: exactly that and nothing else.
+ * The on-disk record of a local network's processes, cgroups and files. They are recorded before they are created, so
+ * that a later run can remove exactly what a killed run left behind.
  */
 import { createHash } from 'node:crypto';
 import {
@@ -18,14 +18,17 @@ import { isRunning, killProcess, type ProcessId } from './process-id.ts';
 export interface RunRecord {
   readonly v: 1;
   readonly name: string;
-  /** Everything on disk is below it. */
+  /** The directory that contains all of the network's files. */
   readonly dir: string;
-  /** The run that must end it; null: stays until somebody takes it down (`trellis dev up`). */
+  /**
+   * The process responsible for removing the network, or null if it stays until it is removed explicitly (`trellis dev
+   * up`).
+   */
   readonly owner: ProcessId | null;
   readonly processes: readonly ProcessId[];
-  /** Names below every cgroup controller, see cgroupName. */
+  /** The cgroup names, relative to each controller's root. See `cgroupName`. */
   readonly cgroups: readonly string[];
-  /** Settings with which a later run opens the hosts again. */
+  /** The settings that a later run needs to attach to the hosts. */
   readonly hosts: readonly HostRecord[];
   readonly switchPid: number | null;
 }
@@ -34,16 +37,19 @@ export interface HostRecord {
   readonly index: number;
   readonly name: string;
   readonly ip: string;
-  /** As seen from the machine; null while powered off. */
+  /** The PID of the host's init process in the machine's namespace, or null while the host is off. */
   readonly initPid: number | null;
 }
 
-/** Directory of all runs; root's alone. */
+/** Returns the directory that contains all local networks. Only root uses it. */
 export function runsDir(): string {
   return process.env['TRELLIS_LOCAL_DIR'] ?? '/var/tmp/trellis-local';
 }
 
-/** Of one host, below every controller; differs for equal names in different places. */
+/**
+ * Returns a host's cgroup name for all controllers. It includes a hash of the directory, so networks with the same name
+ * do not collide.
+ */
 export function cgroupName(lanDir: string, host: string): string {
   const place = createHash('sha256').update(lanDir).digest('hex').slice(0, 4);
   return `tb-${basename(lanDir)}-${place}-${host}`;
@@ -55,7 +61,7 @@ export function writeRecord(record: RunRecord): void {
   renameSync(`${file}.new`, file);
 }
 
-/** Null when there is none or it cannot be read. */
+/** Reads a network's record. Returns null if it is missing or invalid. */
 export function readRecord(dir: string): RunRecord | null {
   try {
     const record = JSON.parse(readFileSync(join(dir, 'record.json'), 'utf8')) as RunRecord;
@@ -74,36 +80,36 @@ export function allRecords(): RunRecord[] {
     .filter((record) => record !== null);
 }
 
-/** Runs whose owner is gone. Those without an owner are meant to stay. */
+/** Lists networks whose owner process has exited. Networks without an owner are meant to persist and are not listed. */
 export function abandonedRecords(): RunRecord[] {
   return allRecords().filter((record) => record.owner !== null && !isRunning(record.owner));
 }
 
 /**
- * Kills the processes and removes the directory and cgroups of a record. Mounts need no care: they live in the mount
- * namespaces of the killed processes. Waits at most 10 s for the kernel to let go.
+ * Kills a network's processes and removes its directory and cgroups, waiting up to 10 seconds for the kernel to release
+ * them. Mounts disappear with the mount namespaces of the killed processes.
  */
 export async function removeRun(record: RunRecord): Promise<void> {
   const deadline = Date.now() + 10_000;
   for (;;) {
     try {
-      // Again and again: a guard that has not died yet may freeze what was thawed.
+      // Repeat on every pass, because a guard that is still alive may refreeze a cgroup that was just thawed.
       killRun(record);
-      // At the end what goes is removed, and the error names what does not.
+      // After the deadline, remove as much as possible and let the error name what remains.
       if (!record.processes.some(isRunning) || Date.now() > deadline) {
         for (const cgroup of cgroupsOfRun(record)) removeCgroup(cgroup);
         rmSync(record.dir, { recursive: true, force: true });
         return;
       }
     } catch (error) {
-      // Busy until the last process of the namespaces is reaped.
+      // The cgroups stay busy until the last process in the namespaces has been reaped.
       if (Date.now() > deadline) throw error;
     }
     await new Promise((resolve) => setTimeout(resolve, 20));
   }
 }
 
-/** Only the killing, synchronous: what an exit handler can do. */
+/** Kills a network's processes synchronously without removing files, so it can run in an exit handler. */
 export function killRun(record: RunRecord): void {
   for (const id of record.processes) killProcess(id);
   for (const cgroup of cgroupsOfRun(record)) thawCgroup(cgroup);
@@ -114,13 +120,13 @@ function cgroupsOfRun({ cgroups, hosts, dir }: RunRecord): string[] {
 }
 
 /**
- * Gates of exclusive work of one host, in the machine's own tree of cgroups: all hosts share it, and the end of the host's
- * id in the name tells them apart. `dir`: of the host, on the machine.
+ * Lists a host's cgroup gates for exclusive services. All hosts share the machine's cgroup tree, so each gate's name
+ * ends with part of its host's ID. `dir` is the host's directory on the machine.
  */
 export function gatesOf(dir: string): string[] {
   const idFile = join(dir, 'upper', 'var', 'lib', 'trellis', 'host.id');
   const host = existsSync(idFile) ? readFileSync(idFile, 'utf8').slice(0, 6) : '';
-  // Never a member, or not any more: then it has given them back.
+  // A host without an ID never joined a cluster, or has left and already removed its gates.
   if (!/^[0-9a-f]{6}$/.test(host)) return [];
   const pattern = new RegExp(`^trellis-x-[0-9a-f]{8}-[0-9a-z]+-${host}$`);
   const base = '/sys/fs/cgroup';
@@ -130,7 +136,7 @@ export function gatesOf(dir: string): string[] {
   return [...new Set(names)].filter((name) => pattern.test(name));
 }
 
-/** None of what is no directory, or is none any more: cgroups come and go. */
+/** Lists a directory. Returns an empty list if the path is not a directory or has disappeared, as cgroups often do. */
 function namesIn(dir: string): string[] {
   try {
     return readdirSync(dir);
@@ -141,14 +147,20 @@ function namesIn(dir: string): string[] {
   }
 }
 
-/** Version 1 lists controllers as directories; version 2 is one tree. Both are covered by looking one level down. */
+/**
+ * Finds the directories of a cgroup. Checking the root and one level below covers both cgroup v2 (one tree) and v1 (one
+ * directory per controller).
+ */
 function cgroupDirs(name: string): string[] {
   const base = '/sys/fs/cgroup';
   const roots = [base, ...readdirSync(base).map((controller) => join(base, controller))];
   return roots.map((root) => join(root, name)).filter((dir) => existsSync(dir));
 }
 
-/** A frozen process does not die of SIGKILL before it is thawed (cgroup v1). */
+/**
+ * Thaws a cgroup and its children. Under cgroup v1, SIGKILL does not take effect on a frozen process until it is
+ * thawed.
+ */
 export function thawCgroup(name: string): void {
   for (const dir of cgroupDirs(name)) {
     try {
@@ -157,7 +169,7 @@ export function thawCgroup(name: string): void {
         if (existsSync(state)) writeFileSync(state, 'THAWED');
       });
     } catch (error) {
-      // Removed meanwhile: nothing in it is frozen.
+      // The cgroup was removed in the meantime, so there is nothing to thaw.
       if (!['ENOENT', 'ENODEV'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error;
     }
   }
@@ -167,7 +179,7 @@ export function removeCgroup(name: string): void {
   for (const dir of cgroupDirs(name)) forEachDirBelow(dir, (path) => rmdirSync(path));
 }
 
-/** Deepest first, the directory itself last. */
+/** Visits a directory and all its subdirectories, deepest first. */
 function forEachDirBelow(dir: string, visit: (path: string) => void): void {
   for (const entry of readdirSync(dir, { withFileTypes: true })) {
     if (entry.isDirectory()) forEachDirBelow(join(dir, entry.name), visit);
