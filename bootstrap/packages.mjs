@@ -86,7 +86,7 @@ export function needPackages(list, purpose) {
   const names = missing.join(' ');
   if (!onPath('apt-get')) {
     fail(
-      `${purpose} need what the Debian packages ${names} provide; install them and run it again`,
+      `${purpose} need the Debian packages ${names} or their equivalents; install them and try again`,
     );
   }
   if (process.getuid?.() !== 0) {
@@ -98,7 +98,9 @@ export function needPackages(list, purpose) {
   installPackages(missing);
   const still = missingPackages(list);
   if (still.length > 0)
-    fail(`still missing after the installation: ${still.join(' ')}; install them and run it again`);
+    fail(
+      `these packages are still missing after installation: ${still.join(' ')}; install them manually and try again`,
+    );
 }
 
 /** Installs Debian packages, which requires root. Exits with a message if apt-get fails. */
@@ -152,9 +154,7 @@ function apt(options, what) {
     env: { ...process.env, DEBIAN_FRONTEND: 'noninteractive' },
   });
   if (done.status !== 0)
-    fail(
-      `apt-get could not ${what} (${done.status ?? done.error?.message}); the lines above say why`,
-    );
+    fail(`apt-get could not ${what} (${done.status ?? done.error?.message}); see the output above`);
 }
 
 /**

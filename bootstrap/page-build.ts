@@ -54,10 +54,10 @@ async function indexPage(metafile: Metafile, files: readonly OutputFile[]): Prom
   const [name, output] =
     Object.entries(metafile.outputs).find(([, one]) => one.entryPoint === entry) ?? [];
   if (name === undefined || output?.cssBundle === undefined)
-    throw new Error(`${entry} gave no script or no style`);
+    throw new Error(`building ${entry} produced no script or no stylesheet`);
   const early = output.imports.filter(({ kind }) => kind === 'import-statement');
   const icon = files.find((file) => path.basename(file.path).startsWith('tab-ok-'));
-  if (icon === undefined) throw new Error('the page has no icon');
+  if (icon === undefined) throw new Error('the web UI build contains no favicon');
   const template = await readFile(path.join(source, 'index.html'), 'utf8');
   return template
     .replace('STYLE', path.basename(output.cssBundle))

@@ -24,7 +24,8 @@ const targets = {
 
 const [name = '', ...rest] = process.argv.slice(2);
 const target = Object.hasOwn(targets, name) ? targets[name] : null;
-if (target === null) fail(`no target '${name}'; use one of ${Object.keys(targets).join(', ')}`);
+if (target === null)
+  fail(`unknown target '${name}'; use one of ${Object.keys(targets).join(', ')}`);
 process.chdir(root);
 process.exitCode = await target(prepare(), rest);
 
@@ -74,7 +75,7 @@ async function check(runtime, args) {
   let status = 0;
   for (const [tool, ...options] of steps) {
     const ended = await run(runtime, [bin(tool), ...options], { env });
-    if (ended !== 0) say(`check: ${tool} found something`);
+    if (ended !== 0) say(`check: ${tool} reported problems`);
     status ||= ended;
   }
   return status;
@@ -85,7 +86,7 @@ async function sim(runtime, args) {
 }
 
 async function model(runtime, args) {
-  needPackages(fullPackages, 'the models');
+  needPackages(fullPackages, 'the model checks');
   return run(runtime, ['test/model/check.ts', ...args], { env: toolEnv(runtime) });
 }
 
@@ -95,7 +96,7 @@ async function bench(runtime, args) {
 }
 
 async function shots(runtime, args) {
-  needPackages(fullPackages, 'the pictures');
+  needPackages(fullPackages, 'the screenshots');
   return run(runtime, ['test/page/shots.ts', ...args], { env: toolEnv(runtime) });
 }
 

@@ -24,7 +24,7 @@ export async function addRuntime(dir: string, version: string): Promise<About> {
   const needed = sharedLibraries(process.config.variables);
   if (needed.length > 0) {
     throw new Error(
-      `this Node (${process.execPath}) runs only where its libraries are (${needed.join(', ')}); use one from nodejs.org or the package node-linux-${process.arch}`,
+      `this Node binary (${process.execPath}) cannot be bundled because it depends on shared libraries (${needed.join(', ')}); use one from nodejs.org or the package node-linux-${process.arch}`,
     );
   }
   await copyFile(process.execPath, path.join(dir, 'lib/node'));

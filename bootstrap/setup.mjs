@@ -41,14 +41,15 @@ export function fail(text) {
 export function prepare() {
   const stamp = lockStamp();
   if (read(stampFile) !== stamp) {
-    if (!isInstalled()) install('installing the locked dependencies (once)');
+    if (!isInstalled())
+      install('installing the dependencies from package-lock.json (first run only)');
     writeStamp(stamp);
   }
   linkCli();
   let runtime = findRuntime();
   if (runtime === null) {
     install(
-      'the Node 24 runtime is missing from node_modules; installing again with optional packages',
+      'the Node 24 runtime is missing from node_modules; reinstalling with optional packages',
     );
     writeStamp(stamp);
     linkCli();
@@ -57,7 +58,7 @@ export function prepare() {
   if (runtime === null) {
     fail(
       `no Node 24 runtime: the package node-linux-${process.arch} could not be installed for ${process.platform}-${process.arch}; ` +
-        'install Node 24.12 or newer and run this with it',
+        'install Node 24.12 or newer and use it to run this command',
     );
   }
   return runtime;
@@ -87,7 +88,7 @@ export function toolEnv(runtime, extra = {}) {
 
 function lockStamp() {
   const lock = read(path.join(root, 'package-lock.json'));
-  if (lock === null) fail('package-lock.json is missing; take it from the repository again');
+  if (lock === null) fail('package-lock.json is missing; restore it from the repository');
   return (
     createHash('sha256')
       .update(`${process.platform} ${process.arch}\n`)
@@ -107,7 +108,9 @@ function isInstalled() {
       return installed[place]?.version === version;
     });
   } catch (error) {
-    say(`node_modules has no readable record (${error.message}); it is made again`);
+    say(
+      `cannot read npm's record of node_modules (${error.message}); reinstalling the dependencies`,
+    );
     return false;
   }
 }
@@ -142,7 +145,7 @@ function fetchRuntime(dir) {
   ];
   if (locked === undefined) {
     fail(
-      `there is no packaged Node for ${process.platform}-${process.arch}; install Node 24.12 or newer and run this with it`,
+      `there is no Node package for ${process.platform}-${process.arch}; install Node 24.12 or newer and use it to run this command`,
     );
   }
   npm(
@@ -153,12 +156,14 @@ function fetchRuntime(dir) {
   const archive = path.join(dir, `${name}-${locked.version}.tgz`);
   const found = 'sha512-' + createHash('sha512').update(readFileSync(archive)).digest('base64');
   if (found !== locked.integrity)
-    fail(`${name}@${locked.version} is not what package-lock.json names; nothing was installed`);
+    fail(
+      `${name}@${locked.version} does not match the checksum in package-lock.json; nothing was installed`,
+    );
   const unpacked = spawnSync('tar', ['-xzf', archive, '-C', dir, 'package/bin/node'], {
     stdio: ['ignore', 2, 2],
   });
   if (unpacked.status !== 0)
-    fail('the Node runtime could not be unpacked; is there room in the temporary directory?');
+    fail('could not unpack the Node runtime; check the free space in the temporary directory');
   return path.join(dir, 'package', 'bin', 'node');
 }
 
@@ -176,7 +181,7 @@ function npm(node, args, cwd) {
   if (done.error) fail(`npm could not be started: ${done.error.message}; install npm`);
   if (done.status !== 0) {
     fail(
-      `npm ${args[0]} ended with ${done.status ?? done.signal}; the lines above say why. Repair that and run it again`,
+      `npm ${args[0]} failed (${done.status ?? done.signal}); see the output above, fix the problem and try again`,
     );
   }
 }
@@ -195,7 +200,7 @@ function linkCli() {
   try {
     symlinkSync('../../bootstrap/trellis.mjs', link);
   } catch (error) {
-    if (error.code !== 'EEXIST') say(`node_modules/.bin/trellis was not linked: ${error.message}`);
+    if (error.code !== 'EEXIST') say(`could not link node_modules/.bin/trellis: ${error.message}`);
   }
 }
 

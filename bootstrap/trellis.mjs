@@ -37,9 +37,9 @@ if (isNewEnough && name === 'cli') {
   const runtime = packagedNode() ?? (isNewEnough ? process.execPath : null);
   if (runtime === null) {
     const todo = isClone
-      ? 'run `npm start` once in the clone'
-      : 'install it again without --omit=optional, or run it with Node 24.12 or newer';
-    process.stderr.write(`trellis: no Node 24 here yet; ${todo}\n`);
+      ? 'run `npm start` once in the source checkout'
+      : 'reinstall Trellis without --omit=optional, or run it with Node 24.12 or newer';
+    process.stderr.write(`trellis: Node 24 was not found; ${todo}\n`);
     process.exit(1);
   }
   const child = spawn(runtime, [...flagsOf[name], main, ...process.argv.slice(2)], {

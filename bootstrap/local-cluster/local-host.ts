@@ -131,8 +131,8 @@ export class LocalHost {
   async boot(): Promise<void> {
     if (this.isOn)
       throw new ClusterError('CONFLICT', {
-        reason: `${this.name} is on`,
-        todo: 'cut its power first',
+        reason: `${this.name} is already running`,
+        todo: 'power it off first',
       });
     const isFresh = !existsSync(join(this.dir, 'upper'));
     for (const name of ['upper', 'work', 'root', 'docker', 'logs'])
@@ -181,7 +181,7 @@ export class LocalHost {
       for (const cgroup of cgroups()) thawCgroup(cgroup);
       return !dead.some(isRunning);
     };
-    await waitUntil(isDead, 10_000, `${this.name} to die`);
+    await waitUntil(isDead, 10_000, `powering off ${this.name}`);
     this.#init = this.#supervisor = this.#engine = null;
     await this.#surroundings.lanSwitch.unplug(this.index);
     for (const cgroup of cgroups()) removeCgroup(cgroup);
@@ -268,8 +268,8 @@ export class LocalHost {
     if (answer.code === 0 && !hasExited) return;
     throw new ClusterError('ENGINE_UNREACHABLE', {
       endpoint: `${this.name}:/run/docker.sock`,
-      reason: `it ${hasExited ? 'has ended' : 'is not up in time'}, and said last: ${lastLines(engine.log())}`,
-      todo: hasExited ? 'mend that and try again' : 'try again when the machine is less busy',
+      reason: `dockerd ${hasExited ? 'exited' : 'did not start in time'}, and its last output was: ${lastLines(engine.log())}`,
+      todo: hasExited ? 'fix the problem and try again' : 'try again when the machine is less busy',
     });
   }
 
@@ -419,7 +419,7 @@ export class LocalHost {
     const path = `${this.rootPath}${pidFile}`;
     let code: number | null = null;
     void exited.then((value) => (code = value));
-    await waitUntil(() => existsSync(path) || code !== null, 10_000, 'a process to start');
+    await waitUntil(() => existsSync(path) || code !== null, 10_000, 'starting a process');
     if (!existsSync(path))
       throw new ClusterError('COMMAND_FAILED', { command: 'spawn', reason: `exit code ${code}` });
     return Number(readFileSync(path, 'utf8'));

@@ -56,8 +56,8 @@ export class LocalLan {
     const lan = new LocalLan(options.name, options.diesWithParent ? processId(process.pid) : null);
     if (readRecord(lan.dir) !== null) {
       throw new ClusterError('CONFLICT', {
-        reason: `a local network named ${options.name} exists`,
-        todo: 'take it down first',
+        reason: `a local network named ${options.name} already exists`,
+        todo: 'remove it first',
       });
     }
     mkdirSync(lan.dir, { recursive: true, mode: 0o755 });
@@ -97,7 +97,7 @@ export class LocalLan {
   get switch(): LanSwitch {
     if (this.#switch === null)
       throw new ClusterError('CONFLICT', {
-        reason: 'the switch is gone',
+        reason: "the network's switch has been destroyed",
         todo: 'create the network again',
       });
     return this.#switch;
@@ -177,7 +177,10 @@ export class LocalLan {
       child.once('error', reject);
       child.once('exit', () =>
         reject(
-          new ClusterError('COMMAND_FAILED', { command: 'unshare -n', reason: 'it ended at once' }),
+          new ClusterError('COMMAND_FAILED', {
+            command: 'unshare -n',
+            reason: 'it exited immediately',
+          }),
         ),
       );
     });
@@ -211,13 +214,18 @@ export class LocalLan {
 function checkOptions(options: LanOptions): void {
   if (process.getuid?.() !== 0) {
     throw new ClusterError('INVALID', {
-      reason: 'hosts on this machine need root: they have namespaces of their own',
+      reason:
+        'running hosts on this machine requires root, because each host needs its own namespaces',
     });
   }
   if (!/^[a-z0-9][a-z0-9-]{0,23}$/.test(options.name)) {
-    throw new ClusterError('INVALID', { reason: `${options.name} is no name for a local network` });
+    throw new ClusterError('INVALID', {
+      reason: `${options.name} is not a valid name for a local network`,
+    });
   }
   if (!Number.isInteger(options.hosts) || options.hosts < 1 || options.hosts > hostsMax) {
-    throw new ClusterError('INVALID', { reason: `the number of hosts is 1 to ${hostsMax}` });
+    throw new ClusterError('INVALID', {
+      reason: `the number of hosts must be from 1 to ${hostsMax}`,
+    });
   }
 }
