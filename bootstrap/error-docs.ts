@@ -5,12 +5,12 @@
 import { writeFileSync } from 'node:fs';
 import { errorTable, retiredCodes, type ErrorKind } from '../daemon/errors.ts';
 
-export const errorDocsFile = new URL('../daemon/docs/errors.md', import.meta.url);
+export const errorDocsFile = new URL('../daemon/docs/reference/errors.md', import.meta.url);
 
 const exits: Readonly<Record<ErrorKind['exit'], string>> = {
   1: 'failed',
   2: 'usage error',
-  3: 'refused',
+  3: 'rejected',
   4: 'not found',
   5: 'timed out',
 };

@@ -6,12 +6,12 @@ import { writeFileSync } from 'node:fs';
 import { fileReference } from '../crdt/kinds/reference.ts';
 import type { FieldReference, KindReference } from '../crdt/kinds/reference.ts';
 
-export const fileDocsFile = new URL('../daemon/docs/file-format.md', import.meta.url);
+export const fileDocsFile = new URL('../daemon/docs/reference/file-format.md', import.meta.url);
 
 const head = `# The desired-state file
 
-How to describe roles, storage and services in Trellis's own format, and every field of it. \`trellis apply -f FILE\` takes such a file, as YAML or JSON. For one project on
-one host a [Compose file](compose.md) is enough; this format also spreads services over many hosts.
+This page lists every field of Trellis's own file format for roles, storage and services. Apply a file, in YAML or JSON, with \`trellis apply -f FILE\`.
+A [Compose file](compose.md) is enough for one project on one host. This format can also spread services across many hosts.
 
 \`\`\`yaml
 apiVersion: trellis/v1
@@ -24,28 +24,28 @@ services:
     ports: [{ name: http, container: 80, host: 8080 }]
 \`\`\`
 
-- Each section maps names to objects. A name has 1 to 63 small letters, digits and dashes.
-- An absent field has its default, also when you remove it from the file and apply again.
-- An unknown field is refused with its line. Fields that begin with \`x-\` are ignored: use them for anchors (\`&name\`) and notes.
-- A field with a *level* is refused until [the environment has that level](releases.md), because hosts of an earlier release do not know the field.
-- ⟳ marks fields whose change replaces running containers.
+- Each section maps names to objects. A name has 1 to 63 lowercase letters, digits and dashes.
+- An omitted field gets its default value, including when you remove it from the file and apply again.
+- An unknown field is rejected, and the error gives its line number. Fields that start with \`x-\` are ignored, so you can use them for anchors (\`&name\`) and notes.
+- A field that requires a *feature level* is rejected until the environment is at that level (\`trellis env set level N\`), because hosts with an older release do not support it.
+- ⟳ marks fields that recreate running containers when they change.
 
-\`trellis help file\` prints the same reference, and \`trellis help file services.ports\` one field. This page is made from the tables in \`crdt/kinds/\` by
+\`trellis help file\` prints the same reference, and \`trellis help file services.ports\` explains one field. This page is generated from the tables in \`crdt/kinds/\` by
 \`node bootstrap/file-docs.ts\`.
 
-## In an editor
+## Editor support
 
 \`\`\`sh
 trellis help file --schema > trellis.schema.json
 \`\`\`
 
-With this first line in a file, editors with the YAML language server complete and explain its fields, and mark errors:
+Add this as the first line of your file to get completion, field descriptions and validation in editors that use the YAML language server:
 
 \`\`\`yaml
 # yaml-language-server: $schema=./trellis.schema.json
 \`\`\`
 
-The schema accepts one way to write a number, a duration or a flag; \`apply\` accepts others too, such as \`'8080'\` or \`yes\`.
+The schema accepts only one notation for numbers, durations and booleans. \`apply\` also accepts others, such as \`'8080'\` or \`yes\`.
 `;
 
 export function renderFileDocs(): string {

@@ -1,7 +1,8 @@
-# What the one-line installer and install.sh share: checks, files and the way back. Engine and service are in files of their own.
+# Checks, file handling and rollback shared by the join script and install.sh. See also install-engine.sh and
+# install-service.sh.
 #
-# POSIX sh, for dash and busybox too. Every step that changes the machine first records how it is taken back, so that a
-# failure at any point leaves what was there before. Set `set -eu` before reading this.
+# Written in POSIX sh so that it also runs under dash and busybox. Each step registers its undo action before it changes
+# the machine, so a failure at any point restores the previous state. Run `set -eu` before sourcing this file.
 
 prefix=/usr/local/lib/trellis
 link=/usr/local/bin/trellis
@@ -13,7 +14,7 @@ units=/etc/systemd/system
 
 say() { printf 'trellis: %s\n' "$*" >&2; }
 
-# exit codes as the command has them: 1 failed, 2 wrong usage, 3 refused
+# Prints a message and exits. Exit codes match the CLI: 1 failure, 2 usage error, 3 rejected.
 fail() {
   fail_code=$1
   shift
@@ -23,21 +24,21 @@ fail() {
 
 have() { command -v "$1" >/dev/null 2>&1; }
 
-# ---- the way back ------------------------------------------------------------------------------------------------
+# ---- rollback ----------------------------------------------------------------------------------------------------
 
 undo_steps=
 
-# Adds a step (a function name) that is run if a later one fails; the newest is run first.
+# Registers a function to run if a later step fails. The most recently registered one runs first.
 on_failure() { undo_steps="$1 $undo_steps"; }
 
-# Called by the EXIT trap with the exit status.
-take_back() {
+# Rolls back a failed installation. Called by the EXIT trap with the exit status.
+roll_back() {
   trap - EXIT HUP INT TERM
   set +e
   if [ "$1" -ne 0 ] && [ -n "$undo_steps" ]; then
-    say 'taking back what was done'
+    say 'rolling back the installation'
     for step in $undo_steps; do "$step"; done
-    say 'nothing of this installation is left'
+    say 'the installation was rolled back'
   fi
   [ -z "${work-}" ] || rm -rf "$work"
   exit "$1"
@@ -45,25 +46,25 @@ take_back() {
 
 begin() {
   work=$(mktemp -d)
-  trap 'take_back $?' EXIT
+  trap 'roll_back $?' EXIT
   trap 'exit 129' HUP
   trap 'exit 130' INT
   trap 'exit 143' TERM
 }
 
-# ---- what the host must have -------------------------------------------------------------------------------------
+# ---- host requirements -------------------------------------------------------------------------------------------
 
 need_root() {
-  [ "$(uname -s)" = Linux ] || fail 1 "hosts run Linux; this is $(uname -s)"
-  [ "$(id -u)" = 0 ] || fail 3 'installing needs root; run the same line as root, with sudo or with su'
+  [ "$(uname -s)" = Linux ] || fail 1 "Trellis requires Linux, but this system is $(uname -s)"
+  [ "$(id -u)" = 0 ] || fail 3 'installation requires root; run the same command with sudo or as root'
   case $(uname -m) in
     x86_64) arch=x64 ;;
     aarch64) arch=arm64 ;;
-    *) fail 3 "no bundle for processors of kind $(uname -m); there are x86_64 and aarch64" ;;
+    *) fail 3 "CPU architecture $(uname -m) is not supported; Trellis runs on x86_64 and aarch64" ;;
   esac
 }
 
-# older_than HAVE NEED: compares major.minor
+# older_than HAVE NEED: whether version HAVE is older than NEED, comparing only major.minor.
 older_than() {
   awk -v have="$1" -v need="$2" 'BEGIN {
     split(have, h, /[^0-9]/); split(need, n, /[^0-9]/)
@@ -71,7 +72,7 @@ older_than() {
   }'
 }
 
-# Nearest directory that exists.
+# Prints the path itself if it is a directory, or otherwise its nearest existing ancestor.
 existing() {
   place=$1
   while [ ! -d "$place" ]; do place=${place%/*}; place=${place:-/}; done
@@ -81,9 +82,9 @@ existing() {
 free_mebibytes() { df -Pk "$(existing "$1")" | awk 'NR == 2 { print int($4 / 1024) }'; }
 
 short() { shortfalls="$shortfalls
-  $1: have $2, need at least $3"; }
+  $1: found $2, need at least $3"; }
 
-# Lists every shortfall at once in $shortfalls. Uses min_*, ports and no_engine.
+# Collects all unmet host requirements in $shortfalls. Reads min_*, ports and no_engine.
 find_shortfalls() {
   shortfalls=
   found=$(getconf _NPROCESSORS_ONLN 2>/dev/null || grep -c '^processor' /proc/cpuinfo)
@@ -101,7 +102,7 @@ find_shortfalls() {
   if [ -z "$found" ]; then short 'C library' 'no glibc' 'glibc 2.28'
   elif older_than "$found" 2.28; then short 'C library' "glibc $found" 'glibc 2.28'; fi
   for port in $ports; do
-    # Of an installation whose daemon does not run: its guard is not stopped with it.
+    # The guard of an existing installation keeps running, and keeps its port, while the daemon is stopped.
     if [ "$port" = 7441 ] && guard_runs; then continue; fi
     ! is_listening "$port" || shortfalls="$shortfalls
   port $port: in use by another process, must be free"
@@ -110,7 +111,7 @@ find_shortfalls() {
   find_engine_shortfall
 }
 
-# is_listening PORT: somebody accepts TCP connections there (state 0A), on whatever address
+# is_listening PORT: whether any process listens on this TCP port (state 0A), on any address.
 is_listening() {
   cat /proc/net/tcp /proc/net/tcp6 2>/dev/null | awk -v port="$(printf ':%04X' "$1")" '
     $4 == "0A" && substr($2, length($2) - 4) == port { found = 1 }
@@ -122,8 +123,9 @@ guard_runs() {
     tr '\0' ' ' 2>/dev/null <"/proc/$(cat "$run/guard/guard.pid")/cmdline" | grep -q guard
 }
 
-# Uses advertise and force. An address that is on no interface is correct behind 1:1 NAT, so it is refused only where NAT cannot
-# explain it: on a directly attached network, or without a route. `ip route get` sends no packets.
+# Validates $advertise, unless $force is set. An address that is not on any interface can be correct behind 1:1 NAT, so
+# it is rejected only if NAT cannot explain it: when it is on a directly attached network or has no route. `ip route
+# get` sends no packets.
 check_advertise() {
   [ -n "$advertise" ] || return 0
   octet='(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])'
@@ -131,7 +133,7 @@ check_advertise() {
     0.0.0.0 | ::) false ;;
     *:*:*) true ;;
     *) printf '%s\n' "$advertise" | grep -Eq "^($octet\\.){3}$octet\$" ;;
-  esac || fail 2 "--advertise takes the IP address at which other hosts reach this one, not $advertise"
+  esac || fail 2 "invalid --advertise $advertise: expected the IP address that other hosts use to reach this host"
   have ip || return 0
   route=$(ip route get "$advertise" 2>/dev/null) || route=
   case $route in local\ *) return 0 ;; esac
@@ -147,22 +149,22 @@ require_minimums() {
   find_shortfalls
   [ -n "$shortfalls" ] || return 0
   if [ "$force" = 1 ]; then
-    say "this host is below the minimum; going on because of --force:$shortfalls"
+    say "this host does not meet the minimum requirements; continuing because of --force:$shortfalls"
   else
-    fail 3 "this host is below the minimum; nothing was installed:$shortfalls"
+    fail 3 "this host does not meet the minimum requirements; nothing was installed:$shortfalls"
   fi
 }
 
 # ---- the bundle --------------------------------------------------------------------------------------------------
 
-# place_bundle DIR: puts the unpacked bundle into its place and links the command.
+# place_bundle DIR: moves the unpacked bundle into place and links the `trellis` command.
 place_bundle() {
   version=$(cat "$1/VERSION")
-  case $version in '' | *[!A-Za-z0-9.+-]*) fail 1 "the bundle names no usable version" ;; esac
-  # Proves that it runs on this machine, and warms the compile cache.
+  case $version in '' | *[!A-Za-z0-9.+-]*) fail 1 "the bundle has no valid version" ;; esac
+  # Check that the bundle runs on this machine, which also warms the compile cache.
   for program in '' daemon; do
     # shellcheck disable=SC2086
-    "$1/bin/trellis" $program --version >/dev/null || fail 1 'the bundle does not run on this machine; see the lines above'
+    "$1/bin/trellis" $program --version >/dev/null || fail 1 'the bundle does not run on this machine; see the output above'
   done
   home=$prefix/$version
   replaced=
@@ -173,7 +175,7 @@ place_bundle() {
   fi
   mv "$1" "$home"
   previous_link=$(readlink "$link" 2>/dev/null) || previous_link=
-  if [ -e "$link" ] && [ -z "$previous_link" ]; then fail 3 "$link exists and is not ours; move it away"; fi
+  if [ -e "$link" ] && [ -z "$previous_link" ]; then fail 3 "$link already exists and was not installed by Trellis; move or remove it"; fi
   mkdir -p "${link%/*}"
   on_failure undo_link
   ln -sfn "$home/bin/trellis" "$link"
@@ -188,7 +190,7 @@ undo_link() {
   if [ -n "$previous_link" ]; then ln -sfn "$previous_link" "$link"; else rm -f "$link"; fi
 }
 
-# A directory for unpacking on the file system where the bundle will live, so that the last step is a rename.
+# Creates a staging directory on the bundle's target file system, so that the last step is a rename.
 make_staging() {
   had_prefix=1
   [ -d "$prefix" ] || had_prefix=0
@@ -202,14 +204,14 @@ undo_staging() {
   [ "$had_prefix" = 1 ] || rm -rf "$prefix"
 }
 
-# unpack ARCHIVE: into $staging/trellis. The archive stays with it, so that this host can hand it on at once.
+# unpack ARCHIVE: extracts into $staging/trellis. The archive is kept so that this host can serve it to joining hosts.
 unpack() {
   tar -xzf "$1" -C "$staging" 2>"$work/tar" && [ -f "$staging/trellis/VERSION" ] ||
-    fail 2 "${2:-the bundle} is no whole bundle of Trellis, or there is no room for it: $(tail -n 1 "$work/tar")"
+    fail 2 "${2:-the bundle} is not a complete Trellis bundle, or the disk is full: $(tail -n 1 "$work/tar")"
   mv "$1" "$staging/trellis/bundle.tar.gz"
 }
 
-# Older versions and leftovers, once the new one works.
+# Removes older versions and leftover files once the new version works.
 drop_other_versions() {
   rm -rf "$staging" ${replaced:+"$replaced"}
   for other in "$prefix"/* "$prefix"/.replaced-* "$prefix"/.new-*; do

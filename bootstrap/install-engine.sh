@@ -1,9 +1,9 @@
-# The container engine, and the programs that services need beside it. Read after install-common.sh.
+# Installs the container engine and the tools that services need. Source it after install-common.sh.
 
 # ---- the container engine ----------------------------------------------------------------------------------------
 
-# Version of the engine that answers; empty when none does. The socket is asked, because the command `docker` is a package of
-# its own on newer systems, and the daemon does not need it.
+# Prints the version of the running engine, or nothing if none responds. It queries the socket because the `docker` CLI
+# is a separate package on newer systems, and the daemon does not need it.
 engine_version() {
   engine_at=${DOCKER_HOST:-unix:///var/run/docker.sock}
   case $engine_at in
@@ -12,7 +12,7 @@ engine_version() {
   ask_engine | sed -n 's/"Components" *: *\[.*\]//; s/.*"Version" *: *"\([0-9][^"]*\)".*/\1/p' | head -n 1
 }
 
-# Answer to GET /version, with what is here: curl, the Node of a bundle that is in its place already, or the command.
+# Prints the engine's response to GET /version, using curl, the installed bundle's Node or the `docker` CLI.
 ask_engine() {
   case $engine_at in
     unix://*) set -- --unix-socket "${engine_at#unix://}" http://engine/version ;;
@@ -35,15 +35,15 @@ find_engine_shortfall() {
   if [ -n "$found" ]; then
     ! older_than "$found" "$min_engine" || short 'container engine' "$found" "$min_engine"
   elif [ "$no_engine" = 1 ]; then
-    say 'no container engine answers here; going on without one, as asked (--no-engine)'
+    say 'no container engine is running; continuing without one (--no-engine)'
   elif have dockerd; then
     install_engine=start
   elif ! have apt-get; then
-    short 'container engine' none "$min_engine (installing it is known for Debian only)"
+    short 'container engine' none "$min_engine (automatic installation requires Debian)"
   elif engine_packages_available; then
     install_engine=1
   else
-    short 'container engine' 'none, and no package source answers' "$min_engine"
+    short 'container engine' 'none (no package repository is reachable)' "$min_engine"
   fi
 }
 
@@ -52,9 +52,9 @@ apt_quiet() {
     -o Acquire::http::Timeout=10 -o Acquire::https::Timeout=10 "$@" </dev/null
 }
 
-# Downloads without installing: the only honest answer to "could it be installed?".
+# Whether the engine's packages can be installed. The only reliable test is to download them.
 engine_packages_available() {
-  say 'no container engine here: looking whether one can be installed'
+  say 'no container engine found: checking whether one can be installed'
   if download_engine; then return 0; fi
   apt_quiet update >/dev/null 2>&1 || true
   download_engine
@@ -65,15 +65,16 @@ download_engine() {
   apt_quiet install -y --no-install-recommends --download-only $(wanted_for_engine) >/dev/null 2>&1
 }
 
-# Packages of the engine and of the programs beside it. The command is part of docker.io until Debian 12 and a package of its
-# own since: people expect it, and the sample of the README uses it.
+# Prints the packages for the engine and its tools. The `docker` CLI is a separate package after Debian 12. It is
+# included because users expect it and the README's sample uses it.
 wanted_for_engine() {
   printf 'docker.io iptables '
   have docker || ! apt-cache show docker-cli >/dev/null 2>&1 || printf 'docker-cli '
   missing_packages apt-get
 }
 
-# added_by PACKAGE...: what apt would install for them. What it would only upgrade was here before, and is not ours to remove.
+# added_by PACKAGE...: prints the packages that apt would newly install. Packages that it would only upgrade were
+# already here, so they must not be removed later.
 added_by() { apt_quiet -s install --no-install-recommends "$@" | awk '/^Inst / && $3 !~ /^\[/ { printf "%s ", $2 }'; }
 
 ensure_engine() {
@@ -99,13 +100,13 @@ install_engine_packages() {
   had_engine_config=1
   if [ ! -e /etc/docker/daemon.json ]; then
     had_engine_config=0
-    # Containers live on while the engine is restarted or upgraded.
+    # Keep containers running while the engine is restarted or upgraded.
     printf '{ "live-restore": true }\n' >/etc/docker/daemon.json
   fi
   # shellcheck disable=SC2086
   apt_quiet install -y --no-install-recommends $wanted >"$work/apt.log" 2>&1 || {
     tail -n 5 "$work/apt.log" >&2
-    fail 1 'the container engine could not be installed; the lines above say why'
+    fail 1 'the container engine could not be installed; see the output above'
   }
   printf '%s\n' "$engine_packages" >"$prefix/engine-packages"
 }
@@ -115,7 +116,7 @@ undo_engine() {
   [ -z "$forward_policy" ] || iptables -P FORWARD "$forward_policy" 2>/dev/null
 }
 
-# remove_engine PACKAGES: only ever called for an engine that we installed.
+# remove_engine PACKAGES: removes an engine that this installer installed. Never call it for any other.
 remove_engine() {
   stop_engine
   # shellcheck disable=SC2086
@@ -125,7 +126,7 @@ remove_engine() {
   rmdir /etc/docker 2>/dev/null
   ip link delete docker0 2>/dev/null
   for table in nat filter; do
-    # Rules that lead to the engine's chains first, then the chains.
+    # Delete the rules that jump to the engine's chains before deleting the chains.
     iptables -t "$table" -S 2>/dev/null | grep -E -- '^-A .*(DOCKER|docker0)' | sed 's/^-A/-D/' |
       while read -r rule; do
         # shellcheck disable=SC2086
@@ -154,30 +155,31 @@ start_engine() {
     rc-service docker start >/dev/null 2>&1 || true
   else
     setsid dockerd >>/var/log/dockerd.log 2>&1 </dev/null &
-    say 'no service manager here: the engine was started detached (log: /var/log/dockerd.log); start dockerd at boot'
+    say 'no service manager found: the container engine was started in the background (log: /var/log/dockerd.log); make sure that dockerd starts at boot'
   fi
   wait_until 60 'the container engine' engine_answers
 }
 
 engine_answers() { [ -n "$(engine_version)" ]; }
 
-# wait_until SECONDS WHAT COMMAND...: looks once a second; says every ten what it waits for
+# wait_until SECONDS WHAT COMMAND...: runs COMMAND once a second until it succeeds, printing progress every ten seconds.
 wait_until() {
   wait_left=$1
   wait_what=$2
   shift 2
   until "$@"; do
-    [ "$wait_left" -gt 0 ] || fail 1 "$wait_what is not there in time"
+    [ "$wait_left" -gt 0 ] || fail 1 "timed out waiting for $wait_what"
     [ $((wait_left % 10)) -ne 0 ] || say "waiting for $wait_what"
     wait_left=$((wait_left - 1))
     sleep 1
   done
 }
 
-# ---- the programs beside it --------------------------------------------------------------------------------------
+# ---- supporting tools --------------------------------------------------------------------------------------------
 
-# Names and addresses of services are rules of iptables; nft is the firewall and cuts the traffic of exclusive services whose lease
-# has ended, conntrack tells their clients, and rsync copies storage. The lists are those of plugins/shared/packages.ts; a test compares.
+# Service names and addresses use iptables. nft implements the firewall and blocks exclusive services whose lease has
+# ended, conntrack resets their clients' connections, and rsync replicates storage. A test checks that the lists match
+# plugins/shared/packages.ts.
 host_programs='iptables ip nft conntrack rsync'
 
 package_manager() {
@@ -212,24 +214,25 @@ ensure_programs() {
   ensure_btrfs
 }
 
-# Installed separately, because some distributions have no such package.
+# btrfs-progs is installed separately, because some distributions do not have that package.
 ensure_btrfs() {
   ! have btrfs || return 0
   if [ "$manager" = apt-get ] && install_programs btrfs-progs; then return 0; fi
   say 'btrfs-progs is not installed, so storage on this host is replicated with rsync, which is slower'
 }
 
-# Without them the host works, with less: what cannot be installed is named, and `trellis doctor` goes on naming it.
+# Installs missing tools. The host works with fewer features without them, so a failure is only reported, here and by
+# `trellis doctor`.
 ensure_host_programs() {
   missing=$(missing_packages "$manager")
   [ -n "$missing" ] || return 0
   # shellcheck disable=SC2086
   if [ "$manager" = apt-get ] && install_programs $missing; then return 0; fi
-  say "missing on this host: ${missing% }. Exclusive services and copies of storage need them; \`trellis doctor\` says how to install them"
+  say "missing on this host: ${missing% }. Exclusive services and storage replication need them; run \`trellis doctor\` for installation instructions"
 }
 
 install_programs() {
-  say "installing what services need beside the engine: $*"
+  say "installing tools that services need: $*"
   added_packages=$(added_by "$@" 2>/dev/null)
   if [ -z "$added_packages" ]; then
     apt_quiet update >/dev/null 2>&1 || true

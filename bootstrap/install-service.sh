@@ -1,4 +1,4 @@
-# What starts the daemon now and at every boot. Read after install-common.sh.
+# Sets up the service that starts the daemon now and at every boot. Source it after install-common.sh.
 
 # ---- the service -------------------------------------------------------------------------------------------------
 
@@ -11,7 +11,7 @@ service_kind() {
   else echo none; fi
 }
 
-# Starts the daemon now and at every boot. Uses daemon_flags.
+# Installs and starts the daemon's service. Reads daemon_flags.
 start_service() {
   had_state=1
   [ -e "$state" ] || had_state=0
@@ -45,7 +45,7 @@ daemon_answers_or_died() {
   daemon_answers && return 0
   if [ -s "$run/daemon.pid" ] && [ ! -d "/proc/$(cat "$run/daemon.pid")" ]; then
     tail -n 3 "$log" >&2
-    fail 1 'the daemon ended at once; the lines above say why'
+    fail 1 'the daemon exited immediately; see the output above'
   fi
   return 1
 }
@@ -58,12 +58,13 @@ start_detached() {
   # shellcheck disable=SC2086
   setsid "$link" daemon $daemon_flags >>"$log" 2>&1 </dev/null &
   printf '%s\n' "$!" >"$run/daemon.pid"
-  say "no service manager here: the daemon was started detached (log: $log)"
-  say "at boot run, before the container engine: sh $state/plugins/firewall/restore.sh; sh $state/plugins/names/restore.sh; and after it: $link daemon $daemon_flags"
+  say "no service manager found: the daemon was started in the background (log: $log)"
+  say "at boot, run this before the container engine starts: sh $state/plugins/firewall/restore.sh; sh $state/plugins/names/restore.sh; and this afterwards: $link daemon $daemon_flags"
 }
 
 undo_service() {
-  # An upgrade that failed: the service is as it was, and starts what the link leads to again.
+  # After a failed upgrade, restore the existing service. It then starts the previous release, to which the link points
+  # again.
   if [ "$had_service" = 1 ]; then
     [ ! -d "$work/units" ] || restore_systemd_units
     return 0
@@ -74,7 +75,7 @@ undo_service() {
   rm -rf "$run"
 }
 
-# The previous release may not work with the new units.
+# Restores the saved units, because the previous release may not work with the new ones.
 restore_systemd_units() {
   for unit in $systemd_units; do
     if [ -e "$work/units/$unit" ]; then cp "$work/units/$unit" "$units/"; else remove_systemd_unit "$unit"; fi
@@ -88,7 +89,8 @@ remove_systemd_unit() {
   rm -f "${units:?}/$1"
 }
 
-# The balancer needs no daemon, so it is still there when none could leave the cluster.
+# Stops the load balancer. It runs independently of the daemon, so it is still up if the host could not leave the
+# cluster.
 stop_balancer() {
   rm -f "$state/plugins/balancer/start.sh"
   if [ -e "$units/trellis-lb.service" ]; then
@@ -101,12 +103,12 @@ stop_balancer() {
   [ ! -e "$state/plugins/balancer/unit-switched-off" ] || systemctl enable --quiet --now haproxy.service
 }
 
-# Stops the daemon and removes what starts it. Containers are not touched.
+# Stops the daemon and removes its service definitions. Containers keep running.
 stop_service() {
   case $(service_kind) in
     systemd)
       for unit in $systemd_units; do remove_systemd_unit "$unit"; done
-      # The implicit parent of the guard's slice, and the slices of gates.
+      # Stop the implicit parent of the guard's slice, and remove the slices of the cgroup gates.
       systemctl stop trellis.slice 2>/dev/null
       rm -f /run/systemd/system/trellis\\x2dx\\x2d*.slice
       systemctl daemon-reload
@@ -118,7 +120,7 @@ stop_service() {
       ;;
   esac
   if [ -s "$run/daemon.pid" ]; then stop_process "$(cat "$run/daemon.pid")" trellis; fi
-  # What would start the guard again goes first.
+  # Stop the guard's supervisor first, or it would restart the guard.
   if [ -s "$run/guard/keeper.pid" ]; then stop_process "$(cat "$run/guard/keeper.pid")" trellis-keeper; fi
   if [ -s "$run/guard/guard.pid" ]; then stop_process "$(cat "$run/guard/guard.pid")" guard; fi
   if have nft; then
@@ -126,13 +128,13 @@ stop_service() {
       case $table in trellis_*) nft delete table "$family" "$table" ;; esac
     done
   fi
-  # Written by the guard of earlier releases.
+  # The guard of earlier releases wrote this file.
   ! grep -qs trellis_x_ /.nft.history || rm -f /.nft.history
   rm -f "$log"
   return 0
 }
 
-# stop_process PID WORD: ends it if its command line has the word; waits, then kills.
+# stop_process PID WORD: stops the process if its command line contains WORD, and kills it after ten seconds.
 stop_process() {
   tr '\0' ' ' 2>/dev/null <"/proc/$1/cmdline" | grep -q -- "$2" || return 0
   kill "$1" 2>/dev/null
@@ -150,7 +152,7 @@ write_systemd_units() {
 Description=Trellis cluster daemon
 After=network-online.target docker.service
 Wants=network-online.target
-# However quickly it fails (a port that is taken, a full disk): it is tried again until the cause is gone.
+# Keep restarting however quickly the daemon fails (a port in use, a full disk), until the cause is fixed.
 StartLimitIntervalSec=0
 
 [Service]
@@ -161,7 +163,7 @@ EnvironmentFile=-/etc/trellis/daemon.env
 ExecStart=/usr/local/bin/trellis daemon $TRELLIS_DAEMON_FLAGS
 Restart=always
 RestartSec=1
-# Logins live here and survive a restart of the daemon, not of the host.
+# Logins are stored here. They survive a daemon restart but not a reboot.
 RuntimeDirectory=trellis
 RuntimeDirectoryMode=0700
 RuntimeDirectoryPreserve=yes
@@ -182,8 +184,8 @@ SystemCallErrorNumber=EPERM
 [Install]
 WantedBy=multi-user.target
 UNIT
-  # Not part of the daemon's: nothing that happens to the daemon, its restart included, stops the guard. A slice of its own,
-  # so that neither the daemon's nor the containers' load and limits are the guard's.
+  # The guard has its own unit, so that restarting or stopping the daemon never stops it. It also has its own slice, so
+  # that the load and limits of the daemon and the containers do not affect it.
   cat >"$units/trellis-guard.slice" <<'UNIT'
 [Unit]
 Description=Trellis guard of leases
@@ -210,9 +212,9 @@ KillMode=process
 OOMScoreAdjust=-1000
 Nice=-20
 LimitNOFILE=65536
-# During a shutdown it stays while another host needs its vote to stop containers.
+# During shutdown, the guard keeps running while another host needs its vote to stop containers.
 TimeoutStopSec=15min
-# What it holds is here, and is continued by the next one.
+# The guard's lease state is stored here, so that a restarted guard can resume it.
 RuntimeDirectory=trellis/guard
 RuntimeDirectoryMode=0700
 RuntimeDirectoryPreserve=yes
@@ -258,7 +260,7 @@ UNIT
   cat >"$units/trellis-firewall.service" <<'UNIT'
 [Unit]
 Description=Trellis firewall rules, as they were kept before the boot
-# After those that flush the packet filter, and before the network is up: no port is open for a moment.
+# Start after units that flush the packet filter and before the network is up, so that no port is briefly open.
 DefaultDependencies=no
 RequiresMountsFor=/var/lib/trellis
 After=local-fs.target nftables.service netfilter-persistent.service ufw.service
@@ -277,7 +279,7 @@ UNIT
   cat >"$units/trellis-forwarding.service" <<'UNIT'
 [Unit]
 Description=Trellis service addresses, as they were before the boot
-# Whoever sets up or flushes the packet filter goes first; containers come after.
+# Start after units that set up or flush the packet filter, and before containers.
 After=local-fs.target network-pre.target nftables.service netfilter-persistent.service firewalld.service ufw.service
 Before=docker.service trellis.service
 ConditionPathExists=/var/lib/trellis/plugins/names/restore.sh
@@ -296,7 +298,7 @@ write_openrc_script() {
   cat >/etc/init.d/trellis <<'UNIT'
 #!/sbin/openrc-run
 description="Trellis cluster daemon"
-# Before `command_args` is fixed: this script is read whole before anything of it runs.
+# Source this before setting `command_args`, because OpenRC reads the whole script before running any of it.
 [ ! -r /etc/trellis/daemon.env ] || . /etc/trellis/daemon.env
 supervisor=supervise-daemon
 command=/usr/local/bin/trellis
@@ -316,7 +318,7 @@ start_pre() {
 }
 
 stop_pre() {
-  # When the whole machine goes down exclusive work moves on in order, instead of being missed.
+  # When the machine shuts down, hand over exclusive services gracefully instead of waiting for a failover.
   [ "${RC_RUNLEVEL-}" != shutdown ] || timeout 90 /usr/local/bin/trellis lease yield --keep-parked || true
 }
 UNIT

@@ -1,11 +1,11 @@
 #!/bin/sh
-# Installs the first host of a cluster from a clone or from a bundle, or takes an installation away again.
+# Installs Trellis on the first host of a cluster, from a source checkout or a bundle, or uninstalls it.
 #
 #   install.sh [--bundle FILE] [--name CLUSTER] [--advertise IP] [--no-engine] [--force]
 #   install.sh uninstall [--engine]
 #
-# With --name a cluster of one is made at once; without it, `trellis init --name NAME` does that later. From a clone the
-# bundle is built first, which needs some Node and npm; from an unpacked bundle nothing else is needed.
+# --name also creates a single-host cluster. Without it, run `trellis init --name NAME` later. Installing from a source
+# checkout builds the bundle first, which requires Node and npm. An unpacked bundle needs nothing else.
 set -eu
 
 here=$(cd "$(dirname "$0")" && pwd)
@@ -14,7 +14,7 @@ for part in common engine service; do
   . "$here/install-$part.sh"
 done
 
-# The numbers of crdt/facts/minimums.ts; a test compares them.
+# These values must match crdt/facts/minimums.ts, which a test checks.
 min_cpus=1
 min_memory_mib=440
 min_disk_mib=1024
@@ -41,17 +41,17 @@ read_options() {
       --no-engine) no_engine=1 ;;
       --force) force=1 ;;
       -h | --help) usage ;;
-      *) fail 2 "unknown option $1; install.sh --help lists them" ;;
+      *) fail 2 "unknown option $1; see install.sh --help" ;;
     esac
     [ $# -gt 0 ] || usage
     shift
   done
-  case $name in *[!a-z0-9-]* | -* | *-) fail 2 '--name may have small letters, digits and dashes between them' ;; esac
-  case $advertise in *[!0-9a-fA-F.:]*) fail 2 '--advertise takes an address' ;; esac
+  case $name in *[!a-z0-9-]* | -* | *-) fail 2 '--name may contain only lowercase letters, digits and dashes, and must not start or end with a dash' ;; esac
+  case $advertise in *[!0-9a-fA-F.:]*) fail 2 '--advertise requires an IP address' ;; esac
   daemon_flags=${advertise:+--advertise $advertise}
 }
 
-# Into $staging/trellis: the named bundle, the one this script came with, or one built from the clone.
+# Fills $staging/trellis from the --bundle file, the bundle that contains this script, or a new build of the checkout.
 unpack_bundle() {
   make_staging
   if [ -z "$bundle" ] && [ -f "$here/../bundle.json" ]; then
@@ -61,28 +61,29 @@ unpack_bundle() {
     return 0
   fi
   if [ -z "$bundle" ]; then
-    have node || fail 1 'building from a clone needs node (18 or newer) and npm; or name a bundle with --bundle'
-    say 'building the bundle from this clone'
+    have node || fail 1 'building from source requires node (18 or newer) and npm; install them, or specify a bundle with --bundle'
+    say 'building the bundle from this source checkout'
     node "$here/run.mjs" build >&2
     bundle=$(ls -t "$here/../dist"/trellis-*-linux-"$arch".tar.gz | head -n 1)
   fi
   [ -r "$bundle" ] || fail 2 "cannot read $bundle"
   if [ -r "$bundle.sha256" ]; then
     (cd "$(dirname "$bundle")" && sha256sum -c "$(basename "$bundle").sha256" >/dev/null) ||
-      fail 1 "$bundle is not what $bundle.sha256 names"
+      fail 1 "$bundle does not match the checksum in $bundle.sha256"
   fi
   cp "$bundle" "$staging/bundle.tar.gz"
   unpack "$staging/bundle.tar.gz" "$bundle"
 }
 
-# Passphrase and recovery key are shown at a terminal only: whatever else the output goes to is kept, and read by others.
+# Creates the cluster. The passphrase and recovery key are printed only to a terminal, because other output may be
+# stored and read by others.
 make_cluster() {
   if [ -t 1 ]; then "$link" init --name "$name"; return; fi
   keys=$state/first-keys.txt
-  # Those of a cluster that was left may be all that there is of them.
+  # Never overwrite the keys of an earlier cluster, since this may be the only copy.
   while [ -e "$keys" ]; do keys=${keys%.txt}-2.txt; done
   (umask 077 && "$link" init --name "$name" >"$keys") || { rm -f "$keys"; return 1; }
-  say "passphrase and recovery key are in $keys; move it to a safe place"
+  say "the passphrase and recovery key are in $keys; move that file to a safe place"
 }
 
 how_to_stop() {
@@ -98,8 +99,8 @@ install_host() {
   need_root
   begin
   if [ -x "$link" ] && daemon_answers; then
-    [ -z "$name" ] || fail 3 'Trellis runs here already; look with: trellis info'
-    fail 3 "Trellis runs here already. To install another release over it, stop the daemon and run this again; containers run on: $(how_to_stop)"
+    [ -z "$name" ] || fail 3 'Trellis is already running on this host; check it with: trellis info'
+    fail 3 "Trellis is already running on this host. To install another release, stop the daemon (containers keep running) and run this again: $(how_to_stop)"
   fi
   check_advertise
   require_minimums
@@ -109,15 +110,16 @@ install_host() {
   ensure_programs
   start_service
   if [ -n "$name" ]; then
-    make_cluster || fail 1 'the cluster could not be made; see the line above'
+    make_cluster || fail 1 'could not create the cluster; see the error above'
   fi
   undo_steps=
   drop_other_versions
-  say "installed $version; look with: trellis info"
-  [ -n "$name" ] || [ -e "$state/cluster.json" ] || say 'now make a cluster with: trellis init --name NAME'
+  say "installed $version; check it with: trellis info"
+  [ -n "$name" ] || [ -e "$state/cluster.json" ] || say 'next, create a cluster with: trellis init --name NAME'
 }
 
-# Leaves nothing of Trellis. An engine that was installed for it stays unless --engine is given: others may use it by now.
+# Removes Trellis completely. An engine that was installed with it is kept unless --engine is given, because other
+# software may use it by now.
 uninstall_host() {
   no_engine=1
   case ${1-} in
@@ -129,12 +131,12 @@ uninstall_host() {
   packages=$(cat "$prefix/engine-packages" 2>/dev/null) || packages=
   program_packages=$(cat "$prefix/program-packages" 2>/dev/null | tr '\n' ' ') || program_packages=
   if [ -e "$state/cluster.json" ] && [ -t 0 ]; then
-    printf 'Services stop on this host, and its state in %s is deleted, with the keys that may be there. Go on? [y/N] ' "$state" >&2
+    printf 'This stops all services on this host and deletes its state in %s, including any keys stored there. Continue? [y/N] ' "$state" >&2
     read -r answer
     case $answer in [Yy]*) ;; *) fail 3 'nothing was changed' ;; esac
   fi
   if [ -e "$state/cluster.json" ] && [ -x "$link" ] && daemon_answers; then
-    "$link" leave --yes --force >&2 || say 'leaving the cluster failed; going on with the removal'
+    "$link" leave --yes --force >&2 || say 'leaving the cluster failed; continuing to uninstall'
   fi
   set +e
   stop_service
@@ -143,16 +145,16 @@ uninstall_host() {
   rm -rf "$state" "$run" "$etc"
   if [ "$no_engine" = 1 ]; then
     [ -z "$packages$program_packages" ] ||
-      say "what was installed for it besides stays; to remove it too: apt-get purge $packages$program_packages"
+      say "packages that were installed for Trellis are kept; to remove them too, run: apt-get purge $packages$program_packages"
   else
     if [ -n "$program_packages" ]; then undo_programs; fi
     if [ -n "$packages" ]; then
-      say "removing the engine that was installed for it: $packages"
+      say "removing the container engine that was installed for Trellis: $packages"
       remove_engine "$packages"
     fi
   fi
   rm -rf "$prefix"
-  say 'removed'
+  say 'removed Trellis'
 }
 
 case ${1-} in

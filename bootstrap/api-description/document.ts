@@ -118,7 +118,8 @@ function describe(
     responses: {
       ...(input === undefined ? {} : { 101: upgraded(input) }),
       200: {
-        description: operation.isStream === true ? 'begun' : 'done',
+        description:
+          operation.isStream === true ? 'The stream has started.' : 'The operation succeeded.',
         content: { ...content, 'application/x-ndjson': { schema: lines } },
       },
       ...refused(operation),

@@ -48,7 +48,7 @@ const headers: Readonly<Record<number, Schema>> = {
   429: {
     'retry-after': {
       schema: { type: 'integer' },
-      description: 'Seconds.',
+      description: 'The number of seconds to wait before retrying.',
     },
   },
 };

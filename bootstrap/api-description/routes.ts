@@ -209,7 +209,7 @@ function join(
       security: [],
       requestBody: { required: true, content: { 'application/json': { schema: body } } },
       responses: {
-        200: json('done', answer),
+        200: json('The request succeeded.', answer),
         ...refusedWith(400, 403, 409, 413, 415, 429, 500, 503, 507),
       },
     },

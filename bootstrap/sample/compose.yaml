@@ -1,9 +1,9 @@
-# The README's tour: a page that asks a store how many visitors there were. `docker compose` runs this file as well.
+# Sample for the README: a web page that gets a visitor count from a second service. It also runs with `docker compose`.
 services:
   site:
     image: demo/site:1
     command: httpd -f -vv -p 80 -h /www
-    init: true # as process 1, httpd would ignore SIGTERM and be killed after 10 s
+    init: true # as PID 1, httpd would ignore SIGTERM and be killed after 10 s
     ports: ['8080:80']
     environment: { GREETING: Hello }
     volumes: ['./site:/www:ro']

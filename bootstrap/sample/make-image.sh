@@ -1,13 +1,13 @@
 #!/bin/sh
-# Makes the sample image of the README's tour in the local engine, from busybox alone: no registry, no download.
+# Builds the README's sample image in the local Docker engine from busybox alone, without a registry.
 #
-#   make-image.sh NAME[:TAG] [TEXT]      the page says TEXT
+#   make-image.sh NAME[:TAG] [TEXT]      TEXT is the content of the web page
 set -eu
 
 name=${1:?usage: make-image.sh NAME[:TAG] [TEXT]}
 text=${2:-Hello from Trellis}
 
-# The image holds this one program, so it must need no shared libraries; Debian has it in a package of its own.
+# The image contains only busybox, so it must be statically linked. Debian provides that as busybox-static.
 find_busybox() { busybox=$(command -v busybox) && ! ldd "$busybox" >/dev/null 2>&1; }
 install_busybox() { DEBIAN_FRONTEND=noninteractive apt-get -qq install -y busybox-static >/dev/null </dev/null; }
 
@@ -16,7 +16,7 @@ if ! find_busybox && [ "$(id -u)" = 0 ] && command -v apt-get >/dev/null; then
   install_busybox 2>/dev/null || { apt-get -qq update && install_busybox; }
 fi
 find_busybox || {
-  echo 'make-image.sh: a busybox without shared libraries is missing; install it with: apt-get install busybox-static' >&2
+  echo 'make-image.sh: a statically linked busybox is required; install it with: apt-get install busybox-static' >&2
   exit 1
 }
 rootfs=$(mktemp -d)
@@ -28,9 +28,9 @@ for applet in sh httpd cat echo hostname ls ps sleep wget env kill nslookup; do
   ln -s busybox "$rootfs/bin/$applet"
 done
 printf '%s\n' "$text" >"$rootfs/www/index.html"
-# As process 1, httpd would ignore SIGTERM and be killed after 10 s, so a shell handles the signal.
+# As PID 1, httpd would ignore SIGTERM and be killed after 10 s, so a shell handles the signal.
 printf '%s\n' '#!/bin/sh' 'trap "exit 0" TERM INT' 'httpd -f -p 80 -h /www &' 'wait $!' >"$rootfs/bin/serve"
 chmod 755 "$rootfs/bin/serve"
-# Fixed times and owners: the same text gives the same layer.
+# Use fixed timestamps and owners, so that the same text always produces the same layer.
 tar -C "$rootfs" --sort=name --mtime=@0 --owner=0 --group=0 --numeric-owner -c . |
   docker import --change 'CMD ["/bin/serve"]' - "$name"

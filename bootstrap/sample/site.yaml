@@ -1,4 +1,4 @@
-# For `trellis apply -f`: one page, served on every host that has the role `web`.
+# Sample for `trellis apply -f`: a web page served on every host that has the role `web`.
 apiVersion: trellis/v1
 roles:
   web: {}
