@@ -1,4 +1,4 @@
-/** The directory of a Compose file: what is there, and what of it travels to the hosts. */
+/** Reads files from the directory of a Compose file, and packs those that must be distributed to hosts. */
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync, realpathSync, statSync } from 'node:fs';
@@ -11,13 +11,13 @@ import type { ProjectSalt } from './salt.ts';
 import { sendBlob } from './send-blob.ts';
 import { tarOf } from './tar.ts';
 
-/** Of all that travels. */
+/** The maximum total size of all distributed files. */
 const packedBytesMax = 16 << 20;
 
 interface Beside extends ProjectFiles {
-  /** From now on files are named as the project has them. */
+  /** Switches to the project's existing salt, so that unchanged files keep their hashes. */
   follow(project: ProjectSalt | null): void;
-  /** Packed files that this text names go into the cluster. */
+  /** Uploads the packed files that this desired-state text refers to. */
   send(run: Run, text: string): Promise<void>;
 }
 
@@ -52,7 +52,7 @@ export function besideFile(directory: string): Beside {
         return readFileSync(at(name), 'utf8');
       } catch (error) {
         const { code = '' } = error as NodeJS.ErrnoException;
-        // A directory called .env has another purpose.
+        // A directory named .env is not an env file, so treat it as missing.
         if (['ENOENT', 'ENOTDIR', 'EISDIR'].includes(code)) return null;
         throw new ClusterError('INVALID', { reason: `cannot read ${name}: ${reasonOf(error)}` });
       }
@@ -88,7 +88,7 @@ function kindOf(file: string): ReturnType<ProjectFiles['kind']> {
     if (!found.isDirectory()) return 'other';
     return readdirSync(file).length === 0 ? 'empty directory' : 'directory';
   } catch {
-    // Something that this user may not look into.
+    // The current user is not allowed to inspect this path.
     return 'other';
   }
 }
@@ -98,7 +98,7 @@ const tooLarge: PackRefusal = {
   isTooLarge: true,
 };
 
-/** One file with an owner or a mode that it has not here. */
+/** Packs one file with an overridden owner or mode. */
 function withRights(file: string, rights: Rights): Uint8Array | PackRefusal {
   try {
     const { mode, uid, gid } = statSync(file);
@@ -110,8 +110,8 @@ function withRights(file: string, rights: Rights): Uint8Array | PackRefusal {
 }
 
 /**
- * One entry called `content`, with modes and owners. Without times, so that the same files have one name wherever and whenever
- * they are packed.
+ * Packs a file or directory as a tar entry named `content`, with modes and owners. Timestamps are omitted so that
+ * identical files always have the same hash.
  */
 function archiveOf(file: string, bytesMax: number): Buffer | PackRefusal {
   const real = realpathSync(file);

@@ -1,4 +1,4 @@
-/** Where the directories and files are that lie beside a Compose file and that containers write to. */
+/** Tells users where containers' writes end up for bind mounts next to a Compose file. */
 import { projectsDir } from '../../crdt/compose/project-name.ts';
 import type { ProjectFiles } from '../../crdt/compose/project-files.ts';
 import { singleFiles, writtenFiles } from '../../crdt/compose/written-files.ts';
@@ -9,14 +9,16 @@ interface Desired {
   readonly services?: Readonly<Record<string, Readonly<Record<string, unknown>>>>;
 }
 
-/** In the text of a project: a directory that lies beside the file, where containers may write into it. */
+/** Appears in a project's JSON if it mounts a writable directory from the project directory. */
 export const partBeside = '"files/';
 
 export function hasBeside(text: string): boolean {
   return text.includes(partBeside) || text.includes(`"${singleFiles}/`);
 }
 
-/** Said once: whoever knows Compose looks for them beside the file. */
+/**
+ * Returns a note for each newly added writable mount, because Compose users expect to find the data next to the file.
+ */
 export function besideNotes(
   { name, files: beside }: { readonly name: string; readonly files: Pick<ProjectFiles, 'kind'> },
   desired: Desired,
@@ -46,7 +48,10 @@ export function besideNotes(
   ];
 }
 
-/** './backups' for 'files/backups'. The directory of the Compose file has no name of its own there, and is called `here`. */
+/**
+ * Converts a storage part back to its local path: 'files/backups' becomes './backups'. The project directory itself is
+ * stored as `here`.
+ */
 export function besideOf(part: string, files: Pick<ProjectFiles, 'kind'>): string {
   if (part === 'files/here' && files.kind('./here') === 'missing') return '.';
   const path = part.replace(/^[^/]+\//, '').replaceAll('@up', '..');

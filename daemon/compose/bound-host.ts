@@ -1,8 +1,8 @@
-/** A project that uses directories or devices of one host stays there. */
+/** Pins a project to a host if it uses that host's directories or devices. */
 import { ClusterError } from '../errors.ts';
 import type { ProjectGround } from '../operations/projects/project-answers.ts';
 
-/** As many as hosts are asked for. */
+/** The maximum number of paths that hosts are asked to check. */
 const partsMax = 64;
 
 interface Desired {
@@ -12,29 +12,32 @@ interface Desired {
 
 interface Bound {
   readonly name: string;
-  /** Directories and devices of the host that the project uses: '/mnt/photos'. */
+  /** The host directories and devices that the project uses, such as '/mnt/photos'. */
   readonly parts: readonly string[];
-  /** Null: one is made, and every host has it. */
+  /** The project's role, or null if a new role will be created for all hosts. */
   readonly role: string | null;
-  /** As somebody says; null: nobody does. */
+  /** The host that the user requested, or null. */
   readonly said: string | null;
-  /** The project as it was applied last. */
+  /** The project as it was last applied. */
   readonly applied: Desired;
-  /** Directories among them that are not on this host. */
+  /** The directories in `parts` that do not exist on this host. */
   readonly missing: readonly string[];
 }
 
 interface BoundHost {
   readonly host: string;
   readonly notes: readonly string[];
-  /** Directories that whoever applies makes on this host, as an engine would. */
+  /** The directories that `apply` should create on this host, as Docker would. */
   readonly toMake: readonly string[];
 }
 
 type Ground = Pick<ProjectGround, 'hosts'> & Partial<Pick<ProjectGround, 'project'>>;
 type Host = ProjectGround['hosts'][number];
 
-/** Directories and devices that hosts have to be asked for before the project is bound to one; none where there is no doubt. */
+/**
+ * Lists the directories and devices that hosts must be asked about before pinning the project. Empty if the choice of
+ * host is clear.
+ */
 export function partsInDoubt(
   { hosts }: Ground,
   { name, parts, said, applied, missing }: Omit<Bound, 'role'>,
@@ -47,7 +50,10 @@ export function partsInDoubt(
   return parts.filter((part) => part.startsWith('/')).slice(0, partsMax);
 }
 
-/** Null: it may be on any host. Throws where its host may not run it, or has not what it uses. */
+/**
+ * Chooses the host to pin a project to, or returns null if it can run anywhere. Throws if that host lacks the role or
+ * the paths that the project uses.
+ */
 export function hostOf(ground: Ground, bound: Bound): BoundHost | null {
   const { name, parts, role, said, applied, missing } = bound;
   const { hosts } = ground;
@@ -74,7 +80,7 @@ export function hostOf(ground: Ground, bound: Bound): BoundHost | null {
   if (found?.isSelf !== true)
     return { host, notes: [...stays, ...lackNotes(hosts, found, { name, role })], toMake: [] };
   if (missing.length === 0) return { host, notes: stays, toMake: [] };
-  // A directory that an earlier apply used may be on a disk that is not mounted, and is not made anew.
+  // Do not recreate a directory that an earlier apply used, because its disk may just be unmounted.
   const known = pathsIn(applied);
   const gone = missing.filter((path) => known.has(path));
   const toMake = missing.filter((path) => !known.has(path));
@@ -91,10 +97,10 @@ export function hostOf(ground: Ground, bound: Bound): BoundHost | null {
   };
 }
 
-/** Says how to declare the bind mounts among `parts` so that they no longer pin the project. */
+/** Explains how to declare the bind mounts in `parts` so that they no longer pin the project. */
 export function unpinNotes({ name, parts }: Pick<Bound, 'name' | 'parts'>): readonly string[] {
   const paths = parts.filter(isDirectory);
-  // A device pins the project whatever is declared.
+  // A device pins the project regardless of any declaration.
   if (paths.length === 0 || paths.length < parts.length) return [];
   const declared = paths.map((path) => `${path}: shared`).join(', ');
   return [
@@ -106,7 +112,10 @@ function isDirectory(part: string): boolean {
   return /^\/(?!dev\/)/.test(part);
 }
 
-/** The host to which it is bound, where that lacks what it uses, and where it runs has all of it. Null: it is where it belongs. */
+/**
+ * Returns the pinned host if it lacks paths that the project uses while the project's current host has all of them.
+ * Otherwise returns null.
+ */
 function strandedOn({ hosts, project }: Ground, pinned: string | undefined): Host | null {
   const bound = hosts.find(({ name }) => name === pinned);
   const home = hosts.find(({ name }) => name === project?.runsOn);
@@ -114,7 +123,10 @@ function strandedOn({ hosts, project }: Ground, pinned: string | undefined): Hos
   return home.lacks?.length === 0 ? bound : null;
 }
 
-/** Of a project that is there. It would go on where it is, and be made ready for ever on a host that cannot run it. */
+/**
+ * Rejects moving an existing project to a host that is offline or lacks its paths. The project would keep running where
+ * it is and wait forever for the new host.
+ */
 function refuseMove(
   host: Host,
   { name, used, home = 'its host' }: { name: string; used: string; home?: string | undefined },
@@ -128,7 +140,7 @@ function refuseMove(
   throw new ClusterError('CONFLICT', { reason, todo });
 }
 
-/** Of another host than the one where somebody applies. */
+/** Returns a note if the chosen host, which is not the local one, lacks paths that the project uses. */
 function lackNotes(
   hosts: readonly Host[],
   host: Host | undefined,
@@ -144,7 +156,7 @@ function lackNotes(
   return [`${host.name} has no ${lackedBy(host)}, and ${name} waits for it there${way}`];
 }
 
-/** '': it has all, or does not say. */
+/** Lists the paths that a host lacks. Returns '' if it has all of them or did not report. */
 function lackedBy({ lacks = [] }: Host): string {
   return lacks.join(' and ');
 }
@@ -154,7 +166,10 @@ function pathsIn({ services = {} }: Desired): ReadonlySet<string> {
   return new Set(texts.map((text) => String(text).split(':')[0] ?? ''));
 }
 
-/** `text`: a project as desired state, in JSON. Data without a lease never leaves its host anyway. */
+/**
+ * Pins a project's storage to a host in its desired-state JSON. Storage without a lease never moves, so it is left
+ * unchanged.
+ */
 export function onHost(text: string, name: string, host: string): string {
   const desired = JSON.parse(text) as Desired;
   const storage = desired.storage?.[name];

@@ -1,4 +1,4 @@
-/** The engine's own command, which builds images of a Compose project here, with the output that people know. */
+/** Builds the images of a Compose project locally by running `docker build`, with its familiar output. */
 import { spawn, spawnSync } from 'node:child_process';
 import type { ImageBuild } from '../../crdt/compose/image-build.ts';
 import type { Run } from '../cli/spec.ts';
@@ -6,19 +6,21 @@ import type { Terminal } from '../cli/terminal.ts';
 import { ClusterError, reasonOf } from '../errors.ts';
 
 export interface BuildPlace {
-  /** Directory of the Compose file: paths count from there. */
+  /** The directory of the Compose file, which relative paths are resolved against. */
   readonly directory: string;
-  /** Of the engine that the daemon uses. */
+  /** The endpoint of the container engine that the daemon uses. */
   readonly endpoint: string;
 }
 
-/** Of the output of a build that fails. */
+/** How many of the last output lines are kept for a failed build. */
 const lastLinesMax = 12;
 const lineCharsMax = 500;
-/** From this release on the command takes BuildKit by itself where that is installed; before, it has to be asked. */
+/**
+ * The first Docker version that uses BuildKit automatically if it is installed. Older versions need DOCKER_BUILDKIT=1.
+ */
 const ownChoiceSince = 23;
 
-/** Arguments of `docker`. */
+/** Returns the `docker` arguments for a build. */
 export function buildArguments(build: ImageBuild): readonly string[] {
   const { image, dockerfile, inline, flags, context } = build;
   const file = inline === undefined ? dockerfile : '-';
@@ -32,13 +34,16 @@ export function buildArguments(build: ImageBuild): readonly string[] {
   ];
 }
 
-/** Rejects TOOL_MISSING, and BUILD_FAILED, for programs with the last lines. */
+/**
+ * Builds one image. Rejects with TOOL_MISSING or BUILD_FAILED; with JSON output, the latter includes the last lines of
+ * the build.
+ */
 export async function buildImage(
   build: ImageBuild,
   place: BuildPlace,
   { terminal, options }: Pick<Run, 'terminal' | 'options'>,
 ): Promise<void> {
-  // A person sees the output as the command draws it; anybody else gets lines.
+  // On a terminal, Docker draws its own progress display. Otherwise its output is relayed line by line.
   const isDrawn = terminal.isOutTty && process.stderr.isTTY;
   const child = spawn('docker', buildArguments(build), {
     cwd: place.directory,
@@ -53,7 +58,7 @@ export async function buildImage(
     if (last.length > lastLinesMax) last.shift();
   };
   const ends = [child.stdout, child.stderr].map((stream) => eachLine(stream, say));
-  // The command may end before it has read everything: its exit code tells.
+  // The command may exit before reading all of its input. Its exit code reports the failure.
   child.stdin?.on('error', () => undefined);
   child.stdin?.end(build.inline ?? '');
   const code = await new Promise<number | null>((resolve, reject) => {
@@ -72,9 +77,9 @@ function environment(
     ...own,
     DOCKER_HOST: endpoint,
     ...(own['DOCKER_BUILDKIT'] === undefined && needsAsking(own) ? { DOCKER_BUILDKIT: '1' } : {}),
-    // Another builder would keep the image to itself.
+    // A custom builder would not load the image into the container engine.
     BUILDX_BUILDER: undefined,
-    // Attestations hold the time of the build: with them no image would ever be the same as the one before.
+    // Attestations include the build time, which would make every rebuilt image different.
     BUILDX_NO_DEFAULT_ATTESTATIONS: '1',
     DOCKER_CLI_HINTS: 'false',
   };
@@ -102,7 +107,7 @@ async function eachLine(
   if (rest !== '') say(asDrawn(rest));
 }
 
-/** A counter writes over itself: what stands there in the end. */
+/** Returns the final state of a progress line that overwrites itself with carriage returns. */
 function asDrawn(line: string): string {
   return line.replace(/\r+$/, '').replace(/^.*\r/, '');
 }
@@ -139,7 +144,7 @@ function failed(
     service,
     reason,
     todo,
-    // A person has them right above.
+    // Omit the output if the user has just seen it in the terminal.
     ...(isSeen ? {} : { output: last }),
   });
 }

@@ -1,4 +1,7 @@
-/** A project, or other services, as a Compose file, made of an export in our own format: by the daemon, and by the page for its editor. */
+/**
+ * Converts a Trellis export of a project or other services to a Compose file. It is used by the daemon and by the web
+ * UI's editor.
+ */
 import { objectsIn } from '../../crdt/compose/export/objects.ts';
 import type { FileObjects } from '../../crdt/compose/export/objects.ts';
 import { composeText } from '../../crdt/compose/export/project.ts';
@@ -22,13 +25,16 @@ export async function composeExport(
   return composeText(await exportedOf(cluster, of));
 }
 
-/** Null: it is no project of a Compose file. */
+/** Exports a project as a Compose file, or returns null if it is not a Compose project. */
 export async function projectText(cluster: Cluster, name: string): Promise<string | null> {
   const exported = await exportedOf(cluster, { source: name });
   return exported.storage === undefined ? null : composeText(exported);
 }
 
-/** Throws NOT_FOUND where there is nothing of that source, and USAGE where a project has to be chosen. */
+/**
+ * Collects the services to export. Throws NOT_FOUND if the source has none, or USAGE if there are several projects to
+ * choose from.
+ */
 async function exportedOf(
   cluster: Cluster,
   { env, source }: { readonly env?: unknown; readonly source?: unknown },
@@ -54,7 +60,7 @@ async function exportedOf(
   return { project: storage?.name ?? projectOf(name), services, storage };
 }
 
-/** Storage that a Compose file has made. */
+/** Lists the Compose projects, identified by the storage that they created. */
 function projectsIn({ services, storage }: FileObjects): readonly string[] {
   return storage
     .filter(({ name, path }) => path === `${projectsDir}/${name}`)
@@ -62,14 +68,14 @@ function projectsIn({ services, storage }: FileObjects): readonly string[] {
     .filter((name) => services.some((service) => service.name.startsWith(`${name}-`)));
 }
 
-/** Null: there are none, and all services are meant. */
+/** Returns the only project, or null if there is none, which means that all services are exported. */
 function onlyOf([first, ...others]: readonly string[]): string | null {
   if (others.length === 0) return first ?? null;
   const reason = `there are several projects; choose one with --source: ${[first, ...others].join(', ')}`;
   throw new ClusterError('USAGE', { reason, command: 'export' });
 }
 
-/** 'site' for '/etc/site.yaml'. */
+/** Derives a project name from a source path: '/etc/site.yaml' becomes 'site'. */
 function projectOf(source: string | null): string {
   const file =
     source

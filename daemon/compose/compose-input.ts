@@ -1,4 +1,4 @@
-/** A Compose file that the command line brings, with the directory that it lies in and the variables of the caller. */
+/** Reads a Compose file for the CLI, using its directory and the caller's environment variables. */
 import { mkdirSync } from 'node:fs';
 import type { Variables } from '../../crdt/compose/variables.ts';
 import type { DesiredInput, ProjectImages } from './file-input.ts';
@@ -36,7 +36,7 @@ export async function composeInput(run: Run, file: ComposeFile): Promise<Desired
   };
 }
 
-/** Throws INVALID with the command that does it. */
+/** Creates a mounted directory. On failure, throws INVALID with a command that creates it. */
 function makeDirectory(directory: string): void {
   try {
     mkdirSync(directory, { recursive: true });

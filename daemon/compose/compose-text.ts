@@ -1,4 +1,4 @@
-/** A Compose file has services, or includes others that do, and does not say that it is one of ours. */
+/** Whether text looks like a Compose file: it has `services` or `include`, and no `apiVersion`. */
 export function isComposeText(text: string): boolean {
   return (
     /^\s*\{?\s*["']?(services|include)["']?\s*:/m.test(text) &&

@@ -1,40 +1,40 @@
-/** A file as it goes to the daemon, and all that is known of the Compose project that it was made from. */
+/** Types for a file that is ready to send to the daemon, and for details of the Compose project that it came from. */
 import type { ComposeProject } from '../../crdt/compose/read.ts';
 import type { Params } from '../cli/client.ts';
 
 export interface DesiredInput {
-  /** With `file` replaced by `text`, `fileName` and `source`. */
+  /** The command's parameters, with `file` replaced by `text`, `fileName` and `source`. */
   readonly params: Params;
-  /** Notes for people that only this command can know. */
+  /** Notes for the user that only the client can produce. */
   readonly notes: readonly string[];
-  /** Of a Compose file. */
+  /** Details of the Compose project. Omitted for other files. */
   readonly project?: ProjectInput;
-  /** Brings files that travel with it into the cluster; before anything refers to them. */
+  /** Uploads the files that are distributed with the project. Call it before applying anything that refers to them. */
   readonly send: () => Promise<void>;
-  /** Of a Compose file: what becomes of its images before it is applied. */
+  /** For a Compose file, the images to build or resolve before applying it. */
   readonly images?: ProjectImages;
-  /** Of a Compose file: directories of this host that it mounts and that are not there. */
+  /** For a Compose file, the mounted directories to create on this host. */
   readonly directories?: readonly string[];
-  /** Of a Compose file: an error about the text that was made from it, said of its own lines. */
+  /** For a Compose file, maps an error in the generated text back to the file's own lines. */
   readonly inFile?: (error: unknown) => unknown;
 }
 
 export type ProjectImages = ComposeProject['images'] & {
-  /** Where they are built from. */
+  /** The name of the Compose file that declares the builds. */
   readonly fileName: string;
   readonly directory: string;
 };
 
 export interface ProjectInput {
-  /** Null: the file came through a pipe, and from anywhere. */
+  /** The project directory, or null if the file was read from a pipe. */
   readonly directory: string | null;
   readonly services: readonly string[];
-  /** The project seems to be another one of the same name, which lies elsewhere. */
+  /** Whether a different project with the same name seems to have been applied from another directory. */
   readonly isOthers: boolean;
-  /** Project as which the file was applied before its directory got another name. */
+  /** The project that this file was applied as before its directory was renamed. */
   readonly formerly?: { readonly name: string; readonly directory: string };
-  /** From where else it was applied last, for people. */
+  /** A warning if the project was last applied from somewhere else. */
   readonly warning?: string;
-  /** Profiles whose services are run too. Absent: those that the project is known to have. */
+  /** The profiles to enable. Defaults to those that the project already has. */
   readonly profiles?: readonly string[];
 }

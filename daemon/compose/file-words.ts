@@ -1,4 +1,4 @@
-/** Errors and notes on a Compose file and those around it, with its places. */
+/** Formats errors and warnings for a Compose file and related files, with line numbers. */
 import { arePortsTaken } from '../../crdt/addresses/cluster-ports.ts';
 import type { ComposeWarning } from '../../crdt/compose/warnings.ts';
 import type { FileError } from '../../crdt/file/file-tree.ts';
@@ -6,11 +6,11 @@ import { ClusterError } from '../errors.ts';
 
 interface Named {
   readonly fileName: string;
-  /** '': nobody can say. */
+  /** The file's directory, or '' if it is unknown. */
   readonly directory: string;
 }
 
-/** Somebody who brings a file wants to know all at once what it takes. */
+/** Combines all errors of a file into one, so that the user can fix them in one pass. */
 export function fileError(
   file: string,
   errors: readonly FileError[],
@@ -31,7 +31,7 @@ function lineOf(
   return `${line === 0 ? '' : place}${message}`;
 }
 
-/** A field that is empty for want of a variable is often the fault of the file. */
+/** Lists unset variables along with a file's errors, because an empty value is often their cause. */
 export function unsetLines(
   file: Named,
   unset: readonly ComposeWarning[],
@@ -53,7 +53,7 @@ export function warningNotes(
   return warnings.map(({ file = fileName, line, message }) => `${file}, line ${line}: ${message}`);
 }
 
-/** With `--strict` nothing that is left out of a file passes. */
+/** Turns warnings into an error for `--strict`, so that no setting is ignored. */
 export function refuseWarnings(
   { fileName }: Pick<Named, 'fileName'>,
   warnings: readonly ComposeWarning[],

@@ -1,27 +1,33 @@
-/** Where a new project begins, and whether it stays there. */
+/** Chooses the first host of a new project, and determines whether the project can move later. */
 import { ClusterError } from '../errors.ts';
 import type { ProjectGround } from '../operations/projects/project-answers.ts';
 
 type Ground = Pick<ProjectGround, 'hosts'>;
 
 interface Beginning {
-  /** Null: one is made, and every host has it. */
+  /** The project's role, or null if a new role will be created for all hosts. */
   readonly role: string | null;
-  /** Ports that it needs on its host alone: '8123/tcp'; and images in the network of the host, see `imageClaim`. */
+  /**
+   * The host resources that the project needs exclusively: ports such as '8123/tcp', and host-network images (see
+   * `imageClaim`).
+   */
   readonly ports: readonly string[];
-  /** The project uses something of the host where it is brought. */
+  /** Whether the project uses paths or devices of the host where it is applied. */
   readonly isBound: boolean;
 }
 
 interface Found {
-  /** Null: the cluster decides, for example because a host is off that may have files of it. */
+  /**
+   * The chosen host, or null to let the planner decide, for example because an offline host may have the project's
+   * files.
+   */
   readonly host: string | null;
   readonly notes: readonly string[];
 }
 
 /**
- * A new project begins where somebody brings it, if it may be there and its ports are free. Where data of an earlier one of that name is
- * left, it begins with that, and of several a person says which.
+ * Chooses the local host if it is eligible and the project's ports are free. A host with data from an earlier project
+ * of the same name takes priority; if there are several, the user must choose.
  */
 export function firstHost({ hosts }: Ground, { role, ports, isBound }: Beginning): Found {
   const able = hosts.filter(({ roles }) => role === null || roles.includes(role));
@@ -38,7 +44,8 @@ export function firstHost({ hosts }: Ground, { role, ports, isBound }: Beginning
   const voter = able.find(
     ({ isSoleVoter, leaseFault }) => isSoleVoter === true && leaseFault === null,
   );
-  // On this host it would need both hosts. The planner prefers the voter, and knows whether the project fits there.
+  // On the non-voting host, the project would depend on both hosts. Let the planner decide: it prefers the voter and
+  // knows whether the project fits there.
   if (voter !== undefined && voter !== self && !isBound) return { host: null, notes: [] };
   const takenOn = ({ ports: taken = [] }: Ground['hosts'][number]): string | undefined =>
     ports.find((port) => taken.includes(port));
@@ -52,7 +59,7 @@ export function firstHost({ hosts }: Ground, { role, ports, isBound }: Beginning
   return { host: other.name, notes: [`it begins on ${other.name}: ${why}`] };
 }
 
-/** Null: it moves with its data when its host dies. */
+/** Explains why a project cannot fail over, or returns null if it can move with its data. */
 export function whyItStays({ hosts }: Ground, role: string | null): string | null {
   const able = hosts.filter(({ roles }) => role === null || roles.includes(role));
   const [first] = able;

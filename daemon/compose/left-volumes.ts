@@ -1,6 +1,6 @@
 /**
- * Files that Docker Compose has left in volumes of this host's engine. A project begins with what its storage has, so that its
- * programs would find nothing: a database would be made anew beside the old one.
+ * Detects data that Docker Compose left in this host's Docker volumes. A new project uses its own storage, so its
+ * containers would not see that data, and a database would be initialized again from scratch.
  */
 import { plainName, projectsDir } from '../../crdt/compose/project-name.ts';
 import type { ComposeVolume } from '../../crdt/compose/read.ts';
@@ -10,20 +10,23 @@ import type { ProjectGround } from '../operations/projects/project-answers.ts';
 
 export interface NewProject {
   readonly name: string;
-  /** Volumes that its services mount. */
+  /** The volumes that the project's services mount. */
   readonly volumes: readonly ComposeVolume[];
-  /** Null: one is made, and every host has it. */
+  /** The project's role, or null if a new role will be created for all hosts. */
   readonly role: string | null;
-  /** On which it begins; null: nobody knows yet. */
+  /** The host that the project starts on, or null if it is not known yet. */
   readonly host: string | null;
 }
 
-/** Null: there are none, or the storage has files in their place. */
+/**
+ * Returns an error if existing Docker volumes would be left behind, or null if there are none or the storage already
+ * has their data.
+ */
 export function refusalOfLeft(ground: ProjectGround, project: NewProject): ClusterError | null {
   const { hosts, volumes = [], begun = [] } = ground;
   const self = hosts.find(({ isSelf }) => isSelf);
   const first = hosts.find(({ name }) => name === project.host);
-  // Files that a project of this name has written elsewhere are newer.
+  // Files that a project with this name wrote on another host are newer than the local volumes.
   if (self === undefined || (first?.isSelf === false && first.hasFiles)) return null;
   const left = project.volumes
     .filter(({ part }) => !begun.includes(part.replace('volumes/', '')))
@@ -41,7 +44,7 @@ export function refusalOfLeft(ground: ProjectGround, project: NewProject): Clust
 
 type Found = NonNullable<ProjectGround['volumes']>[number];
 
-/** Would Docker Compose mount it for that volume of the file? */
+/** Whether Docker Compose would mount this Docker volume for a volume in the file. */
 function isOf(found: Found, { name, engineName }: ComposeVolume, project: string): boolean {
   if (engineName !== null) return found.name === engineName;
   if (found.volume === name && plainName(found.project ?? '') === project) return true;

@@ -1,4 +1,4 @@
-/** Variables of a Compose file that somebody has lost since the project was last applied: nothing is changed without them. */
+/** Refuses to apply a Compose file if variables that had values at the last apply are no longer set. */
 import type { ComposeProject, readCompose } from '../../crdt/compose/read.ts';
 import type { ProjectFiles } from '../../crdt/compose/project-files.ts';
 import type { Variables } from '../../crdt/compose/variables.ts';
@@ -15,7 +15,7 @@ export function mayMiss({ unset, unpassed }: Omit<Unset, 'name'>): boolean {
   return unset.length + unpassed.length > 0;
 }
 
-/** Throws CONFLICT with all of them. */
+/** Throws CONFLICT with the names of all variables that have lost their value. */
 export async function refuseLost(
   made: Unset,
   { services }: { readonly services?: object },

@@ -1,6 +1,6 @@
 /**
- * Images that a Compose project builds. They are made before anything is written, by the engine of the host where somebody applies, and
- * `apply` puts them into the cluster. What is not built because it is there already, or can be fetched, is left as it is.
+ * Builds a Compose project's images with the local container engine before anything is written; `apply` then uploads
+ * them to the cluster. Fallback builds are skipped if the image already exists or can be pulled.
  */
 import { accessSync, constants, statSync } from 'node:fs';
 import path from 'node:path';
@@ -14,7 +14,10 @@ import type { ProjectImages } from './file-input.ts';
 import { buildImage } from './build-command.ts';
 import { placeOf } from './told-builds.ts';
 
-/** Returns the images that were made. Rejects as `buildImage`, and with what keeps this user or this host from building. */
+/**
+ * Builds the required images and returns their names. Rejects like `buildImage`, or if this user or host cannot build
+ * images.
+ */
 export async function makeImages(
   run: Run,
   { builds, fileName, directory }: Omit<ProjectImages, 'looks'>,
@@ -47,7 +50,7 @@ export async function makeImages(
   return [...new Set(wanted.map(({ image }) => image))];
 }
 
-/** Throws FILE_INVALID, with all lines at once, where there is nothing to build from. */
+/** Throws FILE_INVALID, listing every build whose context or Dockerfile is missing. */
 export function refuseMissing({ builds, fileName, directory }: Omit<ProjectImages, 'looks'>): void {
   const faults = builds.flatMap((build) => {
     const missing = missingOf(build, directory);
@@ -59,7 +62,7 @@ export function refuseMissing({ builds, fileName, directory }: Omit<ProjectImage
   throw new ClusterError('FILE_INVALID', { file: fileName, reason: faults.join('\n  ') });
 }
 
-/** Null: all is there, or the engine's command looks for it elsewhere. */
+/** Describes what a build is missing. Returns null if nothing is missing or the context is remote. */
 function missingOf({ context, dockerfile, inline }: ImageBuild, directory: string): string | null {
   if (isRemoteContext(context)) return null;
   const at = path.resolve(directory, context);
@@ -76,14 +79,14 @@ function isFile(name: string): boolean {
   return statSync(name, { throwIfNoEntry: false })?.isFile() === true;
 }
 
-/** Daemon and engine may belong to root, and the command to somebody else. */
+/** Checks that the current user can access the Docker socket. The daemon may run as root while the CLI does not. */
 function refuseStranger(endpoint: string): void {
   if (!endpoint.startsWith('unix://')) return;
   const socket = endpoint.slice('unix://'.length);
   try {
     accessSync(socket, constants.W_OK);
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'EACCES') return; // The command says what is wrong.
+    if ((error as NodeJS.ErrnoException).code !== 'EACCES') return; // For other errors, `docker build` reports the cause itself.
     throw new ClusterError(
       'CONFLICT',
       {

@@ -1,6 +1,6 @@
 /**
- * Files of this machine that go to the daemon: those that a desired-state file names by `{ from: FILE }`, and that of `trellis file put`.
- * Only commands that have such files load this.
+ * Prepares local files for upload to the daemon: those that a desired-state file references with `{ from: FILE }`, and
+ * the file of `trellis file put`. Only commands that need it load this module.
  */
 import { createHash } from 'node:crypto';
 import { readFileSync, realpathSync, statSync } from 'node:fs';
@@ -16,20 +16,20 @@ import { ClusterError } from '../errors.ts';
 import { sendBlob } from './send-blob.ts';
 
 export const namedBytesMax = 32 << 20;
-/** Of all that one desired-state file names. */
+/** The maximum total size of the files that one desired-state file references. */
 const allBytesMax = 256 << 20;
 
 export interface Packed {
-  /** As the daemon takes it. */
+  /** The contents in the form that the daemon accepts. */
   readonly body: { readonly text: string } | { readonly blob: string };
-  /** For people: how it differs from the bytes on disk, or why it is taken for no text. Null: there is nothing to say. */
+  /** A note for the user if the contents were normalized and differ from the bytes on disk, or null. */
   readonly note: string | null;
-  /** Why it is no text; null: it is one. */
+  /** Why the file is not valid text, or null if it is. */
   readonly fault: string | null;
   send(run: Run): Promise<void>;
 }
 
-/** Text is kept as UTF-8 with line feeds, however an editor has saved it, unless `isExact`. */
+/** Prepares a file for upload. Text is normalized to UTF-8 with LF line endings unless `isExact` is set. */
 export function packed(given: Uint8Array, isExact: boolean): Packed {
   const decoded = decodeFile(given);
   const text = 'text' in decoded ? decoded.text.replaceAll('\r\n', '\n') : null;
@@ -47,7 +47,7 @@ export function packed(given: Uint8Array, isExact: boolean): Packed {
   return { body: { blob }, note, fault, send: (run) => sendBlob(run, blob, bytes) };
 }
 
-/** Throws INVALID. */
+/** Reads a local file. Throws INVALID if it is unreadable, too large or not a regular file. */
 export function readNamed(file: string): Buffer {
   try {
     const found = statSync(file);
@@ -66,7 +66,10 @@ export interface NamedFiles {
   send(run: Run): Promise<void>;
 }
 
-/** Other faults of the text are left to the daemon. Throws FILE_INVALID. */
+/**
+ * Reads the files that a desired-state file references, and throws FILE_INVALID if one is unusable. The daemon reports
+ * all other errors in the text.
+ */
 export function namedFiles(file: {
   readonly text: string;
   readonly fileName: string;
@@ -107,7 +110,10 @@ export function namedFiles(file: {
   };
 }
 
-/** A desired-state file may come from anybody, and root applies it: it gets nothing from outside its own directory, also not by a link. */
+/**
+ * Reads a referenced file only if it is inside the desired-state file's directory, even after resolving links. The file
+ * may be untrusted and is often applied by root.
+ */
 function readBelow(directory: string, from: string, refuse: (words: string) => never): Buffer {
   const isBelow = (file: string, top: string): boolean =>
     path.relative(top, file).split(path.sep)[0] !== '..';

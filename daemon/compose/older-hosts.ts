@@ -1,6 +1,6 @@
 /**
- * Limits, files that can be written and settings of updates, which hosts of an earlier release do not know. A file that had them was applied without them
- * then, and still is until the level of its environment says that all hosts know them.
+ * Removes settings that hosts on older releases do not support: some limits, writable files and update policies. Those
+ * releases ignored them, so they stay ignored until the environment's feature level is raised.
  */
 import { containerSettings } from '../../crdt/containers/container-settings.ts';
 import { writtenFiles } from '../../crdt/compose/written-files.ts';
@@ -21,7 +21,10 @@ interface Desired {
   readonly services?: Readonly<Record<string, Readonly<Record<string, unknown>>>>;
 }
 
-/** `level`: of the environment; undefined: its host is of an earlier release. */
+/**
+ * Removes the settings above the environment's feature level. `level` is undefined if the daemon is from an older
+ * release.
+ */
 export function withoutNewLimits(
   text: string,
   level: number = firstLevel,

@@ -1,4 +1,7 @@
-/** Name of the project whose Compose file stands in this directory or above it, for hints: nothing else of the file is read. */
+/**
+ * Finds the name of the Compose project in the current directory or above, for use in hints. The rest of the file is
+ * ignored.
+ */
 import { existsSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { readVariables } from '../../crdt/compose/env-text.ts';
@@ -9,7 +12,7 @@ import { replaceVariables } from '../../crdt/compose/variables.ts';
 import { FileErrors, parseTree } from '../../crdt/file/file-tree.ts';
 import { composeFile } from '../cli/desired-input.ts';
 
-/** Null: none is here, or its name cannot be told. */
+/** Returns the project name, or null if there is no Compose file or its name cannot be determined. */
 export function projectHere(env: Readonly<Record<string, string | undefined>>): string | null {
   const file = composeFile();
   if (file === null) return null;
@@ -34,7 +37,7 @@ export function projectHere(env: Readonly<Record<string, string | undefined>>): 
     );
     return errors.count > 0 ? null : name;
   } catch {
-    // A hint is not worth an error of its own: something here may not be read by this user.
+    // The user may not be able to read these files, and a hint is not worth an error.
     return null;
   }
 }

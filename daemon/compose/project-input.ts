@@ -1,4 +1,4 @@
-/** Origin of a project: where its file lies, and whether that is where it was applied last. */
+/** Compares the location of a project's file with where the project was last applied from. */
 import { existsSync, realpathSync, statSync } from 'node:fs';
 import type { ComposeProject } from '../../crdt/compose/read.ts';
 import { imageWithoutTag } from '../../crdt/containers/image-name.ts';
@@ -23,7 +23,10 @@ export function projectInput(ground: ProjectGround, project: Made, here: Here): 
   };
 }
 
-/** Only a note where it is in doubt. Nothing: somebody has said the name, or nothing like it was applied from here. */
+/**
+ * Looks for an existing project that this directory was applied as under another name. An uncertain match only produces
+ * a warning, and an explicit project name skips the check.
+ */
 function formerProject(
   { others = [] }: ProjectGround,
   made: Made,
@@ -45,7 +48,10 @@ function formerProject(
   };
 }
 
-/** By the names that the file gives its services; an image that is built has the project's name in front, too. */
+/**
+ * Maps Compose service names to images, without tags and without the project prefix that services and built images
+ * have.
+ */
 function imagesIn({ name, text }: Made): ReadonlyMap<string, string> {
   const { services = {} } = JSON.parse(text) as { services?: Record<string, { image: string }> };
   const own = (one: string): string => one.replace(`${name}-`, '');
@@ -58,8 +64,8 @@ function imagesIn({ name, text }: Made): ReadonlyMap<string, string> {
 }
 
 /**
- * Many projects have a `db`, so the images count as well. 'most': of the services on both sides, since some may have been added or taken
- * out. 'whole': all of them, and more than one, which alone says little.
+ * Compares two projects by service name and image, since names such as `db` are common. 'whole' means that all services
+ * match and there are at least two; 'most' means that more than half match.
  */
 function likenessOf(
   now: ReadonlyMap<string, string>,
@@ -71,7 +77,10 @@ function likenessOf(
   return shared * 2 > larger ? 'most' : 'none';
 }
 
-/** The file would make a second project without data, while the first goes on running. Null: it is the first. */
+/**
+ * Returns an error if applying a renamed project would create an empty second project while the original keeps running,
+ * or else null.
+ */
 export function refusalOfRenamed(
   name: string,
   { formerly }: Pick<ProjectInput, 'formerly'>,
@@ -89,7 +98,7 @@ function likeWords({ name, directory }: Former): string {
     : `project ${name} was applied from this directory, with such services`;
 }
 
-/** Null: the same, as far as is known. */
+/** Returns where a project was last applied from if that seems to be a different location, or else null. */
 function otherOrigin(
   project: ProjectGround['project'],
   made: Made,
@@ -97,7 +106,8 @@ function otherOrigin(
 ): Origin | null {
   const { origin, images } = project ?? {};
   if (origin === undefined || directory === null) return null;
-  // A directory of that name may have been moved here, or be another one since the former is gone.
+  // If the old directory no longer exists, it was either moved here or this is an unrelated project. The services
+  // decide which.
   const isOther =
     images !== undefined &&
     isGone(origin.directory) &&
@@ -106,10 +116,10 @@ function otherOrigin(
   return origin.isSelf && isSameDirectory(origin.directory, directory) ? null : origin;
 }
 
-/** One that is gone has been moved here. */
+/** Whether two paths are the same directory. A directory that no longer exists is assumed to have been moved here. */
 function isSameDirectory(before: string, now: string): boolean {
   if (isGone(before)) return true;
-  // A directory that this user may not look into is another one.
+  // A directory that this user cannot access counts as a different one.
   return existsSync(before) && realpathSync(before) === realpathSync(now);
 }
 
@@ -117,7 +127,7 @@ function isGone(directory: string): boolean {
   try {
     return statSync(directory, { throwIfNoEntry: false }) === undefined;
   } catch {
-    // The directory is there, or may be: somebody else's home, say.
+    // The directory may exist but be inaccessible, for example in another user's home.
     return false;
   }
 }

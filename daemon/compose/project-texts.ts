@@ -1,6 +1,6 @@
 /**
- * Which files make a Compose project, and the variables that they are read with: those that somebody names, else what COMPOSE_FILE
- * names, else the one of the directory with its override.
+ * Determines the files and variables of a Compose project: the files given explicitly, or else those in COMPOSE_FILE,
+ * or else the directory's Compose file and its override file.
  */
 import { readAllVariables } from '../../crdt/compose/env-text.ts';
 import type { ComposeText } from '../../crdt/compose/one-file.ts';
@@ -12,30 +12,30 @@ import type { Variables } from '../../crdt/compose/variables.ts';
 import { ClusterError } from '../errors.ts';
 
 export interface ComposeFile extends ComposeText {
-  /** '': nobody can say. */
+  /** The file's directory, or '' if it is unknown. */
   readonly directory: string;
   readonly isPipe: boolean;
-  /** Nobody named it: what Compose would merge with it belongs to it. */
+  /** Whether the file was found automatically, in which case COMPOSE_FILE and override files also apply. */
   readonly isChosen: boolean;
-  /** Laid over it. */
+  /** Additional files to merge over this one. */
   readonly more?: readonly ComposeText[];
-  /** In the place of `.env`. */
+  /** Env files to use instead of `.env`. */
   readonly envFiles?: readonly ComposeText[];
 }
 
 export interface ProjectTexts {
   readonly first: ComposeText;
   readonly more: readonly ComposeText[];
-  /** Directory in which their paths begin, from that of the project on. */
+  /** The base directory for paths in the files, relative to the project directory. */
   readonly base: string;
   readonly variables: Variables;
   readonly warnings: readonly ComposeWarning[];
-  /** Of `.env`. */
+  /** Syntax errors in the env files. */
   readonly errors: readonly FileError[];
   readonly hasEnvFile: boolean;
 }
 
-/** Throws where a file is named and missing. */
+/** Collects a project's files and variables. Throws if a specified file is missing. */
 export function projectTexts(
   files: ProjectFiles,
   file: ComposeFile,
@@ -62,7 +62,7 @@ export function projectTexts(
     });
   });
   const base = directoryOf(names[0] ?? '');
-  // The project is where its first file is, and has variables there as well.
+  // The first file's directory is the project directory, so its `.env` applies too.
   const more = base === '' || file.envFiles !== undefined ? [] : envIn(files, base);
   const all = [...more, ...own];
   return textsOf(texts, base, { own: all, read: readAllVariables(all, caller) });
@@ -83,7 +83,7 @@ function envIn(files: ProjectFiles, base: string): readonly ComposeText[] {
   return text === null ? [] : [{ text, fileName: shownPath(path) }];
 }
 
-/** From the directory on in which they were looked for. */
+/** Returns the files in COMPOSE_FILE, relative to the search directory. */
 function filesNamed(variables: Variables, directory: string): readonly string[] {
   const separator = variables['COMPOSE_PATH_SEPARATOR'] || ':';
   const listed = (variables['COMPOSE_FILE'] ?? '').split(separator).map((name) => name.trim());
@@ -99,7 +99,7 @@ const overrides = ['yaml', 'yml'].flatMap((end) => [
   `docker-compose.override.${end}`,
 ]);
 
-/** The file that Compose lays over this one by itself where nobody names any. */
+/** Returns the override file that Docker Compose merges automatically when no files are specified. */
 function overrideOf(files: ProjectFiles): readonly ComposeText[] {
   const fileName = overrides.find((name) => files.kind(name) === 'file');
   const text = fileName === undefined ? null : files.text(fileName);

@@ -1,6 +1,6 @@
 /**
- * A Compose file as desired state, with what only those know who bring it: variables, `.env`, files beside it. The command line and the
- * page in a browser both do, so nothing here needs a machine. Loaded only for such a file.
+ * Converts a Compose file to desired state using inputs that only the client has: variables, `.env` and local files.
+ * Both the CLI and the web UI use it, so it has no direct access to the machine. It is loaded only for Compose files.
  */
 import { readCompose } from '../../crdt/compose/read.ts';
 import type { ComposeProject } from '../../crdt/compose/read.ts';
@@ -28,20 +28,20 @@ import { siteNotes } from './site-notes.ts';
 import { projectTexts } from './project-texts.ts';
 import type { ComposeFile, ProjectTexts } from './project-texts.ts';
 
-/** Made, and given to every host, where nobody has given roles. */
+/** The role that is created and assigned to every host if no roles exist yet. */
 const firstRole = 'main';
 
-/** The command line or the page, with all that only they know of the file. */
+/** The client that submits a Compose file, either the CLI or the web UI, with the inputs that only it has. */
 export interface Bringer {
-  /** `project`, `role`, `beginOn`, `empty`, `profile`, `strict` and `env` as somebody said them. */
+  /** The user's `project`, `role`, `beginOn`, `empty`, `profile`, `strict` and `env` parameters. */
   readonly params: Params;
-  /** False: somebody only looks, and has what `apply` refuses as a note. */
+  /** False for a preview, which reports as notes the errors that would stop `apply`. */
   readonly isApplied: boolean;
   readonly files: ProjectFiles & { follow(project: ProjectSalt | null): void };
-  /** Variables of the caller, which win over those of `.env`. */
+  /** The caller's environment variables, which override those in `.env`. */
   readonly variables: Variables;
   call(name: string, params: Params): Promise<unknown>;
-  /** `refusal`: the project seems to be one that is there under another name. */
+  /** Determines the project's origin. `refusal` is set if the project seems to exist already under another name. */
   placeOf(
     ground: ProjectGround,
     made: ComposeProject,
@@ -49,13 +49,16 @@ export interface Bringer {
   ): { readonly project: ProjectInput; readonly refusal: ClusterError | null };
 }
 
-/** A desired-state file, as far as it is looked at here. */
+/** The parts of a desired-state file that this module reads. */
 interface Desired {
   readonly services?: Readonly<Record<string, Readonly<Record<string, unknown>>>>;
   readonly storage?: Readonly<Record<string, Readonly<Record<string, unknown>>>>;
 }
 
-/** Throws what is wrong with the file, and what the cluster has against the project. */
+/**
+ * Converts a Compose project to the parameters for an apply. Throws if the file is invalid or conflicts with the
+ * cluster's state.
+ */
 export async function readProject(
   bringer: Bringer,
   given: ComposeFile,
@@ -65,7 +68,8 @@ export async function readProject(
   const file = { fileName: texts.first.fileName, directory: given.directory };
   const reader = new Reader(bringer, texts, file);
   const said = saidProfiles(bringer, texts.variables);
-  // The file is read twice: first for the project's name, by which the cluster is asked, then with its answer.
+  // The file is read twice: first to get the project name for querying the cluster, and then with the cluster's
+  // response.
   const named = reader.first(said ?? []);
   const { name } = named;
   const ground = await groundOf(bringer, named);
@@ -105,7 +109,7 @@ export async function readProject(
       text: bound === null ? begun.text : onHost(begun.text, name, bound.host),
       ...(role === null ? { firstRole } : {}),
       ...(first === null ? {} : { beginOn: first }),
-      // Only a new project begins somewhere; the notes of one that is there say where it stays.
+      // Only a new project gets a starting host. For an existing one, the notes explain where it stays.
       ...(ground.project === null ? {} : { beginOn: undefined }),
     },
     images: { ...made.images, ...file },
@@ -129,7 +133,10 @@ export async function readProject(
   };
 }
 
-/** In every plan and at the first apply, unless the project could not move anyway. */
+/**
+ * Whether to show the hint about unpinning: in every preview and on the first apply, unless the project could not move
+ * anyway.
+ */
 function isUnpinShown(
   { isApplied }: Bringer,
   { project }: ProjectGround,
@@ -138,7 +145,7 @@ function isUnpinShown(
   return project === null ? stay === null : project.mayMove && !isApplied;
 }
 
-/** With what hosts say of the directories and devices that the project uses, where that matters. */
+/** Asks the hosts whether they have the project's directories and devices, if that affects the choice of host. */
 async function groundFor(
   bringer: Bringer,
   ground: ProjectGround,
@@ -150,7 +157,7 @@ async function groundFor(
   return (await bringer.call('project/ground', params)) as ProjectGround;
 }
 
-/** Files that the project has already have the same names as then. */
+/** Fetches the project's salt so that unchanged files keep their hashes. */
 async function followNames(
   bringer: Bringer,
   source: string,
@@ -162,7 +169,7 @@ async function followNames(
     const salt = await bringer.call('file/salt', { ...envOf(bringer), source });
     bringer.files.follow(salt as ProjectSalt);
   } catch (error) {
-    // Operators who may not apply the project get no salt, and see all its files as changed.
+    // Operators without permission to apply the project get no salt, so all of its files appear changed to them.
     if ((error as { readonly code?: unknown }).code !== 'FORBIDDEN') throw error;
   }
 }
@@ -184,7 +191,7 @@ async function groundOf(
 
 interface FilePlace {
   readonly fileName: string;
-  /** '': nobody can say. */
+  /** The file's directory, or '' if it is unknown. */
   readonly directory: string;
 }
 
@@ -195,7 +202,7 @@ interface ReadingAs {
   readonly imageChecks?: ReadonlyMap<string, boolean>;
 }
 
-/** The same files, read as often as it takes. */
+/** Converts the same Compose files repeatedly with different options. */
 class Reader {
   readonly #bringer: Bringer;
   readonly #texts: ProjectTexts;
@@ -207,7 +214,7 @@ class Reader {
     this.#file = file;
   }
 
-  /** `tried`: variables that win over all others, and files in the place of those that are there. */
+  /** Converts the files. `tried` can override variables and local files. */
   made(as: ReadingAs, tried: Partial<Tried> = {}): ReturnType<typeof readCompose> {
     const { first, more: others, base, variables } = this.#texts;
     const path = base === '' ? this.#file.directory : base;
@@ -234,7 +241,10 @@ class Reader {
     throw fileError(this.#file.fileName, [...errors, ...made.errors], more);
   }
 
-  /** The text that is applied in the end. Throws where nothing is, and with `--strict` where anything would be left out. */
+  /**
+   * Returns the final conversion that will be applied. Throws if there are no services, or with `--strict` if there are
+   * warnings.
+   */
   whole(as: ReadingAs): ComposeProject {
     const made = this.read(as);
     refuseNothing(this.#file, made);
@@ -247,14 +257,17 @@ class Reader {
     const listSites = (): Promise<unknown> => this.#bringer.call('site/ls', envOf(this.#bringer));
     const { warnings: before, hasEnvFile } = this.#texts;
     return [
-      // `.env` may be read twice: for the file, and as the `env_file` of a service.
+      // Remove duplicates, because `.env` can be read twice: for interpolation, and as a service's `env_file`.
       ...new Set(warningNotes(this.#file, [...before, ...warnings])),
       ...(unset.length > 0 && !hasEnvFile ? [noDotEnv(this.#file)] : []),
       ...(await siteNotes(this.#file, siteHints, listSites)),
     ];
   }
 
-  /** Before the cluster is asked: with services of profiles that it may remember, if the others cannot be without. */
+  /**
+   * Converts the files before the cluster is queried. If that fails, it retries with all profiles, because the cluster
+   * may remember profiles that the other services depend on.
+   */
   first(profiles: readonly string[]): ComposeProject {
     const as = { role: firstRole, mayMove: true };
     const made = this.made({ ...as, profiles });
@@ -264,7 +277,7 @@ class Reader {
   }
 }
 
-/** Null: nobody has said any; those of the last time go on. An empty name says that there are to be none. */
+/** Returns the requested profiles, or null to keep those of the last apply. An empty name selects no profiles. */
 function saidProfiles({ params }: Bringer, variables: Variables): readonly string[] | null {
   const flags = params['profile'];
   const listed = variables['COMPOSE_PROFILES']?.split(',');
@@ -293,8 +306,8 @@ function refuseNothing(file: { readonly fileName: string }, made: ComposeProject
 }
 
 /**
- * `first`: the host on which it begins, where nobody has said one. Throws what `apply` refuses; whoever only looks has that as a
- * note.
+ * Chooses a new project's starting host (`first`) if the user did not. Errors are thrown for `apply` and returned as
+ * notes for a preview.
  */
 function beginning(
   bringer: Bringer,
@@ -345,7 +358,7 @@ function stayNote(name: string, home: string, said: string): string {
   return `${name} is there already and stays on ${home}: \`trellis project move ${name} ${said}\` moves it`;
 }
 
-/** Ports that the project needs for itself on its host, as `HostClaim` has them. */
+/** Lists the host resources that a project needs exclusively, as `HostClaim` keys. */
 function hostPorts(
   { services = {} }: Desired,
   { declared = {} }: ProjectGround,
@@ -364,7 +377,7 @@ function hostPorts(
   });
 }
 
-/** Services whose ports on the host only the image tells. */
+/** Lists the images of host-network services whose ports are only known from the image. */
 function imagesOnHost({ services = {} }: Desired): readonly string[] {
   const all = Object.values(services) as unknown as readonly Claimant[];
   return [...new Set(all.filter(hasImagePorts).map(({ image }) => image))];
@@ -387,7 +400,7 @@ function textParam({ params }: Bringer, name: string): string | undefined {
   return typeof value === 'string' ? value : undefined;
 }
 
-/** Errors that the cluster finds in the text made of a Compose file, said of that file; other errors stay. */
+/** Maps the cluster's errors in the generated text back to the Compose file. Other errors are returned unchanged. */
 function errorInFile(error: unknown, fileName: string, made: ComposeProject): unknown {
   const { errors } = (error as { details?: { errors?: unknown } }).details ?? {};
   if (!Array.isArray(errors)) return error;
@@ -402,11 +415,11 @@ function refuseOthers({ project }: ProjectGround, name: string): void {
   });
 }
 
-/** Null: there is none, and one is to be made. */
+/** Chooses the project's role. Returns null if no role exists and one must be created. */
 function chooseRole({ project, roles }: ProjectGround, said: string | undefined): string | null {
   if (said !== undefined) return said;
   if (project !== null) return project.role;
-  // A role that no host has can run nothing.
+  // Prefer roles that have hosts, because a role without hosts cannot run anything.
   const carried = roles.filter(({ hosts }) => hosts.length > 0);
   const [only, ...others] = carried.length === 1 ? carried : roles;
   if (others.length === 0) return only?.name ?? null;
@@ -416,13 +429,16 @@ function chooseRole({ project, roles }: ProjectGround, said: string | undefined)
   });
 }
 
-/** The project as it was applied last. */
+/** Fetches the project as it was last applied. */
 async function appliedAs(bringer: Bringer, source: string): Promise<Desired> {
   const params = { ...envOf(bringer), source, format: 'json' };
   return (await bringer.call('desired/export', params)) as Desired;
 }
 
-/** Directories beside the file are taken once where containers may write into them: from then on they are theirs. */
+/**
+ * Keeps the initial contents of writable local directories. They are copied only once, and later local changes just
+ * produce a note.
+ */
 async function withBegun(
   { name, text }: Pick<ComposeProject, 'name' | 'text'>,
   applied: Desired,

@@ -1,18 +1,19 @@
 /**
- * Names of files that travel. They are hashes and stand in the desired state, its history and answers, where every viewer reads them,
- * and a short password could be found by trying. So an archive begins with a random text, which has no place in a container and is
- * known only to those who could read the files as well. A project keeps its text: the same files have the same names at every apply.
+ * Salts the hashes of distributed files. The hashes appear in the desired state, its history and API responses, where
+ * any viewer could brute-force a short password from them. Each archive therefore starts with a random salt that
+ * containers never see and that is known only to those who can read the files anyway. A project keeps its salt, so
+ * unchanged files keep their hashes.
  */
 import { entryBeside, textBeside } from './tar.ts';
 
 const entryName = 'salt';
 const saltBytes = 16;
 
-/** Salt in the hashes that name a project's files, so that nobody can guess contents by a name. */
+/** The salt in the hashes of a project's files, which prevents guessing their contents from a hash. */
 export interface ProjectSalt {
-  /** Null: nothing that travels with the project has one. */
+  /** The salt, or null if none of the project's files has one. */
   readonly salt: string | null;
-  /** Names of all that travels with it. */
+  /** The hashes of all files that are distributed with the project. */
   readonly names: readonly string[];
 }
 
@@ -25,16 +26,19 @@ export class Salting {
   #salt: string | null = freshSalt();
   #names: ReadonlySet<string> = new Set();
 
-  /** Null: the project is there, and its host is of an earlier release, which cannot say with what. */
+  /**
+   * Adopts an existing project's salt. Null disables salting, for a daemon from an older release that cannot report it.
+   */
   follow(project: ProjectSalt | null): void {
     this.#salt = project === null ? null : (project.salt ?? this.#salt);
     this.#names = new Set(project?.names);
   }
 
-  /** `hashOf`: SHA-256 in hexadecimal digits. */
+  /** Salts an archive and returns it with its hash. `hashOf` computes SHA-256 in hex. */
   named(archive: Uint8Array, hashOf: (bytes: Uint8Array) => string): NamedArchive {
     const plain = { hash: hashOf(archive), archive };
-    // A name that an earlier release gave stays: the history has it, and another one would make containers anew.
+    // Keep unsalted hashes from older releases. They are already in the history, and a new hash would recreate
+    // containers.
     if (this.#salt === null || this.#names.has(plain.hash)) return plain;
     const entry = entryBeside(entryName, this.#salt);
     const salted = new Uint8Array(entry.length + archive.length);
@@ -44,7 +48,7 @@ export class Salting {
   }
 }
 
-/** Of the first blocks of an archive; null: it was packed without. */
+/** Extracts the salt from the first blocks of an archive, or returns null if it has none. */
 export function saltIn(head: Uint8Array): string | null {
   const text = textBeside(entryName, head);
   return text !== null && /^[0-9a-f]{32}$/.test(text) ? text : null;

@@ -1,4 +1,4 @@
-/** Brings bytes into the cluster under their hash, before anything names them. */
+/** Uploads a blob to the cluster under its hash. Do this before anything refers to it. */
 import type { Run } from '../cli/spec.ts';
 import { ClusterError } from '../errors.ts';
 

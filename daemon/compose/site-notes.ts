@@ -1,9 +1,9 @@
-/** Notes on routes that a Compose file declares for another reverse proxy. */
+/** Builds notes for the routes that a Compose file declares for another reverse proxy. */
 import type { SiteHint } from '../../crdt/compose/proxies/site-hints.ts';
 import type { SiteRow } from '../operations/sites/site-answers.ts';
 import { warningNotes } from './file-words.ts';
 
-/** Leaves out the routes for which a site exists. */
+/** Returns a note for each route that does not have a site yet. */
 export async function siteNotes(
   file: { readonly fileName: string },
   hints: readonly SiteHint[],

@@ -1,13 +1,13 @@
 /**
- * Files as the archive that hosts unpack: one entry called `content`, in the form of GNU tar, without times, and owned by root unless
- * somebody says more. The program `tar` packs the same bytes, so that a file of a project has one name wherever it was brought from.
+ * Writes the archives that hosts unpack: a GNU tar entry named `content`, without timestamps and owned by root by
+ * default. The output is byte-identical to that of `tar`, so a file has the same hash whichever client packs it.
  */
 import type { Rights } from '../../crdt/compose/project-files.ts';
 
 export interface TarEntry {
-  /** Below `content`, 'conf/app.ini'; '' is `content` itself. */
+  /** The path under `content`, such as 'conf/app.ini', or '' for `content` itself. */
   readonly path: string;
-  /** Null: a directory. */
+  /** The file's contents, or null for a directory. */
   readonly bytes: Uint8Array | null;
   readonly rights?: Rights;
 }
@@ -18,7 +18,7 @@ const nameBytesMax = 100;
 const fileMode = 0o644;
 const directoryMode = 0o755;
 
-/** Directories come before what is in them. */
+/** Builds a tar archive. Directories must be listed before their contents. */
 export function tarOf(entries: readonly TarEntry[]): Uint8Array {
   const pieces = entries.flatMap(({ path, bytes, rights = {} }) => {
     const name = path === '' ? 'content' : `content/${path}`;
@@ -26,7 +26,7 @@ export function tarOf(entries: readonly TarEntry[]): Uint8Array {
     return [...headers(name, { type: '0', sizeBytes: bytes.length, rights }), padded(bytes)];
   });
   const bytes = pieces.reduce((sum, piece) => sum + piece.length, 0);
-  // Two empty blocks end an archive, and it is written in whole records.
+  // An archive ends with two empty blocks and is padded to a whole number of records.
   const archive = new Uint8Array(Math.ceil((bytes + 2 * blockBytes) / recordBytes) * recordBytes);
   let at = 0;
   for (const piece of pieces) {
@@ -36,7 +36,7 @@ export function tarOf(entries: readonly TarEntry[]): Uint8Array {
   return archive;
 }
 
-/** An entry in front of `content`, of which containers see nothing. */
+/** Builds an extra entry to put before `content`. Containers never see it. */
 export function entryBeside(name: string, text: string): Uint8Array {
   const bytes = new TextEncoder().encode(text);
   const pieces = [
@@ -46,10 +46,12 @@ export function entryBeside(name: string, text: string): Uint8Array {
   return new Uint8Array(pieces.flatMap((piece) => [...piece]));
 }
 
-/** Size of such an entry with a text of one block at most. */
+/** The size of an extra entry whose text fits in one block. */
 export const besideBytes = 2 * blockBytes;
 
-/** Text of such an entry, from the first `besideBytes` of an archive; null: there is none of this name. */
+/**
+ * Reads an extra entry's text from the first `besideBytes` of an archive, or returns null if it has a different name.
+ */
 export function textBeside(name: string, head: Uint8Array): string | null {
   if (head.length < besideBytes) return null;
   const textAt = (at: number, bytes: number): string =>
@@ -65,7 +67,7 @@ interface Kind {
   readonly rights: Rights;
 }
 
-/** A name that has no room stands in an entry of its own before. */
+/** Builds an entry's header blocks. A name that is too long goes in a separate GNU long name entry first. */
 function headers(name: string, kind: Kind): readonly Uint8Array[] {
   const bytes = new TextEncoder().encode(name);
   const own = header(bytes.subarray(0, nameBytesMax), kind);
