@@ -94,7 +94,7 @@ function kindOf(file: string): ReturnType<ProjectFiles['kind']> {
 }
 
 const tooLarge: PackRefusal = {
-  refusal: `is too large to travel: all such files together may have ${packedBytesMax >> 20} MiB`,
+  refusal: `is too large to distribute: the limit for all such files together is ${packedBytesMax >> 20} MiB`,
   isTooLarge: true,
 };
 

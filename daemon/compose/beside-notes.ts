@@ -33,17 +33,17 @@ export function besideNotes(
     parts.map((part) => besideOf(part, beside)).join(', ');
   const there = (parts: readonly string[]): string =>
     parts.map((part) => `${projectsDir}/${name}/${part}`).join(', ');
-  const find = '`trellis storage ls` names that host';
+  const find = 'run `trellis storage ls` to find that host';
   return [
     ...(directories.length === 0
       ? []
       : [
-          `what containers write to ${here(directories)} is in ${there(directories)} on the host that runs the project, and not beside this file: ${find}`,
+          `container writes to ${here(directories)} go to ${there(directories)} on the host that runs the project, not to this directory: ${find}`,
         ]),
     ...(files.length === 0
       ? []
       : [
-          `what containers write to ${here(files)} is in ${projectsDir}/${name}/${singleFiles} on the host that runs the project, and stays until you change the file here and apply again: ${find}`,
+          `container writes to ${here(files)} go to ${projectsDir}/${name}/${singleFiles} on the host that runs the project, and are kept until you change the local file and apply again: ${find}`,
         ]),
   ];
 }

@@ -67,16 +67,16 @@ export function hostOf(ground: Ground, bound: Bound): BoundHost | null {
   const used = parts.join(' and ');
   if (found !== undefined && role !== null && !found.roles.includes(role))
     throw new ClusterError('CONFLICT', {
-      reason: `project ${name} uses ${used} of ${host}, which does not have role ${role}`,
-      todo: `\`trellis role add ${role} --host ${host}\` gives it that; \`--begin-on HOST\` names another host that has ${used}`,
+      reason: `project ${name} uses ${used} on ${host}, which does not have role ${role}`,
+      todo: `add the role with \`trellis role add ${role} --host ${host}\`, or use \`--begin-on HOST\` to choose another host that has ${used}`,
     });
   const isThere = applied.storage?.[name] !== undefined;
   if (found !== undefined && isThere && said !== null && host !== pinned)
     refuseMove(found, { name, used, home: ground.project?.runsOn ?? pinned });
   const words = parts.every(isDirectory) ? 'mounts' : 'uses';
-  const why = stranded === null ? '' : `: ${stranded.name} has no ${lackedBy(stranded)}`;
+  const why = stranded === null ? '' : `: ${stranded.name} does not have ${lackedBy(stranded)}`;
   const isKnown = pinned === host && others.length === 0;
-  const stays = isKnown ? [] : [`${name} stays on ${host}, whose ${used} it ${words}${why}`];
+  const stays = isKnown ? [] : [`${name} stays on ${host} because it ${words} ${used} there${why}`];
   if (found?.isSelf !== true)
     return { host, notes: [...stays, ...lackNotes(hosts, found, { name, role })], toMake: [] };
   if (missing.length === 0) return { host, notes: stays, toMake: [] };
@@ -90,8 +90,8 @@ export function hostOf(ground: Ground, bound: Bound): BoundHost | null {
       ...stays,
       ...(toMake.length === 0
         ? []
-        : [`\`apply\` makes ${toMake.join(' and ')} on ${host}, where nothing is yet`]),
-      ...gone.map((path) => `${path} is not on ${host} any more: is its disk mounted?`),
+        : [`\`apply\` creates ${toMake.join(' and ')} on ${host} (currently missing)`]),
+      ...gone.map((path) => `${path} no longer exists on ${host}: check that its disk is mounted`),
     ],
     toMake,
   };
@@ -104,7 +104,7 @@ export function unpinNotes({ name, parts }: Pick<Bound, 'name' | 'parts'>): read
   if (paths.length === 0 || paths.length < parts.length) return [];
   const declared = paths.map((path) => `${path}: shared`).join(', ');
   return [
-    `to let ${name} fail over, add \`x-trellis: { paths: { ${declared} } }\` at the top of the file: \`shared\` if all hosts see the same files there, \`local\` if each host keeps its own`,
+    `to let ${name} fail over, add \`x-trellis: { paths: { ${declared} } }\` at the top of the file: use \`shared\` if all hosts see the same files there, or \`local\` if each host keeps its own`,
   ];
 }
 
@@ -129,14 +129,18 @@ function strandedOn({ hosts, project }: Ground, pinned: string | undefined): Hos
  */
 function refuseMove(
   host: Host,
-  { name, used, home = 'its host' }: { name: string; used: string; home?: string | undefined },
+  {
+    name,
+    used,
+    home = 'its current host',
+  }: { name: string; used: string; home?: string | undefined },
 ): void {
   const lacked = lackedBy(host);
   if (host.isAlive && lacked === '') return;
   const reason = host.isAlive
-    ? `${host.name} has no ${lacked}, which project ${name} uses`
-    : `project ${name} uses ${used}, and ${host.name} does not answer whether it has that`;
-  const todo = `without \`--begin-on\` it stays on ${home}; a host that has ${used} may be named`;
+    ? `${host.name} does not have ${lacked}, which project ${name} uses`
+    : `project ${name} uses ${used}, which cannot be checked because ${host.name} is not responding`;
+  const todo = `omit \`--begin-on\` so that it stays on ${home}, or choose a host that has ${used}`;
   throw new ClusterError('CONFLICT', { reason, todo });
 }
 
@@ -152,8 +156,8 @@ function lackNotes(
   const way =
     other === undefined
       ? ''
-      : `; \`trellis apply --begin-on ${other.name}\` has it on ${other.name}, where that is`;
-  return [`${host.name} has no ${lackedBy(host)}, and ${name} waits for it there${way}`];
+      : `; run \`trellis apply --begin-on ${other.name}\` to use ${other.name}, which has all required paths`;
+  return [`${host.name} does not have ${lackedBy(host)}, so ${name} cannot start there yet${way}`];
 }
 
 /** Lists the paths that a host lacks. Returns '' if it has all of them or did not report. */

@@ -120,8 +120,8 @@ function missing(error: Error): ClusterError {
       error,
     );
   const how =
-    '`apt-get install docker-cli`, which is part of docker.io until Debian 12, or docker-ce-cli of Docker’s own packages';
-  return new ClusterError('TOOL_MISSING', { tool: 'the command `docker`', how }, error);
+    '`apt-get install docker-cli` (part of docker.io up to Debian 12), or docker-ce-cli from Docker’s repository';
+  return new ClusterError('TOOL_MISSING', { tool: 'the `docker` command', how }, error);
 }
 
 function failed(
@@ -134,11 +134,11 @@ function failed(
   const needsBuildKit =
     /requires BuildKit|BuildKit is (?:enabled|disabled)|unknown flag: --build-context/i.test(said);
   const todo = isAway
-    ? 'start the engine of this host, or apply on a host that has one'
+    ? 'start Docker on this host, or apply from a host that runs it'
     : needsBuildKit
-      ? 'install BuildKit, which is docker-buildx of Debian or docker-buildx-plugin of Docker’s own packages, and apply again'
-      : 'correct its Dockerfile, or what that copies, and apply again';
-  const reason = code === null ? 'the command was ended' : `exit code ${code}`;
+      ? 'install BuildKit (docker-buildx on Debian, or docker-buildx-plugin from Docker’s repository) and apply again'
+      : 'fix the Dockerfile or the files that it copies, and apply again';
+  const reason = code === null ? 'the build was killed' : `exit code ${code}`;
   return new ClusterError('BUILD_FAILED', {
     image,
     service,

@@ -41,7 +41,7 @@ function makeDirectory(directory: string): void {
   try {
     mkdirSync(directory, { recursive: true });
   } catch (error) {
-    const reason = `cannot make ${directory}, which the file mounts: ${reasonOf(error)}; make it with \`sudo mkdir -p ${shellWord(directory)}\``;
+    const reason = `cannot create ${directory}, which the file mounts: ${reasonOf(error)}; create it with \`sudo mkdir -p ${shellWord(directory)}\``;
     throw new ClusterError('INVALID', { reason }, error);
   }
 }

@@ -17,7 +17,7 @@ export function fileError(
   more: readonly string[] = [],
 ): ClusterError {
   const lines = errors.map((error) => lineOf(error, file));
-  const all = [...(lines.length === 1 ? [] : [`${lines.length} places`]), ...lines, ...more];
+  const all = [...(lines.length === 1 ? [] : [`${lines.length} errors`]), ...lines, ...more];
   const isTaken = arePortsTaken(errors.map(({ message }) => message));
   const taken = isTaken ? { isTaken } : {};
   return new ClusterError('FILE_INVALID', { file, reason: all.join('\n  '), errors, ...taken });
@@ -43,7 +43,7 @@ export function unsetLines(
 }
 
 export function noDotEnv({ directory }: Pick<Named, 'directory'>): string {
-  return `there is no .env ${directory === '' ? 'beside it' : `in ${directory}`}`;
+  return `there is no .env file ${directory === '' ? 'next to it' : `in ${directory}`}`;
 }
 
 export function warningNotes(
@@ -67,5 +67,5 @@ export function refuseWarnings(
     column: 1,
     code: 'FILE_INVALID' as const,
   }));
-  throw fileError(fileName, errors, ['--strict makes errors of these warnings']);
+  throw fileError(fileName, errors, ['--strict treats these warnings as errors']);
 }

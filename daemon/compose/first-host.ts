@@ -34,8 +34,8 @@ export function firstHost({ hosts }: Ground, { role, ports, isBound }: Beginning
   const full = able.filter(({ hasFiles }) => hasFiles).map(({ name }) => name);
   if (full.length > 1)
     throw new ClusterError('CONFLICT', {
-      reason: `${full.join(' and ')} have files of an earlier project of this name`,
-      todo: 'say whose files count with `--begin-on HOST`',
+      reason: `${full.join(' and ')} have files from an earlier project with this name`,
+      todo: "choose which host's files to use with `--begin-on HOST`",
     });
   const [found] = full;
   if (found !== undefined || able.some(({ isAlive }) => !isAlive))
@@ -54,9 +54,9 @@ export function firstHost({ hosts }: Ground, { role, ports, isBound }: Beginning
   if (self === undefined || taken === undefined || isBound || other === undefined)
     return { host: self?.name ?? null, notes: [] };
   const why = taken.startsWith('host/')
-    ? `another service has the same image in the network of ${self.name}`
+    ? `another service runs the same image with host networking on ${self.name}`
     : `port ${taken} of ${self.name} belongs to another service`;
-  return { host: other.name, notes: [`it begins on ${other.name}: ${why}`] };
+  return { host: other.name, notes: [`the project starts on ${other.name}: ${why}`] };
 }
 
 /** Explains why a project cannot fail over, or returns null if it can move with its data. */
@@ -64,5 +64,5 @@ export function whyItStays({ hosts }: Ground, role: string | null): string | nul
   const able = hosts.filter(({ roles }) => role === null || roles.includes(role));
   const [first] = able;
   if (first === undefined || able.some(({ leaseFault }) => leaseFault === null)) return null;
-  return `the project stays where it begins and does not move: no host can hold leases (${first.name}: ${first.leaseFault})`;
+  return `the project cannot fail over to another host: no host can hold leases (${first.name}: ${first.leaseFault})`;
 }

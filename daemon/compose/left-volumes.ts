@@ -37,8 +37,8 @@ export function refusalOfLeft(ground: ProjectGround, project: NewProject): Clust
   if (left.length === 0) return null;
   const names = left.map(({ name }) => name).join(', ');
   return new ClusterError('CONFLICT', {
-    reason: `project ${project.name} is new and would begin empty, while Docker on ${self.name} has files in ${left.length === 1 ? 'volume' : 'volumes'} ${names}`,
-    todo: `${wayToTake(project, self, left)}; \`--empty\` begins without them`,
+    reason: `project ${project.name} is new and would start empty, but Docker on ${self.name} has files in ${left.length === 1 ? 'volume' : 'volumes'} ${names}`,
+    todo: `${wayToTake(project, self, left)}; or use \`--empty\` to start without them`,
   });
 }
 
@@ -58,11 +58,11 @@ function wayToTake(
   left: readonly (Found & { readonly part: string })[],
 ): string {
   if (role !== null && !self.roles.includes(role))
-    return `to take them along it has to begin there: \`trellis role add ${role} --host ${self.name}\`, and apply again`;
+    return `to keep them, the project must start on that host: run \`trellis role add ${role} --host ${self.name}\` and apply again`;
   const commands = left.map(({ directory, part }) => {
     const target = `${projectsDir}/${name}/${part}`;
     return `mkdir -p ${target} && cp -a ${shellWord(directory)}/. ${target}`;
   });
   const there = host === null || host === self.name ? '' : ` with --begin-on ${self.name}`;
-  return `to take them along, end its containers with \`docker compose down\`, run \`${commands.join(' && ')}\` as root on ${self.name}, and apply again${there}`;
+  return `to keep them, stop the containers with \`docker compose down\`, run \`${commands.join(' && ')}\` as root on ${self.name}, and apply again${there}`;
 }

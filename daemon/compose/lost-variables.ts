@@ -35,7 +35,7 @@ export async function refuseLost(
   const lost = lostValues({ unset, services, readWith });
   if (lost.length === 0) return;
   throw new ClusterError('CONFLICT', {
-    reason: `not set here, and not empty when ${made.name} was last applied: ${lost.join(', ')}`,
-    todo: `set ${lost.length === 1 ? 'it' : 'them'} in .env; \`${lost[0]}=\` there says that it is to be empty`,
+    reason: `variables that had a value when ${made.name} was last applied are not set: ${lost.join(', ')}`,
+    todo: `set ${lost.length === 1 ? 'it' : 'them'} in .env; write \`${lost[0]}=\` there if the value should be empty`,
   });
 }

@@ -34,12 +34,12 @@ export async function makeImages(
   const wanted = builds.filter(({ isFallback, image }) => !isFallback || !there.has(image));
   if (there.size > 0)
     run.terminal.note(
-      `note: ${[...there].join(', ')} ${there.size === 1 ? 'is' : 'are'} not built here; \`trellis apply --build\` does that`,
+      `note: ${[...there].join(', ')} ${there.size === 1 ? 'is' : 'are'} already available and not rebuilt; run \`trellis apply --build\` to rebuild`,
     );
   if (wanted.length === 0) return [];
   refuseMissing({ builds: wanted, fileName, directory });
   if (endpoint === null) {
-    const reason = 'the daemon runs without one, and images are built by it';
+    const reason = 'the daemon runs without a container engine, which is required to build images';
     throw new ClusterError('ENGINE_UNREACHABLE', { endpoint: '(none)', reason });
   }
   refuseStranger(endpoint);
@@ -67,7 +67,7 @@ function missingOf({ context, dockerfile, inline }: ImageBuild, directory: strin
   if (isRemoteContext(context)) return null;
   const at = path.resolve(directory, context);
   if (statSync(at, { throwIfNoEntry: false })?.isDirectory() !== true)
-    return `${context}, which is no directory here`;
+    return `${context}, which is not a directory on this host`;
   const file = dockerfile ?? path.join(context, 'Dockerfile');
   const isThere = inline !== undefined || isFile(path.resolve(directory, file));
   return isThere
@@ -90,8 +90,8 @@ function refuseStranger(endpoint: string): void {
     throw new ClusterError(
       'CONFLICT',
       {
-        reason: `images are built by the engine at ${socket}, which this user may not use`,
-        todo: 'apply as root, or as a user of its group',
+        reason: `cannot build images: this user has no permission to use the container engine at ${socket}`,
+        todo: "apply as root, or as a member of the socket's group",
       },
       error,
     );

@@ -39,7 +39,7 @@ export function packed(given: Uint8Array, isExact: boolean): Packed {
   const note =
     plain === null || isExact || isSame
       ? null
-      : 'is taken as UTF-8 with line feeds, without a byte-order mark';
+      : 'was converted to UTF-8 with LF line endings and no byte order mark';
   const fault = 'fault' in decoded ? decoded.fault.words.replace(/, but an archive.*/, '') : null;
   if (text !== null && (isSame || !isExact) && bytes.length <= inlineBytesMax)
     return { body: { text }, note, fault, send: () => Promise.resolve() };
@@ -56,7 +56,7 @@ export function readNamed(file: string): Buffer {
   } catch (error) {
     throw unreadable(file, error);
   }
-  const reason = `${file} is no plain file of at most ${namedBytesMax >> 20} MB`;
+  const reason = `${file} must be a regular file of at most ${namedBytesMax >> 20} MB`;
   throw new ClusterError('INVALID', { reason });
 }
 
@@ -87,7 +87,8 @@ export function namedFiles(file: {
     if (!found.has(key)) {
       const bytes = readBelow(file.directory, from, refuse);
       allBytes += bytes.length;
-      if (allBytes > allBytesMax) refuse(`its files have more than ${allBytesMax >> 20} MB`);
+      if (allBytes > allBytesMax)
+        refuse(`the referenced files exceed ${allBytesMax >> 20} MB in total`);
       found.set(key, { ...packed(bytes, isExact), from, isExact });
     }
     const fault = found.get(key)?.fault ?? null;
@@ -102,7 +103,9 @@ export function namedFiles(file: {
       ...body,
     })),
     notes: all.flatMap(({ from, note }) =>
-      note === null ? [] : `${from} ${note}; \`exact: true\` beside \`from\` keeps its bytes`,
+      note === null
+        ? []
+        : `${from} ${note}; add \`exact: true\` next to \`from\` to keep the original bytes`,
     ),
     send: async (run) => {
       for (const one of all) await one.send(run);

@@ -37,7 +37,7 @@ export function withoutNewLimits(
       if (service[limit] === undefined) return [];
       const files = [...writtenFiles(service).keys()].join(', ');
       if (limit !== 'keeps') return [`${limit} of ${name}`];
-      return files === '' ? [] : [`writing to ${files} of ${name}`];
+      return files === '' ? [] : [`writes to ${files} in ${name}`];
     }),
   );
   if (left.length === 0) return { text, notes: [] };
@@ -50,7 +50,7 @@ export function withoutNewLimits(
   return {
     text: JSON.stringify({ ...desired, services: Object.fromEntries(known) }, null, 1),
     notes: [
-      `not used until all hosts know it, and \`trellis env set level ${needed}\` says so: ${left.join(', ')}`,
+      `ignored until all hosts are upgraded and you run \`trellis env set level ${needed}\`: ${left.join(', ')}`,
     ],
   };
 }

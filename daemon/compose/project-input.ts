@@ -19,7 +19,7 @@ export function projectInput(ground: ProjectGround, project: Made, here: Here): 
   return {
     ...here,
     isOthers: directory !== here.directory,
-    warning: `project ${project.name} was last applied from ${directory} on ${host}: if that is another one, give this one a name of its own with --project NAME`,
+    warning: `project ${project.name} was last applied from ${directory} on ${host}: if that is a different project, give this one its own name with --project NAME`,
   };
 }
 
@@ -44,7 +44,7 @@ function formerProject(
   const [maybe] = found;
   if (maybe === undefined) return {};
   return {
-    warning: `${made.name} is a new project; ${maybe.name}, whose directory ${maybe.directory} is gone, is like it: if this is that one under another name, \`--project ${maybe.name}\` goes on with its data`,
+    warning: `${made.name} is a new project; it resembles ${maybe.name}, whose directory ${maybe.directory} no longer exists: if you renamed it, use \`--project ${maybe.name}\` to keep its data`,
   };
 }
 
@@ -87,15 +87,15 @@ export function refusalOfRenamed(
 ): ClusterError | null {
   if (formerly === undefined) return null;
   return new ClusterError('CONFLICT', {
-    reason: `${likeWords(formerly)}; as ${name} this would be a second one, with no data`,
-    todo: `if it is the same, go on with it by --project ${formerly.name}, for good by \`name: ${formerly.name}\` in the file; if not, make a new one by --project ${name}`,
+    reason: `${likeWords(formerly)}; applying it as ${name} would create a second project with no data`,
+    todo: `if it is the same project, use --project ${formerly.name} or set \`name: ${formerly.name}\` in the file; otherwise create a new one with --project ${name}`,
   });
 }
 
 function likeWords({ name, directory }: Former): string {
   return isGone(directory)
-    ? `project ${name} has the same services, and was applied from ${directory}, which is gone`
-    : `project ${name} was applied from this directory, with such services`;
+    ? `project ${name} has the same services and was applied from ${directory}, which no longer exists`
+    : `project ${name} was applied from this directory with similar services`;
 }
 
 /** Returns where a project was last applied from if that seems to be a different location, or else null. */

@@ -47,7 +47,7 @@ export function projectTexts(
   if (names.length === 0) {
     if (file.fileName === '')
       throw new ClusterError('USAGE', {
-        reason: 'no Compose file is here; name a file or a directory with --file',
+        reason: 'no Compose file found; specify a file or directory with --file',
         command: 'apply',
       });
     const { text, fileName, more = [] } = file;
@@ -58,7 +58,7 @@ export function projectTexts(
     const text = files.text(name);
     if (text !== null) return { text, fileName: shownPath(name) };
     throw new ClusterError('INVALID', {
-      reason: `COMPOSE_FILE names ${shownPath(name)}, which is not there`,
+      reason: `COMPOSE_FILE refers to ${shownPath(name)}, which does not exist`,
     });
   });
   const base = directoryOf(names[0] ?? '');

@@ -119,7 +119,7 @@ export async function readProject(
     directories: bound?.toMake ?? [],
     notes: [
       ...[project.warning ?? []].flat(),
-      ...(given.isChosen ? texts.more.map(({ fileName }) => `${fileName} is taken too`) : []),
+      ...(given.isChosen ? texts.more.map(({ fileName }) => `also using ${fileName}`) : []),
       ...(said === null && former.length > 0 ? [profileNote(former)] : []),
       ...(await reader.notesOn(made)),
       ...known.notes,
@@ -287,7 +287,7 @@ function saidProfiles({ params }: Bringer, variables: Variables): readonly strin
 
 function profileNote(profiles: readonly string[]): string {
   const [word, it] = profiles.length === 1 ? ['profile', 'it'] : ['profiles', 'them'];
-  return `with ${word} ${profiles.join(', ')}, as it was applied last: \`--profile ''\` leaves ${it} out`;
+  return `using ${word} ${profiles.join(', ')} from the last apply: pass \`--profile ''\` to disable ${it}`;
 }
 
 function isSameList(a: readonly string[], b: readonly string[]): boolean {
@@ -298,10 +298,10 @@ function refuseNothing(file: { readonly fileName: string }, made: ComposeProject
   const { services = {} } = JSON.parse(made.text) as Desired;
   if (Object.keys(services).length > 0) return;
   const names = made.idleProfiles.map((name) => `--profile ${name}`).join(' or ');
-  const todo = names === '' ? '' : `; all of its services are of profiles: choose with ${names}`;
+  const todo = names === '' ? '' : `; all services belong to profiles: enable one with ${names}`;
   throw new ClusterError('FILE_INVALID', {
     file: file.fileName,
-    reason: `no service is to be run${todo}`,
+    reason: `there are no services to run${todo}`,
   });
 }
 
@@ -348,14 +348,16 @@ function beginning(
     first,
     notes: [
       ...(found?.notes ?? []),
-      ...(isGoingOn ? [`it begins with what ${first} has in ${projectsDir}/${made.name}`] : []),
-      ...(refusal === null ? [] : [`apply would be refused: ${refusal.message}`]),
+      ...(isGoingOn
+        ? [`the project starts with the existing files on ${first} in ${projectsDir}/${made.name}`]
+        : []),
+      ...(refusal === null ? [] : [`apply would fail: ${refusal.message}`]),
     ],
   };
 }
 
 function stayNote(name: string, home: string, said: string): string {
-  return `${name} is there already and stays on ${home}: \`trellis project move ${name} ${said}\` moves it`;
+  return `${name} already exists and stays on ${home}: run \`trellis project move ${name} ${said}\` to move it`;
 }
 
 /** Lists the host resources that a project needs exclusively, as `HostClaim` keys. */
@@ -410,8 +412,8 @@ function errorInFile(error: unknown, fileName: string, made: ComposeProject): un
 function refuseOthers({ project }: ProjectGround, name: string): void {
   if (project === null || project.source === name) return;
   throw new ClusterError('CONFLICT', {
-    reason: `storage ${name} belongs to ${project.source || 'nobody'}, and a project of that name would need it`,
-    todo: 'give the project another name with --project',
+    reason: `storage ${name} belongs to ${project.source || 'an unknown source'}, and a project with that name would need it`,
+    todo: 'choose another project name with --project',
   });
 }
 
@@ -452,7 +454,7 @@ async function withBegun(
     .filter(({ beside }) => files.kind(beside) !== 'empty directory')
     .map(
       ({ part, beside }) =>
-        `${beside} has changed here, and the project goes on with its own in ${projectsDir}/${name}/${part}: mount it with \`:ro\` to have it follow this directory, or change it there`,
+        `${beside} has changed locally, but the project keeps using its own copy in ${projectsDir}/${name}/${part}: mount it with \`:ro\` to follow the local directory, or edit the copy`,
     );
   return { text: kept.text, notes };
 }

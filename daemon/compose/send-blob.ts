@@ -14,7 +14,7 @@ export async function sendBlob(run: Run, hash: string, bytes: Uint8Array): Promi
     link.send({ type: 'end' });
     for await (const line of link.lines) if (line.type === 'result') return;
     throw new ClusterError('INTERNAL', {
-      reason: 'a file was sent, and nobody said that it is there',
+      reason: 'the daemon did not confirm the file upload',
     });
   } finally {
     link.close();
