@@ -1,4 +1,7 @@
-/** Notes of a plan and a dry run on images that would be built: the daemon that answers them knows of no sources. */
+/**
+ * Adds the images that would be built to the output of a plan or dry run. The daemon cannot do this because it has no
+ * access to the sources.
+ */
 import type { ImageBuild } from '../../crdt/compose/image-build.ts';
 import type { ApplyNotes, ImageToBuild } from '../operations/desired/apply-answers.ts';
 
@@ -6,7 +9,7 @@ export interface ToldBuilds {
   readonly toBuild: readonly ImageToBuild[];
 }
 
-/** The same answer, where these are no longer images that nobody has seen. */
+/** Moves the images that would be built from the response's `unseenImages` to `toBuild`. */
 export function toldBuilds<T extends Partial<ApplyNotes>>(
   answer: T,
   builds: readonly ImageBuild[],
@@ -27,7 +30,7 @@ export function toldBuilds<T extends Partial<ApplyNotes>>(
   };
 }
 
-/** './web', or words where it is the directory of the file. */
+/** Formats a build context for display, such as './web' or 'this directory'. */
 export function placeOf({ context }: Pick<ImageBuild, 'context'>): string {
   return /^\.\/?$/.test(context) ? 'this directory' : context;
 }
