@@ -1,17 +1,19 @@
-/** Generates small Compose projects. Every name in a case carries its id, so that many cases fit into one project. */
+/**
+ * Generates small Compose projects. Every name in a case includes the case's ID, so that many cases fit in one project.
+ */
 import fc from 'fast-check';
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** One layer of a project: the fields of the service, and the top-level networks. */
+/** One Compose file of a case: the service's fields and the top-level networks. */
 export interface Layer {
   readonly service: Fields;
   readonly networks?: Fields;
 }
 
-/** `ID` in any text or key stands for the id of the case. */
+/** A generated test case. `ID` in any string or key is replaced with the case's ID. */
 export interface Case {
-  /** compose.yaml, then the override files. */
+  /** The contents of compose.yaml, followed by the override files. */
   readonly layers: readonly Layer[];
   /** Fields of a service that the first layer extends. */
   readonly extended?: Fields;
@@ -19,7 +21,7 @@ export interface Case {
   readonly envFiles?: readonly string[];
 }
 
-/** A value that is written into the YAML text without quotes. */
+/** Marks a value to be written to the YAML file without quotes. */
 const raw = (text: string): string => `<<<${text}>>>`;
 
 const oneOf = <const T extends readonly unknown[]>(...values: T): fc.Arbitrary<T[number]> =>
@@ -123,7 +125,7 @@ const flag = oneOf(
   'False',
   '${UNSET:-TRUE}',
 );
-// Docker Compose 2.26 converts only these in some fields.
+// The only booleans that Docker Compose 2.26 accepts in some fields.
 const strictFlag = oneOf(true, false, raw('True'), raw('TRUE'), raw('False'));
 
 const duration = fc.oneof(
@@ -240,7 +242,7 @@ const dependsOn = fc.oneof(
     noNullPrototype: true,
   }),
 );
-// `dns` is also a field with merge rules of its own.
+// A network named `dns` checks that it is not confused with the `dns` field, which has special merge rules.
 const network = oneOf('front_ID', 'dns');
 const networks = fc.oneof(
   list(network),
@@ -290,7 +292,7 @@ const mergeable: Readonly<Record<string, fc.Arbitrary<unknown>>> = {
 
 const topNetworks = some({ front_ID: some({ internal: flag }) });
 
-/** Several layers that set the same two fields. */
+/** Generates several Compose files that set the same two fields. */
 const layered = (count: number, tags: fc.Arbitrary<string>): fc.Arbitrary<Layer[]> =>
   fc.subarray(Object.keys(mergeable), { minLength: 2, maxLength: 2 }).chain((names) => {
     const layer = (tag: fc.Arbitrary<string>): fc.Arbitrary<Layer> =>

@@ -1,7 +1,7 @@
 /**
- * Compares the Compose reader with `docker compose config` on generated projects. A case must have the same meaning for both, or Trellis
- * must report the difference with a file and a line. COMPOSE_PROGRAM names another Docker Compose to compare with, and COMPOSE_SEED
- * another seed.
+ * Compares the Compose reader with `docker compose config` on generated projects. Each case must mean the same to both,
+ * or Trellis must report the difference with a file and line. Set COMPOSE_PROGRAM to use another Docker Compose binary,
+ * and COMPOSE_SEED to change the seed.
  */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -21,7 +21,10 @@ import type { NamedCase } from './project.ts';
 
 const seed = Number(process.env['COMPOSE_SEED'] ?? 1);
 const numRuns = extent({ quick: 60, full: 200, soak: 1_000 });
-/** The warnings that announce a difference. Others, such as one about an unset variable, excuse none. */
+/**
+ * Matches the warnings that report a difference from Docker Compose. Other warnings, such as for an unset variable, do
+ * not excuse one.
+ */
 const announced = /Docker Compose would reformat/;
 
 let program = '';
@@ -32,7 +35,10 @@ beforeAll(async () => {
 }, 300_000);
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
-/** The meaning of each case that Docker Compose accepts. If it refuses the project, both halves are tried. */
+/**
+ * Returns Docker Compose's interpretation of each case that it accepts. If it rejects the project, the cases are
+ * bisected.
+ */
 async function askCompose(cases: readonly NamedCase[]): Promise<[NamedCase, unknown][]> {
   for (const [name, text] of Object.entries(filesOf(cases)))
     writeFileSync(path.join(directory, name), text);
@@ -46,7 +52,7 @@ async function askCompose(cases: readonly NamedCase[]): Promise<[NamedCase, unkn
     'json',
   ]);
   if (code === 0) {
-    // The output is a Compose file again, with every $ doubled.
+    // The output is itself a Compose file, so every $ is doubled.
     const config = JSON.parse(stdout.replaceAll('$$', '$')) as ComposeConfig;
     return cases.map((one) => [one, composeMeaning(config, one.id)]);
   }
@@ -55,7 +61,10 @@ async function askCompose(cases: readonly NamedCase[]): Promise<[NamedCase, unkn
   return [...(await askCompose(cases.slice(0, half))), ...(await askCompose(cases.slice(half)))];
 }
 
-/** `reports`: the places of its errors, and of warnings that announce a difference. */
+/**
+ * Returns Trellis's interpretation of a case. `reports` lists the positions of its errors and of warnings about
+ * differences.
+ */
 function askTrellis(one: NamedCase): { meaning: unknown; reports: readonly string[] } {
   const beside = filesOf([one]);
   const { ok: variables, errors } = readVariables(beside['.env']!, {});
@@ -83,7 +92,7 @@ test.each(Object.entries(generators))(
     const compared = await askCompose(cases.filter((one) => ours.get(one)!.reports.length === 0));
     for (const [one, meaning] of compared)
       expect.soft(ours.get(one)!.meaning, `seed ${seed}: ${JSON.stringify(one)}`).toEqual(meaning);
-    // Refusing the cases, on either side, must not pass for agreement.
+    // Most cases must be compared, so that rejecting them cannot pass as agreement.
     expect(compared.length).toBeGreaterThan(numRuns / 2);
   },
 );

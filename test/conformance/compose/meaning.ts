@@ -1,4 +1,4 @@
-/** Reduces a service of `docker compose config` and a service of Trellis to one comparable form. */
+/** Normalizes services from `docker compose config` and from Trellis to one comparable form. */
 import { parseDuration, parseSize } from '../../../crdt/durations.ts';
 import { renderTemplate } from '../../../crdt/file/templates.ts';
 
@@ -184,7 +184,7 @@ export function trellisMeaning(fields: Meaning): Meaning {
   };
 }
 
-/** With the defaults that Docker Engine uses for zero. False: the check is disabled. */
+/** Normalizes a health check, replacing zeros with Docker's defaults. Returns false if the check is disabled. */
 function composeHealth({ healthcheck }: ComposeService): unknown {
   if (healthcheck === undefined) return undefined;
   const [kind, ...words] = healthcheck.test;
@@ -214,7 +214,7 @@ function composePorts({ ports = [], expose = [] }: ComposeService): readonly str
   return withoutCovered([...published, ...exposed]);
 }
 
-/** A published port is exposed as well. */
+/** Drops exposed ports that are also published, since publishing implies exposing. */
 function withoutCovered(ports: readonly string[]): readonly string[] {
   return sorted(ports.filter((port) => !ports.some((other) => other.startsWith(`${port} `))));
 }
@@ -224,7 +224,7 @@ function device(text: string): string {
   return `${source}:${target}:${permissions}`;
 }
 
-/** Go prints durations as `1h2m3.5s` or `250ms`. */
+/** Parses a duration as Go prints it, such as `1h2m3.5s` or `250ms`. */
 function goMs(text: string | undefined): number | null {
   if (text === undefined) return null;
   const [, h = 0, m = 0, s = 0, ms = 0] =

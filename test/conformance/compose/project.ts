@@ -4,14 +4,14 @@ import type { Case } from './cases.ts';
 export const composeFiles = ['compose.yaml', 'second.yaml', 'third.yaml'] as const;
 
 export interface NamedCase extends Case {
-  /** The name of its service. */
+  /** The case's ID, which is also the name of its service. */
   readonly id: string;
 }
 
 const image = 'demo/app:1';
 const checked = { image, healthcheck: { test: ['CMD', 'true'] } };
 
-/** File names and their texts. */
+/** Returns the contents of the project's files by name. */
 export function filesOf(cases: readonly NamedCase[]): Record<string, string> {
   const files: Record<string, string> = { '.env': 'SET=value\nEMPTY=\n' };
   for (const { id, dotEnv = '', envFiles = [] } of cases) {
@@ -58,7 +58,7 @@ function entry(key: string, value: unknown): string {
   return `  ${key}: ${flowText(value)}`;
 }
 
-/** YAML in one line, with the unquoted values and the tags that the generators mark. */
+/** Formats a value as one line of YAML, with the unquoted values and tags that the generators marked. */
 function flowText(value: unknown): string {
   if (typeof value === 'string') return /^<<<(.*)>>>$/.exec(value)?.[1] ?? JSON.stringify(value);
   if (typeof value !== 'object' || value === null) return JSON.stringify(value);

@@ -1,4 +1,7 @@
-/** The comparison on which the proof of public projects stands: each part that a container lacks is named. */
+/**
+ * Tests the comparison that verifies public Compose projects: it must report every way in which a container differs
+ * from its file.
+ */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -45,11 +48,11 @@ function given(options: {
   return { container: { Config, HostConfig: {}, Mounts }, image, root } as unknown as Given;
 }
 
-test('a container that is as written has no differences', () => {
+test('reports no differences for a container that matches the file', () => {
   expect(differences(service, given({}))).toEqual([]);
 });
 
-test('each part that differs from the file is named', () => {
+test('reports each setting that differs from the file', () => {
   const config = { Cmd: ['sh'], Env: ['PATH=/bin', 'A=2', 'MORE=1'], Labels: {}, User: '0' };
   const mounts = [{ Destination: '/etc/app.conf', RW: false, Source: '/app/carried' }];
   expect(differences(service, given({ conf: 'as it was', config, mounts }))).toEqual([

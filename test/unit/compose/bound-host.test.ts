@@ -1,4 +1,4 @@
-/** A project that uses something of one host. */
+/** Tests projects that use paths or devices of one host. */
 import { describe, expect, test } from 'vitest';
 import { hostOf, onHost, partsInDoubt } from '../../../daemon/compose/bound-host.ts';
 
@@ -18,21 +18,21 @@ const shop = {
 };
 const pinned = { storage: { shop: { placement: { policy: 'pinned', hosts: ['h2'] } } } };
 
-test('a project that mounts paths of its host begins where it is applied or where somebody says, and stays there', () => {
+test('pins a project with host mounts to the local or requested host', () => {
   expect(hostOf({ hosts }, shop)).toEqual({
     host: 'h1',
     notes: ['shop stays on h1, whose /mnt/photos it mounts'],
     toMake: [],
   });
   expect(hostOf({ hosts }, { ...shop, said: 'h2' })?.host).toBe('h2');
-  // The project is applied from another host the next time, and stays.
+  // Applying from another host later does not move the project.
   expect(hostOf({ hosts }, { ...shop, applied: pinned })).toMatchObject({ host: 'h2', notes: [] });
   expect(hostOf({ hosts }, { ...shop, parts: [] })).toBeNull();
   expect(hostOf({ hosts }, { ...shop, parts: ['/dev/ttyUSB0'] })?.notes[0]).toContain('it uses');
   expect(() => hostOf({ hosts }, { ...shop, said: 'h3' })).toThrow(/does not have role main/);
 });
 
-describe('a project that mounts paths of its host and runs already', () => {
+describe('a running project with host mounts', () => {
   const mounted = [] as readonly string[];
   const lacks = ['/mnt/photos'];
   const ground = (runsOn: string, of: Readonly<Record<string, readonly string[]>>) => ({
@@ -46,7 +46,7 @@ describe('a project that mounts paths of its host and runs already', () => {
     storage: { shop: { placement: { policy: 'pinned', hosts: [host] } } },
   });
 
-  test('moves to another host only when that has what it uses', () => {
+  test('moves to another host only if that host has the mounted paths', () => {
     const toH3 = { ...shop, applied: on('h2'), said: 'h3' };
     expect(() => hostOf(ground('h2', { h1: lacks, h2: mounted, h3: lacks }), toH3)).toThrow(
       'h3 has no /mnt/photos, which project shop uses; without `--begin-on` it stays on h2',
@@ -57,13 +57,13 @@ describe('a project that mounts paths of its host and runs already', () => {
     expect(() => hostOf({ hosts: off, project }, toH3)).toThrow('h3 does not answer');
   });
 
-  test('stays where it runs when the host that was named lacks what it uses', () => {
+  test('stays on its current host if the pinned host lacks the mounted paths', () => {
     const stranded = { ...shop, applied: on('h3') };
     expect(hostOf(ground('h2', { h1: lacks, h2: mounted, h3: lacks }), stranded)).toMatchObject({
       host: 'h2',
       notes: ['shop stays on h2, whose /mnt/photos it mounts: h3 has no /mnt/photos'],
     });
-    // The project's disk is away, and a directory of that name elsewhere may be another.
+    // The project's disk is missing, and a directory with the same name on another host may hold different data.
     expect(hostOf(ground('h3', { h1: mounted, h3: lacks }), stranded)).toMatchObject({
       host: 'h3',
       notes: [
@@ -72,7 +72,7 @@ describe('a project that mounts paths of its host and runs already', () => {
     });
   });
 
-  test('has hosts asked about paths only where there is a doubt', () => {
+  test('asks hosts about paths only if the choice of host is unclear', () => {
     const asked = (more: Partial<typeof shop> | object) =>
       partsInDoubt({ hosts }, { ...shop, parts: ['/mnt/photos', 'GPU 0'], ...more });
     expect(asked({})).toEqual([]);
@@ -84,7 +84,7 @@ describe('a project that mounts paths of its host and runs already', () => {
   });
 });
 
-test('a missing directory is made here once, and never in the place of one that was there', () => {
+test('creates a missing directory on the first apply, but never recreates one that existed', () => {
   const missing = ['/mnt/photos'];
   const first = hostOf({ hosts }, { ...shop, missing });
   expect(first?.toMake).toEqual(missing);
@@ -96,7 +96,7 @@ test('a missing directory is made here once, and never in the place of one that 
   expect(hostOf({ hosts }, { ...shop, missing, said: 'h2' })?.toMake).toEqual([]);
 });
 
-test('the storage of such a project is pinned to the host, if anything could move it', () => {
+test("pins the project's storage to the host only if it could otherwise move", () => {
   const text = (storage: object) => JSON.stringify({ services: {}, storage: { shop: storage } });
   expect(JSON.parse(onHost(text({ exclusive: true }), 'shop', 'h1'))).toEqual({
     services: {},

@@ -1,16 +1,16 @@
-/** Compose files with images that are built, and with tags that are looked up. */
+/** Tests image builds and pull policies in Compose files. */
 import { describe, expect, test } from 'vitest';
 import { buildArguments } from '../../../daemon/compose/build-command.ts';
 import { read, service } from './project.ts';
 
-/** The command for each image of a project called `shop`. */
+/** Returns the build command for each image of a project named `shop`. */
 const commands = (services: string, more: Parameters<typeof read>[1] = {}) => {
   const made = read(`services:\n${services}`, { projectName: 'shop', ...more });
   expect(made.errors).toEqual([]);
   return { ...made, commands: made.builds.map((build) => buildArguments(build).join(' ')) };
 };
 
-test('a service without `image` runs what is built, under the name that Compose gives it', () => {
+test('runs the built image under its Docker Compose name if `image` is not set', () => {
   const made = commands('  my_web: { build: . }\n  api: { build: { context: ./api } }');
   expect(made.services['shop-my-web']?.['image']).toBe('shop-my_web');
   expect(made.commands).toEqual(['build --tag shop-my_web .', 'build --tag shop-api ./api']);
@@ -20,7 +20,7 @@ test('a service without `image` runs what is built, under the name that Compose 
   ]);
 });
 
-test('a service with `image` is built where that cannot be had, and always with pull_policy build', () => {
+test('builds a named image only as a fallback, unless pull_policy is build', () => {
   const { builds } = commands(
     '  a: { image: "demo/a:1", build: . }\n  b: { image: "demo/b:1", build: ., pull_policy: build }',
   );
@@ -30,7 +30,7 @@ test('a service with `image` is built where that cannot be had, and always with 
   ]);
 });
 
-test("build settings are handed to the engine's command", () => {
+test('passes build settings to `docker build`', () => {
   const made = commands(
     `  web:
     platform: linux/arm64
@@ -59,7 +59,7 @@ test("build settings are handed to the engine's command", () => {
   ]);
 });
 
-test('a Dockerfile may stand in the Compose file, and the context may be an address', () => {
+test('supports an inline Dockerfile and a URL as the build context', () => {
   const url = 'https://git.test/shop.git#main:web';
   const made = commands(
     `  a: { build: { dockerfile_inline: "FROM scratch" } }\n  b: { build: { context: "${url}", dockerfile: own } }\n  c: { build: -x }`,
@@ -72,7 +72,7 @@ test('a Dockerfile may stand in the Compose file, and the context may be an addr
   ]);
 });
 
-test('an image that others begin with is built before them, and one that services share is built once', () => {
+test('builds base images first and shared images only once', () => {
   const made =
     commands(`  web: { build: { context: ., additional_contexts: { base: service:base, files: ../f } } }
   job: { image: "demo/job:1", build: ./job, depends_on: [late] }
@@ -92,7 +92,7 @@ test('an image that others begin with is built before them, and one that service
   expect(other.warnings).toEqual([expect.stringContaining('services.b.build makes x:1 once more')]);
 });
 
-test('a second file adds to a build, even where the first names only its directory', () => {
+test('merges build settings from an override file, even over the short syntax', () => {
   const base =
     'services:\n  a: { build: ./a }\n  b: { build: { context: ./b, args: [ONE=1, TWO=2] } }\n';
   const text = 'services:\n  a: { build: { target: dev } }\n  b: { build: { args: { TWO: "3" } } }';
@@ -103,7 +103,7 @@ test('a second file adds to a build, even where the first names only its directo
   ]);
 });
 
-test('secrets reach the build as files, and appear in no list of processes', () => {
+test('passes build secrets without exposing them in the process list', () => {
   const made = commands(
     `  web: { build: { context: ., secrets: [token, { source: key, target: id }] } }
 secrets: { token: { environment: TOKEN }, key: { file: "./a,b.key" } }`,
@@ -118,7 +118,7 @@ secrets: { token: { environment: TOKEN }, key: { file: "./a,b.key" } }`,
   ]);
 });
 
-test('build settings that cannot be kept are refused with their line, and those without effect are reported', () => {
+test('rejects unsupported build settings with their line and warns about ignored ones', () => {
   const refused = service(
     'build:\n  context: .\n  privileged: true\n  contxt: x\n  shm_size: much',
   );
@@ -149,7 +149,7 @@ describe('pull_policy', () => {
     ['missing', undefined],
     ['if_not_present', undefined],
     ['build', undefined],
-  ])('%s says when a tag is looked up', (policy, look) => {
+  ])('%s sets when the tag is resolved', (policy, look) => {
     const { looks, errors, warnings } = service(`pull_policy: ${policy}`);
     expect([looks, errors, warnings]).toEqual([
       look === undefined ? {} : { 'demo/a:1': look },
@@ -158,13 +158,13 @@ describe('pull_policy', () => {
     ]);
   });
 
-  test.each(['sometimes', 'every_', 'every_day', 'every_0h'])('%s is refused', (policy) => {
+  test.each(['sometimes', 'every_', 'every_day', 'every_0h'])('rejects %s', (policy) => {
     expect(service(`pull_policy: ${policy}`).errors).toEqual([
       expect.stringContaining('4: services.a.pull_policy must be always, missing, never'),
     ]);
   });
 
-  test('of two services with one image the one that wants the newest gets it', () => {
+  test('always takes priority if two services share an image', () => {
     const two = (a: string, b: string) =>
       read(`services:\n  a: { image: x, pull_policy: ${a} }\n  b: { image: x, pull_policy: ${b} }`)
         .looks;

@@ -1,4 +1,4 @@
-/** Secrets and configurations. */
+/** Tests secrets and configs in Compose files. */
 import { expect, test } from 'vitest';
 import { modeOf } from '../../../crdt/compose/rights.ts';
 import { read } from './project.ts';
@@ -6,7 +6,7 @@ import { read } from './project.ts';
 const file = (service: string, top: string) =>
   `services:\n  a:\n    image: demo/a:1\n    ${service}\n${top}`;
 
-test('configs and secrets are sent as files, whatever they come from, and appear nowhere else', () => {
+test('sends configs and secrets from any source as files and keeps them out of the desired state', () => {
   const made = read(
     file(
       'secrets: [one, { source: two, target: own/two, uid: "103", mode: 0440 }]\n    configs: [conf, { source: conf, target: /etc/app.conf }]\n    volumes: ["./x.conf:/x.conf"]',
@@ -37,7 +37,7 @@ test.each([
   ['{ file: ./none }', /^6: \.\/none: no such file/],
   ['{ file: ./x, template_driver: golang }', /^6: secrets\.s\.template_driver is not supported/],
   ['{}', /^6: secrets\.s needs `file`, `environment` or `content`/],
-])('%s cannot be had, which is reported where a service needs it', (declared, words) => {
+])('reports the unavailable secret %s only if a service uses it', (declared, words) => {
   const of = (service: string) => read(file(service, `secrets:\n  s: ${declared}`)).errors;
   expect(of('secrets: [s]')).toEqual([expect.stringMatching(words)]);
   expect(of('tty: true')).toEqual([]);
@@ -47,13 +47,13 @@ test.each([
   ['0440', 0o440],
   ['440', 0o440],
   ['0o440', 0o440],
-  // As tools write 0440, 0400 and 0644 back.
+  // The decimal values that tools write for 0440, 0400 and 0644.
   ['288', 0o440],
   ['256', 0o400],
   ['420', 0o644],
   ['755', 0o755],
   ['rw', null],
   ['99999', null],
-])('mode %s', (text, mode) => {
+])('parses the file mode %s', (text, mode) => {
   expect(modeOf(text)).toBe(mode);
 });

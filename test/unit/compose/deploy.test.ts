@@ -1,4 +1,4 @@
-/** How many there are of a service, and where. */
+/** Tests replica counts and placement in Compose files. */
 import { describe, expect, test } from 'vitest';
 import { read, service } from './project.ts';
 
@@ -12,7 +12,7 @@ describe('a service without data', () => {
       'deploy: { replicas: 4, placement: { max_replicas_per_node: 2 } }',
       { perRole: 4, perHost: { min: 0, max: 2 } },
     ],
-  ])('%s spreads over the hosts', (fields, count) => {
+  ])('spreads across hosts with %s', (fields, count) => {
     const { a, errors } = service(fields);
     expect(errors).toEqual([]);
     expect(a).toMatchObject({ count, role: 'main' });
@@ -20,15 +20,15 @@ describe('a service without data', () => {
     expect(a).not.toHaveProperty('imageVolumes');
   });
 
-  test('runs where its project runs when there is nothing about its place', () => {
+  test("runs on the project's host by default", () => {
     const { a } = service('deploy: { replicas: 1 }');
     expect(a).toMatchObject({ follows: 'my-shop1' });
     expect(a).not.toHaveProperty('count');
   });
 });
 
-describe('a service with data on the host of its project', () => {
-  test('runs several times on that host, and services that wait for it wait for all of it', () => {
+describe("a service with data on the project's host", () => {
+  test('runs all replicas on that host, and dependents wait for all of them', () => {
     const made = read(
       `services:
   a: { image: x, scale: 3, volumes: ["v:/v"] }
@@ -59,24 +59,24 @@ volumes: { v: }`,
     ['volumes: ["v:/v"]\nscale: 99', /must be at most 32/],
     ['deploy: { replicas: many }', /must be a whole number/],
     ['deploy: { mode: global-job }', /deploy\.mode \(global-job\) is not supported yet/],
-  ])('%s is refused with words', (fields, words) => {
+  ])('rejects %s with an explanation', (fields, words) => {
     expect(service(fields).errors).toEqual([expect.stringMatching(words)]);
   });
 
-  test('is refused when two of its names would become one', () => {
+  test("is rejected if a replica's name collides with another service", () => {
     const text =
       'services: { a: { image: x, scale: 2, volumes: ["v:/v"] }, a-2: { image: x } }\nvolumes: { v: }';
     expect(read(text).errors[0]).toContain('a and a-2 are both my-shop1-a-2 on the cluster');
   });
 
-  test('is refused on several hosts in a network that is `internal`', () => {
+  test('cannot run on several hosts if its only network is `internal`', () => {
     const text =
       'services: { a: { image: x, networks: [n], deploy: { mode: global } } }\nnetworks: { n: { internal: true } }';
     expect(read(text).errors[0]).toContain('`internal`, which one host alone can keep');
   });
 });
 
-test('a service with 0 instances is switched off, and nobody waits for it', () => {
+test('disables a service with 0 replicas and drops dependencies on it', () => {
   const made = read(
     'services:\n  a: { image: x, deploy: { replicas: 0 }, ports: ["80:80"], volumes: ["v:/v"] }\n  b: { image: x, depends_on: [a] }\nvolumes: { v: }',
   );
@@ -87,7 +87,7 @@ test('a service with 0 instances is switched off, and nobody waits for it', () =
   expect(b).not.toHaveProperty('waitFor');
 });
 
-test('constraints on labels choose hosts; others are reported', () => {
+test('selects hosts by label constraints and warns about other constraints', () => {
   const { a, warnings } = service(
     'deploy: { placement: { constraints: ["node.labels.disk == ssd", node.platform.os==linux, node.role==manager] } }',
   );
@@ -100,14 +100,14 @@ test.each([
   ['{ condition: none }', 'never'],
   ['{ condition: on-failure, max_attempts: 3, delay: 5s }', 'on-error:3'],
   ['{}', undefined],
-])('restart_policy %s counts where there is no `restart`', (policy, restart) => {
+])('uses restart_policy %s only if `restart` is not set', (policy, restart) => {
   expect(service(`deploy: { restart_policy: ${policy} }`).a['restart']).toBe(restart);
   expect(service(`restart: "no"\ndeploy: { restart_policy: ${policy} }`).a['restart']).toBe(
     'never',
   );
 });
 
-test('data without copies has a lease all the same', () => {
+test('keeps the lease for storage that is not replicated', () => {
   const text = (copies: number) =>
     `x-trellis: { copies: ${copies} }\nservices: { a: { image: x, volumes: ["v:/v"] } }\nvolumes: { v: }`;
   const path = '/srv/trellis/my-shop1';
@@ -118,7 +118,7 @@ test('data without copies has a lease all the same', () => {
   );
 });
 
-test('`allow` under x-trellis narrows who may use the published ports', () => {
+test('restricts published ports to the networks in x-trellis.allow', () => {
   const allowing = (text: string) => service(`ports: ["8081:80"]\nx-trellis: { allow: ${text} }`);
   expect(allowing('[10.1.2.3/8, "fd00::1"]').a).toMatchObject({
     allow: ['10.0.0.0/8', 'fd00::1/128'],

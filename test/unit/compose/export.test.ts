@@ -1,4 +1,4 @@
-/** Projects as Compose files: applied again, they change nothing. */
+/** Tests exporting projects as Compose files. Applying an export must change nothing. */
 import { describe, expect, test } from 'vitest';
 import { objectsIn } from '../../../crdt/compose/export/objects.ts';
 import { composeText } from '../../../crdt/compose/export/project.ts';
@@ -72,7 +72,7 @@ test.each([
   ['deploy: { mode: global, placement: { constraints: [node.labels.a == b] } }'],
   ['deploy: { replicas: 4, placement: { max_replicas_per_node: 2 } }'],
   ['x-trellis: { spread: true }'],
-])('a project is the same after it was exported and read again: %j', (fields) => {
+])('a project is unchanged after exporting and reading it again: %j', (fields) => {
   const top = `volumes: { v: }
 networks: { n: { ipam: { config: [{ subnet: 10.9.0.0/24 }] } }, back: { internal: true }, shared: { external: true, name: other_net } }
 secrets: { s: { content: hidden } }`;
@@ -83,7 +83,7 @@ secrets: { s: { content: hidden } }`;
   expect(file).not.toContain('hidden');
 });
 
-test('data without copies, and names, are exported as their author wrote them', () => {
+test('exports `copies: 0` and the original service names', () => {
   const { file, before, after } = exported(
     'x-trellis: { copies: 0 }\nservices: { My_App: { image: x, volumes: ["v:/v"] } }\nvolumes: { v: }',
   );
@@ -103,7 +103,7 @@ volumes:
 `);
 });
 
-test('replication settings reach the storage, are exported, and are validated', () => {
+test('applies, exports and validates replication settings', () => {
   const compose = (settings: string): string =>
     `x-trellis: { ${settings} }\nservices: { app: { image: x } }`;
   const { file, before, after } = exported(
@@ -114,7 +114,7 @@ test('replication settings reach the storage, are exported, and are validated', 
   expect(JSON.stringify(read(compose('keepDaily: 900')).errors)).toContain('x-trellis.keepDaily');
 });
 
-describe('services that were not made from a Compose file', () => {
+describe('services that did not come from a Compose file', () => {
   const service = { role: 'web', image: 'demo/web:1', ports: [{ name: 'http', container: 80 }] };
   const written = (more: object, storage = {}) => {
     const text = { apiVersion: 'trellis/v1', services: { web: { ...service, ...more } }, storage };
@@ -123,14 +123,14 @@ describe('services that were not made from a Compose file', () => {
     return composeText({ project: 'site', services, storage: undefined });
   };
 
-  test('are exported as far as a Compose file can hold them', () => {
+  test('are exported as far as Compose can express them', () => {
     const file = written({ count: { perRole: 2 }, env: { A: '1' } });
     expect(file).toContain('makes a project site of its own, without their data');
     expect(file).toContain('  web:\n    image: demo/web:1\n    environment:\n      A: "1"');
     expect(file).toContain('replicas: 2');
   });
 
-  test('have a comment that names what a Compose file cannot hold', () => {
+  test('get a comment that lists the settings Compose cannot express', () => {
     const file = written({
       env: { DB: '{{host.name}}' },
       health: { http: { port: 'http', path: '/' } },

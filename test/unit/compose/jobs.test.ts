@@ -1,4 +1,4 @@
-/** Jobs of Compose files: by our own field, and by the labels of programs that others have for it. */
+/** Tests jobs in Compose files, declared with x-trellis or with third-party scheduler labels. */
 import { expect, test } from 'vitest';
 import { service } from './project.ts';
 
@@ -12,21 +12,21 @@ test.each([
     '0 3 * * *',
   ],
   ["labels: { swarm.cronjob.enable: 'true', swarm.cronjob.schedule: '@daily' }", '@daily'],
-])('%s is a job of its project', (fields, run) => {
+])('reads %s as a job', (fields, run) => {
   const { a, errors, warnings } = service(fields);
   expect([errors, warnings]).toEqual([[], []]);
   expect(a).toMatchObject({ run, restart: 'never', follows: 'my-shop1' });
   expect(a).not.toHaveProperty('count');
 });
 
-test('a schedule that cannot be is named by its cause', () => {
+test('explains why a schedule is invalid', () => {
   const labels = "{ swarm.cronjob.enable: 'true', swarm.cronjob.schedule: '*/10 * * * * *' }";
   expect(service(`deploy: { labels: ${labels} }`).errors.join()).toContain(
     'the first for seconds (*/10)',
   );
 });
 
-test('labels that run a command elsewhere are not run, and people are told what to write', () => {
+test('ignores Ofelia labels and suggests an alternative', () => {
   const label = "ofelia.job-exec.rotate.schedule: '0 0 1 * * *'";
   const { a, warnings } = service(`labels: { ${label}, ofelia.job-exec.rotate.command: rotate }`);
   expect(a).not.toHaveProperty('run');
@@ -42,11 +42,11 @@ test.each([
   [`labels: { ${cron}, swarm.cronjob.skip-running: 'false' }`, 'never overlap'],
   [`mode: global, labels: { ${cron} }`, 'global is not used'],
   [`replicas: 2, labels: { ${cron} }`, '2 is not used'],
-])('a job with %s is warned of', (deploy, words) => {
+])('warns about a job with %s', (deploy, words) => {
   expect(JSON.stringify(service(`deploy: { ${deploy} }`).warnings)).toContain(words);
 });
 
-test('a time zone in the schedule of a label is that of the job', () => {
+test("uses the time zone in a label's schedule for the job", () => {
   const labels =
     "swarm.cronjob.enable: 'true', swarm.cronjob.schedule: 'CRON_TZ=Asia/Tokyo 0 3 * * *'";
   const { a } = service(`labels: { ${labels} }`);

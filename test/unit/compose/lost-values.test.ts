@@ -13,7 +13,7 @@ function textWith(file: string, variables: Values): string | null {
   return errors.length > 0 ? null : JSON.stringify({ apiVersion: 'trellis/v1', services, storage });
 }
 
-/** The services as an export of the environment has them. */
+/** Returns the services as an export of the environment would list them. */
 function applied(file: string, variables: Values): object {
   const text = textWith(file, variables);
   if (text === null) throw new Error('cannot be read');
@@ -21,7 +21,7 @@ function applied(file: string, variables: Values): object {
   return Object.fromEntries(services.map((one) => [one.name, objectInFile('service', one)]));
 }
 
-/** Variables that are missed in a service with these fields when none of them is set, and `more` are. */
+/** Returns the variables reported as lost for a service with these fields when only those in `more` are still set. */
 function lost(fields: string, before: Values, { after = fields, more = {} } = {}): string[] {
   const file = (lines: string): string =>
     `services:\n  a:\n    image: demo/a:1\n    ${lines.replaceAll('\n', '\n    ')}\nvolumes: { v: }`;
@@ -30,7 +30,7 @@ function lost(fields: string, before: Values, { after = fields, more = {} } = {}
   return lostValues({ unset, services: applied(file(fields), before), readWith });
 }
 
-describe('a lost variable is noticed by the value that it had when the project was last applied', () => {
+describe('detects an unset variable that had a value at the last apply', () => {
   test.each([
     ['ports: ["${X}:80"]', '8080'],
     ['ports: ["${X}:8080:80"]', '127.0.0.1'],
@@ -54,18 +54,18 @@ describe('a lost variable is noticed by the value that it had when the project w
     ['stop_grace_period: "${X}"', '30s'],
     ['labels: ["site.${X}.rule=all"]', 'shop'],
     ['platform: "${X}"', 'linux/arm64'],
-  ])('%s, which was %s', (fields, value) => {
+  ])('in %s, with the previous value %s', (fields, value) => {
     expect(lost(fields, { X: value })).toEqual(['X']);
-    // Had the variable been empty then, nothing would be another way now.
+    // A variable that was already empty has lost nothing.
     expect(lost(fields, { X: '' })).toEqual([]);
   });
 
-  test('in a file that the service reads', () => {
+  test("in a service's env_file", () => {
     expect(lost('env_file: ./app.env', { SECRET: 'a', PLAIN: 'b' })).toEqual(['SECRET', 'PLAIN']);
   });
 });
 
-test('all lost variables are named at once', () => {
+test('reports all lost variables at once', () => {
   const fields = [
     'ports: ["${BIND}:${WEB_PORT}:80", "443:443"]',
     'environment: { URL: "db://${DB_USER}:${DB_PASSWORD}@db/${DB_NAME}", MORE: "$MORE" }',
@@ -82,7 +82,7 @@ test('all lost variables are named at once', () => {
   expect(lost(fields, { ...values, MORE: '' })).toEqual(Object.keys(values));
 });
 
-test('a value that was empty before, or is new in the file, does not count as lost', () => {
+test('does not report a variable that was empty before or is new in the file', () => {
   const before = 'ports: ["${BIND}:8080:80"]\nenvironment: { A: "1$OPTION" }';
   const after = `${before.replace('8080', '9090').replace('1$', '2$')}\nhostname: "$NAME"\ntty: true`;
   const none = { BIND: '', OPTION: '', NAME: '' };
@@ -90,7 +90,7 @@ test('a value that was empty before, or is new in the file, does not count as lo
   expect(lost('tty: true', { PORT: '' }, { after: 'ports: ["$PORT:80"]' })).toEqual([]);
 });
 
-test('no variable counts as lost for a service that was not there before', () => {
+test('reports no lost variables for a new service', () => {
   const readWith = (values: Values) => textWith('services: { a: { image: a, user: $X } }', values);
   expect(lostValues({ unset: ['X'], services: {}, readWith })).toEqual([]);
   expect(lostValues({ unset: ['X'], services: {}, readWith: () => null })).toEqual([]);

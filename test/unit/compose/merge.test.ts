@@ -17,7 +17,7 @@ const beside = { './web.conf': '1', './own.conf': '2' };
 const over = (text: string) =>
   read(base, { beside, more: [{ text, fileName: 'compose.override.yaml' }] });
 
-test('a second file is merged into the first as Compose does it', () => {
+test('merges a second file into the first as Docker Compose does', () => {
   const made = over(`
 services:
   web:
@@ -41,7 +41,7 @@ services:
   expect(made.packed).toEqual(['./own.conf']);
 });
 
-test('!override replaces what Compose would merge, and !reset removes it', () => {
+test('replaces a value with !override and removes it with !reset', () => {
   const made = over(`
 services:
   web:
@@ -62,7 +62,7 @@ services:
   expect(over('services: { web: { command: !other x } }').errors[0]).toContain('needs quotes');
 });
 
-test('errors name the file that they are in', () => {
+test('names the file that contains each error', () => {
   const wrong = over('services:\n  web:\n    isolation: x\n    ports: [x]');
   expect(wrong.places).toEqual(['compose.override.yaml:3', 'compose.override.yaml:4']);
   expect(over('services:\n  web: [').places).toEqual(['compose.override.yaml:2']);

@@ -1,8 +1,8 @@
-/** Networks of a project, names in them, and the name servers of a service. */
+/** Tests a project's networks, aliases and DNS settings. */
 import { describe, expect, test } from 'vitest';
 import { read, service } from './project.ts';
 
-test('address ranges of networks and fixed addresses are kept', () => {
+test('keeps subnets and static addresses', () => {
   const made = read(`services:
   names: { image: demo/dns:1, networks: { n: { ipv4_address: 172.30.9.53 } } }
   app: { image: demo/app:1, dns: [172.30.9.53], networks: [n] }
@@ -16,7 +16,7 @@ networks: { n: { ipam: { config: [{ subnet: 172.30.9.0/24, gateway: 172.30.9.1 }
   expect(made.services['my-shop1-app']).toMatchObject({ dns: ['172.30.9.53'], subnets });
 });
 
-test('settings of a network that have no effect are reported', () => {
+test('warns about network settings that have no effect', () => {
   const of = (fields: string) =>
     read(`services: { a: { image: x } }\nnetworks:\n  n: ${fields}`).warnings;
   expect(of('{ ipam: { config: [{ subnet: "fd00::/64" }] } }')).toEqual([
@@ -28,7 +28,7 @@ test('settings of a network that have no effect are reported', () => {
   expect(of('{ driver_opts: { a: b } }')[0]).toContain('driver_opts is not used');
 });
 
-test('a service that is only in networks without a way out reaches nobody else', () => {
+test('isolates a service that is only in internal networks', () => {
   const made = read(
     'services:\n  a: { image: x, networks: [back] }\n  b: { image: x, networks: [back, default] }\nnetworks: { back: { internal: true } }',
   );
@@ -36,7 +36,7 @@ test('a service that is only in networks without a way out reaches nobody else',
   expect(made.services['my-shop1-b']).not.toHaveProperty('internal');
 });
 
-describe('a network that projects share', () => {
+describe('a network shared between projects', () => {
   const networks = (declared: string, projectName = 'blog') =>
     Object.keys(
       read(`services: { a: { image: x, networks: [n] } }\nnetworks: { n: ${declared} }`, {
@@ -49,17 +49,17 @@ describe('a network that projects share', () => {
     ['{ external: { name: proxy } }', 'proxy'],
     ['{ name: proxy }', 'proxy'],
     ['{ external: true }', 'n'],
-    // Networks of another project, as an engine calls them.
+    // The Docker names of another project's networks.
     ['{ external: true, name: my_shop_default }', 'my-shop.default'],
     ['{ external: true, name: shop_back }', 'shop.back'],
     ['{ name: blog_n }', 'blog.n'],
     ['{}', 'blog.n'],
-  ])('%s is %s', (declared, name) => {
+  ])('declared as %s is named %s', (declared, name) => {
     expect(networks(declared)).toEqual([name]);
   });
 });
 
-test('the other name in a link is valid in the whole network, unless another service has it', () => {
+test('makes a link alias available on the whole network unless another service has that name', () => {
   const of = (link: string) =>
     read(
       `services:\n  a: { image: x, links: ["${link}"] }\n  db: { image: x }\n  other: { image: x, container_name: taken }`,
@@ -75,7 +75,7 @@ test('the other name in a link is valid in the whole network, unless another ser
   expect(of('db:taken').errors).toHaveLength(1);
 });
 
-test('a service may have host names and name servers of its own', () => {
+test('supports extra hosts and DNS settings', () => {
   const hosts = (field: string) => service(`extra_hosts: ${field}`).a['extraHosts'];
   const both = { 'old.test': '10.0.0.7', host: 'host-gateway' };
   expect(hosts('["old.test:10.0.0.7", "host=host-gateway"]')).toEqual(both);
@@ -90,7 +90,7 @@ test('a service may have host names and name servers of its own', () => {
   });
 });
 
-test('a domain is added to the host name', () => {
+test('appends domainname to the hostname', () => {
   const { a, warnings } = service('hostname: mail\ndomainname: example.com');
   expect([a['hostname'], warnings]).toEqual(['mail.example.com', []]);
   expect(a['networks']).toEqual({ 'my-shop1.default': ['a', 'mail', 'mail.example.com'] });

@@ -1,8 +1,8 @@
-/** Power over the host, and what of the host a service may be given. */
+/** Tests the Compose fields that give a service access to its host. */
 import { describe, expect, test } from 'vitest';
 import { read, service } from './project.ts';
 
-test('settings that give power over the host are translated', () => {
+test('translates settings that grant host privileges', () => {
   const made = service(
     `privileged: true
 devices: ["/dev/net/tun", { source: /dev/dri, target: /dev/dri, permissions: rw }, "vendor.com/x=1"]
@@ -31,7 +31,7 @@ group_add: [video, 44]`,
   });
 });
 
-test('security profiles are accepted, also from files', () => {
+test('accepts security profiles, including from files', () => {
   const beside = { './own.json': '{ "defaultAction": "x" }', './none.txt': 'x' };
   const { a, errors } = service(
     'security_opt: ["apparmor:unconfined", "label=disable", "seccomp=./own.json"]',
@@ -45,14 +45,14 @@ test('security profiles are accepted, also from files', () => {
   expect(service('security_opt: ["seccomp=./none.json"]').errors[0]).toContain('no such file');
 });
 
-describe('the field network_mode', () => {
+describe('network_mode', () => {
   const beside = (mode: string, more = '') =>
     read(
       `services:\n  vpn: { image: demo/vpn:1, container_name: my-vpn, ports: ["8080:80"] }\n  client: { image: demo/web:1, network_mode: "${mode}"${more} }`,
     );
 
   test.each(['service:vpn', 'container:my-vpn'])(
-    'as %s shares the network of another service',
+    '%s shares the network of another service',
     (mode) => {
       const made = beside(mode);
       expect(made.errors).toEqual([]);
@@ -61,7 +61,7 @@ describe('the field network_mode', () => {
     },
   );
 
-  test('is refused for a container that is not in the file', () => {
+  test('rejects a container that is not in the file', () => {
     expect(beside('container:other').errors).toEqual([
       '3: services.client.network_mode names container:other, which is not in this file; there are my-vpn',
     ]);
@@ -69,7 +69,7 @@ describe('the field network_mode', () => {
     expect(beside('host', ', networks: [default]').errors[0]).toContain('exclude each other');
   });
 
-  test('as host keeps the ports of the program under their own numbers', () => {
+  test("host keeps the container's port numbers", () => {
     const { a, warnings } = service('network_mode: host\nports: ["8123:8123", "80:8080"]');
     expect(a['networkMode']).toBe('host');
     expect(a['ports']).toEqual([
@@ -80,10 +80,10 @@ describe('the field network_mode', () => {
   });
 });
 
-describe('paths of the host', () => {
+describe('host paths', () => {
   const beside = { '/mnt/photos': null, '/etc/localtime': 'x', '/': null, '/home/me/x': null };
 
-  test('bind the project to its host, unless every host has them', () => {
+  test('pin the project to its host unless every host has them', () => {
     const made = service(
       `volumes:
   - /mnt/photos:/photos:ro
@@ -111,7 +111,7 @@ describe('paths of the host', () => {
     expect(made.bound).toEqual(['/mnt/photos', '/home/me/x']);
   });
 
-  test('may be behind a volume', () => {
+  test('can be mounted through a named volume', () => {
     const of = (options: string) =>
       read(
         `services: { a: { image: x, volumes: ["v:/v"] } }\nvolumes:\n  v: { driver_opts: ${options} }`,
@@ -131,7 +131,7 @@ describe('paths of the host', () => {
     });
   });
 
-  test('that are missing here are reported, or made by the command', () => {
+  test('produce a warning or are created if they are missing', () => {
     const made = service('volumes: ["/mnt/none:/x", "/mnt/a.conf:/a.conf", "/lib/modules:/m"]');
     expect(made.warnings).toEqual([
       expect.stringContaining('4: services.a.volumes /mnt/a.conf is not on this host'),
@@ -140,7 +140,7 @@ describe('paths of the host', () => {
     expect(made.missing).toEqual(['/mnt/none']);
   });
 
-  test('below a directory that every host has are everywhere too, except for the files of a volume', () => {
+  test('do not pin the project if every host has their parent, except for Docker volume contents', () => {
     const mounting = (source: string) =>
       service(`volumes: ["${source}:/x"]\ndeploy: { mode: global }`, {
         beside: { [source]: null },
@@ -156,7 +156,7 @@ describe('paths of the host', () => {
     ]);
   });
 
-  test('that are missing devices are reported, however they are written', () => {
+  test('produce a warning for missing devices in any syntax', () => {
     const asked = 'devices: ["/dev/dri:/dev/dri", { source: /dev/ttyUSB0 }, "nvidia.com/gpu=0"]';
     const made = service(`${asked}\nvolumes: ["/dev/ttyACM0:/dev/ttyACM0"]`);
     expect(made.warnings).toEqual([
@@ -170,13 +170,13 @@ describe('paths of the host', () => {
     );
   });
 
-  test('that are devices plugged into one host bind the project as well', () => {
+  test('pin the project if they are devices attached to one host', () => {
     expect(service('devices: ["/dev/ttyUSB0:/dev/modem", /dev/kvm]').bound).toEqual([
       '/dev/ttyUSB0',
     ]);
   });
 
-  test("may be the engine's socket, which has a field of its own", () => {
+  test('include the Docker socket with use_api_socket', () => {
     expect(service('use_api_socket: true').a).toMatchObject({
       hostPaths: { '/var/run/docker.sock': '/var/run/docker.sock' },
     });
@@ -193,12 +193,12 @@ test.each([
   [reserved('{ capabilities: [gpu], count: 1 }'), '1', []],
   [reserved('{ capabilities: [[gpu]], device_ids: ["0", "3"] }'), undefined, []],
   [reserved('{ capabilities: [gpu], device_ids: ["0", "3"] }'), 'ids:0,3', ['GPU 0, 3']],
-])('%s', (field, gpus, bound) => {
+])('reads the GPU request %s', (field, gpus, bound) => {
   const made = service(field);
   expect([made.a['gpus'], made.bound, made.warnings]).toEqual([gpus, bound, []]);
 });
 
-test('limits of all kinds are accepted', () => {
+test('accepts all kinds of resource limits', () => {
   const of = (fields: string) => service(fields).a;
   expect(of('cpuset: "0-1"\npids_limit: 100\nplatform: linux/arm64')).toMatchObject({
     cpuSet: '0-1',

@@ -1,10 +1,12 @@
-/** Reads a Compose file in tests, with files that are said to lie beside it. */
+/** Test helpers that read a Compose file with simulated local files. */
 import { objectsIn } from '../../../crdt/compose/export/objects.ts';
 import { composeText } from '../../../crdt/compose/export/project.ts';
 import { readCompose } from '../../../crdt/compose/read.ts';
 import type { ComposeInput } from '../../../crdt/compose/read.ts';
 
-/** Content, or null for an empty directory; a path that ends with a slash is a full one. */
+/**
+ * Simulated files by path: their contents, or null for an empty directory. A trailing slash marks a nonempty directory.
+ */
 export type Beside = Readonly<Record<string, string | null>>;
 
 export function read(text: string, more: Partial<ComposeInput> & { beside?: Beside } = {}) {
@@ -76,7 +78,7 @@ export function read(text: string, more: Partial<ComposeInput> & { beside?: Besi
   };
 }
 
-/** Reads a file with one service `a` of these fields. */
+/** Reads a file with one service `a` that has these fields. */
 export function service(fields: string, more: Parameters<typeof read>[1] = {}) {
   const lines = fields.split('\n').map((line) => `    ${line}`);
   const made = read(
@@ -86,7 +88,7 @@ export function service(fields: string, more: Parameters<typeof read>[1] = {}) {
   return { ...made, a: made.services['my-shop1-a'] ?? {} };
 }
 
-/** The project as a Compose file, and what that says when it is read again, in comparable texts. */
+/** Exports a project and reads it again, returning both versions as comparable strings. */
 export function exportedAgain(first: ReturnType<typeof read>, more: Parameters<typeof read>[1]) {
   const objectsOf = ({
     services,
@@ -101,7 +103,7 @@ export function exportedAgain(first: ReturnType<typeof read>, more: Parameters<t
     storage: before.storage.find(({ name }) => name === project),
   });
   const again = read(file, { ...more, projectName: project });
-  // Each host that applies keeps the `begin` number that a directory had: it does not count here.
+  // Ignore `begin` hashes, because `apply` keeps each directory's original one.
   const text = (value: unknown) => JSON.stringify(value, null, 1).replaceAll(/[:,]begin=\d+/g, '');
   return { file, errors: again.errors, before: text(before), after: text(objectsOf(again)) };
 }

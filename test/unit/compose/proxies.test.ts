@@ -1,4 +1,4 @@
-/** Compose files that were written for another reverse proxy. */
+/** Tests Compose files that were written for another reverse proxy. */
 import { expect, test } from 'vitest';
 import { service } from './project.ts';
 
@@ -72,11 +72,11 @@ test.each([
     ),
     ['a.test/api --port 80'],
   ],
-])('%s is translated to site commands', (fields, expected) => {
+])('translates %s to site commands', (fields, expected) => {
   expect(commands(fields)).toEqual(expected);
 });
 
-test('a hint names a port that is not exposed, and settings that the command lacks', () => {
+test('mentions an unexposed port and untranslated settings in the hint', () => {
   const fields = labels(
     `${router}.rule=Host(\`a.test\`)`,
     `${router}.middlewares=sso@file`,
@@ -102,7 +102,7 @@ test.each([
     'caddy.handle_path.0_reverse_proxy={{upstreams h2c 81}}',
   ),
   'environment: [VIRTUAL_HOST=a.test, VIRTUAL_PATH=/x/, VIRTUAL_DEST=/, VIRTUAL_PORT=81, VIRTUAL_PROTO=grpc, CERT_NAME=a]',
-])('%s keeps the protocol and strips the prefix', (fields) => {
+])('keeps the protocol and prefix stripping of %s', (fields) => {
   expect(commands(fields)).toEqual(['a.test/x --port 81 --protocol h2c --strip-prefix']);
   expect(service(fields).hints[0]).not.toContain('does not cover');
 });
