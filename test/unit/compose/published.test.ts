@@ -1,4 +1,4 @@
-/** Files that people publish, where the folder with them is beside the checkout. */
+/** Tests the Compose files of public projects, if their folder exists next to the checkout. */
 import { existsSync, readFileSync, readdirSync, statSync } from 'node:fs';
 import path from 'node:path';
 import { expect, test } from 'vitest';
@@ -9,7 +9,7 @@ import { exportedAgain, read } from './project.ts';
 
 const published = path.join(root, '../shared/inputs/compose');
 const folders = existsSync(published) ? readdirSync(published) : [];
-/** Scripts that their folders lack. */
+/** Scripts that the projects mount but that are missing from their folders. */
 const leftOut = ['./init-data.sh'];
 
 function composeIn(folder: string): { directory: string; names: readonly string[] } {
@@ -53,14 +53,14 @@ function readFolder(folder: string) {
   return { made, files };
 }
 
-test('the Compose files of public projects are read whole, and none of them is bound to one host', () => {
+test('reads public Compose projects without errors or pinning them to a host', () => {
   for (const folder of folders) {
     const { errors, bound } = readFolder(folder).made;
     expect({ folder, errors, bound }).toEqual({ folder, errors: [], bound: [] });
   }
 });
 
-test('public projects are the same after they were exported', () => {
+test('exports public projects without changing them', () => {
   for (const folder of folders) {
     const { made, files } = readFolder(folder);
     const { before, after, file } = exportedAgain(made, { files });

@@ -1,4 +1,4 @@
-/** Compose files, and the objects that are made of them. */
+/** Tests the conversion of Compose files to desired-state objects. */
 import { describe, expect, test } from 'vitest';
 import { read, service } from './project.ts';
 
@@ -27,7 +27,7 @@ volumes:
 describe('a project', () => {
   const made = read(shop, { variables: { PASSWORD: 'a{{config.b}}' } });
 
-  test('is one storage that all services follow, under names of its own', () => {
+  test('gets one storage that all services follow, and prefixed service names', () => {
     expect(made.errors).toEqual([]);
     expect(made.storage).toEqual({
       shop: { role: 'main', path: '/srv/trellis/shop', driver: 'sync', exclusive: true },
@@ -37,11 +37,11 @@ describe('a project', () => {
       expect(one).toMatchObject({ role: 'main', follows: 'shop', imageVolumes: true });
   });
 
-  test('has the settings that Compose would run it with', () => {
+  test('has the same settings as under Docker Compose', () => {
     expect(made.services['shop-web']).toMatchObject({
       image: 'demo/web:1',
       command: ['serve', '--port', '80', 'two words'],
-      // Users' text is no template of ours.
+      // Braces in user text are escaped so that they are not read as a Trellis template.
       env: { LEVEL: 'info', PASSWORD: 'a{{braces}}config.b}}' },
       ports: [
         { name: 'p80', container: 80, host: 8080, expose: 'public', reach: 'cluster' },
@@ -66,13 +66,13 @@ describe('a project', () => {
     expect(made.services['shop-db']).not.toHaveProperty('restart');
   });
 
-  test('keeps its data where it is when no host can hold leases', () => {
+  test('does not replicate its data if no host can hold leases', () => {
     expect(read(shop, { mayMove: false }).storage).toEqual({
       shop: { role: 'main', path: '/srv/trellis/shop' },
     });
   });
 
-  test('has its name from the command line, a variable, the file or the directory', () => {
+  test('takes its name from the command line, a variable, the file or the directory', () => {
     const plain = 'services: { a: { image: demo/a:1 } }';
     expect(read(plain).name).toBe('my-shop1');
     expect(read(`name: b\n${plain}`).name).toBe('b');
@@ -84,7 +84,7 @@ describe('a project', () => {
       '"My Shop" must be 1 to 63',
     );
     expect(read(`name: MyApp\n${plain}`)).toMatchObject({ errors: [], name: 'myapp' });
-    // Refused once, and not for each service again.
+    // The error is reported once, not for every service.
     expect(read(plain, { projectName: 'MyApp' }).errors).toEqual([
       expect.stringContaining('"MyApp" must be 1 to 63 lower-case letters'),
     ]);
@@ -99,7 +99,7 @@ describe('a project', () => {
   });
 });
 
-test('all unsupported fields are refused at once, by name and line; unknown ones get a suggestion', () => {
+test('rejects all unsupported fields by name and line, and suggests corrections for unknown ones', () => {
   const made = service(
     'volumes_from: [b]\nsecrets: [a]\nexternal_links: [c]\nimagee: b\nx-trellis: { spred: true }\npost_start: []',
   );
@@ -115,7 +115,7 @@ test('all unsupported fields are refused at once, by name and line; unknown ones
   ]);
 });
 
-test('capabilities that every container has can be dropped and added back', () => {
+test('lets default capabilities be dropped and added back', () => {
   const dropped = (fields: string) => {
     const { errors, a } = service(fields);
     return errors.length > 0 ? errors : a['capDrop'];
@@ -134,7 +134,7 @@ test('capabilities that every container has can be dropped and added back', () =
   expect(service('cap_add: [net_admin, NET_RAW]').a).toMatchObject({ capAdd: ['NET_ADMIN'] });
 });
 
-test('settings that a program can do without are reported, and a link only orders the start', () => {
+test('warns about ignored settings and treats a link as a start dependency', () => {
   const made = read(
     'services:\n  a: { image: demo/a:1, oom_score_adj: 9, network_mode: bridge, links: [b] }\n  b: { image: demo/b:1 }',
   );
@@ -144,8 +144,8 @@ test('settings that a program can do without are reported, and a link only order
   expect(made.services['my-shop1-a']).toMatchObject({ waitFor: { 'my-shop1-b': 'started' } });
 });
 
-test('errors of the desired state name the line in the Compose file', () => {
-  // A port that games have, and that belongs to nobody else.
+test('reports desired-state errors at their line in the Compose file', () => {
+  // A common game server port, which is in the service number range but unused.
   expect(service('ports: ["25565:25565"]').errors).toEqual([]);
   expect(service('mem_limit: 1m').errors[0]).toMatch(/^4: services\.a\.mem_limit must be/);
 });
@@ -157,7 +157,7 @@ describe('volumes', () => {
     return { ...made, mounts: made.a['mounts'], carries: made.a['carries'] };
   };
 
-  test('data lies in the storage of the project', () => {
+  test("stores data in the project's storage", () => {
     expect(
       mounts(
         'v:/v',
@@ -172,7 +172,7 @@ describe('volumes', () => {
       '/v': 'volumes/v:image',
       '/ro': 'volumes/v:ro,image',
       '/new': 'files/new',
-      // Begin once with what lies there; an empty one with its owner and mode.
+      // Existing directories provide the initial contents; an empty one still provides its owner and mode.
       '/empty': `files/empty:begin=${'1'.padStart(64, '0')}`,
       '/full': `files/full:begin=${'2'.padStart(64, '0')}`,
       '/anonymous': 'image/my-shop1-a/anonymous:image',
@@ -180,7 +180,7 @@ describe('volumes', () => {
     });
   });
 
-  test('a full path that leads to the directory of the file counts as one beside it', () => {
+  test('treats an absolute path inside the project directory as relative', () => {
     const long = '{ type: bind, source: /home/shop/new, target: /new }';
     const text = `volumes: [${long}, "/home/shop/app.conf:/app.conf"]`;
     const inside = { './app.conf': 'x' };
@@ -190,7 +190,7 @@ describe('volumes', () => {
     });
   });
 
-  test('files, and directories that are only read, are sent to the host', () => {
+  test('distributes files and read-only directories to the host', () => {
     const made = mounts('./app.conf:/etc/app.conf', './full:/etc/full:ro');
     expect(made.mounts).toBeUndefined();
     expect(made.carries).toEqual({
@@ -200,7 +200,7 @@ describe('volumes', () => {
     expect(made.packed).toEqual(['./app.conf', './full']);
   });
 
-  test('a missing file is refused, where Compose would make a directory of that name', () => {
+  test('rejects a missing file for which Docker Compose would create a directory', () => {
     expect(mounts('./init.sql:/init.sql:Z').errors).toEqual([
       '4: services.a.volumes ./init.sql: no such file',
     ]);
@@ -209,7 +209,7 @@ describe('volumes', () => {
     expect(mounts('v:/x', './y:/x/').errors).toEqual(['4: services.a.volumes /x is mounted twice']);
   });
 
-  test('directories above the file never become the same part of the storage', () => {
+  test('keeps directories above the project apart from those inside it', () => {
     const found = mounts('../a:/1', './a:/2', './b/../a:/3', '../../a:/4').mounts;
     expect(found).toEqual({
       '/1': 'files/@up/a',
@@ -219,7 +219,7 @@ describe('volumes', () => {
     });
   });
 
-  test('the long form is read, too', () => {
+  test('reads the long syntax', () => {
     const long = [
       { type: 'volume', source: 'v', target: '/v', read_only: true, volume: { nocopy: true } },
       { type: 'bind', source: './new', target: '/n', bind: { create_host_path: true } },
@@ -231,7 +231,7 @@ describe('volumes', () => {
     });
   });
 
-  test("variables of a container come from files, then from the service; a name alone takes the caller's value", () => {
+  test('applies env_file before environment, and passes through variables without a value', () => {
     const made = service('env_file: [./env]\nenvironment: [B=b, C, D, E=]', {
       beside,
       variables: { D: 'd' },
@@ -270,7 +270,7 @@ test.each([
     '{ target: 25, published: 2525, mode: host }',
     [{ name: 'p25', container: 25, host: 2525, reach: 'host', expose: 'public' }],
   ],
-])('port %s is read', (text, ports) => {
+])('reads port %s', (text, ports) => {
   expect(service(`ports: [${text}]`).a['ports']).toEqual(ports);
 });
 
@@ -281,16 +281,16 @@ test.each([
   ['restart: always', undefined],
   ['restart: unless-stopped', undefined],
   ['restart: on-failure:3', 'on-error:3'],
-])('%s becomes the restart rule %s', (fields, restart) => {
+])('converts %s to the restart policy %s', (fields, restart) => {
   expect(service(fields === '' ? 'tty: false' : fields).a['restart']).toBe(restart);
 });
 
-test('a health check of the image that is left on is not reported', () => {
+test('does not warn about a health check that only sets `disable: false`', () => {
   expect(service('healthcheck: { disable: false }').warnings).toEqual([]);
   expect(service('healthcheck: { interval: 5s }').warnings).toHaveLength(1);
 });
 
-test('an external volume becomes one of the project, and a name that is too long is cut', () => {
+test('converts an external volume to a project volume and shortens a long service name', () => {
   const made = read(
     `services: { ${'a'.repeat(60)}: { image: x, volumes: ["v:/v"] } }\nvolumes: { v: { external: true } }`,
   );
@@ -301,7 +301,7 @@ test('an external volume becomes one of the project, and a name that is too long
   expect(Object.keys(made.services)[0]).toMatch(/^my-shop1-a{45}-[0-9a-f]{8}$/);
 });
 
-test('sizes, times and limits for the engine are translated into our units', () => {
+test('converts Docker sizes, durations and limits to Trellis units', () => {
   expect(
     service(
       'shm_size: 64m\nmem_limit: 512m\ncpus: 0.5\nstop_grace_period: 1m30s\nulimits: { nproc: 65535, nofile: { soft: 1, hard: 2 } }\n' +
@@ -320,7 +320,7 @@ test('sizes, times and limits for the engine are translated into our units', () 
   });
 });
 
-test('a password that loses its end is reported once for each place where that happens', () => {
+test('warns once for each place where an unset variable truncates a password', () => {
   const made = read(
     'services:\n  a: { image: x, env_file: a.env, environment: { P: "x$y" } }\n  b: { image: x, env_file: a.env }',
     {
@@ -336,13 +336,13 @@ test('a password that loses its end is reported once for each place where that h
   ]);
 });
 
-test('services of a profile are left out until somebody asks for it', () => {
+test('omits the services of a profile unless it is enabled', () => {
   const text = 'services: { a: { image: demo/a:1 }, b: { image: demo/b:1, profiles: [more] } }';
   expect(Object.keys(read(text).services)).toEqual(['my-shop1-a']);
   expect(Object.keys(read(text, { profiles: ['x', 'more'] }).services)).toHaveLength(2);
 });
 
-test('the output of `docker compose config` is accepted, with all the defaults that it spells out', () => {
+test('accepts the output of `docker compose config` with its explicit defaults', () => {
   const made = read(
     `
 name: shop
@@ -379,7 +379,7 @@ volumes: { more: { name: shop_more } }
   expect(made.services['shop-web']).not.toHaveProperty('entrypoint');
 });
 
-test('the output of `docker compose config` is taken with capabilities, secrets and networks', () => {
+test('accepts the output of `docker compose config` with capabilities, secrets and networks', () => {
   const made = read(
     `
 name: shop
@@ -422,7 +422,7 @@ configs: { conf: { name: shop_conf, content: hello } }
   });
 });
 
-test('a setting that works, but not quite as written, causes a warning with its line', () => {
+test('warns with a line number about a setting that behaves differently than written', () => {
   expect(
     read(
       'services:\n  a: { image: demo/a:1, environment: { X: $NO }, networks: [back] }\nnetworks:\n  back: { driver: macvlan }',
@@ -439,17 +439,17 @@ test.each([
     /healthcheck\.start_interval is not used: it is checked every 30s from the start/,
   ],
   ['deploy: { resources: { reservations: { memory: 1g } } }', /reservations is not used/],
-])('fields of `%s` that are left out are reported', (field, words) => {
+])('warns about the ignored fields in `%s`', (field, words) => {
   expect(service(field).warnings).toEqual([expect.stringMatching(words)]);
 });
 
-test('a warning says that a service is not restarted together with those it depends on', () => {
+test('warns that a service is not restarted along with its dependencies', () => {
   const text =
     'services:\n  a: { image: x, depends_on: { b: { restart: true } } }\n  b: { image: x }';
   expect(read(text).warnings).toEqual([expect.stringMatching(/depends_on\.b does not restart it/)]);
 });
 
-test('a port with `mode: host` is answered by one host alone, without a warning', () => {
+test('publishes a `mode: host` port on one host only, without a warning', () => {
   const of = (mode: string) => service(`ports: [{ target: 80, published: 8080, mode: ${mode} }]`);
   expect(of('ingress').warnings).toEqual([]);
   const { a, warnings } = of('host');
@@ -457,7 +457,7 @@ test('a port with `mode: host` is answered by one host alone, without a warning'
   expect(warnings).toEqual([]);
 });
 
-test('services that wait for each other in a circle are refused with their names in order', () => {
+test('rejects a dependency cycle and lists its services in order', () => {
   const errors = (text: string) => read(`services:\n${text}`).errors;
   const end = ': a circle, of which none can start first';
   expect(
@@ -487,7 +487,7 @@ test('services that wait for each other in a circle are refused with their names
   ).toEqual([]);
 });
 
-test('errors that only show in the result are reported together with all others', () => {
+test('reports errors in the generated file together with all other errors', () => {
   const text = `services:
   a:
     image: x
@@ -505,7 +505,7 @@ test('errors that only show in the result are reported together with all others'
       expect.stringMatching(/^8: services\.c must be a map/),
     ]),
   );
-  // Each cause once: that `c` cannot be read is no fault of `d`.
+  // Each cause is reported once: the invalid service `c` causes no error for `d`.
   expect(errors.filter((one) => one.startsWith('8:'))).toHaveLength(1);
   expect(errors.join()).not.toContain('there is no service');
 });
@@ -550,18 +550,18 @@ test.each([
       '7: unknown field restart; it belongs to a service: indent it below that',
     ],
   ],
-])('a line that is indented too far or not far enough is reported as such: %#', (text, errors) => {
+])('identifies an indentation mistake: %#', (text, errors) => {
   expect(read(text).errors).toEqual(errors);
 });
 
-test('a network with another driver becomes a bridge, and a warning says so', () => {
+test('uses a bridge network for other drivers and warns about it', () => {
   const warned = (driver: string) =>
     read(`services: { a: { image: x } }\nnetworks: { n: { driver: ${driver} } }`).warnings;
   expect(warned('bridge')).toEqual([]);
   expect(warned('macvlan')).toEqual([expect.stringContaining('2: networks.n.driver is not used')]);
 });
 
-test('waiting for the health of a service without a check causes a warning', () => {
+test('warns about waiting for a healthy service that has no health check', () => {
   const warned = (db: string, isChecked?: boolean) =>
     read(
       `services:\n  a:\n    image: x\n    depends_on:\n      db: { condition: service_healthy }\n  db: { image: y${db} }`,
@@ -576,7 +576,7 @@ test('waiting for the health of a service without a check causes a warning', () 
   expect(warned(', healthcheck: { disable: true }')).toEqual([words + end]);
   expect(warned(', healthcheck: { test: [NONE] }')).toEqual([words + end]);
   expect(warned(', healthcheck: { test: "true" }')).toEqual([]);
-  // As the engine knows the image.
+  // The image has been inspected, so its health check is known.
   expect(warned('', true)).toEqual([]);
   expect(warned('', false)).toEqual([words + end]);
 });
@@ -588,11 +588,11 @@ test.each([
   ['ports: [{ target: 80, published: "99999" }]', '"99999" is no port'],
   ['expose: [99999]', '"99999" is no port'],
   ['ports: ["8000-8001:80-82"]', 'both ranges must be equally long'],
-])('%s is refused with what is wrong with it', (fields, words) => {
+])('rejects %s with the reason', (fields, words) => {
   expect(service(fields).errors).toEqual([expect.stringContaining(words)]);
 });
 
-test('templates of Docker Swarm cause a warning in fields that Swarm would fill in, and are text elsewhere', () => {
+test('warns about Docker Swarm templates only in fields where Swarm would expand them', () => {
   const fields = [
     'hostname: "web-{{.Task.Slot}}"',
     'environment:',
@@ -617,6 +617,6 @@ test.each([
   ['hostname: "web 1"', 'services.a.hostname must be a host name'],
   ['hostname: "web 1"\ndomainname: test', 'services.a.hostname must be a host name'],
   ['container_name: "web 1"', 'services.a.container_name must be a name'],
-])('%s is one error, of its own field', (fields, words) => {
+])('reports a single error on the field itself for %s', (fields, words) => {
   expect(service(fields).errors).toEqual([expect.stringContaining(words)]);
 });

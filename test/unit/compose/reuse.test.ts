@@ -1,4 +1,4 @@
-/** Compose files that are made of several. */
+/** Tests projects that consist of several Compose files. */
 import { describe, expect, test } from 'vitest';
 import { read } from './project.ts';
 
@@ -27,7 +27,7 @@ services:
     });
   const volumes = 'volumes: { cache: }';
 
-  test('takes the fields of a service of another file, whose paths begin there', () => {
+  test('inherits a service from another file and resolves its paths relative to that file', () => {
     const made = extend('{ file: common/services.yaml, service: half }', volumes);
     expect([made.errors, made.warnings]).toEqual([[], []]);
     expect(made.services['my-shop1-web']).toMatchObject({
@@ -37,17 +37,17 @@ services:
       mounts: { '/data': 'files/common/data', '/cache': 'volumes/cache:image' },
     });
     expect(made.packed).toContain('./common/conf');
-    // A service that the other one waits for may not be in this file.
+    // The base service's dependency is dropped because it is not in this project.
     expect(made.services['my-shop1-web']).not.toHaveProperty('waitFor');
   });
 
-  test('needs volumes that the other file declares in this one, and says which are missing', () => {
+  test('reports volumes of the base service that this file does not declare', () => {
     const made = extend('{ file: common/services.yaml, service: base }');
     expect(made.places).toEqual(['common/services.yaml:6']);
     expect(made.errors[0]).toContain('names volume cache, which is not declared');
   });
 
-  test('works within a file, and in chains', () => {
+  test('works within one file and in chains', () => {
     const made = read(
       'services:\n  a: { extends: { service: b }, tty: true }\n  b: { extends: c, image: demo/b:1 }\n  c: { image: c, command: [c] }',
     );
@@ -65,7 +65,7 @@ services:
     ['b', '3: services.b.extends: a, b extend each other in a circle'],
     ['{ file: none.yaml }', '2: services.a.extends: none.yaml: no such file'],
     ['{}', '2: services.a.extends must name a service'],
-  ])('of %s is refused', (extended, words) => {
+  ])('rejects %s', (extended, words) => {
     const { errors } = read(
       `services:\n  a: { image: x, extends: ${extended} }\n  b: { image: x, extends: a }`,
     );
@@ -82,7 +82,7 @@ describe('include', () => {
   };
 
   test.each(['db/compose.yaml', '{ path: db/compose.yaml }'])(
-    '%s is a project with its own directory and variables',
+    'reads %s as a project with its own directory and variables',
     (item) => {
       const made = read(
         `include: [${item}]\nservices:\n  web: { image: "demo/web:1", depends_on: [db] }`,
@@ -103,7 +103,7 @@ describe('include', () => {
     },
   );
 
-  test('lets variables of the whole project win over those of the included part', () => {
+  test("gives the including project's variables precedence", () => {
     const made = read('include: [db/compose.yaml]', {
       beside,
       variables: { VERSION: '8' },
@@ -111,7 +111,7 @@ describe('include', () => {
     expect(made.services['my-shop1-db']).toMatchObject({ image: 'demo/db:8' });
   });
 
-  test('accepts another directory and other files of variables for the part', () => {
+  test('supports project_directory and env_file', () => {
     const item = '{ path: [db/compose.yaml, more.yaml], project_directory: ., env_file: v.env }';
     const made = read(`include: [${item}]\nservices: {}`, {
       beside: { ...beside, 'more.yaml': 'services: { db: { tty: true } }', 'v.env': 'VERSION=9' },
@@ -123,7 +123,7 @@ describe('include', () => {
     });
   });
 
-  test('refuses two different declarations of one thing, and names both places', () => {
+  test('rejects conflicting declarations and names both locations', () => {
     const both = (image: string) =>
       read(`include: [a.yaml]\nservices:\n  b: { image: ${image} }`, {
         beside: { 'a.yaml': 'services:\n  b: { image: x }' },
@@ -134,7 +134,7 @@ describe('include', () => {
     expect(other.errors[0]).toContain('services.b is also in a.yaml, line 2');
   });
 
-  test('refuses circles, missing files and files on other machines', () => {
+  test('rejects cycles, missing files and remote files', () => {
     const of = (item: string) =>
       read(`include: [${item}]\nservices: { a: { image: x } }`, {
         beside: { 'a.yaml': 'include: [b.yaml]', 'b.yaml': 'include: [a.yaml]' },
@@ -150,7 +150,7 @@ describe('include', () => {
 describe('several files', () => {
   const first = 'services:\n  a: { image: "demo/a:1", dns: 1.1.1.1, build: ./a }';
 
-  test('are merged in their order', () => {
+  test('are merged in order', () => {
     const made = read(first, {
       more: [
         { fileName: 'b.yaml', text: 'services: { a: { dns: 8.8.8.8, x-note: 1 } }' },
@@ -165,7 +165,7 @@ describe('several files', () => {
     });
   });
 
-  test('keep their own line numbers, and are all read to their end', () => {
+  test('keep their own line numbers and all have their errors reported', () => {
     const made = read(first.replace('1.1.1.1', '[{}]'), {
       more: [{ fileName: 'b.yaml', text: 'services:\n  a: { tty: 7 }' }],
     });
@@ -175,7 +175,7 @@ describe('several files', () => {
   });
 });
 
-test('a service that depends on one in a profile is refused with the name of the profile', () => {
+test('rejects a dependency on a disabled service and names its profile', () => {
   const text = 'services:\n  a: { image: x, depends_on: [b] }\n  b: { image: x, profiles: [more] }';
   expect(read(text).errors).toEqual([
     '2: services.a.depends_on names b, which is left out without `--profile more`',

@@ -1,4 +1,4 @@
-/** Names of files that travel: the same at every apply, and of no use to somebody who guesses the content. */
+/** Tests the hashes of distributed files, which must be stable across applies and must not reveal the contents. */
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -31,14 +31,14 @@ const nameIn = (files: Pick<BesideFiles, 'pack'>): string => {
   return 'hash' in made ? made.hash : made.refusal;
 };
 
-test('the name of a sent file cannot be worked out from its content, and containers get only the content', () => {
+test("salts a file's hash and gives containers only the file's contents", () => {
   const files = bring();
   const name = nameIn(files);
   expect(new Set([name, nameIn(bring()), nameIn(besideFile(dir)), guessed]).size).toBe(4);
   const archive = files.packed.get(name) ?? new Uint8Array();
   expect(sha256(archive)).toBe(name);
   const to = mkdtempSync(join(dir, 'to-'));
-  // As hosts of all releases unpack it.
+  // Unpack the archive the way that hosts of all releases do.
   const args = ['-x', '-p', '--numeric-owner', '-f', '-', '-C', to, '--', 'content'];
   execFileSync('tar', args, { input: archive });
   expect([readdirSync(to), readFileSync(join(to, 'content'), 'utf8')]).toEqual([
@@ -47,7 +47,7 @@ test('the name of a sent file cannot be worked out from its content, and contain
   ]);
 });
 
-test('files of a project keep their names, whether it is applied from the command line or from the page', async () => {
+test("keeps a project's file hashes the same in the CLI and the web UI", async () => {
   const node = new FakeNode(['h1']);
   node.host('h1').roles = ['web'];
   const files = bring();
@@ -67,7 +67,7 @@ test('files of a project keep their names, whether it is applied from the comman
   for (const again of [bring(), besideFile(dir)]) {
     again.follow({ ...known, names: [name] });
     expect(nameIn(again)).toBe(name);
-    // An earlier release had no such text: with another name containers would be recreated.
+    // Older releases used no salt, and changing the hash would recreate containers.
     again.follow({ salt: null, names: [guessed] });
     expect(nameIn(again)).toBe(guessed);
   }

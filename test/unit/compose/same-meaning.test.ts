@@ -1,4 +1,6 @@
-/** Meanings of Docker Compose, by example. `test/conformance/compose` compares generated files with the program itself. */
+/**
+ * Examples of Docker Compose semantics. `test/conformance/compose` compares generated files with Docker Compose itself.
+ */
 import { expect, test } from 'vitest';
 import { readAllVariables, readVariables } from '../../../crdt/compose/env-text.ts';
 import { read, service } from './project.ts';
@@ -12,19 +14,19 @@ const layered = (...texts: string[]) => {
   return { ...made, a: made.services['my-shop1-a'] };
 };
 
-test('# starts a comment only after a space inside a value', () => {
+test('treats # in a value as a comment only after a space', () => {
   const { ok, warnings } = readVariables('A=#s3cret\nB=a\t#b #c\nC= # note', {});
   expect(ok).toEqual({ A: '#s3cret', B: 'a\t#b', C: '# note' });
   expect(warnings).toMatchObject([{ file: '.env', line: 3 }]);
 });
 
-test('braces in a default value are counted', () => {
+test('balances braces in a default value', () => {
   const fields = 'environment: { A: "${X:-http://h/{id}/y}" }';
   expect(service(fields).a['env']).toEqual({ A: 'http://h/{id}/y' });
   expect(service(fields, { variables: { X: 'set' } }).a['env']).toEqual({ A: 'set' });
 });
 
-test('an env_file sees the project variables, then `environment`, then earlier lines and files', () => {
+test('interpolates an env_file with project variables, then `environment`, then earlier lines and files', () => {
   const beside = {
     'a.env': 'PW=secret\nPORT=1\nN=1',
     'b.env': 'N=2\nHOST=b\nURL=$PW@$HOST:$PORT/$N',
@@ -38,11 +40,11 @@ test('an env_file sees the project variables, then `environment`, then earlier l
   expect(readAllVariables(files, {}).ok).toEqual({ N: '2', M: '2' });
 });
 
-test('lines that end with CR alone are refused instead of read as one value', () => {
+test('rejects CR line endings instead of reading the file as one value', () => {
   expect(readVariables('A=1\rB=2\r', {}).errors).toMatchObject([{ file: '.env', line: 1 }]);
 });
 
-test('variables that double with every line are refused', () => {
+test('rejects variables that double in size on every line', () => {
   const { errors } = readVariables(`A=x\n${'A=$A$A\n'.repeat(60)}`, {});
   expect(errors[0]?.message).toContain('expand to more than 1 MiB');
 });
@@ -51,16 +53,16 @@ test.each([
   'volumes: [{ type: volume, source: v, target: /v, read_only: maybe }]',
   'healthcheck: { disable: maybe }',
   'env_file: [{ path: a.env, required: maybe }]',
-])('%s is refused with its line', (fields) => {
+])('rejects %s with its line', (fields) => {
   expect(service(fields).errors).toContainEqual(expect.stringMatching(/^4: .* true or false$/));
 });
 
-test('`external: False` and `required: No` are false', () => {
+test('reads `external: False` and `required: No` as false', () => {
   const text = `services: { a: { image: x, volumes: ["v:/v"], env_file: [{ path: a, required: No }] } }\nvolumes: { v: { external: False } }`;
   expect(read(text)).toMatchObject({ errors: [], warnings: [] });
 });
 
-test('an override keeps the settings of a network or dependency, and replaces a device', () => {
+test('merges network and dependency settings from an override file, but replaces a device', () => {
   const made = layered(
     'networks: { front: { aliases: [www] } }, depends_on: { db: { condition: service_healthy } }, devices: ["/dev/null:/dev/a"]',
     'networks: [front, back], depends_on: { db: { restart: true } }, devices: ["/dev/zero:/dev/a"]',
@@ -72,14 +74,14 @@ test('an override keeps the settings of a network or dependency, and replaces a 
   });
 });
 
-test('a name that starts with x- is no extension', () => {
+test('does not treat a name that starts with x- as an extension', () => {
   const text = 'services: { x-ui: { image: "demo/ui:$TAG", labels: { x-tag: $TAG } } }';
   expect(read(text, { variables: { TAG: '1' } }).services).toMatchObject({
     'my-shop1-x-ui': { image: 'demo/ui:1', labels: { 'x-tag': '1' } },
   });
 });
 
-test('a service that extends another file keeps a dependency on a service of the base file', () => {
+test('keeps an inherited dependency on a service in another file of the project', () => {
   const beside = { './common.yaml': 'services: { base: { image: x, depends_on: [db] } }' };
   const text = 'services: { a: { extends: { file: ./common.yaml, service: base } } }';
   const made = read('services: { db: { image: x } }', {
@@ -95,7 +97,7 @@ test.each([
   ['command: a\u00A0b', { command: ['a\u00A0b'] }, 'no-break space'],
   ['environment: { V: 1.10 }', { env: { V: '1.10' } }, 'put the value in quotes'],
   ['ports: ["127.0.0.2:80:80"]', { ports: [{ reach: 'loopback' }] }, 'opened at 127.0.0.1'],
-])('%s gets a warning with its line', (fields, a, words) => {
+])('warns about %s with its line', (fields, a, words) => {
   const made = service(fields);
   expect(made.a).toMatchObject(a);
   expect(made.warnings).toEqual([expect.stringMatching(/^4: /)]);
@@ -132,6 +134,6 @@ test.each([
     `networks: { default: { aliases: [${'a'.repeat(64)}] } }`,
     /alias "a+" .* at most 63/,
   ],
-])('the limit on %s is refused with its cause and an alternative', (_, fields, words) => {
+])('explains the limit on %s and suggests an alternative', (_, fields, words) => {
   expect(service(fields).errors).toEqual([expect.stringMatching(words)]);
 });

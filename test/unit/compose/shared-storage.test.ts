@@ -1,4 +1,4 @@
-/** NFS and CIFS volumes, and bind mounts that are declared shared or local. */
+/** Tests NFS and CIFS volumes, and bind mounts that are declared shared or local. */
 import { describe, expect, test } from 'vitest';
 import { carriedBlobs } from '../../../crdt/containers/carried-blobs.ts';
 import { settingFault } from '../../../crdt/containers/setting-values.ts';
@@ -19,7 +19,7 @@ const withVolume = (options: string, fields = "volumes: ['v:/data']") =>
   project(fields, `volumes: { v: { driver_opts: ${options} } }`);
 
 describe('an NFS or CIFS volume', () => {
-  test('runs under the lease of its project, which is not pinned to a host', () => {
+  test("uses the project's lease and does not pin the project to a host", () => {
     const made = withVolume(nfs);
     expect([made.errors, made.warnings, made.bound]).toEqual([[], [], []]);
     expect(made.a).toMatchObject({
@@ -38,7 +38,7 @@ describe('an NFS or CIFS volume', () => {
     });
   });
 
-  test('is written by replicas on one host, unless the file lets them spread', () => {
+  test('keeps writing replicas on one host unless spread is enabled', () => {
     const follows = (fields: string) =>
       Object.values(withVolume(nfs, `scale: 2, ${fields}`).services).map((one) => one['follows']);
     expect(follows("volumes: ['v:/d']")).toEqual(['p', 'p']);
@@ -50,7 +50,7 @@ describe('an NFS or CIFS volume', () => {
   });
 
   test.each([cifs, "{ type: cifs, o: 'user=ann%hunter2', device: //nas/files }"])(
-    'has its password in a packed file, not in the desired state or an export: %s',
+    'keeps its password in a packed file, out of the desired state and exports: %s',
     (options) => {
       const made = withVolume(options);
       expect(made.errors).toEqual([]);
@@ -64,13 +64,13 @@ describe('an NFS or CIFS volume', () => {
     ["{ type: nfs, o: 'addr=h', device: /export }", 'device must look like :/export/data'],
     ["{ type: cifs, o: 'password=hunter2' }", 'device must look like //server/share'],
     ["{ type: cifs, o: 'credentials=/root/smb', device: //a/b }", 'use username= and password='],
-  ])('is refused with the reason and without its options: %s', (options, reason) => {
+  ])('is rejected with a reason that does not quote its options: %s', (options, reason) => {
     const { errors } = withVolume(options);
     expect(errors).toEqual([expect.stringContaining(reason)]);
     expect(errors.join()).not.toContain('hunter2');
   });
 
-  test('in a desired-state file cannot hold a password or turn into a bind mount', () => {
+  test('cannot contain a password or become a bind mount in a desired-state file', () => {
     const fault = (text: string) => settingFault('networkVolumes', { '/d': text });
     expect(fault('//nas/files cifs guest')).toBeNull();
     expect(fault('//nas/files cifs password=x')).not.toBeNull();
@@ -83,7 +83,7 @@ describe('a bind mount', () => {
   const mounting = (paths: string, fields = '') =>
     project(`volumes: ['/mnt/backups/db:/b'], ${fields}`, `x-trellis: { paths: ${paths} }`);
 
-  test('pins its project, and the advice of the plan unpins it', () => {
+  test('pins its project until the suggested declaration is added', () => {
     const { bound } = mounting('{ /mnt/back: shared }');
     expect(bound).toEqual(['/mnt/backups/db']);
     const [, advice = ''] = unpinNotes({ name: 'p', parts: bound }).join().split('`');
@@ -94,14 +94,14 @@ describe('a bind mount', () => {
     expect(unpinNotes({ name: 'p', parts: [...bound, '/dev/ttyUSB0'] })).toEqual([]);
   });
 
-  test('that is shared is never created, and is written from one host', () => {
+  test('declared shared is never created and is written from only one host', () => {
     const made = mounting('{ /mnt: local, /mnt/backups/: shared }', 'scale: 2');
     expect([made.errors, made.bound, made.missing]).toEqual([[], [], []]);
     expect(made.warnings).toEqual([expect.stringContaining('/mnt/backups/db is not on this host')]);
     expect(made.a).toMatchObject({ follows: 'p', pathScopes: { '/mnt/backups/db': 'shared' } });
   });
 
-  test('that is local lets replicas spread', () => {
+  test('declared local lets replicas spread', () => {
     const made = mounting('{ /mnt/backups: local }', 'scale: 2');
     expect([made.errors, made.warnings, made.bound]).toEqual([[], [], []]);
     expect(made.a).toMatchObject({ count: { perRole: 2 } });
@@ -118,7 +118,7 @@ describe('a bind mount', () => {
 test.each([
   ["volumes: ['n:/n', 'n:/again:ro,nocopy', 'c:/c', '/mnt/a:/a', '/mnt/b/c:/b:ro']"],
   ["volumes: ['n:/n', '/mnt/a:/a'], scale: 2, x-trellis: { spread: true }"],
-])('an exported project reads back unchanged: %s', (fields) => {
+])('reads an exported project back unchanged: %s', (fields) => {
   const top = `volumes: { n: { driver_opts: ${nfs} }, c: { driver_opts: ${cifs} } }
 x-trellis: { paths: { /mnt/a: shared, /mnt/b: local } }`;
   const { errors, before, after } = exportedAgain(project(fields, top), {});
@@ -128,7 +128,7 @@ x-trellis: { paths: { /mnt/a: shared, /mnt/b: local } }`;
 });
 
 test.each(['/networkVolumes/~1data', '/pathScopes/~1mnt'])(
-  'a service with %s is kept off hosts of the previous release',
+  'keeps a service with %s off hosts that run the previous release',
   (pointer) => {
     expect(needsOf('service', new Map([[pointer, 'x']]))).toEqual({ needs: 7 });
   },

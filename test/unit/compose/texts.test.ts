@@ -1,4 +1,4 @@
-/** Variables, `.env` and words: what happens to texts before anybody asks what they mean. */
+/** Tests variable interpolation, `.env` parsing and command splitting. */
 import { describe, expect, test } from 'vitest';
 import { readEnvText, readVariables } from '../../../crdt/compose/env-text.ts';
 import { replaceVariables } from '../../../crdt/compose/variables.ts';
@@ -25,15 +25,15 @@ describe('variables', () => {
     ['${A:+yes}${EMPTY:+yes}${EMPTY+set}${NO+set}', 'yesset'],
     ['${NO:-a:b/{c}}', 'a:b/{c}'],
     ['$$A $${A} $$$$', '$A ${A} $$'],
-    // The hash of a password.
+    // A password hash is left unchanged.
     ['$2a$14$1l.Io', '$2a$14$1l.Io'],
     ['${NO:-$2a$14$1l.Io}', '$2a$14$1l.Io'],
     ['100$', '100$'],
-  ])('%s is %s', (text, out) => {
+  ])('expand %s to %s', (text, out) => {
     expect(replaced(text)).toEqual({ out, unset: [], errors: [] });
   });
 
-  test('that are not set are empty and reported; required ones stop the command with their own message', () => {
+  test('are empty and reported if unset, and fail with their own message if required', () => {
     expect(replaced('[$NO ${toString}]')).toEqual({
       out: '[ ]',
       unset: ['NO', 'toString'],
@@ -59,7 +59,7 @@ describe('.env', () => {
     };
   };
 
-  test('may hold quotes, comments, escapes, values of several lines, and variables from lines above', () => {
+  test('supports quotes, comments, escapes, multiline values and earlier variables', () => {
     const text = [
       '# a comment',
       'A=plain # not part of it',
@@ -91,7 +91,7 @@ describe('.env', () => {
     });
   });
 
-  test('needs a backslash before a quote inside a value, but not in single quotes', () => {
+  test('unescapes quotes in values and keeps other backslashes in single quotes', () => {
     const text = [
       "A='Let\\'s go!' # with a comment",
       'B="{\\"hello\\": \\"json\\"}"#also one',
@@ -114,7 +114,7 @@ describe('.env', () => {
     });
   });
 
-  test('is refused with the line when text follows a closing quote, and no value is cut off', () => {
+  test('rejects text after a closing quote instead of truncating the value', () => {
     expect(read("A='a'b\nB=\"x\" y # z\nC='C:\\'\nD='e'").errors).toEqual([
       `1: A: "b" stands behind the closing quote; a quote inside is written \\'`,
       `2: B: "y # z" stands behind the closing quote; a quote inside is written \\"`,
@@ -122,12 +122,12 @@ describe('.env', () => {
     ]);
   });
 
-  test('gives way to variables of the caller, and keeps raw values as they are', () => {
+  test("gives the caller's variables precedence and keeps raw values unchanged", () => {
     expect(read('A=1\nB=$A', { A: '2' }).values).toEqual({ A: '1', B: '2' });
     expect(read('A="$X" # y', {}, true).values).toEqual({ A: '"$X" # y' });
   });
 
-  test('is reported with the line when a value names variables that nobody has set', () => {
+  test('warns with the line number when a value refers to an unset variable', () => {
     const text = 'SET=1\nA=pa$word\nB="ab$cd ${SET}\n$ef"\nC=\'pa$word\'\nD=a$$b${X:-}\nE=$2a$10$x';
     const lines = readEnvText(text, {}, new FileErrors('.env'));
     expect(lines.map(({ name, line, unset }) => [name, line, ...unset])).toEqual([
@@ -149,7 +149,7 @@ describe('.env', () => {
     expect(others).toHaveLength(2);
   });
 
-  test('is reported with the number of each line that cannot be read', () => {
+  test('reports the number of each invalid line', () => {
     expect(read('A=1\nwhat is this\nB="open').errors).toEqual([
       '2: "what is this" is not NAME=value',
       '3: B: the quote is not closed',
@@ -157,7 +157,7 @@ describe('.env', () => {
   });
 });
 
-test('a command is split into words as by a shell, but without running one', () => {
+test('splits a command using shell quoting rules without running a shell', () => {
   expect(splitWords(`sh -c 'a  "b" $c' "d\\"e \\n" f\\ g ''`)).toEqual([
     'sh',
     '-c',
@@ -176,7 +176,7 @@ test.each([
   ['init: y', { init: true }],
   ['ports: [8080: 80]', { ports: [{ container: 80, host: 8080 }] }],
   ['ports: ["53:53/UDP "]', { ports: [{ container: 53, protocol: 'udp' }] }],
-])('%s is read as it is meant', (fields, expected) => {
+])('reads %s as intended', (fields, expected) => {
   expect(service(fields)).toMatchObject({ errors: [], a: expected });
 });
 
@@ -184,6 +184,6 @@ test.each([
   ['cpus: half', 'services.a.cpus must be a number such as 0.5, not half'],
   ['logging: { options: { max-size: ten } }', "max-size must be a size such as '10m', not ten"],
   ['logging: { options: { max-file: x } }', 'max-file must be a number, not x'],
-])('%s is refused with its own words', (fields, words) => {
+])('rejects %s with a specific message', (fields, words) => {
   expect(service(fields).errors).toEqual([expect.stringContaining(words)]);
 });

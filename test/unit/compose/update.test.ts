@@ -10,7 +10,7 @@ test.each([
   ['failure_action: pause, monitor: 30s', { onFailure: 'halt', watch: '30s' }],
   ['failure_action: rollback', { onFailure: 'rollback' }],
   ['parallelism: 1, delay: 0s, max_failure_ratio: 0', undefined],
-])('update_config: { %s }', (fields, update) => {
+])('converts update_config: { %s }', (fields, update) => {
   const { a, errors, warnings } = config(fields);
   expect([errors, warnings, a?.['update']]).toEqual([[], [], update]);
 });
@@ -21,18 +21,18 @@ test.each([
   ['failure_action: continue', /failure_action cannot be `continue`/],
   ['order: sideways', /order means nothing here and is not used: sideways/],
   ['speed: 7', /speed means nothing here/],
-])('update_config: { %s } is said not to be used, and refuses nothing', (fields, words) => {
+])('warns that update_config: { %s } is ignored, without an error', (fields, words) => {
   const { a, errors, warnings } = config(fields);
   expect([errors, a?.['update']]).toEqual([[], undefined]);
   expect(warnings).toEqual([expect.stringMatching(words)]);
 });
 
-test('rollback_config is said to be that of the way there', () => {
+test('warns that rollbacks use update_config instead of rollback_config', () => {
   const { warnings } = service('deploy: { rollback_config: { parallelism: 2 } }');
   expect(warnings).toEqual([expect.stringContaining('`update_config`')]);
 });
 
-test('an environment that hosts of an earlier release share does without, and a note says so', () => {
+test("drops the update policy with a note if the environment's feature level is too low", () => {
   const text = JSON.stringify({
     services: { site: { image: 'x', update: { order: 'stop-first' } } },
   });
@@ -42,7 +42,7 @@ test('an environment that hosts of an earlier release share does without, and a 
   expect(notes[0]).toContain('`trellis env set level 5` says so: update of site');
 });
 
-test('`order: start-first` of a service that runs once, with its project, has a warning with the way out', () => {
+test('warns about `order: start-first` on a single-instance service and suggests spread', () => {
   const { warnings } = service('deploy: { update_config: { order: start-first } }');
   expect(JSON.stringify(warnings)).toMatch(/order cannot be kept: .*spread: true/);
 });

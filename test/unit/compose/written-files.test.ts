@@ -1,4 +1,4 @@
-/** Single files beside a Compose file that containers may write. */
+/** Tests writable mounts of single files next to a Compose file. */
 import { expect, test } from 'vitest';
 import { read } from './project.ts';
 
@@ -10,7 +10,7 @@ const beside = {
   './a b': '',
 };
 
-/** Volumes by service. */
+/** Reads a project with the given fields per service and returns each service's file mounts. */
 function keptBy(services: Record<string, string>) {
   const lines = Object.entries(services).map(
     ([name, fields]) => `  ${name}:\n    image: x\n${fields}`,
@@ -24,7 +24,7 @@ function keptBy(services: Record<string, string>) {
   return { keeps: of('keeps'), carries: of('carries'), warnings: made.warnings };
 }
 
-test('a file that a container writes lies in the storage of the project; one that is only read is just sent', () => {
+test("stores a writable file in the project's storage and shares it with readers", () => {
   const { keeps, carries, warnings } = keptBy({
     web: '    volumes: ["./acme.json:/acme.json", "./conf/../conf/app.yml:/app.yml:z", "./a b:/c"]',
     other: '    volumes: ["./conf/app.yml:/app.yml:ro", "./full:/full:ro"]',
@@ -44,13 +44,13 @@ test('a file that a container writes lies in the storage of the project; one tha
   expect(keeps['alone']).toBeUndefined();
 });
 
-test('a file that no service writes is just sent', () => {
+test('only distributes a file that no service writes to', () => {
   const { keeps, carries } = keptBy({ web: '    volumes: ["./acme.json:/acme.json:ro"]' });
   expect(keeps['web']).toBeUndefined();
   expect(Object.keys(carries['web'] as object)).toEqual(['/acme.json']);
 });
 
-test('a file of a service on several hosts stays read-only, and a warning names its line', () => {
+test('makes a file read-only for a service on several hosts and warns with its line', () => {
   const fields =
     '    scale: 2\n    volumes:\n      - ./full:/full:ro\n      - ./acme.json:/acme.json/';
   const { keeps, carries, warnings } = keptBy({ web: fields });

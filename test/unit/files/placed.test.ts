@@ -1,4 +1,4 @@
-/** Files on disk: those of containers and those of hosts, with changes by hand and things that are in their way. */
+/** Tests configuration files on disk for containers and hosts, including manual changes and conflicting files. */
 import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -32,7 +32,7 @@ describe('in containers', () => {
     return { instance: 'shop-0', spec: 's1', files } as Partial<DesiredInstance> as DesiredInstance;
   }
 
-  test('whoever holds a single file sees shorter content, also after an editor has replaced it', async () => {
+  test('updates an open single-file mount to shorter contents, even after an editor replaced the file', async () => {
     const given = new GivenFiles(context);
     const first = instanceOf('a long first text');
     await given.give(first);
@@ -47,7 +47,7 @@ describe('in containers', () => {
     expect(await given.restore(first)).toEqual([]);
   });
 
-  test('a link in the place of a file is not followed', async () => {
+  test('does not follow a link that replaced the file', async () => {
     const given = new GivenFiles(context);
     const other = join(directory, 'other');
     fs.writeFileSync(other, 'theirs');
@@ -63,7 +63,7 @@ describe('in containers', () => {
     }
   });
 
-  test('one that is kept stays as it was changed until its content is another', async () => {
+  test('keeps manual changes with `drift: keep` until the contents change', async () => {
     const given = new GivenFiles(context);
     const kept = instanceOf('first', { isKept: true });
     await given.give(kept);
@@ -75,7 +75,7 @@ describe('in containers', () => {
     expect(read(source)).toBe('second');
   });
 
-  test('the next daemon knows which content a container has, and removes what nobody needs', async () => {
+  test("remembers each container's contents across daemon restarts and removes unused files", async () => {
     const first = instanceOf('first');
     await new GivenFiles(context).give(first);
     const given = new GivenFiles(context);
@@ -91,7 +91,7 @@ describe('in containers', () => {
 });
 
 describe('on hosts', () => {
-  /** Each call is a daemon that has just started. */
+  /** Reconciles the files once, as a newly started daemon. */
   async function reconcile(...hostFiles: HostFile[]) {
     const running = await filesPlugin().start(context, undefined);
     const view = { hostFiles } as Partial<DesiredView> as DesiredView;
@@ -99,7 +99,7 @@ describe('on hosts', () => {
     return [...changes, ...failures.map(({ message }) => message)];
   }
 
-  test('a file is written, restored, kept through a fault, and removed', async () => {
+  test('writes a file, restores it, keeps it during an error, and removes it', async () => {
     const path = join(directory, 'etc/shop/motd');
     const file = { ...fileOf('hello'), path };
     expect(await reconcile(file)).toEqual([`wrote ${path}`]);
@@ -114,7 +114,7 @@ describe('on hosts', () => {
     expect(fs.readdirSync(dirname(path))).toEqual([]);
   });
 
-  test("somebody else's file is neither overwritten nor removed", async () => {
+  test('neither overwrites nor removes a file that Trellis does not manage', async () => {
     const path = join(directory, 'motd');
     fs.writeFileSync(path, 'theirs');
     expect(await reconcile({ ...fileOf('ours'), path })).toEqual([
@@ -124,7 +124,7 @@ describe('on hosts', () => {
     expect(read(path)).toBe('theirs');
   });
 
-  test('nor is one to which its directory leads by now', async () => {
+  test('does not touch an unmanaged file after its directory is replaced with a link', async () => {
     const path = join(directory, 'shop/motd');
     const file = { ...fileOf('ours'), path };
     await reconcile(file);

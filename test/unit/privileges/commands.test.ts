@@ -1,4 +1,7 @@
-/** Commands that take a path or raw configuration need an admin, and viewers see no text that may hold passwords. */
+/**
+ * Tests that commands with a path or raw configuration require an admin, and that viewers see no text that may contain
+ * passwords.
+ */
 import { expect, test } from 'vitest';
 import { systemClock } from '../../../daemon/clock.ts';
 import { silentLog } from '../../../daemon/logger.ts';
@@ -42,7 +45,7 @@ test.each([
   ['lb/adopt', { file: '/srv/mine/haproxy.cfg' }, 'run a configuration file as root'],
   ['lb/adopt', { dryRun: true }, 'run a configuration file as root'],
   ['storage/look', { path: '/root/.ssh' }, 'list the system directory /root/.ssh'],
-])('an operator is refused %s %j, and the attempt is audited', async (name, params, reason) => {
+])('denies an operator %s %j and audits the attempt', async (name, params, reason) => {
   const { run, audited } = caller('operator');
   await expect(run(name, params)).rejects.toMatchObject({
     code: 'FORBIDDEN',
@@ -51,14 +54,14 @@ test.each([
   expect(audited).toMatchObject([{ outcome: 'FORBIDDEN' }]);
 });
 
-test('an admin may try a file, which is audited, and an operator may list a data directory', async () => {
+test('lets an admin test a file, with an audit entry, and an operator list a data directory', async () => {
   const admin = caller('admin');
   expect(await admin.run('lb/try', { adopted: '/etc/haproxy/haproxy.cfg' })).toBe('tried');
   expect(admin.audited).toMatchObject([{ command: 'try', outcome: 'ok' }]);
   expect(await caller('operator').run('storage/look', { path: '/srv/shop' })).toBe('listed');
 });
 
-test('a viewer sees no password in a conflict', async () => {
+test('hides passwords in a conflict from a viewer', async () => {
   const node = new FakeNode(['h1']);
   const values = ['s3cret', 'other'].map((value) => ({
     value,
@@ -82,7 +85,7 @@ test('a viewer sees no password in a conflict', async () => {
   expect(await seenBy('operator')).toContain('s3cret');
 });
 
-test('the finding about a refused include quotes nothing of it', () => {
+test('does not quote a rejected include in its finding', () => {
   const include = ['retries 1', 'http-request set-header Key s3cret more'];
   const site = { name: 'a.test', include } as never;
   const config = [`backend ${backendOf('a.test')}`, ...include].join('\n  ');
@@ -121,7 +124,7 @@ test.each([
   ['plan/show', { text: fileWith('guess'), source: 'shop' }],
   ['service/ls', {}],
   ['site/ls', {}],
-])('a viewer sees no password in %s %j', async (name, params) => {
+])('hides passwords from a viewer in %s %j', async (name, params) => {
   const node = new FakeNode(['h1']);
   node.host('h1').roles = ['web'];
   const file = { text: fileWith('s3cret'), source: 'shop' };

@@ -1,4 +1,4 @@
-/** Every field, setting and command declares whether it grants privileges on hosts. */
+/** Tests that every field, setting and command declares whether it grants host privileges. */
 import { expect, test } from 'vitest';
 import { firewallGroup } from '../../../crdt/firewall-settings.ts';
 import type { Described } from '../../../crdt/kinds/field.ts';
@@ -8,7 +8,9 @@ import { settingPointer, siteSettingKeys } from '../../../crdt/sites/site-settin
 import { allOperations } from '../../../daemon/operations/all-operations.ts';
 import type { OperationsDeps } from '../../../daemon/operations/all-operations.ts';
 
-/** A group may not say 'none', which would hide a field that is added to it later. */
+/**
+ * Lists fields without a valid declaration. A group cannot declare 'none', which would hide fields added to it later.
+ */
 function undeclared(parts: Described, at: string): string[] {
   return Object.entries(parts).flatMap(([key, { privilege, form }]) => {
     const path = `${at}.${key}`;

@@ -1,4 +1,6 @@
-/** Only admins grant privileges on hosts, whichever command writes them and whichever host signs the edit. */
+/**
+ * Tests that only admins can grant host privileges, whichever command writes them and whichever host signs the edit.
+ */
 import { describe, expect, test } from 'vitest';
 import type { LeafPut, LeafValue } from '../../../crdt/document/leaves.ts';
 import type { ObjectId } from '../../../crdt/ids.ts';
@@ -26,7 +28,7 @@ const refusal = (reason: string) => ({
 });
 const accepted = { changed: expect.any(Number) };
 
-/** Ben is an operator and logged in on the first host; Anna is an admin and logged in on the last one. */
+/** Creates a cluster with Ben, an operator, logged in on the first host, and Anna, an admin, on the last. */
 async function cluster(hosts = 1, level = knownLevel) {
   const world = new World(hosts);
   const [peer, last] = [world.peer(0), world.peer(hosts - 1)];
@@ -51,7 +53,7 @@ async function cluster(hosts = 1, level = knownLevel) {
     world,
     operator: (puts: LeafPut[]) => peer.edit(ben, puts),
     admin: (puts: LeafPut[]) => last.edit(anna, puts),
-    /** Signs without asking for rights, as an earlier release or a modified daemon does. */
+    /** Signs an edit without checking permissions, as an older release or a modified daemon would. */
     unchecked: (puts: LeafPut[]) => {
       peer.replica.addRoster(ben.record);
       const sign = (bytes: Uint8Array) => ben.keys.sign(bytes);
@@ -102,7 +104,7 @@ const privileged: [string, LeafPut[]][] = [
 ];
 
 describe('the host that makes an edit', () => {
-  test.each(privileged)('refuses an operator, but not an admin: %s', async (reason, puts) => {
+  test.each(privileged)('denies an operator but allows an admin: %s', async (reason, puts) => {
     const { operator, admin, leaves } = await cluster();
     expect(await operator(puts)).toMatchObject(refusal(reason));
     expect(leaves(0)).toEqual({});
@@ -110,12 +112,12 @@ describe('the host that makes an edit', () => {
     expect(await operator(puts)).toMatchObject({ changed: 0 });
   });
 
-  test('refuses an operator a setting that declares nothing', async () => {
+  test('denies an operator a setting with no privilege declaration', async () => {
     const { operator } = await cluster();
     expect(await operator(put({ '/hook': '/x' }, 'settings'))).toMatchObject(refusal('/hook'));
   });
 
-  test('lets an operator change the rest of a privileged service and remove it, but not bring it back', async () => {
+  test('lets an operator edit and remove a privileged service, but not restore it', async () => {
     const { operator, admin } = await cluster();
     await admin(service({ '/privileged': true }));
     expect(await operator(put({ '/image': 'demo/hub:2' }))).toMatchObject({ changed: 1 });
@@ -125,7 +127,7 @@ describe('the host that makes an edit', () => {
     expect(await operator(put({ '/privileged': null }))).toMatchObject({ changed: 1 });
   });
 
-  test('refuses an operator a privilege that is put together in steps', async () => {
+  test('denies an operator a privilege that is assembled over several edits', async () => {
     const { operator } = await cluster();
     expect(await operator(file('/srv/shop/motd'))).toMatchObject(accepted);
     expect(await operator(put({ '/path': '/etc/motd' }))).toMatchObject(refusal('/etc/motd'));
@@ -133,7 +135,7 @@ describe('the host that makes an edit', () => {
     expect(await operator(put({ '/kind': 'service' }))).toMatchObject(refusal('has all rights'));
   });
 
-  test('refuses an operator a path inside a directory that a container writes, in either order', async () => {
+  test('denies an operator a path inside a container-writable directory, in either order', async () => {
     const { operator } = await cluster();
     const storage = { '/kind': 'storage', '/name': 'shop', '/role': 'web', '/path': '/srv/shop' };
     const parts = { '/follows': 'shop', '/mounts/~1a': 'data', '/mounts/~1b': 'database' };
@@ -148,7 +150,7 @@ describe('the host that makes an edit', () => {
     expect(await operator(put({ '/mounts/~1c': '.:ro' }))).toMatchObject(accepted);
   });
 
-  test("refuses an operator the content of an admin's system file, also through its variables", async () => {
+  test("denies an operator changes to an admin's system file, including through its variables", async () => {
     const { operator, admin } = await cluster();
     const template = '{{ config.shop.hour }} {{ host.meta.rack }} # config.other';
     await admin(file('/etc/cron.d/shop', { '/template': template }));
@@ -168,20 +170,23 @@ describe('the host that makes an edit', () => {
 });
 
 describe('a host that receives an edit', () => {
-  test.each(privileged)("ignores an operator's, and raises one alarm: %s", async (_, puts) => {
-    const { world, unchecked, leaves } = await cluster(2);
-    unchecked(puts);
-    unchecked(put({ '/image': 'demo/hub:2' }));
-    world.rounds(3);
-    const { replica, events } = world.peer(1);
-    expect(leaves(1)).toEqual({});
-    expect([...replica.documents.document('env/prod').leaves('settings').keys()]).toEqual([
-      '/needs',
-    ]);
-    expect(events).toEqual(['edit.forbidden']);
-  });
+  test.each(privileged)(
+    "ignores an operator's privileged edit and raises one alert: %s",
+    async (_, puts) => {
+      const { world, unchecked, leaves } = await cluster(2);
+      unchecked(puts);
+      unchecked(put({ '/image': 'demo/hub:2' }));
+      world.rounds(3);
+      const { replica, events } = world.peer(1);
+      expect(leaves(1)).toEqual({});
+      expect([...replica.documents.document('env/prod').leaves('settings').keys()]).toEqual([
+        '/needs',
+      ]);
+      expect(events).toEqual(['edit.forbidden']);
+    },
+  );
 
-  test("takes an operator's harmless edits that arrive together, up to a privileged one", async () => {
+  test("accepts an operator's harmless edits in a batch up to the first privileged one", async () => {
     const { world, unchecked, leaves } = await cluster(2);
     unchecked(service());
     unchecked(put({ '/hostPaths/~1x': '/mnt/photos' }));
@@ -190,7 +195,7 @@ describe('a host that receives an edit', () => {
     expect(leaves(1)).toMatchObject({ '/hostPaths/~1x': '/mnt/photos' });
   });
 
-  test('ignores an edit that claims to be from before the level was raised', async () => {
+  test('ignores an edit that claims to predate the feature level increase', async () => {
     const { world, admin, unchecked, leaves } = await cluster(2, 6);
     await admin([levelPut(knownLevel)]);
     unchecked(service({ '/privileged': true }));
@@ -198,7 +203,7 @@ describe('a host that receives an edit', () => {
     expect(leaves(1)).toEqual({});
   });
 
-  test('keeps what an operator granted under the previous release, and lists it', async () => {
+  test('keeps and lists privileges that an operator granted under the previous release', async () => {
     const { world, admin, unchecked, leaves } = await cluster(2, 6);
     unchecked([...file('/etc/cron.d/x'), ...put({ '/acme/dnsHook': '/srv/x' }, 'settings')]);
     world.rounds(3);

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { findingsIn } from '../../../daemon/live/findings.ts';
 import { Trouble } from '../live/troubled.ts';
 
-test('a privilege that no admin has set is a finding that names its author and how to accept it', async () => {
+test('reports a privilege that no admin set as a finding, with its author and how to acknowledge it', async () => {
   const world = await Trouble.make('apiVersion: trellis/v1\nroles: { db: {} }\n');
   const text = 'file cron writes a system file: /etc/cron.d/x';
   world.node.operatorPrivileges = () => [{ text, operators: ['ben'] }];
