@@ -1,4 +1,4 @@
-/** Which settings grant a container privileges on its host, and how plans name them. */
+/** Tests which container settings grant host privileges, and how plans describe them. */
 import { expect, test } from 'vitest';
 import type { ContainerSettings } from '../../../crdt/containers/container-settings.ts';
 import type { Service } from '../../../crdt/objects.ts';
@@ -50,7 +50,7 @@ test.each<[ContainerSettings, readonly string[]]>([
     { subnets: { a: '192.168.0.0/8' } },
     ["receives its host's traffic to public addresses: 192.168.0.0/8"],
   ],
-])('%j', (settings, words) => {
+])('describes the privileges of %j', (settings, words) => {
   expect(hostPowers(settings)).toEqual(words);
 });
 
@@ -70,7 +70,7 @@ test.each([
   '/dev',
   '/proc',
   '/run/trellis',
-])('%s needs an admin, writable or not', (path) => {
+])('requires an admin to mount %s, even read-only', (path) => {
   expect(hostPowers({ hostPaths: { '/x': `/srv/..${path}/` } })).toEqual([
     `may write to files of its host: ${path}`,
   ]);
@@ -79,7 +79,7 @@ test.each([
   ]);
 });
 
-test('a path that replaces another one in a long list is new', () => {
+test('detects a replaced path in a long list as a new privilege', () => {
   const withLast = (last: string) =>
     serviceOf(0, {
       hostPaths: Object.fromEntries(
@@ -91,7 +91,7 @@ test('a path that replaces another one in a long list is new', () => {
   ]);
 });
 
-test('settings that anybody may have, or that stay in the container, give no power', () => {
+test('grants no privileges for harmless settings', () => {
   const none: ContainerSettings = {
     hostPaths: {
       '/photos': '/mnt/photos',
@@ -113,7 +113,7 @@ test('settings that anybody may have, or that stay in the container, give no pow
   expect(hostPowers({})).toEqual([]);
 });
 
-test('a plan names only power that is new', () => {
+test('lists only new privileges in a plan', () => {
   const before = serviceOf(0, { privileged: true });
   const after = { ...before, networkMode: 'host' };
   expect(newPowers([after], [before])).toEqual([`${before.name} uses the network of its host`]);

@@ -1,4 +1,7 @@
-/** Hosts do not follow links out of data directories, and run only a DNS hook that root alone can change. */
+/**
+ * Tests that hosts do not follow links out of data directories, and only run a DNS hook that no one but root can
+ * modify.
+ */
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -14,21 +17,24 @@ test.each([
   ['/srv/app/photos', { '/srv/app/photos': '/mnt/photos' }, false],
   ['/data/db', { '/data': '/var/data', '/data/db': '/var/data/db' }, false],
   ['/var/lib/app/db', {}, false],
-])('%s with the links %j escapes: %s', async (path, links: Record<string, string>, isEscape) => {
-  expect(await escapesThroughLink(path, (one) => Promise.resolve(links[one] ?? one))).toBe(
-    isEscape,
-  );
-});
+])(
+  'checks whether %s escapes through the links %j: %s',
+  async (path, links: Record<string, string>, isEscape) => {
+    expect(await escapesThroughLink(path, (one) => Promise.resolve(links[one] ?? one))).toBe(
+      isEscape,
+    );
+  },
+);
 
 const record = { name: '_acme-challenge.a.test', value: 'proof' };
 
-test('a DNS hook in a directory that containers can mount is not run', async () => {
+test('does not run a DNS hook in a directory that containers can mount', async () => {
   await expect(runHook('/srv/mine/hook', 'present', record)).rejects.toThrow(
     'containers can mount',
   );
 });
 
-test('a DNS hook that other users can change is not run', async () => {
+test('does not run a DNS hook that other users can modify', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'trellis-hook-'));
   onTestFinished(() => rmSync(dir, { recursive: true }));
   const hook = join(dir, 'hook');

@@ -1,4 +1,4 @@
-/** Facts of hosts with other releases, and broken ones: no daemon ends by them. */
+/** Tests that malformed status facts, and those from other releases, never crash the daemon. */
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { readFact } from '../../../crdt/facts/fact-readers.ts';
@@ -47,14 +47,14 @@ const said = (instances: unknown): unknown => ({ engine: { state: 'ok' }, instan
 const firstOf = (changes: object) =>
   readInstancesFact(said([{ ...instance, ...changes }]))?.instances[0];
 
-test('facts of this release are read as they were said, and new fields stay', () => {
+test("reads this release's status facts unchanged and keeps unknown fields", () => {
   expect(readHostFact(host)).toEqual(host);
   expect(readHostFact({ ...host, v: 2, zone: 'b' })).toEqual({ ...host, zone: 'b' });
   const fact = { ...(said([{ ...instance, gpu: 1 }]) as object), swarm: 3 } as unknown;
   expect(readInstancesFact(fact)).toEqual(fact);
 });
 
-test('addresses as objects, or none at all, crash no daemon', () => {
+test('tolerates missing or malformed addresses and ports', () => {
   const { addresses: _, ...silent } = host;
   expect(readHostFact(silent)?.addresses).toEqual([]);
   const objects = [{ ip: '10.0.0.1' }, '10.0.0.2', null];
@@ -72,18 +72,18 @@ describe('instances', () => {
     ['holes', [null, undefined, 5, 'x', []]],
     ['one without a slot', [{ ...instance, slot: undefined }]],
     ['one without a state', [{ ...instance, state: 7 }]],
-  ])('are left out of a report: %s', (_, instances) => {
+  ])('are dropped from a report if malformed: %s', (_, instances) => {
     expect(readInstancesFact(said(instances))?.instances).toEqual([]);
   });
 
-  test('in an unknown state count as running, so that nobody starts a second one', () => {
+  test('count as running in an unknown state, so that no duplicate is started', () => {
     expect(firstOf({ state: 'migrating', health: 'degraded' })).toMatchObject({
       state: 'running',
       health: 'starting',
     });
   });
 
-  test('have an address made of digits, or none', () => {
+  test('have either a numeric IP address or none', () => {
     expect(firstOf({ address: 'fd00::2' })?.address).toBe('fd00::2');
     for (const address of [
       '172.18.0.256',
@@ -98,7 +98,7 @@ describe('instances', () => {
   });
 });
 
-test('no reader throws, whatever a fact holds, and the result has the form that all rely on', () => {
+test('never throws and returns well-formed facts for arbitrary input', () => {
   const fields = fc.oneof(
     fc.anything(),
     fc.record(

@@ -1,4 +1,4 @@
-/** Data that the first release stored, sent and ran, and what this release makes of it: see `samples.ts`. */
+/** Tests this release against the plans and containers of the first release; see `samples.ts`. */
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { isSamePlaces } from '../../../crdt/decided.ts';
@@ -14,14 +14,14 @@ const golden = JSON.parse(
 const bytesOf = (text: string): Uint8Array => unhex(text) ?? new Uint8Array();
 
 describe('containers of the first release', () => {
-  test('are not recreated by an upgrade, nor by the next plan after it', () => {
+  test('are not recreated by an upgrade or by the next plan', () => {
     expect(containerHashes(sampleInputs())).toEqual(golden.containers);
     const committed = decodePlanInputs(bytesOf(golden.inputs));
     expect(committed).not.toBeNull();
     if (committed !== null) expect(containerHashes(committed)).toEqual(golden.containers);
   });
 
-  test('are not recreated for a field that another release puts into ports, health or resources', () => {
+  test('are not recreated when another release adds a field to ports, health or resources', () => {
     const inputs = sampleInputs();
     const services = inputs.services.map((service) => ({
       ...service,
@@ -33,7 +33,7 @@ describe('containers of the first release', () => {
   });
 });
 
-test('a plan with services in it is stored as the first release did, and understood', () => {
+test('encodes plan inputs as the first release did and reads its plans', () => {
   expect(planBytes(sampleInputs()).inputs).toBe(golden.inputs);
   const [before, now] = [golden.plan, planBytes(sampleInputs()).plan].map((text) =>
     decodePlan(bytesOf(text)),
@@ -43,7 +43,7 @@ test('a plan with services in it is stored as the first release did, and underst
   expect(now?.inputHash).toBe(before?.inputHash);
 });
 
-test('a container of a later release is neither recreated without its unknown fields nor removed', () => {
+test('neither recreates nor removes a container that needs a later release', () => {
   const inputs = sampleInputs();
   const services = inputs.services.map((service) =>
     service.name === 'plain' ? { ...service, needs: 9 } : service,

@@ -1,4 +1,4 @@
-/** The level: which edits and plans are possible while hosts of two releases are in one environment. */
+/** Tests feature levels: which edits and plans are possible while an environment has hosts on two releases. */
 import { describe, expect, test } from 'vitest';
 import type { ObjectId } from '../../../crdt/ids.ts';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
@@ -35,8 +35,8 @@ const put = (pointer: string, value: LeafPut['value'] = 'x'): LeafPut => ({
   value,
 });
 
-describe('the level that a field needs', () => {
-  test('is told by its object, which needs the highest of all its fields, and nothing where every release knows them', () => {
+describe('the feature level of a field', () => {
+  test("sets an object's level to the highest of its fields, or none if every release supports them", () => {
     const service = (...pointers: string[]) =>
       needsOf('service', new Map(pointers.map((pointer) => [pointer, 'x'])), fields);
     expect(service('/name', '/ports/open/container')).toEqual({});
@@ -46,7 +46,7 @@ describe('the level that a field needs', () => {
     expect(needsOf('service', new Map([['/mounts', null]]), fields)).toEqual({});
   });
 
-  test('is named by an edit for the field that needs most; taking one away needs nothing', () => {
+  test("is reported for the edit's highest field, and is not needed to remove a field", () => {
     const named = [put('/kind', 'service'), put('/name', 'site')];
     expect(levelOfPuts([...named, put('/image')], nothing, fields)).toBeNull();
     expect(levelOfPuts([...named, put('/mounts/a'), put('/image')], nothing, fields)).toEqual({
@@ -63,17 +63,17 @@ describe('the level that a field needs', () => {
     expect(levelOfPuts([put('/value')], known, fields)?.level).toBe(4);
   });
 
-  test('is the first when its value is no level', () => {
+  test('defaults to the first level for an invalid value', () => {
     for (const value of [null, undefined, '9', 0, -3, 1.5, Number.NaN, {}, [2]])
       expect(levelOf(value)).toBe(firstLevel);
     expect(levelOf(7)).toBe(7);
   });
 });
 
-describe('a host that knows less than its environment needs', () => {
+describe("a host below its environment's feature level", () => {
   const leaf = (value: number): LeafPut => ({ object: id, pointer: '/restarts', value });
 
-  test('commits nothing, neither for an operator nor by itself, and says what it needs', async () => {
+  test('commits neither operator nor automatic changes, and reports the required level', async () => {
     const world = new World(2, {}, [2, 1]);
     const [fresh, old] = [world.peer(0), world.peer(1)];
     expect(await old.edit(old.login(), [leaf(1)])).toMatchObject({ changed: 1 });
@@ -95,7 +95,7 @@ describe('a host that knows less than its environment needs', () => {
     expect(fresh.replica.plans.current('prod')?.pointer.needs).toBe(2);
   });
 
-  test('gets no work that needs more, and still gets work that every release knows', () => {
+  test('gets only the services that its release supports', () => {
     const { hosts } = emptyInputs(['h1', 'h2']);
     const [old, fresh] = hosts.map((host, index): PlanHost => ({
       ...host,
@@ -128,7 +128,7 @@ describe('env set level', () => {
   const raise = (node: FakeNode, value: string) =>
     run<EditAnswer>(node, 'env/set', { key: 'level', value });
 
-  test('is refused while a host is older or has not said what it knows, even if that host is off', async () => {
+  test('is rejected while any host, even an offline one, is older or has not reported its level', async () => {
     const node = new FakeNode(['h1', 'h2', 'h3']);
     node.doc.edit(node.clusterId as never, 'as it was', [{ ...levelPut(1), value: null }]);
     node.changed();
@@ -149,7 +149,7 @@ describe('env set level', () => {
     });
   });
 
-  test.each(['1', '0', 'x', '2 3', String(knownLevel + 1)])('%s is refused', async (value) => {
+  test.each(['1', '0', 'x', '2 3', String(knownLevel + 1)])('rejects %s', async (value) => {
     await expect(raise(new FakeNode(['h1', 'h2', 'h3']), value)).rejects.toMatchObject({
       code: 'INVALID',
     });

@@ -1,4 +1,4 @@
-/** A plan may hold more than this host knows, or be signed by another host. */
+/** Tests plans that contain fields unknown to this host or that another host signed. */
 import { describe, expect, test } from 'vitest';
 import type { DecidedInputs } from '../../../crdt/decided.ts';
 import { isSameDecision } from '../../../crdt/decided.ts';
@@ -29,8 +29,8 @@ const committedOf = (services: readonly object[], more: object = {}): DecidedInp
 const poison = (...objects: readonly { readonly id: Service['id'] }[]) =>
   objects.map(({ id }) => ({ kind: 'poison' as const, object: id, detail: '' }));
 
-describe('a plan made by a host that knows less', () => {
-  test('keeps fields and lists of the committed one that it does not know', () => {
+describe('a plan made by a host on an older release', () => {
+  test("keeps the committed plan's unknown fields and lists", () => {
     const site = serviceOf(0, { health: { kind: 'tcp', port: 'http' }, restarts: 1 });
     const data = storageOf(0, {});
     const committed = committedOf([{ ...site, jobs: ['nightly'] }, serviceOf(1, {})], {
@@ -41,7 +41,7 @@ describe('a plan made by a host that knows less', () => {
     const after = { ...plain, restarts: 2 };
     const view = viewOf([after], { storage: byName([data]) });
     expect(decidedInputs(view, committed)).toMatchObject({
-      // Fields that this release knows and that were taken away stay away.
+      // Known fields that were removed stay removed.
       services: [{ ...after, jobs: ['nightly'] }],
       storage: [{ ...data, quota: 5 }],
       certificates: [{ name: 'shop' }],
@@ -49,7 +49,7 @@ describe('a plan made by a host that knows less', () => {
     expect(decidedInputs(view, committed).services[0]).not.toHaveProperty('health');
   });
 
-  test('keeps a service that cannot be read as it was, with the numbers of its ports, until others get these', () => {
+  test('keeps an unreadable service unchanged, with its service numbers unless they were reassigned', () => {
     const [readable, broken] = [serviceOf(0, {}), serviceOf(1, {})];
     const committed = committedOf([readable, broken], {
       roles: [roleOf('web', { isDedicated: true })],
@@ -76,7 +76,7 @@ describe('a plan made by a host that knows less', () => {
   });
 });
 
-test('a decision is the same in any order, and another one when a part is missing', () => {
+test('compares decisions regardless of order and detects a missing part', () => {
   const [a, b] = [serviceOf(0, {}), serviceOf(1, {})];
   expect(isSameDecision(committedOf([a, b]), committedOf([b, a], { images: [] }))).toBe(true);
   expect(isSameDecision(committedOf([a, b]), committedOf([a]))).toBe(false);
@@ -84,7 +84,7 @@ test('a decision is the same in any order, and another one when a part is missin
   expect(isSameDecision(committedOf([a]), committedOf([{ ...a, image: 'x' }]))).toBe(false);
 });
 
-describe('hosts of a plan that a host signed', () => {
+describe('the host list of a plan signed by a host', () => {
   const known = (host: PlanHost, liveness: Liveness = 'alive') => ({ ...host, liveness });
   const [one, two] = [hostOf(0), hostOf(1)];
 
@@ -98,11 +98,11 @@ describe('hosts of a plan that a host signed', () => {
     ['metadata changed', [one, { ...two, meta: { rack: 'b' } }], false],
     ['a drain', [one, { ...two, isDrained: true }], false],
     ['an earlier release', [one, { ...two, level: 1 }], false],
-  ])('%s', (_, said, isRight) => {
+  ])('is checked against the local view: %s', (_, said, isRight) => {
     expect(areHostsAsHere(said, [known(one), known(two)])).toBe(isRight);
   });
 
-  test('may leave out one that is gone, or have it as it was', () => {
+  test('may omit a host that has left or list it unchanged', () => {
     const here = [known(one), known({ ...two, isDrained: true }, 'left')];
     expect(areHostsAsHere([one], here)).toBe(true);
     expect(areHostsAsHere([one, two], here)).toBe(true);

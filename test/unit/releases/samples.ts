@@ -1,7 +1,7 @@
 /**
- * Services as the first release could write them, and all that a container of theirs is made of. `node
- * test/unit/releases/samples.ts` prints what this version makes; the fixture holds what the first release made, whose
- * containers run on through every upgrade.
+ * Sample services as the first release could define them, covering everything that affects their containers. `node
+ * test/unit/releases/samples.ts` prints this version's output. The fixture holds the first release's output, whose
+ * containers must survive every upgrade.
  */
 import { createHash } from 'node:crypto';
 import { encode } from '../../../crdt/codec.ts';
@@ -100,7 +100,7 @@ export function sampleInputs(): PlanInputs {
   };
 }
 
-/** The view of the one host of these inputs: what it is told to run. */
+/** Returns the desired state of the only host in these inputs. */
 export function sampleView(inputs: PlanInputs): DesiredView {
   const { placements } = plan(inputs, sha256);
   return renderView({
@@ -121,7 +121,7 @@ export function sampleView(inputs: PlanInputs): DesiredView {
   });
 }
 
-/** By name: the hash by which a running container is known to be the wanted one. */
+/** Returns each instance's spec hash, which determines whether a running container is up to date. */
 export function containerHashes(inputs: PlanInputs): Record<string, string> {
   const { instances } = sampleView(inputs);
   return Object.fromEntries(
@@ -131,7 +131,7 @@ export function containerHashes(inputs: PlanInputs): Record<string, string> {
   );
 }
 
-/** A plan with everything in it, as it is stored and sent. */
+/** Returns a plan and its inputs as they are stored and sent, in hex. */
 export function planBytes(inputs: PlanInputs): { inputs: string; plan: string } {
   return { inputs: hex(encode(inputs)), plan: hex(encode(plan(inputs, sha256))) };
 }

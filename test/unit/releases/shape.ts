@@ -1,4 +1,7 @@
-/** Paths of `before` that `now` lacks, or has in another type: what gains fields stays readable for those who knew it before. */
+/**
+ * Lists the paths in `before` that are missing from `now` or have a different type. Added fields are allowed, because
+ * older readers ignore them.
+ */
 export function lacking(now: unknown, before: unknown, path = ''): readonly string[] {
   if (before === null || now === null) return [];
   if (typeof before !== typeof now || Array.isArray(before) !== Array.isArray(now)) return [path];

@@ -1,4 +1,7 @@
-/** This release understands what the first one said and kept, and what it says itself still holds all of that: see `spoken.ts`. */
+/**
+ * Tests that this release understands the first release's messages and stored state, and still includes all of their
+ * fields; see `spoken.ts`.
+ */
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -23,41 +26,41 @@ const golden = JSON.parse(
   facts: Record<'host' | 'docker' | 'storage' | 'lease', object>;
 };
 
-describe('the guard’s socket', () => {
-  test('lets a daemon of this release ask for what the first one did, and its guard accepts both', () => {
+describe('the guard process socket', () => {
+  test('accepts the desired state of both releases, which still includes the original fields', () => {
     expect(sampleWish()).toMatchObject(golden.wish);
     expect([faultOf(golden.wish), faultOf(sampleWish())]).toEqual([null, null]);
   });
 
   test.each(golden.commands.map((command) => [command.kind, command] as const))(
-    'the command %s of the first release is one of this',
+    "accepts the first release's %s command",
     (_, command) => expect(commandFaultOf(command)).toBeNull(),
   );
 });
 
-describe('facts', () => {
+describe('status facts', () => {
   const said = (topic: keyof typeof golden.facts): unknown => decode(encode(golden.facts[topic]));
 
-  test('of the first release are read as they were said', () => {
+  test('from the first release are read unchanged', () => {
     expect(readFact('host', said('host'))).toEqual({ ...golden.facts.host, v: 1, level: 1 });
     expect(readFact('docker', said('docker'))).toEqual(golden.facts.docker);
     expect(readStorageFact(said('storage'))).toEqual(golden.facts.storage);
     expect(readLeaseFact(said('lease'))).toMatchObject(golden.facts.lease);
   });
 
-  test('about leases hold everything that the first release looks for', () => {
+  test('about leases include every field that the first release reads', () => {
     const { status } = golden.guard;
     expect(leaseFactOf(status, 7441, status.self, [])).toMatchObject(golden.facts.lease);
   });
 });
 
-describe('state.json of storage', () => {
-  test('has everything that the first release needs to go on with it', async () => {
+describe("a storage's state.json", () => {
+  test('includes every field that the first release needs', async () => {
     expect(lacking(JSON.parse(await sampleState()), golden.state)).toEqual([]);
     expect(JSON.parse(await sampleState())).toMatchObject(golden.state);
   });
 
-  test('of the first release can be used', async () => {
+  test('from the first release can be opened', async () => {
     const dir = mkdtempSync(join(tmpdir(), 'trellis-golden-'));
     try {
       const path = join(dir, 'data');

@@ -1,6 +1,6 @@
 /**
- * Messages of a daemon to others and to its guard, and its notes about storage, made by the code itself. `node
- * test/unit/releases/spoken.ts` prints them; the fixture holds those of the first release.
+ * Generates sample messages from the daemon to its peers and guard process, and sample storage state. `node
+ * test/unit/releases/spoken.ts` prints them, and the fixture holds those of the first release.
  */
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -16,7 +16,7 @@ import type { GuardDesired } from '../../../daemon/lease/guard-api.ts';
 import { Layout } from '../../../plugins/storage/layout.ts';
 import { sampleInputs } from './samples.ts';
 
-/** The daemon's wish, as it goes to the guard and stands in `desired.json`. */
+/** Returns the desired state that the daemon sends to the guard process and stores in `desired.json`. */
 export function sampleWish(inputs: PlanInputs = sampleInputs()): GuardDesired {
   const [first] = inputs.hosts;
   if (first === undefined) throw new Error('the sample has a host');
@@ -73,7 +73,7 @@ function heldHere({ name, id }: Storage): StorageFact['storage'][number] {
   return { name, id, state: 'active', ...at, use: 1, hasFiles: true };
 }
 
-/** `state.json` of a storage that became active twice. */
+/** Returns the `state.json` of a storage that was promoted twice. */
 export async function sampleState(): Promise<string> {
   const dir = mkdtempSync(join(tmpdir(), 'trellis-state-'));
   try {
@@ -82,7 +82,7 @@ export async function sampleState(): Promise<string> {
     const layout = new Layout(path, 'd'.repeat(16));
     await layout.promote(await layout.promote(await layout.open(), 3), 5);
     const text = readFileSync(join(dir, '.data.trellis', 'state.json'), 'utf8');
-    // Another one with every boot.
+    // Use a fixed boot ID, because the real one changes on every boot.
     return JSON.stringify({ ...(JSON.parse(text) as object), boot: 'b' });
   } finally {
     rmSync(dir, { recursive: true, force: true });

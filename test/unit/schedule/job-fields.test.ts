@@ -1,4 +1,4 @@
-/** Services that are jobs, in files. */
+/** Tests the job fields of services in desired-state files. */
 import { expect, test } from 'vitest';
 import { parseDesiredFile } from '../../../crdt/file/desired-file.ts';
 import { objectFromLeaves, objectInFile, objectToLeaves } from '../../../crdt/kinds/object.ts';
@@ -15,7 +15,7 @@ function faultOf(fields: string): string {
   return 'errors' in made ? made.errors.map(({ message }) => message).join('\n') : 'none';
 }
 
-test('a job is exclusive, needs a release that knows it, and is written as it was', () => {
+test('makes a job exclusive, requires a release that supports jobs, and exports it unchanged', () => {
   const made = read(`run: '0 3 * * MON', timeZone: Europe/Berlin`);
   if ('errors' in made) throw new Error(faultOf(`run: '0 3 * * MON'`));
   const leaves = objectToLeaves('service', made.ok.services[0]!);
@@ -37,11 +37,11 @@ test.each([
   [`run: once, restart: on-error`, 'is not for a job'],
   [`run: 'TZ=UTC 0 3 * * *', timeZone: UTC`, 'leave one out'],
   [`run: once, count: 3`, 'one instance'],
-])('%s is refused', (fields, words) => {
+])('rejects %s', (fields, words) => {
   expect(faultOf(fields)).toContain(words);
 });
 
-test('a time zone before the schedule is kept as `timeZone`', () => {
+test('stores a time zone prefix of the schedule as `timeZone`', () => {
   const made = read(`run: 'CRON_TZ=Asia/Tokyo 0 3 * * *'`);
   if ('errors' in made) throw new Error(made.errors[0]?.message);
   const leaves = objectToLeaves('service', made.ok.services[0]!);
@@ -49,10 +49,7 @@ test('a time zone before the schedule is kept as `timeZone`', () => {
   expect(service).toMatchObject({ run: '0 3 * * *', timeZone: 'Asia/Tokyo' });
 });
 
-test.each(['*/5 * * * *', '* * * * *', '* 3 * * *'])(
-  '%s without quotes is told to have them',
-  (run) => {
-    const text = `apiVersion: trellis/v1\nservices:\n  backup:\n    run: ${run}\n    role: web\n`;
-    expect(JSON.stringify(parseDesiredFile(text, 'jobs.yaml'))).toContain('needs quotes');
-  },
-);
+test.each(['*/5 * * * *', '* * * * *', '* 3 * * *'])('explains that %s needs quotes', (run) => {
+  const text = `apiVersion: trellis/v1\nservices:\n  backup:\n    run: ${run}\n    role: web\n`;
+  expect(JSON.stringify(parseDesiredFile(text, 'jobs.yaml'))).toContain('needs quotes');
+});

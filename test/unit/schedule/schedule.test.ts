@@ -1,4 +1,4 @@
-/** Schedules as people type and paste them: the same as clean, or words that name the cause. */
+/** Tests that typed and pasted schedules are either normalized or rejected with a clear reason. */
 import { expect, test } from 'vitest';
 import { readSchedule } from '../../../crdt/schedule/schedule.ts';
 
@@ -20,7 +20,7 @@ test.each([
   ['@every 6h', '0 */6 * * *'],
   ['@every 24h', '0 0 * * *'],
   ['@every 1m', '* * * * *'],
-])('%j is read as %s', (given, text) => {
+])('reads %j as %s', (given, text) => {
   expect(textOf(given)).toBe(text);
 });
 
@@ -52,12 +52,12 @@ test.each([
   ['*/0 * * * *', 'a step is a number from 1 on'],
   ['0 0 31 feb,apr *', 'never comes'],
   ['1'.repeat(600), 'longer than 500'],
-])('%j is refused by its cause', (given, words) => {
+])('rejects %j with the reason', (given, words) => {
   expect(textOf(given)).toMatch(/^fault: /);
   expect(textOf(given)).toContain(words);
 });
 
-test('lists, ranges, steps and names', () => {
+test('parses lists, ranges, steps and names', () => {
   const read = readSchedule('5,50-59/3,20/15 8-10 1-7/3 january,Jul sat-mon');
   if ('fault' in read) throw new Error(read.fault);
   const { minutes, hours, days, months, weekdays, isEitherDay } = read.schedule;
@@ -69,7 +69,7 @@ test('lists, ranges, steps and names', () => {
   expect(isEitherDay).toBe(true);
 });
 
-test('Sunday is 0 and 7', () => {
+test('accepts both 0 and 7 for Sunday', () => {
   for (const day of ['0', '7', 'sun', '7-7']) {
     const read = readSchedule(`0 0 * * ${day}`);
     expect('fault' in read ? read.fault : [...read.schedule.weekdays]).toEqual([0]);

@@ -1,4 +1,4 @@
-/** Schedules against a look at every single minute, with clocks that change in many ways. */
+/** Compares schedule calculations with a minute-by-minute search across many kinds of clock changes. */
 import { expect, test } from 'vitest';
 import { readSchedule } from '../../../crdt/schedule/schedule.ts';
 import type { Schedule } from '../../../crdt/schedule/schedule.ts';
@@ -28,7 +28,7 @@ function isShown(schedule: Schedule, localMs: number): boolean {
   );
 }
 
-/** Clocks of each minute, from the runtime's own words for them. */
+/** Returns the local time of each minute, as formatted by the runtime. */
 function shownTimes(zone: string, fromMs: number, toMs: number): [number, number][] {
   const format = new Intl.DateTimeFormat('sv-SE', {
     timeZone: zone,
@@ -41,7 +41,10 @@ function shownTimes(zone: string, fromMs: number, toMs: number): [number, number
   return times;
 }
 
-/** A minute counts when clocks show it for the first time, or have just skipped one that would. */
+/**
+ * Lists a schedule's run times by brute force. A minute is due when the clock first shows a matching time, or has just
+ * skipped one.
+ */
 function everyTime(schedule: Schedule, shown: readonly [number, number][]): number[] {
   const times: number[] = [];
   let latest = shown[0]![1];
@@ -82,7 +85,7 @@ test.each([
   ['Africa/Casablanca', '2026-02-15T02:00Z'],
   ['Asia/Kathmandu', '2026-05-01T00:00Z'],
   ['Pacific/Apia', '2011-12-30T10:00Z'],
-])('%s around %s', (zone, change) => {
+])('finds the right run times in %s around %s', (zone, change) => {
   const changeMs = Date.parse(change);
   const shown = shownTimes(zone, changeMs - 27 * hourMs, changeMs + 27 * hourMs);
   const endMs = shown.at(-1)![0];
@@ -96,7 +99,7 @@ test.each([
   }
 });
 
-test('a day that comes seldom, and one that never comes on that weekday for long', () => {
+test('finds the next run for rare dates and for day and weekday combinations', () => {
   const fromMs = Date.parse('2026-12-22T00:00Z');
   const next = (text: string): string =>
     new Date(nextTime(scheduleOf(text), fromMs, () => 0)!).toISOString();
