@@ -1,4 +1,4 @@
-/** Documents are run, not trusted: what they name exists, and what is generated is current. */
+/** Checks that the links, commands and files in the documentation exist, and that generated pages are up to date. */
 import { existsSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { describe, expect, test } from 'vitest';
@@ -16,7 +16,7 @@ function read(file: string): string {
 describe.each(documents)('%s', (file) => {
   const text = read(file);
 
-  test('links lead somewhere', () => {
+  test('links only to files that exist', () => {
     const targets = [...text.matchAll(/\]\(([^)#]+)(?:#[^)]*)?\)/g)].map(
       ([, target = '']) => target,
     );
@@ -27,7 +27,16 @@ describe.each(documents)('%s', (file) => {
     expect(broken).toEqual([]);
   });
 
-  test('npm scripts that it names exist', () => {
+  test('links only to headings that exist', () => {
+    const links = [...text.matchAll(/\]\(([^):#]*)#([^)]+)\)/g)];
+    const broken = links.filter(([, target = '', anchor = '']) => {
+      const page = target === '' ? file : path.posix.join(path.posix.dirname(file), target);
+      return documents.includes(page) && !headingAnchors(read(page)).includes(anchor);
+    });
+    expect(broken.map(([link]) => link)).toEqual([]);
+  });
+
+  test('mentions only npm scripts that exist', () => {
     const named = [...text.matchAll(/\bnpm run ([a-z0-9]+)/g)].map(([, name = '']) => name);
     const bare = [...text.matchAll(/\bnpm (start|test)\b/g)].map(([, name = '']) => name);
     expect([...named, ...bare].filter((name) => !Object.hasOwn(packageJson.scripts, name))).toEqual(
@@ -35,25 +44,24 @@ describe.each(documents)('%s', (file) => {
     );
   });
 
-  test('commands and flags of its examples exist', () => {
+  test('uses only commands and flags that exist in its examples', () => {
     const examples = [...text.matchAll(/```sh\n([\s\S]*?)```/g)]
       .map(([, block = '']) => block)
       .join('\n');
-    const lines = [...examples.matchAll(/^(?:npx |docker exec trellis )?trellis ([a-z][^#\n]*)/gm)];
+    const lines = [
+      ...examples.matchAll(/^ *(?:npx |docker exec trellis )?trellis ([a-z][^#\n]*)/gm),
+    ];
     const wrong = lines.filter(([, rest = '']) => {
       const words = (rest.split(' -- ')[0] ?? '').trim().split(/\s+/);
-      const command = commandOf(words);
-      const known = new Set([
-        ...flagsEverywhere,
-        ...(command?.flags ?? []).map(({ name }) => name),
-      ]);
+      const command = findCommand(words);
+      const known = new Set([...globalFlags, ...(command?.flags ?? []).map(({ name }) => name)]);
       const flags = words.filter((word) => word.startsWith('--')).map((word) => word.slice(2));
       return command === undefined || flags.some((flag) => !known.has(flag));
     });
     expect(wrong.map(([line]) => line)).toEqual([]);
   });
 
-  test('files that its examples use exist', () => {
+  test('mentions only source files that exist', () => {
     const used = [
       ...text.matchAll(
         /\b(?:bootstrap|daemon|crdt|plugins|test)\/[\w./-]+\.(?:ts|mjs|sh|yaml|md|template)\b/g,
@@ -65,15 +73,26 @@ describe.each(documents)('%s', (file) => {
   });
 });
 
-/** The command with the most words that the line begins with. */
-function commandOf(words: readonly string[]): (typeof commands)[number] | undefined {
-  const fitting = commands.filter((command) =>
-    command.words.every((word, place) => words[place] === word),
+/** Returns the anchors that GitHub generates for the headings of a Markdown page. */
+function headingAnchors(text: string): string[] {
+  const headings = [...text.replaceAll(/```[\s\S]*?```/g, '').matchAll(/^#+ (.+)$/gm)];
+  return headings.map(([, title = '']) =>
+    title
+      .toLowerCase()
+      .replaceAll(/[^\w -]/g, '')
+      .replaceAll(' ', '-'),
   );
-  return fitting.sort((a, b) => b.words.length - a.words.length)[0];
 }
 
-const flagsEverywhere = ['json', 'yes', 'env', 'socket', 'help'];
+/** Finds the command with the longest name that matches the start of a command line. */
+function findCommand(words: readonly string[]): (typeof commands)[number] | undefined {
+  const matches = commands.filter((command) =>
+    command.words.every((word, index) => words[index] === word),
+  );
+  return matches.sort((a, b) => b.words.length - a.words.length)[0];
+}
+
+const globalFlags = ['json', 'yes', 'env', 'socket', 'help'];
 
 test.each(['daemon', 'crdt', 'plugins', 'bootstrap', 'test'])(
   '%s/README.md is at most 60 lines',
@@ -82,17 +101,19 @@ test.each(['daemon', 'crdt', 'plugins', 'bootstrap', 'test'])(
   },
 );
 
-test('the README leads to every page', () => {
-  const readme = read('README.md');
-  const pages = filesOf('daemon/docs/*.md');
-  expect(pages.filter((page) => !readme.includes(`](${page})`))).toEqual([]);
+test('the index of the manual links to every page', () => {
+  const index = read('daemon/docs/README.md');
+  const pages = filesOf('daemon/docs/**/*.md')
+    .map((file) => path.posix.relative('daemon/docs', file))
+    .filter((page) => page !== 'README.md');
+  expect(pages.filter((page) => !index.includes(`](${page})`))).toEqual([]);
 });
 
-test('errors.md is the error table; if not: node bootstrap/error-docs.ts', () => {
+test('errors.md matches the error table (regenerate it with node bootstrap/error-docs.ts)', () => {
   expect(readFileSync(errorDocsFile, 'utf8')).toBe(renderErrorDocs());
 });
 
-test('every dependency has its reason in ADR 1, and no line is left over', () => {
+test('ADR 1 lists exactly the dependencies in package.json', () => {
   const text = read('daemon/docs/adr/0001-dependencies.md');
   const rows = [...text.matchAll(/^\| `([^`]+)` \|/gm)].map(([, name = '']) => name);
   const declared = Object.keys({
@@ -103,9 +124,9 @@ test('every dependency has its reason in ADR 1, and no line is left over', () =>
   expect(declared.filter((name) => !text.includes(`\`${name}\``))).toEqual([]);
 });
 
-test('ADRs are numbered without gaps or twins and say their status', () => {
+test('ADRs are numbered consecutively and each has a status', () => {
   const names = filesOf('daemon/docs/adr/*.md').map((file) => path.basename(file));
-  expect(names.map((name) => Number(name.slice(0, 4)))).toEqual(names.map((_, place) => place));
+  expect(names.map((name) => Number(name.slice(0, 4)))).toEqual(names.map((_, index) => index));
   for (const name of names) {
     const text = read(`daemon/docs/adr/${name}`);
     expect(text, name).toMatch(/^# ADR /);

@@ -6,8 +6,8 @@ import type { Report } from '../../bench/bench.ts';
 import { figureOf } from '../../bench/row.ts';
 import { root } from './repository.ts';
 
-test('newly measured figures replace the table of the page, and nothing else of it', () => {
-  const page = readFileSync(path.join(root, 'daemon/docs/figures.md'), 'utf8');
+test('new results replace the table on the figures page and leave the rest unchanged', () => {
+  const page = readFileSync(path.join(root, 'daemon/docs/reference/figures.md'), 'utf8');
   const row = { id: 'status', what: 'w', unit: 'ms', budget: '150 ms', ok: true };
   const rows = [{ ...row, ours: figureOf([1, 2, 9]), peers: { other: figureOf([7]) } }];
   const report = { machine: 'two processors', rows } as unknown as Report;
