@@ -188,7 +188,7 @@ UNIT
   # that the load and limits of the daemon and the containers do not affect it.
   cat >"$units/trellis-guard.slice" <<'UNIT'
 [Unit]
-Description=Trellis guard of leases
+Description=Trellis lease guard
 DefaultDependencies=no
 Before=slices.target
 
@@ -197,7 +197,7 @@ CPUWeight=1000
 UNIT
   cat >"$units/trellis-guard.service" <<'UNIT'
 [Unit]
-Description=Trellis guard of leases
+Description=Trellis lease guard
 After=local-fs.target network.target
 StartLimitIntervalSec=0
 
@@ -259,7 +259,7 @@ WantedBy=multi-user.target
 UNIT
   cat >"$units/trellis-firewall.service" <<'UNIT'
 [Unit]
-Description=Trellis firewall rules, as they were kept before the boot
+Description=Trellis firewall rule restore at boot
 # Start after units that flush the packet filter and before the network is up, so that no port is briefly open.
 DefaultDependencies=no
 RequiresMountsFor=/var/lib/trellis
@@ -278,7 +278,7 @@ WantedBy=multi-user.target
 UNIT
   cat >"$units/trellis-forwarding.service" <<'UNIT'
 [Unit]
-Description=Trellis service addresses, as they were before the boot
+Description=Trellis service address restore at boot
 # Start after units that set up or flush the packet filter, and before containers.
 After=local-fs.target network-pre.target nftables.service netfilter-persistent.service firewalld.service ufw.service
 Before=docker.service trellis.service
