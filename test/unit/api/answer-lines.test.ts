@@ -1,4 +1,4 @@
-/** Signs of life of a quiet stream, for readers that skip them. */
+/** Tests heartbeats on idle streams, for clients that opt in to them. */
 import { createServer, get } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { FastifyReply } from 'fastify';
@@ -11,7 +11,7 @@ import { ManualClock } from '../reconcile/manual-clock.ts';
 test.each([
   ['has an empty line every 15 s', true, '\n\n{"type":"result","data":"done"}\n'],
   ['has none for programs that do not ask', false, '{"type":"result","data":"done"}\n'],
-])('a stream that is quiet %s', async (_, isBeating, expected) => {
+])('an idle stream %s', async (_, isBeating, expected) => {
   const clock = new ManualClock();
   const end = Promise.withResolvers<string>();
   const running = Promise.withResolvers<CallControl>();

@@ -34,7 +34,7 @@ beforeAll(async () => {
 afterAll(async () => world.stop());
 
 describe('unix socket', () => {
-  test('has mode 660 from the start, is removed at the end, and replaces a stale one', async () => {
+  test('creates the socket with mode 660, removes it on close, and replaces a stale one', async () => {
     expect(statSync(world.socket).mode & 0o777).toBe(0o660);
     const second = await startWorld(cluster);
     await expect(second.api.openSocket(world.socket)).rejects.toMatchObject({
@@ -54,7 +54,7 @@ describe('unix socket', () => {
     server.close();
   });
 
-  test('allows only reading without a login, and changes after one', async () => {
+  test('allows reads without a login, and changes only after one', async () => {
     const refused = await overSocket(world, { path: '/api/v1/invite/create', body: {} });
     expect([refused.status, errorOf(refused)]).toEqual([401, 'LOGIN_REQUIRED']);
     const wrong = await overSocket(world, {
@@ -77,7 +77,7 @@ describe('unix socket', () => {
     expect(made['command']).toBe(
       `join shop 10.9.9.9:8443,[fd00::1]:8443,127.0.0.1:8443 ${String(made['code'])}`,
     );
-    // Nobody has made that role; it may come.
+    // The role does not exist yet. That is only a note, because it may be created later.
     expect(made['notes']).toEqual([expect.stringContaining('trellis role create web')]);
     const listed = (await overSocket(world, { path: '/api/v1/invite/ls' })).json<
       { id: string; state: string }[]
@@ -107,7 +107,7 @@ describe('unix socket', () => {
     });
   });
 
-  test('answers bad parameters, unknown commands, bugs and time limits with codes and names of fields', async () => {
+  test('returns error codes and field names for bad parameters, unknown commands, bugs and timeouts', async () => {
     const ask = async (path: string, body: unknown): Promise<unknown> =>
       (await overSocket(world, { path: `/api/v1/${path}`, body })).json();
     expect(await ask('test/hang', { colour: 1 })).toMatchObject({
@@ -117,7 +117,7 @@ describe('unix socket', () => {
       error: { code: 'INVALID', details: { fields: ['to'] } },
     });
     expect(await ask('test/hang', '{oops')).toMatchObject({ error: { code: 'INVALID' } });
-    // Read as if it were UTF-8 this text would be stored with letters missing.
+    // Decoding this Latin-1 text as UTF-8 would corrupt its characters.
     const legacy = Buffer.from('{"colour":"gr\u00fcn"}', 'latin1');
     expect(await ask('test/hang', legacy)).toMatchObject({ error: { code: 'INVALID' } });
     expect(await ask('no/such', {})).toMatchObject({ error: { code: 'NOT_FOUND' } });
@@ -134,7 +134,7 @@ describe('unix socket', () => {
     );
   });
 
-  test('has changes audited with their outcome and without secrets', () => {
+  test('records changes in the audit log with their outcome and without secrets', () => {
     const logins = world.audited.filter(({ command }) => command === 'login');
     expect(logins.map(({ outcome }) => outcome)).toEqual(['LOGIN_REFUSED', 'ok']);
     expect(JSON.stringify(world.audited)).not.toContain(passphrase);
@@ -144,7 +144,7 @@ describe('unix socket', () => {
     });
   });
 
-  test('serves the command line: streams that wait for slow readers, and two-way calls over an upgrade', async () => {
+  test("serves the CLI's streams with backpressure, and bidirectional calls over an upgraded connection", async () => {
     const client = makeClient(world.socket);
     const seen: unknown[] = [];
     const notes: string[] = [];
@@ -173,7 +173,7 @@ describe('unix socket', () => {
     world.logins.logout(null);
   });
 
-  test('ends an operation when its caller goes away', async () => {
+  test('aborts an operation when its client disconnects', async () => {
     const outgoing = httpRequest({
       socketPath: world.socket,
       path: '/api/v1/test/count',
@@ -194,7 +194,7 @@ describe('unix socket', () => {
     });
   });
 
-  test('says that the daemon is no member yet, and is the only way to init and join', async () => {
+  test('reports that the host is not in a cluster yet, and accepts init there', async () => {
     const bare = await startWorld(cluster, { isMember: false });
     try {
       const made = await overSocket(bare, { path: '/api/v1/cluster/init', body: { name: 'shop' } });
@@ -223,7 +223,7 @@ describe('unix socket', () => {
 });
 
 describe('HTTPS', () => {
-  test('gives away nothing without a token but what a joining host needs', async () => {
+  test('serves only the routes needed for joining to clients without a token', async () => {
     for (const path of [
       '/api/v1/cluster/info',
       '/api/v1/test/count',
@@ -258,7 +258,7 @@ describe('HTTPS', () => {
     expect(forged.status).toBe(401);
   });
 
-  test('a login gives a token that ends with logout', async () => {
+  test('issues a token on login and revokes it on logout', async () => {
     const login = await https({
       path: '/api/v1/operator/login',
       body: { operator: 'ada', passphrase },
@@ -282,7 +282,7 @@ describe('HTTPS', () => {
     token = again.json<{ token: string }>().token;
   });
 
-  test('OpenAPI comes from the schemas and leaves out what HTTPS does not serve', async () => {
+  test('serves an OpenAPI document built from the schemas, without socket-only operations', async () => {
     const document = (await https({ path: '/openapi.json', method: 'GET' })).json<{
       paths: Record<string, { post: unknown }>;
     }>();
@@ -291,7 +291,7 @@ describe('HTTPS', () => {
     expect(JSON.stringify(document.paths['/api/v1/invite/create'])).toContain('"ttlMs"');
   });
 
-  test('serves the bundle, in parts where asked, and no file beside it', async () => {
+  test('serves the bundle with range requests, and no files outside it', async () => {
     const whole = await https({ path: '/bundle/trellis.tar', method: 'GET' });
     expect([whole.status, whole.text.length]).toEqual([200, 100_000]);
     const rest = await https({
@@ -315,7 +315,7 @@ describe('HTTPS', () => {
     }
   });
 
-  test('lets events be followed as they happen', async () => {
+  test('streams events as they happen', async () => {
     const event = {
       host: 'h1',
       seq: 1,
@@ -342,7 +342,7 @@ describe('HTTPS', () => {
     expect(got.join('').match(/"text":"one"/g)).toHaveLength(1);
     outgoing.destroy();
     await eventually(() => world.api.counters().eventFollowers === 0, { withinMs: 5_000 });
-    // A browser that comes back says what it had last.
+    // A reconnecting browser sends the ID of the last event that it received.
     world.events.push({ ...event, seq: 3, atWallMs: 70_000, text: 'three' });
     const headers = { 'last-event-id': 'h1/3/70000' };
     const again = httpRequest({ socketPath: world.socket, path: '/api/v1/events', headers });
@@ -361,8 +361,9 @@ describe('HTTPS', () => {
     await eventually(() => world.api.counters().eventFollowers === 0, { withinMs: 5_000 });
   });
 
-  test('slows down failed logins, each address on its own', async () => {
-    // A busy machine takes so long for eight passphrases that another attempt would be free again.
+  test('throttles failed logins per address', async () => {
+    // Freeze the clock. On a busy machine, checking eight passphrases takes long enough for the throttle to allow
+    // another attempt.
     const loginClock = { ...systemClock, monotonicMs: () => 0 };
     const other = await startWorld(cluster, { loginClock });
     const attempt = (pass: string): Promise<Answer> =>
@@ -386,7 +387,7 @@ describe('HTTPS', () => {
     }
   });
 
-  test('curl reaches any of two peers with the cluster’s certificate alone', async () => {
+  test("lets curl verify either of two hosts with only the cluster's CA certificate", async () => {
     const peer = await startWorld(cluster, { certificate: await certificateFor(cluster, 'h2') });
     const foreign = await newCluster();
     const stranger = await startWorld(foreign);
@@ -418,7 +419,7 @@ describe('HTTPS', () => {
     }
   });
 
-  test('a script needs only curl, the certificate that `info` prints, and a token in a file', async () => {
+  test('can be scripted with only curl, the CA certificate from `info`, and a token file', async () => {
     const info = await overSocket(world, { path: '/api/v1/cluster/info' });
     const ca = join(world.dir, 'ca3.pem');
     writeFileSync(ca, info.json<{ caPem: string }>().caPem);
@@ -437,7 +438,7 @@ describe('HTTPS', () => {
     expect(who).toMatchObject({ operator: 'ada', via: 'https' });
   });
 
-  test("a stolen issuing key is worthless outside the cluster's own names", async () => {
+  test("limits the CA to the cluster's own names, so a stolen key cannot impersonate other domains", async () => {
     const certificate = await issueCertificate({
       authority: cluster.founding.certificates,
       dnsNames: ['bank.example.org', 'shop.trellis.internal'],
@@ -469,7 +470,7 @@ describe('HTTPS', () => {
     }
   });
 
-  test('a renewed certificate is used without a restart', async () => {
+  test('uses a renewed certificate without a restart', async () => {
     const served = (): Promise<string> =>
       new Promise((resolve, reject) => {
         const socket = tlsConnect(
@@ -491,7 +492,7 @@ describe('HTTPS', () => {
     expect(await served()).not.toBe(before);
   });
 
-  test('an address without https:// is answered with the one to type', async () => {
+  test('tells a plain HTTP client to use https://', async () => {
     const answer = await fetch(`http://127.0.0.1:${world.port}/ui/`);
     expect([answer.status, await answer.text()]).toEqual([
       400,
@@ -500,7 +501,7 @@ describe('HTTPS', () => {
     await eventually(() => world.api.counters().httpsConnections === 0, { withinMs: 5_000 });
   });
 
-  test('floods of connections, garbage and slow or endless requests are limited', async () => {
+  test('limits connection floods, invalid handshakes and oversized requests', async () => {
     const sockets: Socket[] = [];
     try {
       for (let i = 0; i < 200; i++) {
@@ -531,7 +532,7 @@ describe('HTTPS', () => {
   });
 });
 
-test('a client that is slow to shake hands, to ask or to finish asking is cut off', async () => {
+test('disconnects a client that is too slow with its handshake, headers or body', async () => {
   const limits = { handshakeMsMax: 200, headersMsMax: 200, requestMsMax: 400 };
   const strict = await startWorld(cluster, { limits });
   const closed = (socket: Socket): Promise<void> =>
@@ -566,7 +567,7 @@ test('a client that is slow to shake hands, to ask or to finish asking is cut of
   }
 });
 
-test('a line without an end is refused before it fills the memory', async () => {
+test('rejects an unterminated line before it exhausts memory', async () => {
   async function* source(): AsyncGenerator<Buffer> {
     for (;;) yield Buffer.alloc(1 << 20, 'x');
   }

@@ -1,4 +1,4 @@
-/** Streams as a browser meets them: refusals with their status, and shells without an upgrade. */
+/** Tests streaming calls from a browser: error statuses, and shells without a connection upgrade. */
 import { request } from 'node:https';
 import type { IncomingMessage } from 'node:http';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -15,7 +15,7 @@ import type { TestCluster } from '../trust/cluster.ts';
 import { overHttps, overSocket, startWorld } from './world.ts';
 import type { Answer, World } from './world.ts';
 
-/** Fails before or after its first line. */
+/** A streaming operation that fails after sending a given number of lines. */
 const failing: Operation = {
   group: 'test',
   command: 'fail',
@@ -32,7 +32,7 @@ const failing: Operation = {
   },
 };
 
-/** Says more than anybody takes at once, and ends after the first input. */
+/** An operation that sends more output than a client can buffer, and finishes after its first input. */
 const flooding: Operation = {
   ...failing,
   command: 'flood',
@@ -67,7 +67,7 @@ function post(path: string, body: unknown, token: string): Promise<Answer> {
 interface Shell {
   readonly number: string;
   readonly lines: Record<string, unknown>[];
-  /** The page takes no more. */
+  /** Stops reading the response, like a stalled browser. */
   pause(): void;
   close(): void;
 }
@@ -115,7 +115,7 @@ const typed = (text: string): ClientLine => ({
   bytes: Buffer.from(text).toString('base64'),
 });
 
-test('a stream that fails before its first line answers with the status of the error, later with a line', async () => {
+test("reports a stream's error as an HTTP status before the first line, and as an error line after it", async () => {
   const ask = async (after: number): Promise<unknown> => {
     const headers = { accept: 'application/x-ndjson, application/json' };
     const body = { after };
@@ -133,14 +133,14 @@ test('a stream that fails before its first line answers with the status of the e
   expect([refused.status, refused.json()]).toMatchObject([400, { error: { code: 'INVALID' } }]);
 });
 
-test('a shell without an upgrade gets input in its order and once, only from the login that started it', async () => {
+test('delivers shell input in order and exactly once, and only from the login that started the call', async () => {
   const token = await login();
   const shell = await start(token);
   const path = `calls/${shell.number}/input`;
   const second = post(path, { seq: 1, lines: [typed('b'), typed('c')] }, token);
   expect((await post(path, { seq: 0, lines: [typed('a')] }, token)).json()).toEqual({ next: 1 });
   expect((await second).json()).toEqual({ next: 2 });
-  // The page never saw the answer, and sends the same again.
+  // Simulate a retry after a lost response.
   expect((await post(path, { seq: 1, lines: [typed('b'), typed('c')] }, token)).status).toBe(200);
   const resize = { type: 'resize', columns: 100, rows: 30 } as const;
   const other = await login();
@@ -162,7 +162,7 @@ test('a shell without an upgrade gets input in its order and once, only from the
   expect((await post(path, { seq: 3, lines: [] }, token)).status).toBe(409);
 });
 
-test('a two-way call that may not begin, or is none, is refused with its status', async () => {
+test('rejects an invalid or non-streaming call with the matching HTTP status', async () => {
   const token = await login();
   const ask = async (body: unknown): Promise<unknown> => {
     const answer = await post('calls', body, token);
@@ -176,7 +176,7 @@ test('a two-way call that may not begin, or is none, is refused with its status'
   expect(await ask(failed)).toEqual([404, 'NOT_FOUND']);
 });
 
-test('a shell ends with its login, and when its page goes away', async () => {
+test('ends a shell when its login ends or its client disconnects', async () => {
   const token = await login();
   const [shell, left] = [await start(token), await start(token)];
   expect(world.bus.running).toBe(2);
@@ -188,7 +188,7 @@ test('a shell ends with its login, and when its page goes away', async () => {
   await eventually(() => world.bus.running === 0, { withinMs: 5_000 });
 });
 
-test('a finished call is over, also for a page that does not read its last lines', async () => {
+test('closes a finished call even if the client does not read its last lines', async () => {
   const token = await login();
   const shell = await start(token, 'flood');
   shell.pause();
@@ -200,7 +200,7 @@ test('a finished call is over, also for a page that does not read its last lines
   shell.close();
 });
 
-test('one login can open only a limited number of shells', async () => {
+test('limits the number of shells per login', async () => {
   const token = await login();
   const shells = await Promise.all(Array.from({ length: 32 }, () => start(token)));
   const body = { group: 'test', command: 'echo' };
@@ -212,7 +212,7 @@ test('one login can open only a limited number of shells', async () => {
   await eventually(() => world.bus.running === 0, { withinMs: 5_000 });
 });
 
-test('input waits until there is room, and only for a limited time for the request before it', async () => {
+test('delays input until the buffer has space, and times out waiting for a missing earlier request', async () => {
   const clock = new ManualClock();
   const input = new CallInput(clock);
   const done: number[] = [];
@@ -232,7 +232,7 @@ test('input waits until there is room, and only for a limited time for the reque
   await refused;
   const many = Array.from({ length: 8 }, () => input.take(9, []));
   await expect(input.take(2, [])).rejects.toMatchObject({ code: 'BUSY' });
-  // Nobody waits for a call that has ended.
+  // Ending the call releases all waiting requests.
   input.end();
   await Promise.all(many);
   expect(clock.pending()).toEqual([]);

@@ -1,4 +1,4 @@
-/** Compares answers with the description of the API: status, type, and every field. */
+/** Validates API responses against the OpenAPI document: status, content type and every field. */
 import { Ajv2020 } from 'ajv/dist/2020.js';
 import type { ValidateFunction } from 'ajv/dist/2020.js';
 import description from '../../../daemon/api/openapi.json' with { type: 'json' };
@@ -19,10 +19,10 @@ const ajv = new Ajv2020({ strict: false, allErrors: true });
 ajv.addSchema(closed({ components: description.components }) as object, 'api');
 const compiled = new Map<object, ValidateFunction>();
 
-/** Of '<group>/<command>', as the bus has it. Throws when the description says otherwise. */
+/** Throws if the result of the operation '<group>/<command>' does not match the OpenAPI document. */
 export function assertDescribed(name: string, answer: unknown): void {
   const operation = paths[`/api/v1/${name}`]?.post;
-  // Served on the unix socket alone.
+  // Operations that are served only on the unix socket are not in the document.
   if (operation === undefined) return;
   const { content = {} } = responseOf(operation, 200) ?? {};
   const [plain, lines] = ['application/json', 'application/x-ndjson'].map((type) => content[type]);
@@ -30,7 +30,7 @@ export function assertDescribed(name: string, answer: unknown): void {
   else assertFits(name, plain.schema, answer);
 }
 
-/** One message of a stream. */
+/** Throws if a stream message does not match the OpenAPI document. */
 export function assertMessageDescribed(name: string, message: unknown): void {
   const operation = paths[`/api/v1/${name}`]?.post;
   if (operation === undefined) return;
@@ -38,7 +38,10 @@ export function assertMessageDescribed(name: string, message: unknown): void {
   assertFits(`message of ${name}`, lines?.schema, { type: 'data', data: message });
 }
 
-/** The same over HTTP. Unknown paths are left to the test that compares the routes. */
+/**
+ * Throws if an HTTP response does not match the OpenAPI document. Unknown paths are left to the test that compares
+ * routes.
+ */
 export function assertAnswerDescribed(
   { method, path }: { readonly method: string; readonly path: string },
   { status, type, text }: { readonly status: number; readonly type: string; readonly text: string },
@@ -60,7 +63,7 @@ export function assertAnswerDescribed(
   for (const value of values) assertFits(name, content.schema, JSON.parse(value));
 }
 
-/** Also by '/ui/{file}'. */
+/** Finds a path in the OpenAPI document, including by templates such as '/ui/{file}'. */
 function pathLike(path: string): (typeof paths)[string] | undefined {
   const isLike = (template: string): boolean =>
     new RegExp(`^${template.replaceAll(/\{\w+\}/g, '[^/]+')}$`).test(path);
@@ -76,7 +79,7 @@ function assertFits(name: string, schema: object | undefined, value: unknown): v
   if (schema === undefined) throw untrue(`${name} has no schema`);
   const validate = compiled.get(schema) ?? ajv.compile(closed(schema) as object);
   compiled.set(schema, validate);
-  // As it travels: what is undefined is absent.
+  // Validate the serialized form, in which undefined fields are omitted.
   if (!validate(JSON.parse(JSON.stringify(value ?? null))))
     throw untrue(ajv.errorsText(validate.errors, { dataVar: name }));
 }
@@ -87,7 +90,10 @@ function untrue(what: string): Error {
   );
 }
 
-/** Readers must put up with fields of later releases; here a field that nobody described is a fault. */
+/**
+ * Makes object schemas reject unknown fields. Clients must tolerate fields from newer releases, but in tests an
+ * undocumented field is an error.
+ */
 function closed(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(closed);
   if (typeof value !== 'object' || value === null) return value;

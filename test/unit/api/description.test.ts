@@ -1,4 +1,4 @@
-/** The API describes itself: completely, truly, and well enough for a script and for a client. */
+/** Tests that the OpenAPI document is complete and accurate, and that scripts and generated clients work with it. */
 import { execFile } from 'node:child_process';
 import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { request as httpRequest } from 'node:http';
@@ -36,7 +36,7 @@ const errorOf = (answer: Answer) =>
   answer.json<{ error: { code: string; message: string; details: Record<string, unknown> } }>()
     .error;
 
-/** In place of one that needs an engine. */
+/** A stub for `service/logs`, which would need a container engine. */
 const logs = {
   group: 'service',
   command: 'logs',
@@ -66,17 +66,17 @@ beforeAll(async () => {
 });
 afterAll(async () => world.stop());
 
-test('the description is what the sources say; if not: node bootstrap/describe-api.ts', async () => {
+test('the OpenAPI document is up to date (otherwise run node bootstrap/describe-api.ts)', async () => {
   await run(process.execPath, ['bootstrap/describe-api.ts', '--check'], { cwd: root });
 }, 180_000);
 
-test('a release contains the description', () => {
+test('the release bundle includes the OpenAPI document', () => {
   const reader = readFileSync(path.join(root, 'daemon/api/description.ts'), 'utf8');
   const [, read] = /new URL\('([^']+)', import\.meta\.url\)/.exec(reader) ?? [];
   expect(besides.map((file) => path.basename(file))).toContain(read);
 });
 
-test('every route is described, and no other; if not: bootstrap/api-description/routes.ts', () => {
+test('documents exactly the routes that are served (otherwise update bootstrap/api-description/routes.ts)', () => {
   const app = fastify();
   const served = new Set<string>();
   app.addHook('onRoute', ({ method, url }) => {
@@ -96,7 +96,7 @@ test('every route is described, and no other; if not: bootstrap/api-description/
   expect(described.filter((name) => !isOperation(name)).toSorted()).toEqual(routes.toSorted());
 });
 
-test('an answer that differs from its description is noticed', () => {
+test('detects a response that does not match the OpenAPI document', () => {
   const row = { at: 'x', host: 'h1', seq: 1, kind: 'k', severity: 'info', text: 't' };
   assertDescribed('events/ls', null);
   expect(() => assertDescribed('history/ls', [row])).toThrow(/must have required property 'hash'/);
@@ -106,7 +106,7 @@ test('an answer that differs from its description is noticed', () => {
   expect(() => assertDescribed('operator/whoami', { ...who, more: 1 })).toThrow(/additional/);
 });
 
-test('a wrong method is 405 with the right one, and a path that is not there 404', async () => {
+test('returns 405 with the allowed methods for a wrong method, and 404 for an unknown path', async () => {
   const ask = async (method: string, url: string) => {
     const answer = await overSocket(world, { method, path: url });
     return [answer.status, answer.headers['allow']];
@@ -117,7 +117,7 @@ test('a wrong method is 405 with the right one, and a path that is not there 404
   expect(await ask('PUT', '/bundle/trellis.tar')).toEqual([405, 'GET,HEAD']);
   expect(await ask('GET', '/api/v1/no/such')).toEqual([404, undefined]);
   expect(await ask('GET', '/nowhere')).toEqual([404, undefined]);
-  // A stranger hears it where he may go, and nothing of the rest.
+  // Unauthenticated clients get a 405 only for public paths.
   const login = await https({ method: 'GET', path: '/api/v1/operator/login' });
   expect([login.status, errorOf(login).message]).toEqual([
     405,
@@ -126,7 +126,7 @@ test('a wrong method is 405 with the right one, and a path that is not there 404
   expect((await https({ method: 'GET', path: '/api/v1/host/ls' })).status).toBe(401);
 });
 
-test('a body of another type, or without one, is refused with 415 and the type that is read', async () => {
+test('rejects a body with a wrong or missing content type with 415 and names the supported type', async () => {
   const form = { 'content-type': 'application/x-www-form-urlencoded' };
   const answer = await overSocket(world, { path: '/api/v1/host/ls', headers: form });
   expect([answer.status, errorOf(answer)]).toMatchObject([
@@ -145,7 +145,7 @@ test('a body of another type, or without one, is refused with 415 and the type t
   expect(bare).toBe(415);
 });
 
-test('an expired token is refused in other words than a missing one', async () => {
+test('reports an expired token differently from a missing one', async () => {
   const login = await https({
     path: '/api/v1/operator/login',
     body: { operator: 'ada', passphrase },
@@ -171,7 +171,7 @@ test('an expired token is refused in other words than a missing one', async () =
   expect(errorOf(basic).details['token']).toBe('missing');
 });
 
-test('a followed event has its name and time as in the list, beside the fields that it had before', async () => {
+test('adds the host name and ISO time to a streamed event, and keeps its existing fields', async () => {
   const event = { host: 'f'.repeat(32), seq: 9, atWallMs: 1_000, kind: 'k', text: 'followed' };
   world.events.push({ ...event, severity: 'info' });
   const outgoing = httpRequest({ socketPath: world.socket, path: '/api/v1/events' });
@@ -183,12 +183,12 @@ test('a followed event has its name and time as in the list, beside the fields t
     withinMs: 5_000,
   });
   outgoing.destroy();
-  // The fake node has no hosts, so there is no name for it.
+  // The fake node has no hosts, so the host ID is used as the name.
   const names = { hostName: event.host, at: '1970-01-01T00:00:01.000Z' };
   expect(JSON.parse(data)).toEqual({ ...event, severity: 'info', ...names });
 });
 
-test('the examples in the documentation of the API work as printed', async () => {
+test('the examples in the API documentation work as written', async () => {
   const text = readFileSync(path.join(root, 'daemon/docs/api.md'), 'utf8');
   const [, script = ''] = /<!-- api[^>]*-->\n```sh\n([\s\S]*?)```\n<!-- \/api -->/.exec(text) ?? [];
   const dir = mkdtempSync(path.join(tmpdir(), 'trellis-examples-'));
@@ -201,14 +201,14 @@ test('the examples in the documentation of the API work as printed', async () =>
   const env = { PATH: `${dir}:${process.env['PATH'] ?? ''}`, HOME: dir, CURL_HOME: dir };
   try {
     const { stdout } = await run('sh', ['-euc', script], { cwd: dir, env });
-    // No hosts, what the service wrote, who is logged out.
+    // The output is the empty host list, the service's logs, and the logout result.
     expect(stdout).toBe('[]grün\n Wiese\n\n{"operators":["ada"]}');
   } finally {
     rmSync(dir, { recursive: true });
   }
 });
 
-test('the client of the web page gets typed answers, streams, progress and errors', async () => {
+test("the web UI's API client handles typed responses, streams, progress and errors", async () => {
   const before = getCACertificates();
   setDefaultCACertificates([...before, cluster.founding.caPem]);
   try {

@@ -1,4 +1,4 @@
-/** A display on a wall sees the cluster without a login, for as long as nobody takes it away, and opens nothing else. */
+/** Tests that a wall display can watch the cluster without a login until it is revoked, and can access nothing else. */
 import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -12,7 +12,7 @@ import type { TestCluster } from '../trust/cluster.ts';
 import { overHttps, overSocket, startWorld } from './world.ts';
 import type { Answer, World } from './world.ts';
 
-/** In place of the stream: says who follows, then waits for its end. */
+/** A stub for the live stream that signals when a client connects and then waits to be aborted. */
 const live: Operation = {
   group: 'cluster',
   command: 'live',
@@ -56,7 +56,7 @@ const shown = (token: string, path: string, method = 'POST'): Promise<Answer> =>
     headers: { authorization: `Bearer ${token}` },
   });
 
-test('a display follows the cluster until its address is withdrawn, and may do nothing else', async () => {
+test("a display can stream the cluster's status until it is revoked, and can access nothing else", async () => {
   const token = await add('hall');
   const file = join(world.dir, 'displays.json');
   expect([statSync(file).mode & 0o777, readFileSync(file, 'utf8').includes(token)]).toEqual([
@@ -89,13 +89,13 @@ test('a display follows the cluster until its address is withdrawn, and may do n
   expect((await shown(token, '/api/v1/cluster/live')).status).toBe(401);
 });
 
-test('each name is one display; an unknown name is answered with where to look', async () => {
+test('rejects a duplicate or unknown display name and suggests the next command', async () => {
   await add('kitchen');
   expect((await here('add', { name: 'kitchen' })).text).toContain('trellis display rm kitchen');
   expect((await here('rm', { name: 'cellar' })).text).toContain('trellis display ls');
 });
 
-test('a restarted daemon still knows its displays, and starts without a readable list as well', () => {
+test('keeps displays across a restart, and starts even if their file is corrupt', () => {
   const file = join(world.dir, 'others.json');
   const made = { operator: 'ada', sinceWallMs: 1 };
   const token = new Displays(file, silentLog).add('hall', made);

@@ -21,12 +21,12 @@ afterAll(async () => {
   await stranger.stop();
 });
 
-/** Runs what the test's API serves as /join, which only says that it runs. */
+/** Runs the script that the test API serves at /join, which only prints a message. */
 test.each([
   ['curl', renderJoinCommand],
   ['openssl', renderJoinCommandWithoutCurl],
 ])(
-  'the printed line with %s gets the script from the peer that is of this cluster',
+  'the join command for %s fetches the script from the peer that belongs to the cluster',
   async (_, render) => {
     const { code } = cluster.invite();
     const target = { caPem: cluster.founding.caPem, clusterName: 'shop', code };

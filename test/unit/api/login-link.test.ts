@@ -1,4 +1,4 @@
-/** A link that logs a browser in: what it opens, how often, and what ends with what. */
+/** Tests login links for the web UI: what they grant, how often they work, and which logouts revoke them. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { SessionId } from '../../../crdt/ids.ts';
 import type {
@@ -21,7 +21,7 @@ beforeAll(async () => {
   world = await startWorld(cluster);
 });
 afterAll(async () => world.stop());
-/** Once for all tests: a key takes a while to unlock. */
+/** Logs in once for all tests, because unlocking a key is slow. */
 async function logIn(): Promise<void> {
   if (world.logins.current() === null)
     await world.logins.login({ operator: 'ada', passphrase, isKept: true });
@@ -47,7 +47,7 @@ async function openPage(): Promise<{ token: string; session: SessionId }> {
   return { token: answer.token ?? '', session: answer.session as SessionId };
 }
 
-test('a login link works once, for the operator who asked for it, and only people logged in on the host get one', async () => {
+test('a login link works once, for the operator who created it, and requires a login on the host', async () => {
   const code = await codeOfLink();
   const first = await page('operator/redeem', { code });
   expect(first.json()).toMatchObject({ operator: 'ada', token: expect.any(String) });
@@ -70,7 +70,7 @@ test('a login link works once, for the operator who asked for it, and only peopl
   });
 });
 
-test("the page signs with a key of its own: its logout ends that one, and the host's login goes on", async () => {
+test("the web UI gets its own session key, so logging out there leaves the host's login active", async () => {
   const { token, session } = await openPage();
   const own = world.logins.current()?.id as SessionId;
   expect(session).not.toBe(own);
@@ -83,7 +83,7 @@ test("the page signs with a key of its own: its logout ends that one, and the ho
   expect((await here('invite/create')).status).toBe(200);
 });
 
-test('an invitation that the page had made still counts after the page logged out', async () => {
+test('an invitation created in the web UI stays valid after the web UI logs out', async () => {
   const { token } = await openPage();
   const made = (await page('invite/create', {}, token)).json<{ id: string }>();
   await page('operator/logout', {}, token);
@@ -91,7 +91,7 @@ test('an invitation that the page had made still counts after the page logged ou
   expect(cluster.roster.invites().map(({ id }) => id)).toContain(made.id);
 });
 
-test('one of several pages is logged out by its id; the logout on the host ends all of them', async () => {
+test('revokes one browser session by ID, and all of them on logout from the host', async () => {
   const [one, other] = [await openPage(), await openPage()];
   await page('invite/create', {}, one.token);
   const ended = await here('operator/logout', { login: one.session.slice(0, 8) });
@@ -103,7 +103,7 @@ test('one of several pages is logged out by its id; the logout on the host ends 
   expect((await page('operator/whoami', {}, other.token)).status).toBe(401);
 });
 
-test('a login code is good for ten minutes, and the oldest of too many is forgotten', () => {
+test('a login code expires after ten minutes, and the oldest is evicted when there are too many', () => {
   let nowMs = 0;
   const links = new LoginLinks({ ...systemClock, monotonicMs: () => nowMs });
   const [early, late] = [links.make('a'), links.make('b')];
@@ -123,6 +123,6 @@ test.each([
   ['::', ['10.0.0.5', 'fd00::5'], ['10.0.0.5', 'fd00::5']],
   ['0.0.0.0', ['127.0.0.1'], ['127.0.0.1']],
   ['127.0.0.1', ['10.0.0.5'], ['127.0.0.1']],
-])('a browser finds what listens on %s of %j at %j', (listen, all, expected) => {
+])('a listener on %s, on a host with addresses %j, is reachable at %j', (listen, all, expected) => {
   expect(reachableAt(listen, all)).toEqual(expected);
 });

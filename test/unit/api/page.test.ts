@@ -17,7 +17,7 @@ beforeAll(async () => {
 });
 afterAll(async () => world.stop());
 
-test('a stranger gets the page, and the browser runs nothing in it but its own scripts', async () => {
+test('serves the web UI without a login, with a policy that allows only its own scripts', async () => {
   const moved = await get('/');
   expect([moved.status, moved.headers['location']]).toEqual([302, 'ui/']);
   const page = await get('/ui/');
@@ -37,10 +37,10 @@ test('a stranger gets the page, and the browser runs nothing in it but its own s
   expect((await get('/ui/')).headers['content-security-policy']).not.toBe(policy);
 });
 
-test('every view has an address; scripts are cached for good, and other files are not served', async () => {
+test("serves every view's URL, caches scripts indefinitely, and serves no other files", async () => {
   const view = '/ui/services/mail?find=x';
   const found = (await get(view)).text.matchAll(/(?:src|href)="([^"]+)"/g);
-  // As a browser finds them, also below the path of a proxy: none begins with '/'.
+  // Resolve the URLs as a browser would. None may start with '/', so that they also work under a proxy's path prefix.
   const addresses = [...found].map(([, address = '']) => address);
   const scripts = addresses.map((address) => new URL(address, `https://h1${view}`).pathname);
   expect(addresses.filter((address) => address.startsWith('/'))).toEqual([]);
@@ -55,7 +55,7 @@ test('every view has an address; scripts are cached for good, and other files ar
   expect((await get('/api/v1/cluster/live')).status).toBe(401);
 });
 
-test('the first load of the page stays small', async () => {
+test("keeps the web UI's initial download small", async () => {
   const { files, metafile } = await buildPage();
   const first = new Set(['index.html']);
   const add = (name: string): void => {

@@ -1,4 +1,4 @@
-/** A real API over a unix socket and HTTPS on loopback, with operations made for the test behind it. */
+/** Test fixture that serves the real API on a unix socket and on loopback HTTPS, with test operations behind it. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { request as httpRequest } from 'node:http';
 import { request as httpsRequest } from 'node:https';
@@ -65,7 +65,7 @@ export async function startWorld(
     isMember?: boolean;
     certificate?: Certificate;
     limits?: Partial<ApiLimits>;
-    /** By which failed logins are forgotten. */
+    /** The clock that the login throttle uses to expire failed attempts. */
     loginClock?: Clock;
   } = {},
 ): Promise<World> {

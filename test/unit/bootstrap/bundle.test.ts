@@ -35,7 +35,7 @@ function tree(name: string, files: Record<string, string>): string {
 
 const files = { 'b/two': '2', 'a/one': '1', VERSION: '1.2.3\n' };
 
-test('an archive depends only on names, modes and bytes', async () => {
+test('an archive depends only on file names, modes and contents', async () => {
   const first = tree('first', files);
   const second = tree('second', Object.fromEntries(Object.entries(files).reverse()));
   utimesSync(path.join(second, 'a/one'), 1, 1);
@@ -47,7 +47,7 @@ test('an archive depends only on names, modes and bytes', async () => {
   expect(await contentHash(second)).not.toBe(await contentHash(first));
 });
 
-test('an archive unpacks to the files that it was made of, and leaves no draft', async () => {
+test('an archive unpacks to its original files and leaves no temporary file', async () => {
   const dir = tree('dir', { ...files, 'cache/x': 'out' });
   chmodSync(path.join(dir, 'a/one'), 0o755);
   const file = path.join(work, 'out.tgz');
@@ -58,7 +58,7 @@ test('an archive unpacks to the files that it was made of, and leaves no draft',
   expect(readdirSync(work).filter((name) => name.includes('draft'))).toEqual([]);
 });
 
-test('a link among the files is refused, and no archive is left', async () => {
+test('rejects a symbolic link and leaves no archive behind', async () => {
   const dir = tree('dir', files);
   execFileSync('ln', ['-s', '/etc/passwd', path.join(dir, 'link')]);
   await expect(writeArchive({ dir, file: path.join(work, 'x.tgz'), top: 't' })).rejects.toThrow(
@@ -79,7 +79,7 @@ async function installed(): Promise<{ home: string; original: string }> {
   return { home, original: sha256 };
 }
 
-test('an installed host serves the bytes that it was installed from', async () => {
+test('an installed host serves a bundle identical to the one it was installed from', async () => {
   const { home, original } = await installed();
   mkdirSync(path.join(home, 'cache'));
   writeFileSync(path.join(home, 'cache/compiled'), 'x');
@@ -94,7 +94,7 @@ test('an installed host serves the bytes that it was installed from', async () =
   expect(await source.file('trellis-linux-sparc.tar.gz')).toBeNull();
 });
 
-test('the packed archive is kept over a restart, and an older one is removed', async () => {
+test('reuses the cached archive after a restart and removes older ones', async () => {
   const { home, original } = await installed();
   const cache = path.join(work, 'served');
   mkdirSync(cache);
@@ -106,14 +106,14 @@ test('the packed archive is kept over a restart, and an older one is removed', a
   expect(readdirSync(cache)).toHaveLength(2);
 });
 
-test('an installation with changed files is not handed on', async () => {
+test('refuses to serve an installation whose files were modified', async () => {
   const { home } = await installed();
   writeFileSync(path.join(home, 'a/one'), 'tampered');
   const source = new BundleSource(path.join(work, 'served'), home);
   await expect(source.bundle()).rejects.toThrow('were changed');
 });
 
-test('a host that kept its archive hands on that very file', async () => {
+test('a host that kept its original archive serves that file', async () => {
   const { home, original } = await installed();
   renameSync(path.join(work, 'o.tgz'), path.join(home, 'bundle.tar.gz'));
   const cache = path.join(work, 'served');
@@ -124,7 +124,7 @@ test('a host that kept its archive hands on that very file', async () => {
   }
 });
 
-test('programs that npm installed are handed on with the runtime that they run on', async () => {
+test('bundles an npm installation with the Node runtime that it runs on', async () => {
   const home = tree('home', { ...files, 'bin/trellis': 'sh', 'lib/cli.mjs': 'cli' });
   const cache = path.join(work, 'served');
   const { file, version } = await new BundleSource(cache, home).bundle();
@@ -144,7 +144,7 @@ test('programs that npm installed are handed on with the runtime that they run o
   expect(readdirSync(cache).filter((name) => !name.startsWith('trellis-'))).toEqual([]);
 });
 
-test('a Node that needs libraries of its distribution is known by how it was built', () => {
+test('detects a Node binary that depends on shared libraries from its build settings', () => {
   const debian = { node_shared: true, node_shared_openssl: true, node_shared_zlib: false };
   expect(sharedLibraries(debian)).toEqual(['libnode', 'openssl']);
   expect(sharedLibraries(process.config.variables)).toEqual([]);

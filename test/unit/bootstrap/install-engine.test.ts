@@ -1,4 +1,7 @@
-/** Questions of the installers to engine and system, on stand-ins; installing for real is end to end. */
+/**
+ * Tests how the installers inspect the container engine and the system, using stubs. End-to-end tests cover real
+ * installations.
+ */
 import { execFile } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:http';
@@ -16,7 +19,7 @@ let version = '';
 beforeAll(async () => {
   dir = mkdtempSync(path.join(os.tmpdir(), 'trellis-engine-'));
   engine = createServer((request, response) => {
-    // As dockerd 26 answers: versions of its parts come first.
+    // Mimic dockerd 26, whose response lists the component versions first.
     const parts = [{ Name: 'Engine', Version: version, Details: { ApiVersion: '1.45' } }];
     const answer = {
       Platform: { Name: '' },
@@ -34,7 +37,7 @@ afterAll(() => {
   rmSync(dir, { recursive: true });
 });
 
-/** Runs shell after the installers' functions, with only these programs on its path. */
+/** Runs a shell script after sourcing the installers' functions, with only the given programs in PATH. */
 function withTools(tools: readonly string[], script: string, env = {}): Promise<string> {
   const bin = mkdtempSync(path.join(dir, 'bin-'));
   for (const tool of tools) symlinkSync(`/usr/bin/${tool}`, path.join(bin, tool));
@@ -47,40 +50,40 @@ function withTools(tools: readonly string[], script: string, env = {}): Promise<
   });
 }
 
-describe('the installer asks the engine at its socket', () => {
+describe("the installer queries the engine's version through its socket", () => {
   const basics = ['sed', 'head', 'timeout'];
   const at = () => ({ DOCKER_HOST: `unix://${dir}/engine.sock` });
 
-  test('with curl', async () => {
+  test('using curl', async () => {
     version = '26.1.5+dfsg1';
     expect(await withTools([...basics, 'curl'], 'engine_version', at())).toBe('26.1.5+dfsg1');
   });
 
-  test('without curl, by the Node of the bundle', async () => {
+  test("using the bundle's Node if curl is missing", async () => {
     version = '20.10.24+dfsg1';
     mkdirSync(path.join(dir, 'lib'), { recursive: true });
     symlinkSync(process.execPath, path.join(dir, 'lib/node'));
     expect(await withTools(basics, `home=${dir}\nengine_version`, at())).toBe('20.10.24+dfsg1');
   });
 
-  test('and prints nothing when no engine answers', async () => {
+  test('and prints nothing if no engine responds', async () => {
     const env = { DOCKER_HOST: `unix://${dir}/nothing.sock` };
     expect(await withTools([...basics, 'curl'], 'engine_version', env)).toBe('');
   });
 });
 
-describe('packages that services need beside the engine', () => {
+describe('the packages that services need besides the engine', () => {
   const programs = ['iptables', 'ip', 'nft', 'conntrack', 'rsync'];
 
   test.each(['apt-get', 'dnf', 'yum', 'zypper', 'pacman', 'emerge'])(
-    'have the same names for installers and daemon on %s',
+    'have the same names in the installers and the daemon on %s',
     async (manager) => {
       const named = await withTools([], `missing_packages ${manager}`);
       expect(named.split(' ')).toEqual(programs.map((program) => packageOf(program, manager)));
     },
   );
 
-  test('are installed by the command of the distribution', () => {
+  test("are installed with the distribution's package manager", () => {
     const bin = mkdtempSync(path.join(dir, 'system-'));
     expect(packageManager([bin])).toBe(null);
     expect(installCommand(['rsync', 'nft'], null)).toBe('install rsync nftables');
@@ -90,7 +93,7 @@ describe('packages that services need beside the engine', () => {
     );
   });
 
-  test('include btrfs-progs, whose absence from a distribution holds up no other package', async () => {
+  test('include btrfs-progs, whose absence from a distribution does not block other packages', async () => {
     const script = `
       no_engine=0
       package_manager() { echo apt-get; }
@@ -103,7 +106,7 @@ describe('packages that services need beside the engine', () => {
     ]);
   });
 
-  test('stay when the installation is taken back and had only upgraded them', async () => {
+  test('are kept on rollback if the installer only upgraded them', async () => {
     const simulated = [
       'Inst iptables [1.8.9-2] (1.8.9-3 Debian:12.1/stable [amd64])',
       'Inst docker.io (20.10.24+dfsg1-1+b3 Debian:12.1/stable [amd64])',

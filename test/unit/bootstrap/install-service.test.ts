@@ -1,4 +1,4 @@
-/** Scripts of the installers for service managers, and the check of a member where only an old openssl is there. */
+/** Tests the installers' service definitions, and certificate verification with old versions of openssl. */
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import os from 'node:os';
@@ -8,7 +8,7 @@ import { expect, onTestFinished, test } from 'vitest';
 const textOf = (name: string): string =>
   readFileSync(path.resolve(import.meta.dirname, '../../../bootstrap', name), 'utf8');
 
-test('the script for OpenRC starts the daemon with the flags that the installer was given', () => {
+test('the OpenRC script starts the daemon with the flags given to the installer', () => {
   const dir = mkdtempSync(path.join(os.tmpdir(), 'trellis-openrc-'));
   try {
     const made = /write_openrc_script\(\) \{\n[^\n]*<<'UNIT'\n([\s\S]*?)\nUNIT\n/.exec(
@@ -49,7 +49,7 @@ test('a failed upgrade restores the systemd units of the previous release', () =
   expect(readFileSync(path.join(units, 'trellis.service'), 'utf8')).toBe('previous\n');
 });
 
-test('openssl is told to verify in words that those before 1.1.1b understand', () => {
+test('uses verification options that openssl before 1.1.1b supports', () => {
   for (const file of ['join-script.ts', 'join.sh.template']) {
     const calls = textOf(file).split('openssl s_client').slice(1);
     const checking = calls.filter((call) => call.includes('-verify_return_error'));
