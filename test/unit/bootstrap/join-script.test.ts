@@ -1,4 +1,6 @@
-/** The line and the script against real TLS servers on loopback; installing for real is end to end on the testbed. */
+/**
+ * Tests the join command and script against real TLS servers on loopback. End-to-end tests cover real installations.
+ */
 import { execFile, execFileSync } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -111,40 +113,43 @@ const name = os.hostname();
 describe.each([
   ['curl', renderJoinCommand],
   ['openssl', renderJoinCommandWithoutCurl],
-] as const)('the line with %s', (_, render) => {
-  test.each(['dash', 'bash'])('runs the script of a member in %s, with the code', async (shell) => {
-    const { out, exit } = await sh(render(target([good.peer])), { shell });
-    expect({ out, exit }).toEqual({ out: `ran with ${code} and 0 options\n`, exit: 0 });
-  });
+] as const)('the join command for %s', (_, render) => {
+  test.each(['dash', 'bash'])(
+    "runs a member's script in %s with the invitation code",
+    async (shell) => {
+      const { out, exit } = await sh(render(target([good.peer])), { shell });
+      expect({ out, exit }).toEqual({ out: `ran with ${code} and 0 options\n`, exit: 0 });
+    },
+  );
 
-  test('is one line, passes options on, and tries the next peer when one is off', async () => {
+  test('fits on one line, forwards options, and tries the next peer if one is down', async () => {
     const line = render({ ...target([dead, good.peer]), options: ['--name', 'h2'] });
     expect(line).not.toContain('\n');
     expect((await sh(line)).out).toBe(`ran with ${code} and 2 options\n`);
   });
 
-  test('leaves out an address that could break it, whatever a member says of itself', () => {
+  test('omits peer addresses that could break the shell command', () => {
     const line = render(target(['fe80::1%eth0:8443', '$(reboot):1', '[fd00::2]:8443']));
     expect(line).toContain('[fd00::2]:8443');
     expect(line).not.toMatch(/eth0|reboot/);
     expect(() => render(target(['fe80::1%eth0:8443']))).toThrow('is not ADDRESS:PORT');
   });
 
-  test('runs nothing that comes from a stranger', async () => {
+  test('runs nothing from a server outside the cluster', async () => {
     const before = foreign.seen.length;
     const { out, exit, err } = await sh(render(target([foreign.peer])));
     expect(out).toBe('');
-    // A wrong clock looks the same to those who check certificates.
+    // A wrong clock also makes certificate verification fail, so the error mentions the time.
     expect(err).toMatch(/the clock of this host says \d{4}-\d\d-\d\d .*; if that is wrong, set it/);
     expect(exit).not.toBe(0);
     expect(foreign.seen).toHaveLength(before);
   });
 
-  test('passes over a stranger and asks the next member', async () => {
+  test('skips a server outside the cluster and tries the next peer', async () => {
     expect((await sh(render(target([foreign.peer, good.peer])))).out).toContain('ran with');
   });
 
-  test('runs only the script with the given hash, and knows the rest itself', async () => {
+  test('runs the script only if it matches the pinned hash', async () => {
     const script = createHash('sha256').update(served).digest('hex');
     const pins = { script, bundle: { arch: 'x64', sha256: 'ab'.repeat(32) }, codeKey: 'cd' };
     good.seen.length = 0;
@@ -163,7 +168,7 @@ describe.each([
     expect(err).toContain('no member answered with the script');
   });
 
-  test('leaves the code in no variable', async () => {
+  test('does not leave the invitation code in a shell variable', async () => {
     const { out } = await sh(`${render(target([good.peer]))}\nset | grep -c ${code} || true\n`);
     expect(out).toContain('\n0\n');
   });
@@ -178,7 +183,10 @@ describe('the join script', () => {
     kernel: '99.1',
   };
 
-  /** Whether this machine is a member itself is not the test's to say: the script looks here instead. */
+  /**
+   * Point the script at a temporary directory, so that the test does not depend on whether this machine is in a
+   * cluster.
+   */
   let place: string;
   beforeAll(() => void (place = mkdtempSync(path.join(os.tmpdir(), 'trellis-place-'))));
   afterAll(() => rmSync(place, { recursive: true }));
@@ -192,7 +200,7 @@ describe('the join script', () => {
     }, script);
   }
 
-  /** Only as far as the checks: nothing is installed with --check. */
+  /** Runs the script with --check, which stops after the checks and installs nothing. */
   async function check(options: {
     peers: readonly string[];
     minimums?: typeof needy;
@@ -200,7 +208,7 @@ describe('the join script', () => {
     given?: string;
     ports?: number[];
   }) {
-    // Which ports are free on this machine is not the test's to say.
+    // Check no ports by default, so that the test does not depend on which are free on this machine.
     const { peers, minimums, ports = [] } = options;
     const script = renderJoinScript({
       caPem,
@@ -214,7 +222,7 @@ describe('the join script', () => {
     return sh(first + placed(script), { env });
   }
 
-  test('leaves a host as it is that is a member or has Trellis installed', async () => {
+  test('does not change a host that is already a member or has Trellis installed', async () => {
     answer = { status: 200, body: '{}' };
     writeFileSync(path.join(place, 'trellis'), '');
     const installed = await check({ peers: [good.peer] });
@@ -243,7 +251,7 @@ describe('the join script', () => {
     expect(script).not.toMatch(/@[A-Z_]+@/);
   });
 
-  test('asks a member about the code, on no command line, before anything else', async () => {
+  test('validates the code with a member first, without putting it on a command line', async () => {
     answer = { status: 200, body: '{}' };
     good.seen.length = 0;
     const { err, exit } = await check({ peers: [dead, good.peer] });
@@ -254,7 +262,7 @@ describe('the join script', () => {
     ]);
   });
 
-  test('does the same without curl', async () => {
+  test('validates the code without curl', async () => {
     answer = { status: 200, body: '{}' };
     good.seen.length = 0;
     const bin = mkdtempSync(path.join(os.tmpdir(), 'no-curl-'));
@@ -268,7 +276,7 @@ describe('the join script', () => {
     ]);
   });
 
-  test('stops at a refused code with clear words and exit 3, and installs nothing', async () => {
+  test('exits with 3 and a clear message if the code is rejected, and installs nothing', async () => {
     const message =
       'the invitation code was refused: it has expired; ask for a new one with `trellis invite`';
     answer = { status: 403, body: JSON.stringify({ error: { code: 'INVITE_REFUSED', message } }) };
@@ -277,7 +285,7 @@ describe('the join script', () => {
     expect(exit).toBe(3);
   });
 
-  test('lists everything that the host lacks at once, and exits with 3', async () => {
+  test('lists all unmet requirements at once and exits with 3', async () => {
     answer = { status: 200, body: '{}' };
     const { err, exit } = await check({ peers: [good.peer], minimums: needy });
     expect(err).toMatch(/cpu: have \d+, need at least 9999/);
@@ -285,7 +293,7 @@ describe('the join script', () => {
     expect(err).toMatch(/disk: have \d+ MiB free/);
     expect(err).toMatch(/kernel: have \S+, need at least 99\.1/);
     expect(exit).toBe(3);
-    // The person who made the line waits for this host, perhaps without seeing its terminal.
+    // The failure is also reported to the cluster, because the inviting operator may not see this host's terminal.
     const { trouble } = JSON.parse(good.seen.at(-1)?.body ?? '') as { trouble: string };
     expect(trouble).toMatch(
       /^this host is below the minimum; nothing was installed: cpu: have \d+, need at least 9999; memory: /,
@@ -296,7 +304,7 @@ describe('the join script', () => {
     expect(good.seen).toHaveLength(1);
   });
 
-  test('refuses a host whose port is taken', async () => {
+  test('rejects a host on which a required port is in use', async () => {
     answer = { status: 200, body: '{}' };
     const port = Number(good.peer.split(':')[1]);
     const { err, exit } = await check({ peers: [good.peer], ports: [port] });
@@ -304,7 +312,7 @@ describe('the join script', () => {
     expect(exit).toBe(3);
   });
 
-  test('sends nothing and exits with 1 when no member answers, or only strangers', async () => {
+  test('sends nothing and exits with 1 if no server of the cluster responds', async () => {
     const before = foreign.seen.length;
     const { err, exit } = await check({ peers: [dead, foreign.peer] });
     expect(err).toContain('no member of demo answered');
@@ -312,7 +320,7 @@ describe('the join script', () => {
     expect(foreign.seen).toHaveLength(before);
   });
 
-  test('refuses a malformed code before it asks any member', async () => {
+  test('rejects a malformed code before contacting any member', async () => {
     const { exit, err } = await check({ peers: [good.peer], given: "'a\"b'" });
     expect({ exit, err }).toMatchObject({
       exit: 2,
@@ -320,7 +328,7 @@ describe('the join script', () => {
     });
   });
 
-  test('accepts that the port of guards is taken by the guard of an installation there', async () => {
+  test('allows the lease port to be in use by the guard of an existing installation', async () => {
     const dir = mkdtempSync(path.join(os.tmpdir(), 'trellis-run-'));
     mkdirSync(path.join(dir, 'guard'));
     const look = `
@@ -334,7 +342,7 @@ describe('the join script', () => {
     const free = await sh(look);
     writeFileSync(path.join(dir, 'guard/guard.pid'), '99999999\n');
     const gone = await sh(look);
-    // Anything that has the word in its command line.
+    // Any process with "guard" in its command line can stand in for the guard.
     const guard = `tail -f ${dir}/guard/guard.pid >/dev/null 2>&1 & echo $! >${dir}/guard/guard.pid`;
     const ours = await sh(`${guard}\n${look}\nkill $!`);
     rmSync(dir, { recursive: true });
@@ -343,7 +351,7 @@ describe('the join script', () => {
     expect(ours).toMatchObject({ out: '', err: '' });
   });
 
-  test('proves the code without sending it where a member can check that, and takes the bundle that the line names', async () => {
+  test("sends the code's key instead of the code, and uses the bundle hash from the invitation", async () => {
     answer = { status: 200, body: '{}' };
     good.seen.length = 0;
     const known = [
@@ -366,13 +374,13 @@ describe('the join script', () => {
   });
 
   test.each(['dash', 'bash'])(
-    'notices a mistyped code before it installs anything, in %s',
+    'detects a mistyped code before installing anything, in %s',
     async (shell) => {
       const script = pinnedScript({ ports: [] });
       const functions = script.slice(0, script.lastIndexOf('code=${code-}'));
       const read = (given: string): ReturnType<typeof sh> =>
         sh(`cluster=demo code_key=ab code_file= code=${given}\n${functions}\nread_code`, { shell });
-      // With a NUL, a percent sign, a backslash and a line feed.
+      // These bytes include a NUL, a percent sign, a backslash and a line feed.
       const valid = writeCode(clusterId, Buffer.from('00255c0aff80317f'.repeat(2), 'hex'), true);
       for (const given of [
         valid,
@@ -392,7 +400,7 @@ describe('the join script', () => {
     },
   );
 
-  test('refuses an --advertise address that the host does not have, unless NAT may forward it', async () => {
+  test('rejects an --advertise address that the host does not have, unless NAT may forward it', async () => {
     const advertise = (address: string, force = 0): ReturnType<typeof sh> =>
       sh(`unshare -rn sh -eu <<'END'
         ip link set lo up; ip link add eth0 type veth peer name eth1; ip link set eth0 up; ip link set eth1 up
@@ -412,7 +420,7 @@ describe('the join script', () => {
       expect((await advertise(address)).exit, address).toBe(2);
   });
 
-  test('does nothing when only half of it has arrived', async () => {
+  test('does nothing if the download was truncated', async () => {
     const script = renderJoinScript({ caPem, clusterName: 'demo', peers: [good.peer] });
     const before = good.seen.length;
     const { out } = await sh(
@@ -422,7 +430,7 @@ describe('the join script', () => {
     expect(good.seen).toHaveLength(before);
   });
 
-  test('asks for the same minimums as the inventory and install.sh', () => {
+  test('has the same minimum requirements as the inventory and install.sh', () => {
     const script = renderJoinScript({ caPem, clusterName: 'demo', peers: [good.peer] });
     const install = readFileSync(path.join(root, 'bootstrap/install.sh'), 'utf8');
     const lines = [
@@ -431,7 +439,7 @@ describe('the join script', () => {
       `min_disk_mib=${hostMinimums.diskFreeBytes / 2 ** 20}`,
       `min_kernel=${hostMinimums.kernel}`,
       `min_engine=${hostMinimums.engine}`,
-      // Of peers, guards and the API.
+      // The ports for peer traffic, lease traffic and the API.
       `ports='7440 ${leasePortDefault} 8443'`,
     ];
     for (const line of lines) {
@@ -441,7 +449,7 @@ describe('the join script', () => {
   });
 });
 
-test('user data for cloud-init runs the same line', () => {
+test('the cloud-init user data runs the same join command', () => {
   const line = renderJoinCommand(target(['10.0.0.1:8443']));
   const data = parse(renderCloudInit(target(['10.0.0.1:8443']))) as {
     write_files: { path: string; permissions: string; content: string }[];
@@ -462,7 +470,7 @@ test.each([
   [{ caPem: "'; reboot" }, 'PEM'],
   [{ code: '$(reboot)' }, 'malformed code'],
   [{ options: ['--name', '`x`'] }, 'cannot stand'],
-])('values that could break out of the line are refused: %j', (change, reason) => {
+])('rejects values that could inject shell code into the join command: %j', (change, reason) => {
   expect(() => renderJoinCommand({ ...target(['10.0.0.1:8443']), ...change })).toThrow(reason);
 });
 
@@ -479,7 +487,7 @@ test('install.sh is valid for sh, dash and busybox', () => {
   }
 });
 
-test('an invitation is handed over as a line with curl, a line without, or user data', () => {
+test('renders an invitation as a curl command, an openssl command or cloud-init user data', () => {
   const of = target(['10.0.0.1:8443']);
   expect(renderInvitation(of, 'curl')).toBe(renderJoinCommand(of));
   expect(renderInvitation(of, 'openssl')).toBe(renderJoinCommandWithoutCurl(of));

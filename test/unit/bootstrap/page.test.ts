@@ -1,4 +1,4 @@
-/** The web page in a release: how it goes into the bundle, and which files a host has after an upgrade. */
+/** Tests how the web UI is added to the bundle, and which of its files a host serves after an upgrade. */
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
@@ -15,7 +15,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(work, { recursive: true, force: true }));
 
-test('the page goes into the bundle with the licences of all that it is made of', async () => {
+test('bundles the web UI with the licenses of all its dependencies', async () => {
   const dir = path.join(work, 'ui');
   const places = await layOutPage(dir);
   const names = readdirSync(dir).map((name) => name.replace(/-[A-Z0-9]{8}\./, '.'));
@@ -25,7 +25,7 @@ test('the page goes into the bundle with the licences of all that it is made of'
     expect(text).toContain(`\n== ${name} `);
 });
 
-/** A daemon of that release, which somebody asks for these files: what it answers. */
+/** Simulates a daemon of the given release and returns what it serves for each file name. */
 async function ask(release: string, names: readonly string[], warned: string[] = []) {
   const bundled = path.join(work, release);
   mkdirSync(bundled, { recursive: true });
@@ -33,13 +33,14 @@ async function ask(release: string, names: readonly string[], warned: string[] =
     writeFileSync(path.join(bundled, name), `${name} of ${release}`);
   const log = { ...silentLog, warn: (event: string): void => void warned.push(event) };
   const source = new PageSource({ keptDir, log, bundled });
-  // Files of this release are answered before copies are made; any other name waits for those.
+  // Request an unknown file to wait until the copies are saved. Files of the current release are served without
+  // waiting.
   await source.file('none.js');
   const answers = await Promise.all(names.map(async (name) => source.file(name)));
   return answers.map((one) => (one === null ? null : Buffer.from(one).toString()));
 }
 
-/** All that is kept was used an hour before. */
+/** Makes all saved copies look older than any that are saved later. */
 function age(): void {
   for (const name of readdirSync(keptDir)) {
     const dir = path.join(keptDir, name);
@@ -47,7 +48,7 @@ function age(): void {
   }
 }
 
-test('a page that stays open over an upgrade finds its late parts, and a new one is always the newest', async () => {
+test("serves the previous release's lazy-loaded files after an upgrade, but always the newest index page", async () => {
   const names = ['index.html', 'late-a.js', 'late-b.js'];
   expect(await ask('a', names)).toEqual(['index.html of a', 'late-a.js of a', null]);
   age();
@@ -57,7 +58,7 @@ test('a page that stays open over an upgrade finds its late parts, and a new one
   expect(readdirSync(keptDir)).toHaveLength(2);
 });
 
-test('a copy of the page that was cut short is not served, and is made again', async () => {
+test('does not serve a truncated copy of the web UI, and saves it again', async () => {
   await ask('a', ['late-a.js']);
   const [copy = ''] = readdirSync(keptDir);
   const part = path.join(keptDir, copy, 'late-a.js');
@@ -69,7 +70,7 @@ test('a copy of the page that was cut short is not served, and is made again', a
   expect(readdirSync(keptDir)).toHaveLength(1);
 });
 
-test('the page is served even where no copy can be kept', async () => {
+test('serves the web UI even if no copy can be saved', async () => {
   writeFileSync(keptDir, 'no directory');
   const warned: string[] = [];
   expect(await ask('a', ['late-z.js', 'index.html'], warned)).toEqual([null, 'index.html of a']);

@@ -1,4 +1,4 @@
-/** Programs of the bundle bring all that they load at their start. */
+/** Tests that the bundled programs include every module that they load at startup. */
 import { readFileSync, rmSync } from 'node:fs';
 import { mkdtemp } from 'node:fs/promises';
 import { builtinModules } from 'node:module';
@@ -8,7 +8,7 @@ import { expect, test } from 'vitest';
 import { buildProgram } from '../../../bootstrap/build.ts';
 
 test.each(['cli', 'daemon', 'reader'] as const)(
-  '%s imports nothing but parts of Node',
+  '%s imports only built-in Node modules',
   async (name) => {
     const dir = await mkdtemp(path.join(tmpdir(), 'trellis-program-'));
     try {

@@ -15,7 +15,7 @@ import {
 const root = path.resolve(import.meta.dirname, '../../..');
 
 function run(...args: string[]): { status: number | null; stdout: string; stderr: string } {
-  // The inner run must not take the outer one's settings for its own.
+  // The nested Vitest run must not inherit the outer run's settings.
   const env = Object.fromEntries(
     Object.entries(process.env).filter(([name]) => !name.startsWith('VITEST')),
   );
@@ -26,7 +26,7 @@ function run(...args: string[]): { status: number | null; stdout: string; stderr
   });
 }
 
-test('an unknown target is refused and the known ones are named', () => {
+test('rejects an unknown target and lists the known ones', () => {
   const { status, stderr } = run('tset');
   expect(status).toBe(1);
   expect(stderr).toContain(
@@ -34,13 +34,13 @@ test('an unknown target is refused and the known ones are named', () => {
   );
 });
 
-test('a run without tests fails and still ends with the count', () => {
+test('a run without tests fails and still prints the summary', () => {
   const { status, stdout } = run('test', 'test/unit/no-such-folder');
   expect(status).not.toBe(0);
   expect(stdout.trimEnd().split('\n').at(-1)).toBe('0 passed, 1 failed');
 });
 
-test('a run ends with the count', () => {
+test('a test run ends with a summary line', () => {
   const { status, stdout } = run('test', 'test/unit/house/await.test.ts');
   expect(stdout.trimEnd().split('\n').at(-1)).toBe('5 passed, 0 failed');
   expect(status).toBe(0);
@@ -58,7 +58,7 @@ test('a file that cannot be loaded counts as a failure', () => {
   }
 });
 
-test('only missing packages are installed, and each is listed once', () => {
+test('installs only missing packages, and lists each package once', () => {
   const list = [
     { name: 'present', has: () => true },
     { name: 'absent', has: () => false },
@@ -82,18 +82,21 @@ test.each([
   [['--version'], /^trellis \d+\.\d+\.\d+\n$/],
   [['daemon', '--help'], /^trellis daemon: /],
   [['guard', '--help'], /^trellis guard: /],
-])('the command of a clone runs under an older Node too: %j', (args, says) => {
-  const home = mkdtempSync(path.join(os.tmpdir(), 'home-'));
-  const { stdout, status } = spawnSync(path.join(root, 'bootstrap', 'trellis.mjs'), args, {
-    cwd: root,
-    encoding: 'utf8',
-    env: { PATH: '/usr/local/bin:/usr/bin:/bin', HOME: home },
-  });
-  rmSync(home, { recursive: true });
-  expect({ stdout, status }).toEqual({ stdout: expect.stringMatching(says), status: 0 });
-});
+])(
+  'the `trellis` command in a source checkout also starts under an older Node: %j',
+  (args, says) => {
+    const home = mkdtempSync(path.join(os.tmpdir(), 'home-'));
+    const { stdout, status } = spawnSync(path.join(root, 'bootstrap', 'trellis.mjs'), args, {
+      cwd: root,
+      encoding: 'utf8',
+      env: { PATH: '/usr/local/bin:/usr/bin:/bin', HOME: home },
+    });
+    rmSync(home, { recursive: true });
+    expect({ stdout, status }).toEqual({ stdout: expect.stringMatching(says), status: 0 });
+  },
+);
 
-test('installing PostgreSQL for tests makes no database on the machine, also when the installation fails', () => {
+test('installing PostgreSQL for tests creates no system database, and cleans up if the installation fails', () => {
   const dir = mkdtempSync(path.join(os.tmpdir(), 'trellis-packages-'));
   const settings = path.join(dir, 'createcluster.d');
   const seen: string[] = [];

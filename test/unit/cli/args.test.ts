@@ -19,8 +19,8 @@ function refusal(act: () => unknown): string {
   return 'accepted';
 }
 
-describe('command lines', () => {
-  test('flags stand before and after positionals, long, short and with =', () => {
+describe('argument parsing', () => {
+  test('accepts long, short and --name=value flags before and after positionals', () => {
     const { command, params, globals } = parse('--json role add web db --host h1 --host=h2 --wait');
     expect(command.words).toEqual(['role', 'add']);
     expect(params).toEqual({ roles: ['web', 'db'], hosts: ['h1', 'h2'], wait: true });
@@ -35,14 +35,14 @@ describe('command lines', () => {
     expect(parse('logs site -fn20').command.words).toEqual(['logs']);
   });
 
-  test('the longest command name wins', () => {
+  test('matches the longest command name', () => {
     expect(parse('plan').command.words).toEqual(['plan']);
     expect(parse('plan apply abc').params).toEqual({ id: 'abc' });
     expect(parse('invite --role web').command.words).toEqual(['invite']);
     expect(parse('invite ls').command.words).toEqual(['invite', 'ls']);
   });
 
-  test('arguments after the fixed words of exec stay as they are', () => {
+  test('passes the arguments of an exec command through unparsed', () => {
     expect(parse('exec site --host h2 -- ls -l --json').params).toEqual({
       service: 'site',
       host: 'h2',
@@ -52,7 +52,7 @@ describe('command lines', () => {
     expect(refusal(() => parse('exec site'))).toContain('CMD is missing');
   });
 
-  test('exec takes user, directory and variables as `docker exec` does', () => {
+  test('exec accepts a user, directory and variables like `docker exec`', () => {
     const { params } = parse(
       'exec -itu www-data -w /app -e A=1 --env B=2 --env=C=3 -e HOME --env prod site -- id -u',
     );
@@ -70,7 +70,7 @@ describe('command lines', () => {
     expect(parse('ps --env prod').params).toEqual({ env: 'prod' });
   });
 
-  test('a list of values may stand after a fixed argument', () => {
+  test('accepts a list of values after a fixed argument', () => {
     expect(parse('host set h2 dc=east rack=').params).toEqual({
       host: 'h2',
       pairs: ['dc=east', 'rack='],
@@ -112,11 +112,11 @@ describe('command lines', () => {
     ['service remove web', 'did you mean `trellis service rm`?'],
     ['config set app.level -1', 'goes after `--`'],
     ['get pods', 'here that is `trellis ps`'],
-  ])('%s is refused with words that help', (line, words) => {
+  ])('rejects %s with a helpful message', (line, words) => {
     expect(refusal(() => parse(line))).toContain(words);
   });
 
-  test('commands of Docker Compose are answered with those of Trellis, which exist as they are written', () => {
+  test('suggests a valid Trellis command for each Docker Compose command', () => {
     expect(refusal(() => parse('up -d'))).toBe(
       'USAGE unknown command `trellis up`: here that is `trellis apply --wait`; see `trellis help`',
     );
@@ -132,7 +132,7 @@ describe('command lines', () => {
     }
   });
 
-  test('durations are read in all their units', () => {
+  test('parses durations in all supported units', () => {
     expect(['90', '500ms', '1.5s', '5m', '1h', '2d'].map(parseDurationMs)).toEqual([
       90_000, 500, 1_500, 300_000, 3_600_000, 172_800_000,
     ]);
@@ -145,7 +145,7 @@ describe('command lines', () => {
     ]);
   });
 
-  test('every command of a later release is refused by name', () => {
+  test('rejects every command that is reserved for a future release', () => {
     for (const name of laterCommands) {
       expect(refusal(() => refuseLater([...name.split(' '), '--json']))).toContain(
         'not supported yet',
@@ -157,13 +157,13 @@ describe('command lines', () => {
   });
 });
 
-test('a command is suggested only for slips of the finger', () => {
+test('suggests a command only for likely typos', () => {
   expect(editDistance('hots', 'host')).toBe(1);
   expect(suggest('stauts', ['status', 'start'])).toBe('status');
   expect(suggest('xyzzy', ['status', 'start'])).toBe(null);
 });
 
-test('the command line looks for the socket where the daemon makes it', () => {
+test('the CLI looks for the socket where the daemon creates it', () => {
   const user = { isRoot: false, home: '/home/ada' };
   expect(socketPath({ TRELLIS_SOCKET: '/a/s', TRELLIS_RUN: '/b' }, user)).toBe('/a/s');
   expect(socketPath({ TRELLIS_RUN: '/b' }, user)).toBe('/b/trellis.sock');
@@ -175,7 +175,7 @@ test('the command line looks for the socket where the daemon makes it', () => {
   expect(socketPath({}, { isRoot: true, home: '/root' })).toBe('/run/trellis/trellis.sock');
 });
 
-test('a user without a daemon talks to that of root where it lets him in', () => {
+test("a user without a daemon falls back to root's socket if they can access it", () => {
   const user = { isRoot: false, home: '/home/ada' };
   const own = '/home/ada/.local/state/trellis/run/trellis.sock';
   const root = '/run/trellis/trellis.sock';

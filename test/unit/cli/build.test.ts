@@ -1,4 +1,7 @@
-/** `trellis apply` of a project with sources. The engine's command is a script here that writes down how it was called. */
+/**
+ * Tests `trellis apply` for projects that build images. The `docker` command is a stub script that records its
+ * arguments.
+ */
 import {
   chmodSync,
   existsSync,
@@ -33,7 +36,7 @@ afterEach(() => rmSync(path.dirname(dir), { recursive: true, force: true }));
 
 const write = (name: string, text: string): void => writeFileSync(path.join(dir, name), text);
 
-/** `docker --version` is asked first. */
+/** Installs a stub `docker` command. It also handles `docker --version`, which the CLI runs first. */
 function command(build: string, version = '20.10.24+dfsg1'): void {
   const script = `#!/bin/sh\n[ "$1" = --version ] && echo "Docker version ${version}, build x" && exit\n${build}\n`;
   writeFileSync(path.join(bin, 'docker'), script);
@@ -68,10 +71,10 @@ async function run(argv: readonly string[], more: Readonly<Record<string, Answer
   return { code, calls: said, applied, out: terminal.stdout(), err: terminal.stderr() };
 }
 
-test('an image is built by the engine that the daemon uses, and then applied as built', async () => {
+test("builds an image with the daemon's container engine and then applies it", async () => {
   const { code, calls, applied, err } = await run(['apply']);
   expect([code, calls]).toEqual([0, 'tcp://engine.test:1 1 build --tag shop-web ./web\n']);
-  // First it is looked whether it would be refused afterwards.
+  // A dry run validates the project before the build.
   expect(applied.map(({ params }) => [params['dryRun'], params['looks']])).toEqual([
     [true, { 'shop-web': 'later' }],
     [undefined, { 'shop-web': 'built' }],
@@ -79,13 +82,13 @@ test('an image is built by the engine that the daemon uses, and then applied as 
   expect(err).toContain('building shop-web from ./web\nStep 1\n');
 });
 
-test('a command that chooses its own builder is left to it; a Dockerfile in the file is handed over', async () => {
+test('lets a newer Docker CLI choose its builder, and passes an inline Dockerfile on stdin', async () => {
   command('echo "${DOCKER_BUILDKIT-own}" >>"$CALLS"; /bin/cat >>"$CALLS"', '28.2.2');
   write('compose.yaml', 'services: { web: { build: { dockerfile_inline: FROM scratch } } }');
   expect((await run(['apply'])).calls).toBe('own\nFROM scratch');
 });
 
-test('a plan and a dry run build nothing and say what would be built', async () => {
+test('a plan or dry run builds nothing and reports what would be built', async () => {
   write(
     'compose.yaml',
     'services: { web: { build: ./web }, api: { image: "demo/api:1", build: . }, db: { image: "demo/db:1", build: . } }',
@@ -107,7 +110,7 @@ test('a plan and a dry run build nothing and say what would be built', async () 
   }
 });
 
-test('a secret of the build is handed over where other users cannot see it', async () => {
+test('passes a build secret in the environment, where other users cannot see it', async () => {
   command('echo "$BUILD_SECRET_0 $@" >>"$CALLS"');
   write('.env', 'TOKEN=x1');
   write(
@@ -117,7 +120,7 @@ test('a secret of the build is handed over where other users cannot see it', asy
   expect((await run(['apply'])).calls).toMatch(/^x1 build .*--secret id=t,env=BUILD_SECRET_0/);
 });
 
-test('an image that is there, or can be fetched, is built only when somebody asks for it', async () => {
+test('builds an image that exists or can be pulled only with --build', async () => {
   write('compose.yaml', 'services: { web: { image: "demo/web:1", build: ./web } }');
   const found = [{ image: 'demo/web:1', at: 'registry' }];
   const there = { 'image/find': () => ({ endpoint: 'tcp://engine.test:1', found }) };
@@ -128,7 +131,7 @@ test('an image that is there, or can be fetched, is built only when somebody ask
   expect((await run(['apply'])).calls).toContain('--tag demo/web:1 ./web');
 });
 
-test('a failed build ends the command with the last lines of output, and nothing is changed', async () => {
+test('a failed build reports its last output lines and changes nothing', async () => {
   command('echo Step 1; echo "no such file: app.js" >&2; exit 3');
   const { code, applied, out } = await run(['apply', '--json']);
   expect([code, applied.length]).toEqual([1, 1]);
@@ -148,14 +151,14 @@ test('a failed build ends the command with the last lines of output, and nothing
   expect((await run(['apply'])).err).toContain('start the engine of this host, or apply on a host');
 });
 
-test('a project that would be refused is refused before anything is built', async () => {
+test('rejects an invalid project before building anything', async () => {
   const refuse = () => {
     throw new ClusterError('CONFLICT', { reason: 'port 8080 is taken', todo: 'publish another' });
   };
   expect(await run(['apply'], { 'desired/apply': refuse })).toMatchObject({ code: 3, calls: '' });
 });
 
-test('missing sources, and a host without the build command, are reported with the next step', async () => {
+test('reports a missing build context or a missing Docker CLI with the next step', async () => {
   write(
     'compose.yaml',
     'services:\n  a:\n    build: ./none\n  b:\n    build: { context: ., dockerfile: own }',
@@ -174,7 +177,7 @@ test('missing sources, and a host without the build command, are reported with t
   expect([code, err]).toEqual([1, expect.stringContaining('`apt-get install docker-cli`')]);
 });
 
-test('a directory with only a Dockerfile is answered with the Compose file that it lacks', async () => {
+test('suggests a Compose file for a directory that has only a Dockerfile', async () => {
   rmSync(path.join(dir, 'compose.yaml'));
   write('Dockerfile', 'FROM scratch\nEXPOSE 3000/tcp\n');
   const { code, err } = await run(['apply']);

@@ -22,7 +22,7 @@ async function daemon(
   return { socket, server };
 }
 
-test('plain answers and errors arrive', async () => {
+test('returns plain JSON responses and errors', async () => {
   const { socket } = await daemon((request, response) => {
     const isGood = request.url === '/api/v1/role/ls';
     response.writeHead(isGood ? 200 : 404, { 'content-type': 'application/json' });
@@ -42,7 +42,7 @@ test('plain answers and errors arrive', async () => {
   });
 });
 
-test('a streamed answer gives progress and data, then its result', async () => {
+test('delivers the progress, data and result of a streamed response', async () => {
   const { socket } = await daemon((_, response) => {
     response.writeHead(200, { 'content-type': 'application/x-ndjson' });
     const lines: ServerLine[] = [
@@ -51,7 +51,7 @@ test('a streamed answer gives progress and data, then its result', async () => {
       { type: 'result', data: { done: true } },
     ];
     const bytes = Buffer.from(lines.map((line) => `${JSON.stringify(line)}\n`).join(''));
-    // In the middle of a character and of a line.
+    // Split the response in the middle of a multibyte character.
     response.write(bytes.subarray(0, bytes.indexOf(0xa4)));
     response.end(bytes.subarray(bytes.indexOf(0xa4)));
   });
@@ -64,7 +64,7 @@ test('a streamed answer gives progress and data, then its result', async () => {
   expect([data, seen]).toEqual([{ done: true }, ['pushing', 'ä']]);
 });
 
-test('a daemon that is away, or breaks off, is reported in words', async () => {
+test('reports an unreachable daemon and a truncated response as coded errors', async () => {
   await expect(makeClient('/nonexistent/s').call('role/ls', {})).rejects.toMatchObject({
     code: 'DAEMON_UNREACHABLE',
   });
@@ -75,7 +75,7 @@ test('a daemon that is away, or breaks off, is reported in words', async () => {
   await expect(makeClient(socket).call('role/ls', {})).rejects.toMatchObject({ code: 'INTERNAL' });
 });
 
-test('a two-way call carries its parameters in a header, lines both ways', async () => {
+test('a bidirectional call sends its parameters in a header and exchanges lines', async () => {
   const { socket, server } = await daemon(() => undefined);
   server.on('upgrade', (request, connection) => {
     const params = Buffer.from(String(request.headers['trellis-params']), 'base64url').toString();
@@ -99,7 +99,7 @@ test('a two-way call carries its parameters in a header, lines both ways', async
   ]);
 });
 
-test('waiting for a slow reader again and again leaves nothing behind', async () => {
+test('does not leak listeners when it repeatedly waits for a slow reader', async () => {
   const { socket, server } = await daemon(() => undefined);
   server.on('upgrade', (_, connection) => {
     connection.write(

@@ -1,4 +1,4 @@
-/** Which files, variables and profiles the command line takes for a Compose project. */
+/** Tests which files, variables and profiles the CLI uses for a Compose project. */
 import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -66,12 +66,12 @@ async function apply(
   return { code, params, services, said: terminal.stderr() };
 }
 
-describe('several files', () => {
-  test('are laid over each other, with the paths of the first', async () => {
+describe('multiple Compose files', () => {
+  test('are merged, with paths relative to the first file', async () => {
     write('deploy/a.yaml', 'services: { db: { image: a, volumes: ["./data:/data"] } }');
     write('deploy/b.yaml', 'services: { db: { tty: true } }');
     write('deploy/data/rows', '1');
-    // Nobody has named it.
+    // The override file is ignored, because it is not named with -f.
     write('deploy/compose.override.yaml', 'services: { db: { image: b } }');
     const { services, params } = await apply(['-f', 'deploy/a.yaml', '--file', 'deploy/b.yaml']);
     expect(services['deploy-db']).toMatchObject({
@@ -82,7 +82,7 @@ describe('several files', () => {
     expect(params).toMatchObject({ fileName: 'a.yaml', directory: path.join(dir, 'deploy') });
   });
 
-  test('report errors with the name of the file, and must all be Compose files', async () => {
+  test('report errors with the file name, and must all be Compose files', async () => {
     write('more.yaml', 'services:\n  db: { tty: 7 }');
     const wrong = await apply(['-f', 'compose.yaml', '-f', 'more.yaml']);
     expect(wrong.said).toContain('more.yaml, line 2: services.db.tty must be true or false');
@@ -94,9 +94,9 @@ describe('several files', () => {
   test.each([
     ['compose.yaml:deploy/b.yaml', {}, 'shop-db'],
     ['compose.yaml;deploy/b.yaml', { COMPOSE_PATH_SEPARATOR: ';' }, 'shop-db'],
-    // The project is where its first file is.
+    // The project's directory is that of its first file.
     ['deploy/a.yaml:deploy/b.yaml', {}, 'deploy-db'],
-  ])('are named by COMPOSE_FILE=%s', async (COMPOSE_FILE, more, name) => {
+  ])('can be selected with COMPOSE_FILE=%s', async (COMPOSE_FILE, more, name) => {
     write('deploy/a.yaml', 'services: { db: { image: "a:$TAG", volumes: ["./data:/data"] } }');
     write('deploy/b.yaml', 'services: { db: { tty: true } }');
     write('deploy/data/rows', '1');
@@ -108,7 +108,7 @@ describe('several files', () => {
   });
 });
 
-test('variables come from --env-file instead of .env, and the last file wins', async () => {
+test('reads variables from --env-file instead of .env, and the last file wins', async () => {
   write('one.env', 'TAG=2\nOTHER=$TAG');
   write('two.env', 'TAG=3');
   const tag = async (...flags: string[]) => (await apply(flags)).services['shop-db']?.image;
@@ -120,7 +120,7 @@ test('variables come from --env-file instead of .env, and the last file wins', a
   expect((await apply(['--env-file', 'none.env'])).said).toContain('none.env');
 });
 
-test('a directory called .env is not read', async () => {
+test('ignores a directory named .env', async () => {
   rmSync(path.join(dir, '.env'));
   write('.env/bin/python', '');
   write('compose.yaml', 'services: { db: { image: db } }');
@@ -137,7 +137,7 @@ describe('profiles', () => {
     ),
   );
 
-  test('that somebody asked for are kept with the project', async () => {
+  test('are stored with the project when they are requested', async () => {
     const { services, params } = await apply(['--profile', 'tools']);
     expect(Object.keys(services)).toEqual(['shop-db', 'shop-admin']);
     expect(params['profiles']).toEqual(['tools']);
@@ -145,7 +145,7 @@ describe('profiles', () => {
     expect((await apply([])).params).not.toHaveProperty('profiles');
   });
 
-  test('stay without being named again, until somebody says that there are to be none', async () => {
+  test('stay enabled on later applies until they are cleared explicitly', async () => {
     const again = await apply([], {}, known(['tools']));
     expect(Object.keys(again.services)).toEqual(['shop-db', 'shop-admin']);
     expect(again.params).not.toHaveProperty('profiles');
@@ -154,14 +154,14 @@ describe('profiles', () => {
     expect([Object.keys(none.services), none.params['profiles']]).toEqual([['shop-db'], []]);
   });
 
-  test('are named when the project is empty without them', async () => {
+  test('are suggested if the project has no services without them', async () => {
     write('compose.yaml', 'services: { admin: { image: admin, profiles: [tools] } }');
     expect((await apply([])).said).toContain('choose with --profile tools');
     expect(Object.keys((await apply([], {}, known(['tools']))).services)).toEqual(['shop-admin']);
   });
 });
 
-test('--strict refuses what is only a warning otherwise, with its line', async () => {
+test('--strict turns a warning into an error with its line number', async () => {
   write('compose.yaml', 'services:\n  db:\n    image: db\n    oom_score_adj: 5');
   expect((await apply([])).code).toBe(0);
   const { code, said, params } = await apply(['--strict']);
@@ -173,7 +173,7 @@ test('--strict refuses what is only a warning otherwise, with its line', async (
   expect((await apply(['-f', 'site.yaml', '--strict'])).said).toContain('is for Compose files');
 });
 
-test('a project that needs a port of its host begins where that port is free', async () => {
+test('places a new project that needs a host port on a host where that port is free', async () => {
   write('compose.yaml', 'services: { hub: { image: x, network_mode: host, expose: [8123] } }');
   const taken = { ...host, ports: ['8123/tcp'] };
   const other = { ...host, name: 'h2', isSelf: false, ports: ['80/tcp'] };
@@ -182,12 +182,12 @@ test('a project that needs a port of its host begins where that port is free', a
   expect(await beginOn(taken, other)).toBe('h2');
   expect(await beginOn({ ...host, ports: [] }, other)).toBe('h1');
   expect(await beginOn(taken, { ...other, ports: ['8123/tcp'] })).toBe('h1');
-  // On h1 the port leads to its present owner there, and to this project on all other hosts.
+  // On h1 the port would keep reaching its current owner, and it would reach this project only on the other hosts.
   write('compose.yaml', 'services: { web: { image: x, ports: ["8123:80"] } }');
   expect(await beginOn(taken, other)).toBe('h2');
   write('compose.yaml', 'services: { web: { image: x, ports: ["127.0.0.1:8123:80"] } }');
   expect(await beginOn(taken, other)).toBe('h1');
-  // Where nobody says which ports it has, its image does.
+  // If the Compose file lists no ports, the ports that the image exposes are used.
   const ground = { ...bare, hosts: [taken, other], declared: { x: ['8123/tcp'] } };
   write('compose.yaml', 'services: { hub: { image: x, network_mode: host } }');
   expect((await apply([], {}, ground)).params['beginOn']).toBe('h2');
@@ -195,7 +195,7 @@ test('a project that needs a port of its host begins where that port is free', a
   expect((await apply([], {}, ground)).params['beginOn']).toBe('h1');
 });
 
-test('a project that mounts a directory of this host stays here, or where somebody says', async () => {
+test('pins a project that mounts a host directory to this host, or to the requested host', async () => {
   write('compose.yaml', `services: { db: { image: db, volumes: ["${before}:/x"] } }`);
   const storage = ({ params }: Awaited<ReturnType<typeof apply>>) =>
     (JSON.parse(params['text'] as string) as { storage: { shop: object } }).storage.shop;
@@ -213,7 +213,7 @@ test('a project that mounts a directory of this host stays here, or where somebo
   expect(storage(there)).toMatchObject({ placement: { hosts: ['h2'] } });
 });
 
-test('--begin-on is refused for a project that runs elsewhere, with the reason, or with the command that moves it', async () => {
+test('rejects --begin-on for a project that runs elsewhere, with the reason or the command that moves it', async () => {
   write('compose.yaml', `services: { db: { image: db, volumes: ["${before}:/x"] } }`);
   const project = { role: 'main', mayMove: true, source: 'shop', runsOn: 'h1' };
   const roles = [{ name: 'main', hosts: ['h1', 'h2'] }];
@@ -231,7 +231,7 @@ test('--begin-on is refused for a project that runs elsewhere, with the reason, 
   );
 });
 
-test('limits that hosts of an earlier release do not know are left out until all know them', async () => {
+test('omits settings that older hosts do not support until the feature level allows them', async () => {
   write('compose.yaml', 'services: { db: { image: db, pids_limit: 9, platform: linux/amd64 } }');
   const before = await apply([], {}, { ...bare, level: 3 });
   expect(before.services['shop-db']).not.toHaveProperty('pidsMax');

@@ -1,4 +1,4 @@
-/** A project that is new while Docker Compose has left its files on this host. */
+/** Tests applying a new project when Docker Compose has left volumes for it on this host. */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -61,7 +61,7 @@ async function run(of: ProjectGround, command: string, ...flags: string[]) {
   return { code, said: terminal.stderr(), calls };
 }
 
-test('apply stops before a project would leave an old volume behind, and says how to take it along or go without', async () => {
+test('apply stops if a project would ignore an existing volume, and explains how to copy or skip it', async () => {
   const { code, said, calls } = await run(ground(), 'apply');
   expect([code, calls]).toEqual([3, []]);
   const target = '/srv/trellis/my-notes/volumes/data';
@@ -74,7 +74,7 @@ test('apply stops before a project would leave an old volume behind, and says ho
   expect(without.calls[0]?.params).not.toHaveProperty('empty');
 });
 
-test('plan, diff and a dry run say the same', async () => {
+test('plan, diff and a dry run warn about the existing volume', async () => {
   for (const [command, ...flags] of [['plan'], ['diff'], ['apply', '--dry-run']] as const) {
     const { said, calls } = await run(ground(), command, ...flags);
     expect(calls, command).toHaveLength(1);
@@ -88,14 +88,14 @@ test.each([
   ['of another project', volume('blog_data', 'blog', 'data'), false],
   ['that no service mounts', volume('my_notes_other', 'my_notes', 'other'), false],
 ])(
-  'apply stops only for volumes that the project mounts: one %s',
+  'apply stops only for volumes that the project mounts: a volume %s',
   async (_case, found, isMissed) => {
     const { code } = await run(ground({ volumes: [found] }), 'apply');
     expect(code).toBe(isMissed ? 3 : 0);
   },
 );
 
-test('a volume with a name of its own in the file is found by that name', async () => {
+test('finds a volume by the explicit name that the file gives it', async () => {
   write('volumes: { data: { name: notes-of-all } }');
   expect((await run(ground(), 'apply')).code).toBe(0);
   expect((await run(ground({ volumes: [volume('notes-of-all')] }), 'apply')).code).toBe(3);
@@ -103,10 +103,10 @@ test('a volume with a name of its own in the file is found by that name', async 
   expect((await run(ground({ volumes: [volume('data')] }), 'apply')).code).toBe(3);
 });
 
-test('a project whose files were taken along, or are newer, begins with those', async () => {
+test('starts a project from its existing storage if the data was copied or is newer', async () => {
   const full = [host('h1', { hasFiles: true })];
   expect((await run(ground({ hosts: full, begun: ['data'] }), 'apply')).code).toBe(0);
-  // Another volume of it was taken along, and this one forgotten.
+  // One volume of the project was copied, but this one was forgotten.
   expect((await run(ground({ hosts: full, begun: ['other'] }), 'apply')).code).toBe(3);
   const elsewhere = await run(
     ground({ hosts: [host('h1'), host('h2', { hasFiles: true })] }),
@@ -116,7 +116,7 @@ test('a project whose files were taken along, or are newer, begins with those', 
   expect(elsewhere.calls[0]?.params).toMatchObject({ beginOn: 'h2' });
 });
 
-test('when the project would begin on another host, the advice leads to this one', async () => {
+test('suggests this host if the project would otherwise start on another one', async () => {
   expect((await run(ground(), 'apply', '--begin-on', 'h2')).said).toContain(
     'apply again with --begin-on h1;',
   );
