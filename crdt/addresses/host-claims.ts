@@ -133,7 +133,7 @@ function areOneProject({ follows }: Service, other: Service): boolean {
  * name in a message.
  */
 export function claimWords({ key, isGuessed }: HostClaim, holder: string): string {
-  if (key.startsWith('host/')) return `already runs ${holder} with host networking and the same image`;
+  if (key.startsWith('host/')) return `runs ${holder} on the host network with the same image`;
   const [port] = key.split('/');
   return isGuessed
     ? `already runs ${holder} on port ${port}, which the image exposes: use \`expose\` to list the ports that are actually used`

@@ -192,7 +192,8 @@ const wordsOf: Readonly<Record<string, (spot: Spot) => string | undefined>> = {
       return 'the text after `|` or `>` must start on the next line';
     return misplaced;
   },
-  BAD_DQ_ESCAPE: () => 'a backslash in double quotes must be doubled (`\\\\`); or use single quotes',
+  BAD_DQ_ESCAPE: () =>
+    'a backslash in double quotes must be doubled (`\\\\`); or use single quotes',
   BAD_ALIAS: () => 'a value that starts with `&` or `*` needs quotes',
 };
 
