@@ -33,7 +33,11 @@ const sections: readonly (readonly [string, string, readonly string[]])[] = [
 
 /** The active shortcuts: the global ones, followed by those of the current view. */
 export const keys = signal<readonly Key[]>(
-  sections.map(([key, word, path]) => ({ keys: `g ${key}`, word, act: () => go(at(path)) })),
+  sections.map(([key, word, path]) => ({
+    keys: `g ${key}`,
+    word: `Go to ${word}`,
+    act: () => go(at(path)),
+  })),
 );
 
 /** Registers shortcuts and returns a function that removes them. */

@@ -37,7 +37,7 @@ function Event({ row, hosts, again }: Told) {
       {severity === 'info' ? (
         <span class="sign" />
       ) : (
-        <Sign tone={tones[severity]} word={severity === 'alarm' ? 'Alarm' : 'Warning'} />
+        <Sign tone={tones[severity]} word={severity === 'alarm' ? 'Critical' : 'Warning'} />
       )}
       <span class="what">
         {text}

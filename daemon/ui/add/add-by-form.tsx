@@ -150,7 +150,7 @@ function MoreFields({ faults }: FieldsProps) {
           fault={faults.env}
         />
         <Field
-          label="Data"
+          label="Volumes"
           hint="Container paths to persist, one per line. The service then runs as a single instance and moves with its data."
           placeholder="/var/lib/db"
           isCode
@@ -159,7 +159,7 @@ function MoreFields({ faults }: FieldsProps) {
           fault={faults.data}
         />
         <Field
-          label="Health"
+          label="Health check"
           hint="HTTP path that responds when the service is healthy"
           placeholder="/healthz"
           isCode
@@ -167,7 +167,7 @@ function MoreFields({ faults }: FieldsProps) {
           fault={faults.health}
         />
         <Field
-          label="Memory"
+          label="Memory limit"
           hint="Maximum memory per instance"
           placeholder="512m"
           text={memory}

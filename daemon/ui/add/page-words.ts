@@ -5,7 +5,7 @@
 const fields: readonly (readonly [RegExp, string])[] = [
   [/`?--project(?: [A-Za-z0-9-]+)?`?/g, '“Project”'],
   [/`?--role(?: ROLE)?`?/g, '“Role”'],
-  [/`?--begin-on(?: [A-Za-z0-9-]+)?`?/g, '“Initial host”'],
+  [/`?--(?:init|begin)-on(?: [A-Za-z0-9-]+)?`?/g, '“Initial host”'],
   [/`?--empty`?/g, '“Start empty”'],
   [/`?--overwrite`?/g, '“Overwrite changes”'],
   [/`?--prune`?/g, '“Remove missing objects”'],
@@ -19,5 +19,5 @@ export function inPageWords(text: string): string {
 
 /** Returns the label of the form field that an error message asks the user to set, or null if there is none. */
 export function fieldAsked(text: string): string | null {
-  return /“(Project|Role|Begin on)”/.exec(inPageWords(text))?.[1] ?? null;
+  return /“(Project|Role|Initial host)”/.exec(inPageWords(text))?.[1] ?? null;
 }

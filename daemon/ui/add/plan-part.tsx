@@ -178,11 +178,11 @@ function Absent({ answer: { absent, pruned }, params, look }: AbsentProps) {
     <p class="warning">
       <Sign tone="warn" word="Warning" />
       <span>
-        {absent.join(', ')} {absent.length === 1 ? 'is' : 'are'} no longer in the file, and{' '}
-        {absent.length === 1 ? 'stays' : 'stay'}.
+        {absent.join(', ')} {absent.length === 1 ? 'is' : 'are'} no longer in the file but will not
+        be removed.
       </span>
       <button type="button" onClick={() => look({ prune: true })}>
-        Remove {absent.length === 1 ? 'it' : 'them'} too
+        Remove missing objects
       </button>
     </p>
   );

@@ -1,4 +1,10 @@
-/** A typed API client for browsers and Node 18 or later. It calls operations by name and depends only on `fetch`. */
+/**
+ * A typed API client for browsers and Node 18 or later. It calls operations by name and depends only on `fetch`.
+ *
+ *     const api = makeApi({ token: () => token });
+ *     const hosts = await api.call('host/ls', {});
+ *     for await (const event of api.follow('events/ls', { follow: true })) show(event);
+ */
 import type { ErrorCode, ErrorLine, Fault, Operations, ProgressLine } from './api-types.ts';
 
 /** The maximum length of one line in a stream. The daemon uses the same limit. */

@@ -36,18 +36,18 @@ export function Connection({ isOnWall = false }: { readonly isOnWall?: boolean }
     return (
       <div class="connection" role="status">
         <Sign tone={broken.value === null ? 'busy' : 'warn'} />
-        {broken.value === null ? 'Connecting' : `${location.host}: ${broken.value.message}`}
+        {broken.value === null ? 'Connecting…' : `${location.host}: ${broken.value.message}`}
       </div>
     );
   if (ageMs !== null) return <Lost ageMs={ageMs} isOnWall={isOnWall} />;
   const isAlone = known.quorum.mode === 'none' || known.hosts === 1;
-  const sees = `${known.hostsSeen} of ${known.hosts} ${known.hosts === 1 ? 'host' : 'hosts'} reachable`;
+  const reachable = `${known.hostsSeen} of ${known.hosts} ${known.hosts === 1 ? 'host' : 'hosts'} reachable`;
   if (known.quorum.has || isAlone)
     return (
       <div class="connection" role="status">
         <Sign tone={known.hostsSeen === known.hosts ? 'ok' : 'warn'} />
         <span>
-          Connected to {known.host} · {sees}
+          Connected to {known.host} · {reachable}
           {isAlone ? '' : ' · Quorum OK'}
         </span>
       </div>
@@ -57,7 +57,7 @@ export function Connection({ isOnWall = false }: { readonly isOnWall?: boolean }
       <Sign tone="warn" />
       <span>
         <b>
-          {known.host} {sees} · no majority of voters
+          No quorum on {known.host} ({reachable}).
         </b>{' '}
         Changes made here are saved and will be merged when the hosts reconnect. Exclusive services
         stop on this side of the network, because they require a quorum.

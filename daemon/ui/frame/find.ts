@@ -3,6 +3,7 @@ import type { LiveHost, LiveService } from '../../live/topics.ts';
 import type { Deed } from '../deeds/deed.ts';
 import { drain, undrain } from '../deeds/host-deeds.ts';
 import { matches } from '../parts/matches.ts';
+import { statusLabel } from '../parts/tone.ts';
 import { projectName, projectOf } from '../services/list-order.ts';
 import { projectDeed, restart, rollback, start, stop } from '../services/service-deeds.ts';
 
@@ -25,13 +26,13 @@ export interface Found {
 
 const view = (word: string, ...path: readonly string[]): Found => ({
   word,
-  kind: 'view',
+  kind: 'Page',
   opens: { path },
 });
 
 const places: readonly Found[] = [
-  { ...view('Add service', 'services', 'new'), kind: 'do' },
-  { ...view('Invite host', 'hosts', 'invite'), kind: 'do' },
+  { ...view('Add service', 'services', 'new'), kind: 'Action' },
+  { ...view('Invite host', 'hosts', 'invite'), kind: 'Action' },
   view('Overview'),
   view('Services', 'services'),
   view('Hosts', 'hosts'),
@@ -43,16 +44,16 @@ const places: readonly Found[] = [
   view('Changes', 'changes'),
   view('Map', 'map'),
   view('Activity', 'activity'),
-  view('Logins', 'me'),
+  view('Sessions', 'me'),
   {
     word: 'Preferences',
-    kind: 'view',
-    also: ['dark', 'light', 'theme', 'look', 'keys'],
+    kind: 'Page',
+    also: ['dark', 'light', 'theme', 'colors', 'keyboard', 'shortcuts'],
     opens: { path: ['me'], query: { to: 'look' } },
   },
   {
     word: 'Wall displays',
-    kind: 'view',
+    kind: 'Page',
     also: ['kiosk'],
     opens: { path: ['me'], query: { to: 'displays' } },
   },
@@ -128,10 +129,10 @@ function deedsFor(wanted: string, known: Known): readonly Found[] {
 }
 
 /** The kind of read-only actions, which every viewer may use. */
-const look = 'look';
+const look = 'View';
 
 function serviceDeeds({ name, enabled, exclusive }: Known['services'][number]): readonly Found[] {
-  const kind = 'do';
+  const kind = 'Action';
   const scale = { path: ['services', name], query: { do: 'scale' } };
   return [
     ...(enabled
@@ -156,7 +157,7 @@ function projectDeeds(source: string): readonly Found[] {
   const name = projectName(source);
   return (['restart', 'stop', 'start'] as const).map((command) => {
     const deed = projectDeed(command, { source, name });
-    return { word: deed.title, kind: 'do', opens: deed };
+    return { word: deed.title, kind: 'Action', opens: deed };
   });
 }
 
@@ -164,11 +165,11 @@ function hostDeeds({ name, state }: Known['hosts'][number]): readonly Found[] {
   const isDrained = state === 'draining' || state === 'drained';
   return [
     isDrained
-      ? { word: `Undrain ${name}`, kind: 'do', opens: undrain(name) }
-      : { word: `Drain ${name}`, kind: 'do', opens: drain(name) },
+      ? { word: `Undrain ${name}`, kind: 'Action', opens: undrain(name) }
+      : { word: `Drain ${name}`, kind: 'Action', opens: drain(name) },
     {
       word: `Roles of ${name}`,
-      kind: 'do',
+      kind: 'Action',
       opens: { path: ['hosts', name], query: { do: 'roles' } },
     },
   ];

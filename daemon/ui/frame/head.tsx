@@ -46,7 +46,7 @@ function Environments() {
   return (
     <Menu
       label="Switch environment"
-      word="Others"
+      word="Switch"
       entries={others.map(([name, { host, address }]) => ({
         word: `${name} (on ${host})`,
         act: () => location.assign(`https://${address}/ui/`),

@@ -12,7 +12,7 @@ export function followKeyListKey(): void {
 export function KeyList() {
   if (!isShown.value) return null;
   return (
-    <Dialog title="Keys" onClose={() => (isShown.value = false)}>
+    <Dialog title="Keyboard shortcuts" onClose={() => (isShown.value = false)}>
       <dl class="keys">
         <div>
           <dt>

@@ -74,7 +74,7 @@ function Open() {
         }}
         onKeyDown={onKeyDown}
       />
-      <ul id="found" role="listbox" aria-label="Found" class="found">
+      <ul id="found" role="listbox" aria-label="Results" class="found">
         {found.map((one, i) => (
           <li
             key={`${one.kind} ${one.word}`}

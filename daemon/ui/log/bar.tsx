@@ -45,13 +45,13 @@ export function LogBar(props: LogBarProps) {
       <span class="wide-only">
         <Check word="Wrap" isOn={isWrapped.value} onChange={(isOn) => (isWrapped.value = isOn)} />
         <Check
-          word="Times"
+          word="Timestamps"
           isOn={areTimesShown.value}
           onChange={(isOn) => (areTimesShown.value = isOn)}
         />
         <button type="button" disabled={saving.isBusy} onClick={saving.save}>
           <Icon shapes={download} />
-          {saving.isBusy ? 'Reading…' : 'Download'}
+          {saving.isBusy ? 'Downloading…' : 'Download'}
         </button>
       </span>
       {children}
@@ -99,7 +99,7 @@ function Choices({
         ))}
       </select>
       <select
-        aria-label="Try"
+        aria-label="Start attempt"
         value={attempt === null ? '' : String(attempt)}
         onChange={(event) => {
           const { value } = event.currentTarget;

@@ -26,7 +26,7 @@ export function FindBar({ feed, text, current }: FindBarProps) {
       <input
         type="search"
         aria-label="Search logs"
-        placeholder="Find"
+        placeholder="Search"
         value={text.value}
         onInput={(event) => {
           stop();
@@ -86,7 +86,7 @@ function useSearch({ feed, text, current }: FindBarProps): Searching {
     if (text.peek() === '' || ending.current !== null) return;
     const own = new AbortController();
     ending.current = own;
-    looking.value = 'looking…';
+    looking.value = 'Searching…';
     let lines = 0;
     const next = await findFurther(feed, {
       text: text.peek(),

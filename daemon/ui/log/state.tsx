@@ -32,7 +32,7 @@ export function LogState({ feed }: { readonly feed: LogFeed }) {
         <p key={`${host}/${instance}`} class="warning">
           <Sign tone="unknown" word="Missing" />
           <span>
-            Logs are unavailable for {instance} on {host}, {reason}
+            Logs are unavailable for {instance} on {host}: {reason}
           </span>
         </p>
       ))}

@@ -1,12 +1,14 @@
+import { capitalize } from './sentence.ts';
+
 /**
  * Removes the instance and host from the start of a reason when the table row already shows them. For example, 'mail-1
- * on h2 exited 3 times' becomes 'exited 3 times'.
+ * on h2 exited 3 times' becomes 'Exited 3 times'.
  */
 export function causeBeside(
   cause: string,
   { instance, host }: { instance: string; host: string },
 ): string {
   for (const begin of [`${instance} on ${host} `, `${instance} `])
-    if (cause.startsWith(begin)) return cause.slice(begin.length);
+    if (cause.startsWith(begin)) return capitalize(cause.slice(begin.length));
   return cause;
 }

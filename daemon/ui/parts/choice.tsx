@@ -18,7 +18,7 @@ export function Choice({ name, all, choices }: ChoiceProps) {
   if (choices.length < 2 && value === '') return null;
   // The URL may contain a value that no longer exists.
   const isKnown = value === '' || choices.some(([one]) => one === value);
-  const shown = isKnown ? choices : [...choices, same(value)];
+  const shown = isKnown ? choices : [...choices, [value, value] as const];
   return (
     <select
       aria-label={`Filter by ${name}`}
@@ -35,11 +35,10 @@ export function Choice({ name, all, choices }: ChoiceProps) {
   );
 }
 
-/** Builds sorted, unique options whose labels equal their values. */
-export function choicesOf(words: readonly string[]): readonly (readonly [string, string])[] {
-  return [...new Set(words)].toSorted().map(same);
-}
-
-function same(word: string): readonly [string, string] {
-  return [word, word];
+/** Builds sorted, unique options. By default, their labels equal their values. */
+export function choicesOf(
+  values: readonly string[],
+  labelOf = (value: string): string => value,
+): readonly (readonly [string, string])[] {
+  return [...new Set(values)].toSorted().map((value) => [value, labelOf(value)]);
 }

@@ -8,10 +8,13 @@ import { cluster } from '../data/store.ts';
 import { Undo } from '../deeds/undo.tsx';
 import { Clock } from './age.tsx';
 import { changeWords } from './change-words.ts';
+import { DataTable, Row } from './data-table.tsx';
 import { Problem } from './problem.tsx';
 
 const editsShown = 20;
 const changesShown = 3;
+
+export const editColumns = ['Time', 'Source', 'Details', 'Actions'];
 
 interface EditsProps {
   /** The object whose changes to list, such as 'service mail'. Omit it to list all changes. */
@@ -27,36 +30,39 @@ export function Edits({ object, max = editsShown }: EditsProps) {
   if (rows.value === null) return <p class="muted">Loading…</p>;
   if (rows.value.length === 0) return <p class="muted">No changes yet.</p>;
   return (
-    <ul class="edits">
+    <DataTable label="Changes" columns={editColumns} class="edits">
       {rows.value.map((row) => (
-        <Edit key={row.hash} row={row} />
+        <EditRow key={row.hash} row={row} />
       ))}
-    </ul>
+    </DataTable>
   );
 }
 
-export function Edit({ row }: { readonly row: HistoryRow }) {
+export function EditRow({ row }: { readonly row: HistoryRow }) {
   const { operator, at, message, changes = [], more = 0 } = row;
   const words = changeWords(changes);
   const shown = words.slice(0, changesShown);
   const left = words.length - shown.length + more;
   return (
-    <li>
-      <Clock of={at} />
-      <div>
-        <b>{operator}</b> {message}
-        {shown.map((text) => (
-          <p key={text} class="muted">
-            {text}
-          </p>
-        ))}
-        {left > 0 && (
-          <p class="muted">
-            and {left} more {left === 1 ? 'field' : 'fields'}
-          </p>
-        )}
-      </div>
-      <Undo edit={row} />
-    </li>
+    <Row
+      cells={[
+        <Clock of={at} />,
+        <b>{operator}</b>,
+        <>
+          {message}
+          {shown.map((text) => (
+            <p key={text} class="muted">
+              {text}
+            </p>
+          ))}
+          {left > 0 && (
+            <p class="muted">
+              and {left} more {left === 1 ? 'field' : 'fields'}
+            </p>
+          )}
+        </>,
+        <Undo edit={row} />,
+      ]}
+    />
   );
 }

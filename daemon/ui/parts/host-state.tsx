@@ -1,17 +1,22 @@
-/** The state of a host, and what that rests on: 'dead: not heard for 14 s'. */
+/** The status badge of a host. For an offline host, it also shows when the host was last seen. */
 import type { LiveHost } from '../../live/topics.ts';
-import { nowMs } from '../data/clock.ts';
-import { duration } from '../data/duration.ts';
+import { Age } from './age.tsx';
+import { Badge } from './badge.tsx';
+import { statusLabel, toneOfHost } from './tone.ts';
 
-export function HostState({ host }: { readonly host: LiveHost }) {
-  const { state, silentSince, spare, engineFault } = host;
-  if (silentSince !== null)
-    return (
-      <span>
-        {state}: not heard for {duration(nowMs.value - Date.parse(silentSince))}
-      </span>
-    );
-  // An engine that a new host does not have yet keeps nothing from running.
-  if (engineFault === 'hung') return <span>{state}, but its container engine does not answer</span>;
-  return <span>{spare ? 'ready, and without a role' : state}</span>;
+export function HostBadge({ host }: { readonly host: LiveHost }) {
+  const { state, silentSince, engineFault } = host;
+  // A missing container engine is not shown, because a new host may not have installed it yet.
+  const isHung = engineFault === 'hung' && silentSince === null;
+  return (
+    <>
+      <Badge tone={isHung ? 'warn' : toneOfHost(state)} label={statusLabel(state)} />
+      {isHung && <small>Container engine is not responding</small>}
+      {silentSince !== null && (
+        <small>
+          Last seen <Age of={silentSince} /> ago
+        </small>
+      )}
+    </>
+  );
 }

@@ -35,7 +35,7 @@ export function serviceLines(answer: unknown): readonly LoadLine[] {
 function shareLine(word: string, values: LoadSeries, total: number): LoadLine {
   const shares = values.map((value) => (value === null || total === 0 ? null : value / total));
   const now = lastOf(shares);
-  return { word, shares, now: now === null ? 'No data yet' : `${Math.round(100 * now)} %` };
+  return { word, shares, now: now === null ? 'No data yet' : `${Math.round(100 * now)}%` };
 }
 
 function peakLine(word: string, values: LoadSeries, wordsOf: (value: number) => string): LoadLine {
@@ -57,6 +57,7 @@ function sumOf(series: readonly LoadSeries[]): LoadSeries {
   });
 }
 
-function lastOf(values: LoadSeries): number | null {
+/** Returns the most recent sample of a series, or null if it has none. */
+export function lastOf(values: LoadSeries): number | null {
   return values.findLast((value) => value !== null) ?? null;
 }

@@ -8,7 +8,11 @@ export function machineOf({
   memoryBytes,
 }: Pick<LiveHost, 'cores' | 'memoryBytes'>): readonly string[] {
   return [
-    ...(cores === null ? [] : [cores === 1 ? '1 core' : `${cores} cores`]),
+    ...(cores === null ? [] : [formatCores(cores)]),
     ...(memoryBytes === null ? [] : [size(memoryBytes)]),
   ];
+}
+
+export function formatCores(cores: number): string {
+  return cores === 1 ? '1 core' : `${cores} cores`;
 }

@@ -4,10 +4,15 @@
  */
 import type { PlanAnswer } from '../../operations/edit-answers.ts';
 import { stepVerb } from '../../operations/planning/step-words.ts';
+import { Badge } from './badge.tsx';
+import { DataTable, Row } from './data-table.tsx';
+import { capitalize } from './sentence.ts';
 import { Sign } from './sign.tsx';
 
 const stepsShown = 100;
 const servicesShown = 100;
+const serviceColumns = ['Service', 'Change', 'Strategy'];
+const stepColumns = ['Step', 'Host', 'Reason'];
 
 type Step = PlanAnswer['steps'][number];
 type PlannedService = NonNullable<PlanAnswer['services']>[number];
@@ -23,7 +28,7 @@ export function Plan({ plan, effects = [] }: PlanProps & { readonly effects?: re
     <div class="plan">
       {powers.map((power) => (
         <p key={power} class="warning">
-          <Sign tone="bad" word="Power" /> <span>{power}</span>
+          <Sign tone="bad" word="Privileged" /> <span>{power}</span>
         </p>
       ))}
       {effects.map((effect) => (
@@ -62,20 +67,11 @@ function Changed({ plan: { steps, services, unchanged = 0, interrupts } }: PlanP
   const still = new Set(interrupts.flatMap((one) => (one.standsStill ? one.service : [])));
   return (
     <>
-      <table>
-        <thead>
-          <tr>
-            <th>Service</th>
-            <th>What changes</th>
-            <th>How</th>
-          </tr>
-        </thead>
-        <tbody>
-          {services.slice(0, servicesShown).map((service) => (
-            <Service key={service.name} service={service} standsStill={still.has(service.name)} />
-          ))}
-        </tbody>
-      </table>
+      <DataTable label="Changed services" columns={serviceColumns}>
+        {services.slice(0, servicesShown).map((service) => (
+          <Service key={service.name} service={service} standsStill={still.has(service.name)} />
+        ))}
+      </DataTable>
       {services.length > servicesShown && (
         <p class="muted">{services.length - servicesShown} more services</p>
       )}
@@ -86,7 +82,7 @@ function Changed({ plan: { steps, services, unchanged = 0, interrupts } }: PlanP
       )}
       {steps.length > 0 && (
         <details>
-          <summary>{stepsOf({ steps })}, host by host</summary>
+          <summary>{stepsOf({ steps })} in detail</summary>
           <Steps steps={steps} />
         </details>
       )}
@@ -101,46 +97,35 @@ interface ServiceProps {
 
 function Service({ service: { name, what, how }, standsStill }: ServiceProps) {
   return (
-    <tr>
-      <td>
-        <b>{name}</b>
-      </td>
-      <td>
-        {what}
-        {standsStill && (
-          <p>
-            <Sign tone="warn" /> stands still meanwhile
-          </p>
-        )}
-      </td>
-      <td class="muted">{how}</td>
-    </tr>
+    <Row
+      cells={[
+        <b>{name}</b>,
+        <>
+          {what} {standsStill && <Badge tone="warn" label="Causes downtime" />}
+        </>,
+        how,
+      ]}
+    />
   );
 }
 
 function Steps({ steps }: Pick<PlanAnswer, 'steps'>) {
   return (
     <>
-      <table>
-        <thead>
-          <tr>
-            <th>What</th>
-            <th>Where</th>
-            <th>Why</th>
-          </tr>
-        </thead>
-        <tbody>
-          {steps.slice(0, stepsShown).map((step) => (
-            <tr key={`${step.kind} ${step.service} ${step.slot} ${step.host}`}>
-              <td>
-                <b>{stepVerb(step)}</b> {nameOf(step)}
-              </td>
-              <td>{placeOf(step)}</td>
-              <td class="muted">{step.reason}</td>
-            </tr>
-          ))}
-        </tbody>
-      </table>
+      <DataTable label="Steps" columns={stepColumns}>
+        {steps.slice(0, stepsShown).map((step) => (
+          <Row
+            key={`${step.kind} ${step.service} ${step.slot} ${step.host}`}
+            cells={[
+              <>
+                <b>{capitalize(stepVerb(step))}</b> {nameOf(step)}
+              </>,
+              placeOf(step),
+              step.reason,
+            ]}
+          />
+        ))}
+      </DataTable>
       {steps.length > stepsShown && <p class="muted">{steps.length - stepsShown} more steps</p>}
     </>
   );

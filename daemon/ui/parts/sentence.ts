@@ -3,5 +3,9 @@
  */
 export function sentence(text: string, names: readonly string[] = []): string {
   const isName = names.some((name) => text.startsWith(`${name} `));
-  return `${isName ? text : `${text.charAt(0).toUpperCase()}${text.slice(1)}`}.`;
+  return `${isName ? text : capitalize(text)}.`;
+}
+
+export function capitalize(text: string): string {
+  return text.charAt(0).toUpperCase() + text.slice(1);
 }

@@ -56,7 +56,7 @@ export function Shell({ service, instances, instance, onClose }: ShellProps) {
           ))}
         </select>
         <span class="muted" role="status">
-          {value.kind === 'opening' && 'Opening…'}
+          {value.kind === 'opening' && 'Connecting…'}
           {value.kind === 'open' && `Connected to ${value.where}`}
           {value.kind === 'ended' && value.text}
         </span>

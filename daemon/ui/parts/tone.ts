@@ -4,6 +4,7 @@
  */
 import type { HostState } from '../../operations/hosts/host-answers.ts';
 import type { WorkState } from '../../operations/services/service-answers.ts';
+import { capitalize } from './sentence.ts';
 
 /**
  * The visual category of a state. `idle` means intentionally inactive, and `unknown` means that the state cannot be
@@ -43,4 +44,19 @@ export function toneOfWork(condition: string): Tone {
 
 export function toneOfHost(state: string): Tone {
   return hosts[state as HostState] ?? 'unknown';
+}
+
+/** The labels of API states whose names are not the usual terms. */
+const labels = new Map([
+  ['ready', 'Online'],
+  ['suspect', 'Not responding'],
+  ['dead', 'Offline'],
+  ['done', 'Completed'],
+  ['coming', 'Starting'],
+  ['partly', 'Degraded'],
+]);
+
+/** Returns the badge label for the state of a host, service, instance, job run, site or certificate. */
+export function statusLabel(state: string): string {
+  return labels.get(state) ?? capitalize(state);
 }

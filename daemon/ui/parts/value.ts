@@ -17,6 +17,6 @@ export function textOf(value: unknown, charsMax = Infinity): string {
 }
 
 function plainTextOf(value: unknown): string {
-  if (value === null || value === undefined) return 'nothing';
+  if (value === null || value === undefined) return '(not set)';
   return typeof value === 'string' ? value : JSON.stringify(value);
 }

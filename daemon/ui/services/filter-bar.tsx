@@ -2,6 +2,7 @@
 import { store } from '../data/store.ts';
 import { Choice, choicesOf } from '../parts/choice.tsx';
 import { Filter as Words } from '../parts/filter.tsx';
+import { statusLabel } from '../parts/tone.ts';
 import { setQuery } from '../route.ts';
 import { filterNames, isFiltering, projectInAddress, wrong } from './filter.ts';
 import type { Filter } from './filter.ts';
@@ -16,7 +17,13 @@ export function FilterBar({ filter }: { readonly filter: Filter }) {
       <Choice
         name="state"
         all="All statuses"
-        choices={[[wrong, 'Any problem'], ...choicesOf(services.map(({ condition }) => condition))]}
+        choices={[
+          [wrong, 'Any problem'],
+          ...choicesOf(
+            services.map(({ condition }) => condition),
+            statusLabel,
+          ),
+        ]}
       />
       <Choice name="role" all="All roles" choices={choicesOf(services.map(({ role }) => role))} />
       <Choice

@@ -2,11 +2,14 @@
 import type { InstanceRow } from '../../operations/services/service-answers.ts';
 import { store } from '../data/store.ts';
 import { Age } from '../parts/age.tsx';
+import { Badge } from '../parts/badge.tsx';
 import { causeBeside } from '../parts/cause.ts';
-import { Sign } from '../parts/sign.tsx';
-import { toneOfWork } from '../parts/tone.ts';
-import { Words } from '../parts/words.tsx';
+import { DataTable, Row } from '../parts/data-table.tsx';
+import { Reason } from '../parts/reason.tsx';
+import { statusLabel, toneOfWork } from '../parts/tone.ts';
 import { at } from '../route.ts';
+
+const columns = ['Instance', 'Status', 'Host', 'Details', 'Since', 'Restarts', 'Last exit'];
 
 export function Instances({ service }: { readonly service: string }) {
   const rows = store.instances
@@ -19,62 +22,39 @@ export function Instances({ service }: { readonly service: string }) {
     return <p class="muted">{isPlaced ? 'Loading instances…' : 'No instances on any host.'}</p>;
   }
   return (
-    <table class="instances">
-      <thead>
-        <tr>
-          <th>Instance</th>
-          <th>Host</th>
-          <th>State</th>
-          <th>Since</th>
-          <th class="number">Restarts</th>
-          <th>Last end</th>
-        </tr>
-      </thead>
-      <tbody>
-        {rows.map((row) => (
-          <Instance key={`${row.instance} ${row.host}`} row={row} />
-        ))}
-      </tbody>
-    </table>
+    <DataTable label="Instances" columns={columns} class="instances">
+      {rows.map((row) => (
+        <Instance key={`${row.instance} ${row.host}`} row={row} />
+      ))}
+    </DataTable>
   );
 }
 
 function Instance({ row }: { readonly row: InstanceRow }) {
   const { instance, host, condition, cause, since, restarts, lastEnd, epoch } = row;
   return (
-    <tr>
-      <td data-word="Instance">{instance}</td>
-      <td data-word="Host">
-        <a href={at(['hosts', host])}>{host}</a>
-      </td>
-      <td data-word="State">
-        <Sign tone={toneOfWork(condition)} /> {condition}
-        {epoch !== null && <span class="muted"> · holds the lease, epoch {epoch}</span>}
-        {cause !== null && (
-          <p class="muted">
-            <Words text={causeBeside(cause, row)} />
-          </p>
-        )}
-      </td>
-      <td data-word="Since">{since === null ? 'never ran' : <Age of={since} />}</td>
-      <td data-word="Restarts" class="number">
-        {restarts}
-      </td>
-      <td data-word="Last end">
-        {lastEnd === null ? (
-          <span class="muted">none</span>
-        ) : (
+    <Row
+      cells={[
+        <b>{instance}</b>,
+        <Badge tone={toneOfWork(condition)} label={statusLabel(condition)} />,
+        <a href={at(['hosts', host])}>{host}</a>,
+        <>
+          {cause !== null && <Reason text={causeBeside(cause, row)} />}
+          {epoch !== null && <small>Lease holder (epoch {epoch})</small>}
+        </>,
+        since === null ? 'Never started' : <Age of={since} />,
+        restarts,
+        lastEnd !== null && (
           <>
             {lastEnd.text}
             {lastEnd.atMs > 0 && (
-              <span class="muted">
-                {' '}
-                · <Age of={new Date(lastEnd.atMs).toISOString()} /> ago
-              </span>
+              <small>
+                <Age of={new Date(lastEnd.atMs).toISOString()} /> ago
+              </small>
             )}
           </>
-        )}
-      </td>
-    </tr>
+        ),
+      ]}
+    />
   );
 }

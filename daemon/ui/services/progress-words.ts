@@ -1,5 +1,6 @@
 /** Formats the progress of a rollout for the web UI, which offers buttons where the CLI suggests commands. */
 import type { ChangeAnswer, ChangedSlot } from '../../operations/services/change-answers.ts';
+import { capitalize } from '../parts/sentence.ts';
 import type { Tone } from '../parts/tone.ts';
 
 /** Returns the heading of the rollout section. */
@@ -85,19 +86,33 @@ export function slotTone({ state }: Pick<ChangedSlot, 'state'>): Tone {
 }
 
 /** Completes 'site-1 on h2 …'. */
-export function slotWords(
-  { state, version, why }: ChangedSlot,
-  { state: all, to }: Pick<ChangeAnswer, 'state' | 'to'>,
+const slotLabels: Readonly<Record<ChangedSlot['state'], string>> = {
+  there: 'Updated',
+  replacing: 'Updating',
+  waiting: 'Pending',
+  refused: 'Failed',
+  missing: 'Not ready',
+};
+
+/** Returns the badge label for one instance in a rollout. */
+export function slotLabel(
+  { state }: Pick<ChangedSlot, 'state'>,
+  rollout: Pick<ChangeAnswer, 'state'>,
 ): string {
-  const reason = why === null ? '' : `: ${why}`;
-  const runs = version === null ? 'nothing runs' : `runs ${version}`;
-  const refusal = `${to} did not serve${reason}`;
-  if (state === 'refused') return `${runs}; ${refusal}`;
-  if (state === 'there') return why === null || all !== 'back' ? runs : `${runs} again; ${refusal}`;
-  if (state === 'waiting')
-    return `${runs}${all === 'halted' ? '' : ' until its turn comes'}${reason}`;
-  if (state !== 'replacing') return `does not serve${reason}`;
-  return version === null ? `is replaced now${reason}` : `${runs}, and is replaced now${reason}`;
+  if (rollout.state === 'back' && state === 'there') return 'Rolled back';
+  if (rollout.state === 'back' && state === 'replacing') return 'Rolling back';
+  return slotLabels[state] ?? capitalize(state);
+}
+
+/** Explains the status of one instance in a rollout. Returns '' if there is nothing to add. */
+export function slotDetails(
+  { state, why }: Pick<ChangedSlot, 'state' | 'why'>,
+  { state: rollout, to }: Pick<ChangeAnswer, 'state' | 'to'>,
+): string {
+  const hasFailed =
+    state === 'refused' || (state === 'there' && rollout === 'back' && why !== null);
+  if (hasFailed) return `${to} did not become ready${why === null ? '' : `: ${why}`}`;
+  return state === 'there' ? '' : (why ?? '');
 }
 
 /** Returns the suggested next step, or null if the rollout continues automatically. */

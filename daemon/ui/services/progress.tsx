@@ -5,7 +5,11 @@
 import type { ChangeAnswer } from '../../operations/services/change-answers.ts';
 import { consider } from '../deeds/deed.ts';
 import { Age } from '../parts/age.tsx';
+import { Badge } from '../parts/badge.tsx';
+import { DataTable, Row } from '../parts/data-table.tsx';
+import { Reason } from '../parts/reason.tsx';
 import { RightButton } from '../parts/right-button.tsx';
+import { sentence } from '../parts/sentence.ts';
 import { Sign } from '../parts/sign.tsx';
 import { Words } from '../parts/words.tsx';
 import { at } from '../route.ts';
@@ -15,19 +19,21 @@ import {
   nextStep,
   progressTitle,
   progressTone,
+  slotDetails,
+  slotLabel,
   slotTone,
-  slotWords,
 } from './progress-words.ts';
 import { changeNow, keepFormer, rollback } from './service-deeds.ts';
 
 const slotsShown = 50;
+const columns = ['Instance', 'Status', 'Host', 'Version', 'Details'];
 
 interface ProgressProps {
   readonly change: ChangeAnswer;
 }
 
 export function Progress({ change }: ProgressProps) {
-  const { what, since, cause, slots } = change;
+  const { service, what, since, cause, slots } = change;
   const todo = nextStep(change);
   const there = slots.filter(({ state }) => state === 'there').length;
   return (
@@ -37,11 +43,18 @@ export function Progress({ change }: ProgressProps) {
       </h2>
       {cause !== null && (
         <p>
-          <Words text={`${cause}.`} /> {todo}
+          <Words
+            text={sentence(cause, [
+              service,
+              change.to,
+              ...slots.flatMap(({ instance, host }) => [instance, host]),
+            ])}
+          />{' '}
+          {todo}
         </p>
       )}
       <p class="muted">
-        {what}
+        Changes: {what}
         {since !== null && (
           <>
             {' '}
@@ -49,17 +62,20 @@ export function Progress({ change }: ProgressProps) {
           </>
         )}
       </p>
-      <ul class="slots">
+      <DataTable label="Rollout" columns={columns} class="slots">
         {slots.slice(0, slotsShown).map((slot) => (
-          <li key={`${slot.instance} ${slot.host}`}>
-            <Sign tone={slotTone(slot)} />
-            <span>
-              <b>{slot.instance}</b> on <a href={at(['hosts', slot.host])}>{slot.host}</a>{' '}
-              {slotWords(slot, change)}
-            </span>
-          </li>
+          <Row
+            key={`${slot.instance} ${slot.host}`}
+            cells={[
+              <b>{slot.instance}</b>,
+              <Badge tone={slotTone(slot)} label={slotLabel(slot, change)} />,
+              <a href={at(['hosts', slot.host])}>{slot.host}</a>,
+              slot.version ?? 'Not running',
+              <Reason text={slotDetails(slot, change)} />,
+            ]}
+          />
         ))}
-      </ul>
+      </DataTable>
       {slots.length > slotsShown && (
         <p class="muted">
           {slots.length - slotsShown} more not shown; {there} of {slots.length} updated

@@ -1,5 +1,6 @@
 /** Formats job runs for display, like `trellis job history`. */
 import type { JobRow, RunRow } from '../../operations/jobs/job-answers.ts';
+import { capitalize } from '../parts/sentence.ts';
 import type { Tone } from '../parts/tone.ts';
 
 const tones: Readonly<Record<RunRow['state'], Tone>> = {
@@ -15,9 +16,14 @@ export function toneOfRun({ state }: Pick<RunRow, 'state'>): Tone {
   return tones[state] ?? 'unknown';
 }
 
-export function resultOf({ state, why, exitCode }: Pick<RunRow, 'state' | 'why' | 'exitCode'>) {
-  if (state === 'running' || state === 'done') return state;
-  return why ?? (exitCode === null ? state : `exit code ${exitCode}`);
+/** Explains why a run did not complete. Returns '' if it succeeded or is still running. */
+export function runDetails({
+  state,
+  why,
+  exitCode,
+}: Pick<RunRow, 'state' | 'why' | 'exitCode'>): string {
+  if (state === 'running' || state === 'done') return '';
+  return capitalize(why ?? (exitCode === null ? '' : `exit code ${exitCode}`));
 }
 
 /** Formats a job's schedule, such as 'once per deployment' or '0 3 * * * (Europe/Berlin)'. */

@@ -7,14 +7,17 @@ import { nowMs } from '../data/clock.ts';
 import { duration } from '../data/duration.ts';
 import { consider } from '../deeds/deed.ts';
 import { Clock } from '../parts/age.tsx';
+import { Badge } from '../parts/badge.tsx';
+import { DataTable, Row } from '../parts/data-table.tsx';
 import { Problem } from '../parts/problem.tsx';
 import { RightButton } from '../parts/right-button.tsx';
-import { Sign } from '../parts/sign.tsx';
-import { resultOf, scheduleOf, toneOfRun } from './run-words.ts';
+import { statusLabel } from '../parts/tone.ts';
+import { runDetails, scheduleOf, toneOfRun } from './run-words.ts';
 import { runNow } from './service-deeds.ts';
 
 /** How often to reload the run history, which the live stream does not include. */
 const againMs = 5_000;
+const columns = ['Started', 'Status', 'Host', 'Duration', 'Trigger', 'Details'];
 
 export function Runs({ job }: { readonly job: string }) {
   const asked = useSignal(0);
@@ -36,7 +39,7 @@ export function Runs({ job }: { readonly job: string }) {
       {history !== null && (
         <>
           <p>
-            <Next job={history} /> <span class="muted">· {scheduleOf(history)}</span>
+            <Next job={history} /> <span class="muted">· Schedule: {scheduleOf(history)}</span>
           </p>
           <History runs={history.runs} />
         </>
@@ -61,34 +64,36 @@ function Next({ job: { enabled, next } }: { readonly job: JobHistory }) {
 }
 
 function History({ runs }: Pick<JobHistory, 'runs'>) {
-  if (runs.length === 0) return <p class="muted">It has not run yet.</p>;
+  if (runs.length === 0) return <p class="muted">The job has not run yet.</p>;
   return (
-    <ul class="edits">
+    <DataTable label="Job runs" columns={columns}>
       {runs.map((run) => (
         <Run key={run.number} run={run} />
       ))}
-    </ul>
+    </DataTable>
   );
 }
 
 function Run({ run }: { readonly run: RunRow }) {
   const { started, host, durationMs, isAsked, skipped } = run;
   return (
-    <li>
-      <Clock of={started} />
-      <div>
-        <Sign tone={toneOfRun(run)} /> {resultOf(run)}{' '}
-        <span class="muted">
-          on {host} · {duration(durationMs)}
-          {isAsked && ' · an operator asked for it'}
-          {skipped !== undefined && ` · ${formatSkipped(skipped)}`}
-        </span>
-        {run.output?.map((line, index) => (
-          <p key={index} class="output">
-            {line}
-          </p>
-        ))}
-      </div>
-    </li>
+    <Row
+      cells={[
+        <Clock of={started} />,
+        <Badge tone={toneOfRun(run)} label={statusLabel(run.state)} />,
+        host,
+        duration(durationMs),
+        isAsked ? 'Manual' : 'Automatic',
+        <>
+          {runDetails(run) || null}
+          {skipped !== undefined && <small>{formatSkipped(skipped)}</small>}
+          {run.output?.map((line, index) => (
+            <p key={index} class="output">
+              {line}
+            </p>
+          ))}
+        </>,
+      ]}
+    />
   );
 }

@@ -1,6 +1,7 @@
 /** The service and project actions that the web UI offers. */
 import type { RunRow } from '../../operations/jobs/job-answers.ts';
 import type { Deed, DeedWords } from '../deeds/deed.ts';
+import { capitalize } from '../parts/sentence.ts';
 import { hurriedWords } from './progress-words.ts';
 
 export function scaleTo(service: string, count: string, isPerHost: boolean): Deed {
@@ -110,18 +111,14 @@ export function start(service: string): Deed {
   };
 }
 
-const projectDone = {
-  restart: 'is being restarted',
-  stop: 'is being stopped; its places are kept',
-  start: 'is being started',
-} as const;
+const projectDone = { restart: 'Restarting', stop: 'Stopping', start: 'Starting' } as const;
 
 /** Restarts, stops or starts all services of a project in one change. `name` is the project's display name. */
 export function projectDeed(
   command: keyof typeof projectDone,
   { source, name }: { readonly source: string; readonly name: string },
 ): Deed {
-  const verb = `${command[0]?.toUpperCase()}${command.slice(1)}`;
+  const verb = capitalize(command);
   return {
     title: `${verb} project ${name}`,
     call: `project/${command}`,

@@ -4,6 +4,7 @@ import type { ComponentChildren } from 'preact';
 import { whyNot } from '../data/rights.ts';
 import { store } from '../data/store.ts';
 import { consider } from '../deeds/deed.ts';
+import { DataTable } from '../parts/data-table.tsx';
 import { useGradual } from '../parts/gradual.ts';
 import { Menu } from '../parts/menu.tsx';
 import type { MenuEntry } from '../parts/menu.tsx';
@@ -13,7 +14,7 @@ import { at, go } from '../route.ts';
 import { composeProjectOf, isWrong, projectName } from './list-order.ts';
 import { askToRemoveAll } from './removal.ts';
 import { projectDeed } from './service-deeds.ts';
-import { ServiceRow } from './service-row.tsx';
+import { serviceColumns, ServiceRow } from './service-row.tsx';
 
 const place = 'trellis.folded';
 /**
@@ -36,11 +37,15 @@ interface ServiceGroupProps {
 
 export function ServiceGroup({ source, services, isOnly, isFiltered }: ServiceGroupProps) {
   const rows = (
-    <ul class="services">
+    <DataTable
+      label={source === null ? 'Unhealthy services' : projectName(source)}
+      columns={serviceColumns}
+      class="services"
+    >
       {services.slice(0, useGradual(services.length)).map((name) => (
         <ServiceRow key={name} name={name} isApart={source === null} />
       ))}
-    </ul>
+    </DataTable>
   );
   if (isOnly && (source ?? '') === '') return <section class="card list">{rows}</section>;
   if (source === null)

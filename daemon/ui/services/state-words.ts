@@ -5,24 +5,23 @@ import { progressMark } from './progress-words.ts';
 
 type Counted = Pick<LiveService, 'condition' | 'desired' | 'running' | 'healthy'>;
 
-/** Formats a service's instance count, such as '1 of 2 running'. */
+/** Formats a service's instance count, such as '1 of 2 running'. Returns '' if no instance is expected to run. */
 export function countsOf(service: Counted): string {
   const { condition, desired, running, healthy } = service;
-  if (condition === 'standby') return 'on standby';
-  const isUp = condition !== 'stopped' && condition !== 'done' && condition !== 'stopping';
-  if (isUp && running === desired && healthy < running) return `${healthy} of ${running} healthy`;
-  return runText(service);
+  if (['standby', 'stopped', 'stopping', 'done'].includes(condition)) return '';
+  return running === desired && healthy < running
+    ? `${healthy} of ${running} healthy`
+    : runText(service);
 }
 
-/** '1 of 2 run · mail-1 on h2 has ended 13 times, last with exit code 1'. */
-export function stateLine(service: Counted & Pick<LiveService, 'cause' | 'change'>): string {
-  const { condition, change } = service;
-  const isOfChange = change !== undefined && service.cause === change.cause;
-  const cause = isOfChange ? progressMark(change) : service.cause;
-  const counts = countsOf(service);
-  if (condition === 'stopping') return counts;
-  if (cause !== null) return `${counts} · ${cause}`;
-  return ['running', 'standby', counts].includes(condition) ? counts : `${counts} · ${condition}`;
+/** Returns the reason for a service's status, or a summary of its rollout. Returns null if there is nothing to report. */
+export function causeOf({
+  condition,
+  cause,
+  change,
+}: Pick<LiveService, 'condition' | 'cause' | 'change'>): string | null {
+  if (condition === 'stopping') return null;
+  return change !== undefined && cause === change.cause ? progressMark(change) : cause;
 }
 
 /** Counts services by status, such as '6 healthy, 2 updating, 1 stopped, 4 failing'. */

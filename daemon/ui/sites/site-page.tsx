@@ -6,13 +6,23 @@ import type { CertificateRow, SiteDetails } from '../../operations/sites/site-an
 import { useAnswer } from '../data/answer.ts';
 import { nowMs } from '../data/clock.ts';
 import { consider } from '../deeds/deed.ts';
+import { Badge } from '../parts/badge.tsx';
+import { DataTable, Row } from '../parts/data-table.tsx';
 import { Problem } from '../parts/problem.tsx';
+import { Reason } from '../parts/reason.tsx';
 import { RightButton } from '../parts/right-button.tsx';
+import { capitalize } from '../parts/sentence.ts';
 import { Sign } from '../parts/sign.tsx';
 import type { Tone } from '../parts/tone.ts';
+import { statusLabel } from '../parts/tone.ts';
 import { Words } from '../parts/words.tsx';
 import { at, go } from '../route.ts';
 import { lookEveryMs, toneOf } from './site-tones.ts';
+
+const httpColumns = ['Host', 'Status', 'Details', 'Requests', '5xx responses', 'Active'];
+const tcpColumns = ['Host', 'Status', 'Details', 'Connections', 'Active'];
+const dnsColumns = ['Domain', 'Status', 'Details'];
+const certificateColumns = ['Certificate', 'Status', 'Details', 'Actions'];
 
 interface PartProps {
   readonly site: SiteDetails;
@@ -47,10 +57,10 @@ function About({ site, tone }: PartProps) {
   const { state, reason, todo, service, port, url, allow, aliases, failing } = site;
   const { protocol = 'http', users, stripPrefix } = site;
   return (
-    <section class="card about" aria-label="State">
+    <section class="card about" aria-label="Site details">
       <p>
-        <Sign tone={tone(state)} /> {state}
-        {reason !== null && <Words text={`: ${reason}${todo === null ? '' : `; ${todo}`}`} />}
+        <Badge tone={tone(state)} label={statusLabel(state)} />{' '}
+        {reason !== null && <Words text={`${reason}${todo === null ? '' : `; ${todo}`}`} />}
       </p>
       <p>
         {url !== null && (
@@ -60,16 +70,17 @@ function About({ site, tone }: PartProps) {
             </a>{' '}
           </>
         )}
-        leads to <a href={at(['services', service])}>{service}</a>
-        {port !== null && `, port ${port}`}, for {allow?.join(', ') ?? 'everybody'}
-        {aliases.length > 0 && `; ${aliases.join(', ')} redirected`}
+        {url === null ? 'Routes' : 'routes'} to <a href={at(['services', service])}>{service}</a>
+        {port !== null && ` on port ${port}`}
       </p>
-      {protocol !== 'http' && <p>Protocol of the service: {protocol}</p>}
+      <p>Allowed clients: {allow?.join(', ') ?? 'all'}</p>
+      {aliases.length > 0 && <p>Redirects from: {aliases.join(', ')}</p>}
+      {protocol !== 'http' && <p>Backend protocol: {protocol}</p>}
       {users !== undefined && <p>Password required; users: {users.join(', ')}</p>}
       {stripPrefix === true && <p>The path prefix is removed from requests.</p>}
       {failing.map(({ host, answer }) => (
         <p key={host}>
-          <Sign tone="warn" /> the check fails on {host}: {answer}
+          <Sign tone="warn" /> Health check failing on {host}: {answer}
         </p>
       ))}
     </section>
@@ -77,19 +88,28 @@ function About({ site, tone }: PartProps) {
 }
 
 function Balancers({ site: { name, hosts }, tone }: PartProps) {
+  const isTcp = name.startsWith(':');
   return (
     <section class="card about" aria-labelledby="balancers">
-      <h2 id="balancers">Balancers</h2>
-      {hosts.map(({ host, state, reason, count }) => (
-        <p key={host}>
-          <Sign tone={tone(state)} /> <a href={at(['hosts', host])}>{host}</a> {reason ?? state}
-          {count !== null &&
-            (name.startsWith(':')
-              ? ` · ${count.requests.toLocaleString()} connections, ${count.open} open`
-              : ` · ${count.requests.toLocaleString()} requests, ${count.errors.toLocaleString()} answered with 5xx, ${count.open} under way`)}
-        </p>
-      ))}
-      <p class="muted">Each counts from its last start.</p>
+      <h2 id="balancers">Load balancers</h2>
+      <DataTable label="Load balancers" columns={isTcp ? tcpColumns : httpColumns}>
+        {hosts.map(({ host, state, reason, count }) => (
+          <Row
+            key={host}
+            cells={[
+              <a class="name" href={at(['hosts', host])}>
+                {host}
+              </a>,
+              <Badge tone={tone(state)} label={statusLabel(state)} />,
+              reason !== null && <Reason text={reason} />,
+              count?.requests.toLocaleString(),
+              ...(isTcp ? [] : [count?.errors.toLocaleString()]),
+              count?.open,
+            ]}
+          />
+        ))}
+      </DataTable>
+      <p class="muted">The counters are reset when a load balancer restarts.</p>
     </section>
   );
 }
@@ -98,21 +118,41 @@ function Names({ site: { certificates, names }, tone }: PartProps) {
   if (certificates.length + names.length === 0) return null;
   return (
     <section class="card about" aria-labelledby="names">
-      <h2 id="names">Names and certificates</h2>
-      {names.map((one) => (
-        <p key={one.name}>
-          <Sign tone={one.isRight ? tone('valid') : 'warn'} /> {dnsWords(one)}
-        </p>
-      ))}
-      {certificates.map((row) => (
-        <p key={row.name}>
-          <Sign tone={tone(row.state)} /> certificate of {row.name}:{' '}
-          <Words text={certificateWords(row, nowMs.value)} />{' '}
-          {row.kind === 'acme' && row.state !== 'valid' && (
-            <RightButton onClick={() => renew(row)}>Order now</RightButton>
-          )}
-        </p>
-      ))}
+      <h2 id="names">DNS and certificates</h2>
+      {names.length > 0 && (
+        <DataTable label="DNS" columns={dnsColumns}>
+          {names.map((one) => (
+            <Row
+              key={one.name}
+              cells={[
+                <b>{one.name}</b>,
+                <Badge
+                  tone={one.isRight ? tone('valid') : 'warn'}
+                  label={one.isRight ? 'OK' : 'Check DNS'}
+                />,
+                dnsWords(one),
+              ]}
+            />
+          ))}
+        </DataTable>
+      )}
+      {certificates.length > 0 && (
+        <DataTable label="Certificates" columns={certificateColumns}>
+          {certificates.map((row) => (
+            <Row
+              key={row.name}
+              cells={[
+                <b>{row.name}</b>,
+                <Badge tone={tone(row.state)} label={statusLabel(row.state)} />,
+                <Words text={capitalize(certificateWords(row, nowMs.value))} />,
+                row.kind === 'acme' && row.state !== 'valid' && (
+                  <RightButton onClick={() => renew(row)}>Request now</RightButton>
+                ),
+              ]}
+            />
+          ))}
+        </DataTable>
+      )}
     </section>
   );
 }

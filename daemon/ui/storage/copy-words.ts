@@ -1,50 +1,54 @@
 /** Describes the status of a storage on one host, like `trellis storage ls`. */
 import type { StorageCopyRow, StorageRow } from '../../operations/storage/storage-answers.ts';
 import { duration } from '../data/duration.ts';
-import { size } from '../data/size.ts';
 import type { Tone } from '../parts/tone.ts';
 
-export interface CopyWords {
+export interface ReplicaStatus {
   readonly tone: Tone;
-  /** 'copy, 4 s behind'. */
-  readonly text: string;
+  /** The badge label, such as 'Replica'. */
+  readonly label: string;
+  /** Additional information, such as '4 s behind', or ''. */
+  readonly details: string;
 }
 
 type Row = Pick<StorageRow, 'driver' | 'shared' | 'hosts'>;
 
-/** Of a host that is dead, as it said it last. */
-export function copyWords(row: Row, copy: StorageCopyRow): CopyWords {
-  const { tone, text } = stateWords(row, copy);
-  const many = copy.bytes > 0 ? `${text} · ${size(copy.bytes)}` : text;
-  if (copy.isAlive) return { tone, text: many };
+/** Returns the status of a storage on one host. For an offline host, the details contain its last reported status. */
+export function replicaStatus(row: Row, copy: StorageCopyRow): ReplicaStatus {
+  const status = reportedStatus(row, copy);
+  if (copy.isAlive) return status;
   const age = copy.ageMs === null ? '' : ` ${duration(copy.ageMs)} ago`;
-  return { tone: 'unknown', text: `dead; said${age}: ${many}` };
+  const last = [status.label, status.details].filter(Boolean).join(' · ');
+  return { tone: 'unknown', label: 'Offline', details: `Last reported${age}: ${last}` };
 }
 
-function stateWords(row: Row, copy: StorageCopyRow): CopyWords {
+function reportedStatus(row: Row, copy: StorageCopyRow): ReplicaStatus {
   const { state, reason, hasFiles } = copy;
-  if (state === 'unknown') return { tone: 'unknown', text: 'has not said what it has' };
-  if (copy.progress !== undefined) return { tone: 'warn', text: copy.progress };
-  if (state === 'failed') return { tone: 'bad', text: reason ?? 'cannot be copied' };
-  if (reason !== null) return { tone: 'warn', text: reason };
-  if (row.shared) return { tone: 'ok', text: 'the same directory on all hosts' };
-  if (state === 'active') return { tone: 'ok', text: 'its files are here' };
-  if (state === 'replica') return replicaWords(copy);
+  if (state === 'unknown')
+    return { tone: 'unknown', label: 'Unknown', details: 'No status reported' };
+  if (copy.progress !== undefined)
+    return { tone: 'warn', label: 'Syncing', details: copy.progress };
+  if (state === 'failed')
+    return { tone: 'bad', label: 'Failed', details: reason ?? 'Replication failed' };
+  if (reason !== null) return { tone: 'warn', label: 'Warning', details: reason };
+  if (row.shared) return { tone: 'ok', label: 'Shared', details: 'Same directory on all hosts' };
+  if (state === 'active') return { tone: 'ok', label: 'Primary', details: '' };
+  if (state === 'replica') return lagStatus(copy);
   if (hasFiles === true && row.driver === 'local')
-    return { tone: 'idle', text: 'has other files, which are not used' };
-  return { tone: 'idle', text: row.driver === 'local' ? 'has no files of it' : 'has no copy yet' };
+    return { tone: 'idle', label: 'Unused', details: 'Contains other files that are not in use' };
+  return {
+    tone: 'idle',
+    label: 'Empty',
+    details: row.driver === 'local' ? '' : 'Not replicated yet',
+  };
 }
 
-function replicaWords({ lagMs, isInSync }: StorageCopyRow): CopyWords {
+function lagStatus({ lagMs, isInSync }: StorageCopyRow): ReplicaStatus {
   const lag =
-    lagMs === null
-      ? 'nobody knows how old'
-      : lagMs === 0
-        ? 'complete'
-        : `${duration(lagMs)} behind`;
+    lagMs === null ? 'Lag unknown' : lagMs === 0 ? 'Up to date' : `${duration(lagMs)} behind`;
   return isInSync
-    ? { tone: 'ok', text: `copy, ${lag}` }
-    : { tone: 'warn', text: `copy, ${lag}: may not take over` };
+    ? { tone: 'ok', label: 'Replica', details: lag }
+    : { tone: 'warn', label: 'Out of sync', details: `${lag}; not eligible for failover` };
 }
 
 /** Returns why the storage cannot be initialized on a host, or undefined if it can. */

@@ -3,8 +3,11 @@ import type { SnapshotRow, SnapshotsAnswer } from '../../operations/storage/stor
 import { useAnswer } from '../data/answer.ts';
 import { consider } from '../deeds/deed.ts';
 import { Clock } from '../parts/age.tsx';
+import { DataTable, Row } from '../parts/data-table.tsx';
 import { Problem } from '../parts/problem.tsx';
 import { RightButton } from '../parts/right-button.tsx';
+
+const columns = ['Time', 'Label', 'Type', 'Hosts', 'Actions'];
 
 /** The list is loaded again whenever `refresh` changes. */
 export function Snapshots({ name, refresh }: { readonly name: string; readonly refresh: string }) {
@@ -28,24 +31,11 @@ export function Snapshots({ name, refresh }: { readonly name: string; readonly r
       </div>
       <Problem text={problem.value} />
       {snapshots.length > 0 && (
-        <table class="snapshots">
-          <thead>
-            <tr>
-              <th>Time</th>
-              <th>Label</th>
-              <th>Kept as</th>
-              <th>Hosts</th>
-              <th>
-                <span class="unseen">Actions</span>
-              </th>
-            </tr>
-          </thead>
-          <tbody>
-            {snapshots.toReversed().map((snapshot) => (
-              <Row key={snapshot.id} name={name} snapshot={snapshot} />
-            ))}
-          </tbody>
-        </table>
+        <DataTable label={`Snapshots of ${name}`} columns={columns} class="snapshots">
+          {snapshots.toReversed().map((snapshot) => (
+            <Snapshot key={snapshot.id} name={name} snapshot={snapshot} />
+          ))}
+        </DataTable>
       )}
       {unreachable.map(({ host, reason }) => (
         <p key={host} class="muted">
@@ -56,7 +46,7 @@ export function Snapshots({ name, refresh }: { readonly name: string; readonly r
   );
 }
 
-function Row({ name, snapshot }: { readonly name: string; readonly snapshot: SnapshotRow }) {
+function Snapshot({ name, snapshot }: { readonly name: string; readonly snapshot: SnapshotRow }) {
   const { id, label, at, reason, hosts } = snapshot;
   const called = label === '' ? id : label;
   const rollBack = (): void =>
@@ -76,22 +66,22 @@ function Row({ name, snapshot }: { readonly name: string; readonly snapshot: Sna
       done: `Deleted snapshot ${called} from the hosts that are online`,
     });
   return (
-    <tr>
-      <td title={id}>
-        <Clock of={at} />
-      </td>
-      <td>{label}</td>
-      <td>{reason}</td>
-      <td>{hosts.join(', ')}</td>
-      <td>
-        {/* The latest snapshot is the current data, and is replaced with every write. */}
-        {reason !== 'latest' && (
+    <Row
+      cells={[
+        <span title={id}>
+          <Clock of={at} />
+        </span>,
+        label,
+        reason,
+        hosts.join(', '),
+        // The latest snapshot is the current data, and is replaced with every write.
+        reason !== 'latest' && (
           <div class="buttons">
             <RightButton onClick={rollBack}>Roll back…</RightButton>
             <RightButton onClick={remove}>Delete…</RightButton>
           </div>
-        )}
-      </td>
-    </tr>
+        ),
+      ]}
+    />
   );
 }

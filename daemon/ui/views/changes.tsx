@@ -10,6 +10,8 @@ import { ApiError, call } from '../data/api.ts';
 import { cluster, store } from '../data/store.ts';
 import { consider } from '../deeds/deed.ts';
 import { Clock } from '../parts/age.tsx';
+import { Badge } from '../parts/badge.tsx';
+import { DataTable, Row } from '../parts/data-table.tsx';
 import { Edits } from '../parts/edits.tsx';
 import { Plan, stepsOf } from '../parts/plan.tsx';
 import { Problem } from '../parts/problem.tsx';
@@ -19,6 +21,7 @@ import { Recommendations } from './recommendations.tsx';
 
 /** Values longer than this are not repeated in the button label. */
 const wordCharsMax = 24;
+const conflictColumns = ['Value', 'Status', 'Operator', 'Time', 'Actions'];
 
 export function Changes() {
   const steps = cluster()?.stepsWaiting ?? 0;
@@ -111,26 +114,27 @@ function Conflict({ row }: { readonly row: ConflictRow }) {
         Conflict: {subject}, {field}
       </h2>
       <p class="muted">
-        Set to {values.length} values at the same time. Either choice shows its plan first.
+        This field was set to {values.length} different values at the same time. Choose one to see
+        its plan.
       </p>
-      <ul class="choices">
+      <DataTable label="Conflicting values" columns={conflictColumns}>
         {values.map(({ n, value, operator, at, inForce }) => {
           const text = textOf(value);
-          const word = `${inForce ? 'Keep' : 'Use'} ${text.length > wordCharsMax ? 'this' : text}`;
+          const word = `${inForce ? 'Keep' : 'Use'} ${text.length > wordCharsMax ? 'this value' : text}`;
           return (
-            <li key={n}>
-              <span>
-                <code>{text}</code>{' '}
-                <span class="muted">
-                  {operator}, <Clock of={at} />
-                  {inForce && ' · in force'}
-                </span>
-              </span>
-              <RightButton onClick={() => pick(n, text, word)}>{word}</RightButton>
-            </li>
+            <Row
+              key={n}
+              cells={[
+                <code>{text}</code>,
+                <Badge tone={inForce ? 'ok' : 'idle'} label={inForce ? 'Active' : 'Inactive'} />,
+                operator,
+                <Clock of={at} />,
+                <RightButton onClick={() => pick(n, text, word)}>{word}</RightButton>,
+              ]}
+            />
           );
         })}
-      </ul>
+      </DataTable>
     </section>
   );
 }

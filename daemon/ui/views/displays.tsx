@@ -6,9 +6,14 @@ import { useEffect } from 'preact/hooks';
 import type { DisplayAnswer, DisplayRow } from '../../operations/cluster/cluster-answers.ts';
 import { ApiError, call } from '../data/api.ts';
 import { whyNot } from '../data/rights.ts';
+import { Clock } from '../parts/age.tsx';
 import { CopyButton } from '../parts/copy-button.tsx';
+import { DataTable, Row } from '../parts/data-table.tsx';
 import { useLedTo } from '../parts/led-to.ts';
 import { Problem } from '../parts/problem.tsx';
+import { RightButton } from '../parts/right-button.tsx';
+
+const columns = ['Display', 'Added', 'Added by', 'Actions'];
 
 export function Displays() {
   const rows = useSignal<readonly DisplayRow[]>([]);
@@ -38,24 +43,26 @@ export function Displays() {
         Each display gets a read-only link that shows the cluster status without a login.
       </p>
       <Problem text={problem.value} />
-      <ul class="choices">
-        {rows.value.map((row) => (
-          <li key={row.name}>
-            <span>
-              <b>{row.name}</b> since {new Date(row.since).toLocaleDateString('en-GB')}, added by{' '}
-              {row.operator}
-            </span>
-            <button
-              type="button"
-              disabled={not !== undefined}
-              title={not}
-              onClick={() => void act(() => call('display/rm', { name: row.name }))}
-            >
-              Remove {row.name}
-            </button>
-          </li>
-        ))}
-      </ul>
+      {rows.value.length > 0 && (
+        <DataTable label="Wall displays" columns={columns}>
+          {rows.value.map((row) => (
+            <Row
+              key={row.name}
+              cells={[
+                <b>{row.name}</b>,
+                <Clock of={row.since} />,
+                row.operator,
+                <RightButton
+                  aria-label={`Remove ${row.name}`}
+                  onClick={() => void act(() => call('display/rm', { name: row.name }))}
+                >
+                  Remove
+                </RightButton>,
+              ]}
+            />
+          ))}
+        </DataTable>
+      )}
       {made.value !== null && <Made {...made.value} />}
       <form
         class="buttons"

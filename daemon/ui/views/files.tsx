@@ -9,6 +9,8 @@ import { nowMs } from '../data/clock.ts';
 import { whyNot } from '../data/rights.ts';
 import { store } from '../data/store.ts';
 import { consider, notice } from '../deeds/deed.ts';
+import { Badge } from '../parts/badge.tsx';
+import { DataTable, Row } from '../parts/data-table.tsx';
 import { Dialog } from '../parts/dialog.tsx';
 import { Filter } from '../parts/filter.tsx';
 import { matches } from '../parts/matches.ts';
@@ -17,6 +19,8 @@ import { at, route } from '../route.ts';
 
 /** The polling interval. The live stream does not include values or files. */
 const lookEveryMs = 10_000;
+const valueColumns = ['Name', 'Value', 'Source', 'Used by', 'Actions'];
+const mountColumns = ['Path', 'Used by'];
 
 export default function Files() {
   const turn = useComputed(
@@ -46,11 +50,11 @@ export default function Files() {
       {shownValues.length > 0 && (
         <section class="card" aria-labelledby="values">
           <h2 id="values">Values</h2>
-          <ul class="choices">
+          <DataTable label="Values" columns={valueColumns}>
             {shownValues.map((row) => (
               <Value key={row.name} row={row} />
             ))}
-          </ul>
+          </DataTable>
         </section>
       )}
       {shownFiles.map((row) => (
@@ -96,35 +100,37 @@ function Value({ row }: { readonly row: ValueRow }) {
       done: `Reset ${name} to its default`,
     });
   return (
-    <li>
-      <span>
-        <b>{name}</b> {value !== null && <code>{value}</code>}{' '}
-        <span class="muted">
-          {[
-            `${origins[from]}${setBy === null ? '' : `, set by ${setBy.operator}`}`,
-            usedBy.length === 0 ? 'nothing uses it' : `used by ${usedBy.join(', ')}`,
-            ...(description === '' ? [] : [description]),
-          ].join(' · ')}
-        </span>
-      </span>
-      <span class="buttons">
-        <button
-          type="button"
-          aria-label={`Set ${name}`}
-          disabled={not !== undefined}
-          title={not}
-          onClick={() => (isOpen.value = true)}
-        >
-          Set
-        </button>
-        {from === 'environment' && row.default !== null && (
-          <button type="button" disabled={not !== undefined} title={not} onClick={unset}>
-            Use default
+    <Row
+      cells={[
+        <>
+          <b>{name}</b>
+          {description !== '' && <small>{description}</small>}
+        </>,
+        value !== null && <code>{value}</code>,
+        <>
+          {from === 'missing' ? <Badge tone="warn" label={origins[from]} /> : origins[from]}
+          {setBy !== null && <small>Set by {setBy.operator}</small>}
+        </>,
+        usedBy.join(', ') || 'Not used',
+        <div class="buttons">
+          <button
+            type="button"
+            aria-label={`Set ${name}`}
+            disabled={not !== undefined}
+            title={not}
+            onClick={() => (isOpen.value = true)}
+          >
+            Set
           </button>
-        )}
-      </span>
-      {isOpen.value && <SetDialog row={row} onClose={() => (isOpen.value = false)} />}
-    </li>
+          {from === 'environment' && row.default !== null && (
+            <button type="button" disabled={not !== undefined} title={not} onClick={unset}>
+              Reset
+            </button>
+          )}
+          {isOpen.value && <SetDialog row={row} onClose={() => (isOpen.value = false)} />}
+        </div>,
+      ]}
+    />
   );
 }
 
@@ -184,21 +190,21 @@ function File({ row, turn }: { readonly row: FileRow; readonly turn: string }) {
           Mode {mode} · Owner {owner} · {changes[onChange]}
         </span>
       </div>
-      <ul>
-        {mounts.map(({ service, mount }) => (
-          <li key={`${service} ${mount}`}>
-            <code>{mount}</code> in <a href={at(['services', service])}>{service}</a>
-          </li>
-        ))}
-        {onHosts !== null && (
-          <li>
-            <code>{onHosts.path}</code> on hosts of role {onHosts.role}
-          </li>
-        )}
-        {mounts.length === 0 && onHosts === null && (
-          <li class="muted">Not used by any service or host.</li>
-        )}
-      </ul>
+      {mounts.length === 0 && onHosts === null ? (
+        <p class="muted">Not used by any service or host.</p>
+      ) : (
+        <DataTable label={`Paths of ${name}`} columns={mountColumns}>
+          {mounts.map(({ service, mount }) => (
+            <Row
+              key={`${service} ${mount}`}
+              cells={[<code>{mount}</code>, <a href={at(['services', service])}>{service}</a>]}
+            />
+          ))}
+          {onHosts !== null && (
+            <Row cells={[<code>{onHosts.path}</code>, `Hosts with role ${onHosts.role}`]} />
+          )}
+        </DataTable>
+      )}
       <details onToggle={(event) => (isOpen.value = event.currentTarget.open)}>
         <summary>Contents of {name}</summary>
         {isOpen.value && <Texts name={name} turn={turn} />}
@@ -221,7 +227,7 @@ function Texts({ name, turn }: { readonly name: string; readonly turn: string })
           <option value="">Template source</option>
           {store.hosts.all().map((one) => (
             <option key={one.name} value={one.name}>
-              as {one.name} gets it
+              As rendered for {one.name}
             </option>
           ))}
         </select>

@@ -3,13 +3,16 @@ import { useSignal } from '@preact/signals';
 import type { Finding } from '../../live/topics.ts';
 import { ApiError, call } from '../data/api.ts';
 import { Age } from '../parts/age.tsx';
+import { Badge } from '../parts/badge.tsx';
+import { Row } from '../parts/data-table.tsx';
 import { LastLine } from '../parts/last-line.tsx';
 import { Problem } from '../parts/problem.tsx';
+import { Reason } from '../parts/reason.tsx';
 import { RightButton } from '../parts/right-button.tsx';
-import { Sign } from '../parts/sign.tsx';
-import { Words } from '../parts/words.tsx';
 import { at, route, setQuery } from '../route.ts';
 import { logNames, ServiceLog } from './service-log.tsx';
+
+export const findingColumns = ['Resource', 'Status', 'Details', 'Age', 'Actions'];
 
 export function FindingRow({ finding }: { readonly finding: Finding }) {
   const { severity, subject, text, todo, since, acknowledged, objects } = finding;
@@ -29,50 +32,54 @@ export function FindingRow({ finding }: { readonly finding: Finding }) {
     }
   };
   return (
-    <li class={acknowledged === null ? '' : 'seen'}>
-      <Sign tone={severity} word={severity === 'bad' ? 'Urgent' : 'Warning'} />
-      <div>
-        <b>{subject}</b> {text}{' '}
-        {since !== null && (
-          <span class="muted">
-            · <Age of={since} />
-          </span>
-        )}
-        {service !== undefined && severity === 'bad' && (
-          <LastLine service={service.name} of={text} />
-        )}
-        <p class="muted">
-          <Words text={todo} />
-        </p>
-        <Problem text={problem.value} />
-      </div>
-      <div class="buttons">
-        {service !== undefined && (
-          <button
-            type="button"
-            aria-expanded={isOpen}
-            onClick={() => setQuery({ ...logNames, log: isOpen ? null : finding.id })}
-          >
-            {isOpen ? 'Close log' : 'Log'}
-          </button>
-        )}
-        {place !== null && (
-          <a class="button" href={place.address} aria-label={`${place.word}: ${subject}`}>
-            {place.word}
-          </a>
-        )}
-        {acknowledged === null && (
-          <RightButton aria-label={`Seen it: ${subject}`} onClick={() => void see()}>
-            Seen it
-          </RightButton>
-        )}
-      </div>
-      {service !== undefined && isOpen && (
-        <section aria-label={`Log of ${service.name}`}>
-          <ServiceLog service={service.name} />
-        </section>
-      )}
-    </li>
+    <Row
+      class={acknowledged === null ? '' : 'seen'}
+      cells={[
+        <b>{subject}</b>,
+        acknowledged === null ? (
+          <Badge tone={severity} label={severity === 'bad' ? 'Critical' : 'Warning'} />
+        ) : (
+          <Badge tone="idle" label="Acknowledged" />
+        ),
+        <>
+          <Reason text={text} todo={todo} />
+          {service !== undefined && severity === 'bad' && (
+            <LastLine service={service.name} of={text} />
+          )}
+          <Problem text={problem.value} />
+        </>,
+        since !== null && <Age of={since} />,
+        <div class="buttons">
+          {service !== undefined && (
+            <button
+              type="button"
+              aria-expanded={isOpen}
+              onClick={() => setQuery({ ...logNames, log: isOpen ? null : finding.id })}
+            >
+              {isOpen ? 'Hide logs' : 'Logs'}
+            </button>
+          )}
+          {place !== null && (
+            <a class="button" href={place.address} aria-label={`${place.word}: ${subject}`}>
+              {place.word}
+            </a>
+          )}
+          {acknowledged === null && (
+            <RightButton aria-label={`Acknowledge: ${subject}`} onClick={() => void see()}>
+              Acknowledge
+            </RightButton>
+          )}
+        </div>,
+      ]}
+      expanded={
+        service !== undefined &&
+        isOpen && (
+          <section aria-label={`Logs of ${service.name}`}>
+            <ServiceLog service={service.name} />
+          </section>
+        )
+      }
+    />
   );
 }
 
@@ -81,9 +88,9 @@ function placeOf({
   kind,
   objects,
 }: Finding): { readonly word: string; readonly address: string } | null {
-  if (kind === 'conflict') return { word: 'Choose', address: at(['changes']) };
+  if (kind === 'conflict') return { word: 'Resolve', address: at(['changes']) };
   if (kind === 'plan') return { word: 'Review plan', address: at(['changes']) };
   const [first] = objects;
-  if (first?.kind === 'host') return { word: 'Open', address: at(['hosts', first.name]) };
-  return first?.kind === 'service' ? { word: 'Open', address: at(['services', first.name]) } : null;
+  if (first?.kind === 'host') return { word: 'View', address: at(['hosts', first.name]) };
+  return first?.kind === 'service' ? { word: 'View', address: at(['services', first.name]) } : null;
 }

@@ -17,11 +17,14 @@ import { nowMs } from '../data/clock.ts';
 import { store } from '../data/store.ts';
 import { consider } from '../deeds/deed.ts';
 import { allow, keep, policies, setPolicy, strike } from '../deeds/firewall-deeds.ts';
+import { Badge } from '../parts/badge.tsx';
 import { Choice, choicesOf } from '../parts/choice.tsx';
+import { DataTable, Row } from '../parts/data-table.tsx';
 import { Filter } from '../parts/filter.tsx';
 import { matches } from '../parts/matches.ts';
 import { Problem } from '../parts/problem.tsx';
 import { RightButton } from '../parts/right-button.tsx';
+import { capitalize } from '../parts/sentence.ts';
 import { Sign } from '../parts/sign.tsx';
 import type { Tone } from '../parts/tone.ts';
 import { Words } from '../parts/words.tsx';
@@ -31,6 +34,7 @@ import { route } from '../route.ts';
 const lookEveryMs = 10_000;
 /** The maximum number of ports to list. The filter finds the others. */
 const rowsShown = 200;
+const columns = ['Port', 'Allowed from', 'Details', 'Traffic', 'Actions'];
 
 const tones: Readonly<Record<FirewallAnswer['state'], Tone>> = {
   'in-force': 'ok',
@@ -72,12 +76,14 @@ export default function Firewall() {
 function State({ data, isStale }: { readonly data: FirewallAnswer; readonly isStale: boolean }) {
   const { host, policy, state, reason } = data;
   return (
-    <section class="card" aria-labelledby="firewall-state">
+    <section class="card about" aria-labelledby="firewall-state">
       <h2 id="firewall-state" class="state">
-        <Sign tone={isStale ? 'unknown' : tones[state]} />
-        {host}: {policy}, {stateWords(data)}
+        {host}{' '}
+        <Badge tone={isStale ? 'unknown' : tones[state]} label={capitalize(stateWords(data))} />
       </h2>
-      <p class="muted">{policies[policy]}</p>
+      <p>
+        <b>Policy: {policy}.</b> {policies[policy]}
+      </p>
       {reason !== undefined && (
         <p>
           <Words text={reason} />
@@ -115,14 +121,14 @@ function Ports({ data: { host, rows } }: { readonly data: FirewallAnswer }) {
   const found = rows.filter((row) => matches(wanted, [row.port, row.askedBy, ...row.from]));
   return (
     <section class="card" aria-label={`Ports of ${host}`}>
-      <ul class="choices">
+      <DataTable label="Ports" columns={columns}>
         {found.slice(0, rowsShown).map((row) => (
           <Port key={`${row.kind} ${row.port} ${row.at}`} host={host} row={row} />
         ))}
-      </ul>
-      {found.length === 0 && <p class="muted">No port is like that.</p>}
+      </DataTable>
+      {found.length === 0 && <p class="muted">No ports match the filter.</p>}
       {found.length > rowsShown && (
-        <p class="muted">{found.length - rowsShown} more: the filter finds them.</p>
+        <p class="muted">{found.length - rowsShown} more not shown. Use the filter to find them.</p>
       )}
     </section>
   );
@@ -130,24 +136,26 @@ function Ports({ data: { host, rows } }: { readonly data: FirewallAnswer }) {
 
 function Port({ host, row }: { readonly host: string; readonly row: FirewallRow }) {
   const { kind, port, at, askedBy } = row;
-  const counted = countWords(row);
+
   return (
-    <li>
-      <span>
-        <b>{port}</b>
-        {at !== undefined && ` at ${at}`} is open to {fromWords(row)}
-        <br />
-        <span class="muted">
-          {askedBy}
-          {counted !== '' && ` · ${counted}`}
-        </span>
-      </span>
-      {(kind === 'taken-over' || kind === 'allowed') && (
-        <RightButton onClick={() => consider(strike(host, port))}>Close {port}</RightButton>
-      )}
-      {kind === 'closed' && (
-        <RightButton onClick={() => consider(allow(host, port))}>Allow {port}</RightButton>
-      )}
-    </li>
+    <Row
+      cells={[
+        <>
+          <b>{port}</b>
+          {at !== undefined && <small>{at}</small>}
+        </>,
+        fromWords(row),
+        askedBy,
+        countWords(row),
+        <>
+          {(kind === 'taken-over' || kind === 'allowed') && (
+            <RightButton onClick={() => consider(strike(host, port))}>Close {port}</RightButton>
+          )}
+          {kind === 'closed' && (
+            <RightButton onClick={() => consider(allow(host, port))}>Allow {port}</RightButton>
+          )}
+        </>,
+      ]}
+    />
   );
 }

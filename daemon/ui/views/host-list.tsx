@@ -2,17 +2,15 @@
 import type { LiveHost } from '../../live/topics.ts';
 import { store } from '../data/store.ts';
 import { Filter } from '../parts/filter.tsx';
-import { HostState } from '../parts/host-state.tsx';
-import { machineOf } from '../parts/machine.ts';
 import { matches } from '../parts/matches.ts';
-import { Sign } from '../parts/sign.tsx';
-import { toneOfHost } from '../parts/tone.ts';
+import { statusLabel } from '../parts/tone.ts';
 import { at, route } from '../route.ts';
+import { byHealth, HostTable } from './host-table.tsx';
 
 export function HostList() {
   const all = store.hosts.all();
   const wanted = route.value.query.get('find') ?? '';
-  const shown = all.filter((host) => matches(wanted, wordsOf(host))).toSorted(byTrouble);
+  const shown = all.filter((host) => matches(wanted, wordsOf(host))).toSorted(byHealth);
   return (
     <>
       <div class="over-list">
@@ -22,45 +20,19 @@ export function HostList() {
           Invite host
         </a>
       </div>
-      <ul class="rows card">
-        {shown.map(({ id }) => (
-          <HostRow key={id} id={id} />
-        ))}
-      </ul>
-      {shown.length === 0 && <p class="muted">No host matches “{wanted}”.</p>}
+      {shown.length > 0 && (
+        <section class="card">
+          <HostTable hosts={shown} />
+        </section>
+      )}
+      {shown.length === 0 && <p class="muted">No hosts match “{wanted}”.</p>}
       {all.length === 1 && <Alone />}
     </>
   );
 }
 
 function wordsOf({ name, state, roles, addresses, version, system }: LiveHost): readonly string[] {
-  return [name, state, ...roles, ...addresses, version ?? '', system ?? ''];
-}
-
-function byTrouble(a: LiveHost, b: LiveHost): number {
-  const isAway = ({ state }: LiveHost): number => Number(toneOfHost(state) === 'warn');
-  return isAway(b) - isAway(a) || a.name.localeCompare(b.name, 'en', { numeric: true });
-}
-
-function HostRow({ id }: { readonly id: string }) {
-  const host = store.hosts.row(id);
-  if (host === undefined) return null;
-  const { name, state, roles, instances, addresses, isSelf } = host;
-  return (
-    <li>
-      <a class="row" href={at(['hosts', name])}>
-        <Sign tone={toneOfHost(state)} />
-        <span class="main-part">
-          <b>{name}</b> <HostState host={host} />
-          {isSelf && <span class="muted"> · this page comes from it</span>}
-        </span>
-        <span class="muted">{roles.length === 0 ? 'no role' : roles.join(', ')}</span>
-        <span class="muted">{instances === 1 ? '1 instance' : `${instances} instances`}</span>
-        <span class="muted">{machineOf(host).join(', ')}</span>
-        <span class="muted mono">{addresses[0]}</span>
-      </a>
-    </li>
-  );
+  return [name, state, statusLabel(state), ...roles, ...addresses, version ?? '', system ?? ''];
 }
 
 function Alone() {

@@ -10,19 +10,25 @@ import { store } from '../data/store.ts';
 import { consider } from '../deeds/deed.ts';
 import { drain, drainNow, drainUntilBoot, undrain } from '../deeds/host-deeds.ts';
 import { Age } from '../parts/age.tsx';
+import { Badge } from '../parts/badge.tsx';
 import { causeBeside } from '../parts/cause.ts';
-import { HostState } from '../parts/host-state.tsx';
+import { DataTable, Row } from '../parts/data-table.tsx';
+import { HostBadge } from '../parts/host-state.tsx';
 import { Load } from '../parts/load.tsx';
 import { hostLines } from '../parts/load-lines.ts';
 import { machineOf } from '../parts/machine.ts';
 import { Menu } from '../parts/menu.tsx';
 import type { MenuEntry } from '../parts/menu.tsx';
+import { Reason } from '../parts/reason.tsx';
 import { RightButton } from '../parts/right-button.tsx';
 import { Sign } from '../parts/sign.tsx';
-import { toneOfHost, toneOfWork } from '../parts/tone.ts';
+import { statusLabel, toneOfWork } from '../parts/tone.ts';
 import { at, go, route, setQuery } from '../route.ts';
 import { HostAddress } from './host-address.tsx';
 import { HostRoles } from './host-roles.tsx';
+
+const instanceColumns = ['Instance', 'Status', 'Details', 'Image', 'Since'];
+const drainColumns = ['Instance', 'Status', 'Details'];
 
 export function HostPage({ name }: { readonly name: string }) {
   useEffect(() => {
@@ -57,7 +63,7 @@ function Known({ host }: { readonly host: LiveHost }) {
           <a href={at(['hosts'])}>Hosts</a> / {name}
         </h1>
         <span class="state">
-          <Sign tone={toneOfHost(state)} /> <HostState host={host} />
+          <HostBadge host={host} />
         </span>
         <div class="buttons">
           <RightButton onClick={() => setQuery({ do: 'roles' })}>Roles</RightButton>
@@ -91,7 +97,7 @@ function Known({ host }: { readonly host: LiveHost }) {
               {state === 'dead'
                 ? 'Check the host’s power and network connection. Services that can run elsewhere move to other hosts, and return automatically when this host is back online.'
                 : 'The host may just be slow. Its services are not moved until it is considered offline.'}{' '}
-              The data below was last reported by {name} {''} <Age of={silentSince} /> ago.
+              The data below was reported <Age of={silentSince} /> ago.
             </span>
           </p>
         )}
@@ -120,31 +126,35 @@ function Drained({ name, drain: { since, endsWithBoot, left } }: DrainedProps) {
   const isHeld = left.some(({ reason }) => reason.endsWith(hurry));
   return (
     <section class="card about" aria-labelledby="drained">
-      <h2 id="drained">{left.some(({ stays }) => !stays) ? 'Work leaves' : 'Drained'}</h2>
+      <h2 id="drained">{left.some(({ stays }) => !stays) ? 'Draining' : 'Drained'}</h2>
       <p>
-        {name} gets no new work{' '}
-        {endsWithBoot ? 'until it has started again.' : 'until somebody undrains it.'}
+        No new instances are placed on {name} until {endsWithBoot ? 'it reboots' : 'you undrain it'}
+        .
         {since !== null && (
           <span class="muted">
             {' '}
-            It has been so for <Age of={since} />.
+            The drain started <Age of={since} /> ago.
           </span>
         )}
       </p>
       {left.length > 0 && (
-        <ul class="rows">
+        <DataTable label="Remaining instances" columns={drainColumns}>
           {left.map(({ instance, reason, stays }) => (
-            <li key={instance}>
-              <Sign tone={stays ? 'warn' : 'busy'} /> <b>{instance}</b>{' '}
-              {reason.endsWith(hurry) ? reason.slice(0, -hurry.length) : reason}
-            </li>
+            <Row
+              key={instance}
+              cells={[
+                <b>{instance}</b>,
+                <Badge tone={stays ? 'warn' : 'busy'} label={stays ? 'Staying' : 'Leaving'} />,
+                <Reason text={reason.endsWith(hurry) ? reason.slice(0, -hurry.length) : reason} />,
+              ]}
+            />
           ))}
-        </ul>
+        </DataTable>
       )}
       {isHeld && (
         <div class="buttons">
           <RightButton onClick={() => consider(drainNow(name, { endsWithBoot }))}>
-            Move it now
+            Move now
           </RightButton>
         </div>
       )}
@@ -194,16 +204,18 @@ function entriesFor({ name, state, isSelf }: LiveHost): readonly MenuEntry[] {
 function Instances({ host: { silentSince, instances } }: { readonly host: LiveHost }) {
   const rows = store.instances.all();
   return (
-    <section class="card" aria-labelledby="runs-here">
-      <h2 id="runs-here">{silentSince === null ? 'Runs there' : 'Ran there'}</h2>
+    <section class="card" aria-labelledby="instances">
+      <h2 id="instances">{silentSince === null ? 'Instances' : 'Last known instances'}</h2>
       {rows.length === 0 && (
-        <p class="muted">{instances > 0 ? 'Waiting for news of its instances…' : 'Nothing.'}</p>
+        <p class="muted">{instances > 0 ? 'Loading instances…' : 'No instances.'}</p>
       )}
-      <ul class="rows">
-        {rows.map((row) => (
-          <InstanceLine key={`${row.instance}/${row.host}`} row={row} />
-        ))}
-      </ul>
+      {rows.length > 0 && (
+        <DataTable label="Instances" columns={instanceColumns}>
+          {rows.map((row) => (
+            <InstanceLine key={`${row.instance}/${row.host}`} row={row} />
+          ))}
+        </DataTable>
+      )}
     </section>
   );
 }
@@ -224,18 +236,21 @@ const up: ReadonlySet<string> = new Set(['running', 'done', 'unhealthy', 'outdat
 
 function InstanceLine({ row }: { readonly row: InstanceRow }) {
   const { service, instance, condition, cause, image, since, epoch } = row;
-  const elsewhere = placeNow(row);
+  const reason = placeNow(row) ?? (cause === null ? null : causeBeside(cause, row));
   return (
-    <li>
-      <a class="row" href={at(['services', service])}>
-        <Sign tone={toneOfWork(condition)} />
-        <span class="main-part">
-          <b>{instance}</b> {elsewhere ?? (cause === null ? condition : causeBeside(cause, row))}
-          {epoch !== null && <span class="muted"> · exclusive, epoch {epoch}</span>}
-        </span>
-        <span class="muted mono">{image}</span>
-        <span class="muted">{since !== null && <Age of={since} />}</span>
-      </a>
-    </li>
+    <Row
+      cells={[
+        <a class="name" href={at(['services', service])}>
+          {instance}
+        </a>,
+        <Badge tone={toneOfWork(condition)} label={statusLabel(condition)} />,
+        <>
+          {reason !== null && <Reason text={reason} />}
+          {epoch !== null && <small>Exclusive (epoch {epoch})</small>}
+        </>,
+        <code>{image}</code>,
+        since !== null && <Age of={since} />,
+      ]}
+    />
   );
 }

@@ -37,7 +37,7 @@ export function HostRoles({ host, onClose }: HostRolesProps) {
                 type="button"
                 onClick={() => change(has ? takeRole(host.name, role) : giveRole(host.name, role))}
               >
-                {has ? 'Remove' : 'Give'}
+                {has ? 'Remove' : 'Add'}
               </button>
             </li>
           );

@@ -5,8 +5,11 @@ import type { InviteRow } from '../../operations/cluster/invite-answers.ts';
 import { ApiError, call } from '../data/api.ts';
 import { nowMs } from '../data/clock.ts';
 import { duration } from '../data/duration.ts';
+import { DataTable, Row } from '../parts/data-table.tsx';
 import { Problem } from '../parts/problem.tsx';
 import { RightButton } from '../parts/right-button.tsx';
+
+const columns = ['ID', 'Roles', 'Uses', 'Expires in', 'Created by', 'Actions'];
 
 /** `newest` is the ID of the most recently created invitation. The list reloads when it changes. */
 export function Invitations({ newest }: { readonly newest: string | null }) {
@@ -29,31 +32,28 @@ export function Invitations({ newest }: { readonly newest: string | null }) {
   if (open.length === 0 && problem.value === null) return null;
   return (
     <section class="card form" aria-labelledby="invitations">
-      <h2 id="invitations">Open invitations</h2>
+      <h2 id="invitations">Active invitations</h2>
       <Problem text={problem.value} />
-      <ul class="choices">
+      <DataTable label="Invitations" columns={columns}>
         {open.map((row) => (
-          <li key={row.id}>
-            <span>
-              <b>{row.id.slice(0, 8)}</b> {wordsOf(row)}, works for{' '}
-              {duration(Date.parse(row.expiresAt) - nowMs.value)} more
-            </span>
-            <RightButton
-              aria-label={`Withdraw ${row.id.slice(0, 8)}`}
-              onClick={() => void act(() => call('invite/revoke', { id: row.id }))}
-            >
-              Withdraw
-            </RightButton>
-          </li>
+          <Row
+            key={row.id}
+            cells={[
+              <code>{row.id.slice(0, 8)}</code>,
+              row.roles.join(', ') || 'None',
+              `${row.used} of ${row.uses}`,
+              duration(Date.parse(row.expiresAt) - nowMs.value),
+              row.madeBy,
+              <RightButton
+                aria-label={`Revoke ${row.id.slice(0, 8)}`}
+                onClick={() => void act(() => call('invite/revoke', { id: row.id }))}
+              >
+                Revoke
+              </RightButton>,
+            ]}
+          />
         ))}
-      </ul>
+      </DataTable>
     </section>
   );
-}
-
-function wordsOf({ roles, uses, used, madeBy }: InviteRow): string {
-  const role = roles.length === 0 ? 'without a role' : `with role ${roles.join(', ')}`;
-  const hosts = uses === 1 ? 'one host' : `${uses} hosts`;
-  const came = used === 0 ? '' : `, ${used} came`;
-  return `for ${hosts} ${role}${came}${madeBy === null ? '' : `, by ${madeBy}`}`;
 }

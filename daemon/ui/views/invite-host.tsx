@@ -132,7 +132,7 @@ function Made({ invitation, onAgain }: MadeProps) {
   return (
     <section class="card form">
       {leftMs > 0 ? (
-        <p>Run this command as root on the new host. It expires in {duration(leftMs)} more.</p>
+        <p>Run this command as root on the new host. It expires in {duration(leftMs)}.</p>
       ) : (
         <p class="warning">
           <Sign tone="warn" word="Warning" />{' '}

@@ -7,9 +7,9 @@ import { hasEnded } from '../data/session.ts';
 import { cluster, store } from '../data/store.ts';
 import { Connection } from '../frame/connection.tsx';
 import { Login } from '../frame/login.tsx';
-import { HostState } from '../parts/host-state.tsx';
+import { Age } from '../parts/age.tsx';
 import { Sign } from '../parts/sign.tsx';
-import { toneOfHost, toneOfWork } from '../parts/tone.ts';
+import { statusLabel, toneOfHost, toneOfWork } from '../parts/tone.ts';
 import type { Tone } from '../parts/tone.ts';
 
 /** The maximum number of findings to show, so that the hosts and services still fit on the screen. */
@@ -60,7 +60,18 @@ function Everything() {
     id: host.id,
     tone: toneOfHost(host.state),
     name: host.name,
-    state: <HostState host={host} />,
+    state: (
+      <span>
+        {statusLabel(host.state)}
+        {host.silentSince !== null && (
+          <>
+            {' '}
+            for <Age of={host.silentSince} />
+          </>
+        )}
+        {host.engineFault === 'hung' && ', engine not responding'}
+      </span>
+    ),
   }));
   const services = store.services.all().map((service) => ({
     id: service.name,
@@ -78,8 +89,9 @@ function Everything() {
 }
 
 function shortState({ condition, running, desired }: LiveService): string {
-  if (condition === 'standby') return 'Standby';
-  return condition === 'stopped' || condition === 'done' ? condition : `${running} of ${desired}`;
+  return ['standby', 'stopped', 'done'].includes(condition)
+    ? statusLabel(condition)
+    : `${running} of ${desired}`;
 }
 
 interface Thing {

@@ -5,8 +5,10 @@ import { latelyOf } from '../activity/lately.ts';
 import { useAnswer } from '../data/answer.ts';
 import { cluster, store } from '../data/store.ts';
 import { Clock } from '../parts/age.tsx';
-import { Edit } from '../parts/edits.tsx';
+import { DataTable, Row } from '../parts/data-table.tsx';
+import { editColumns, EditRow } from '../parts/edits.tsx';
 import { Problem } from '../parts/problem.tsx';
+import { Reason } from '../parts/reason.tsx';
 import { at } from '../route.ts';
 
 const shownMax = 7;
@@ -17,25 +19,28 @@ export function Lately() {
   const { answer, problem } = useAnswer<readonly HistoryRow[]>('history/ls', asked, newest);
   const told = latelyOf(store.events.all(), answer.value ?? [], shownMax);
   return (
-    <section class="card" aria-labelledby="lately">
-      <h2 id="lately">Lately</h2>
+    <section class="card" aria-labelledby="recent-activity">
+      <div class="over-list">
+        <h2 id="recent-activity">Recent activity</h2>
+        <a href={at(['activity'])}>View all</a>
+      </div>
       <Problem text={problem.value} />
-      {told.length === 0 && <p class="muted">Nothing has happened yet.</p>}
-      <ul class="edits">
-        {told.map(({ row, hosts }) =>
-          row.edit === null ? (
-            <li key={keyOf(row)}>
-              <Clock of={row.at} />
-              <div>
-                {row.text} <span class="muted">{hosts.join(', ')}</span>
-              </div>
-            </li>
-          ) : (
-            <Edit key={keyOf(row)} row={row.edit} />
-          ),
-        )}
-      </ul>
-      <a href={at(['activity'])}>All that happened</a>
+      {told.length === 0 ? (
+        <p class="muted">No activity yet.</p>
+      ) : (
+        <DataTable label="Recent activity" columns={editColumns} class="edits">
+          {told.map(({ row, hosts }) =>
+            row.edit === null ? (
+              <Row
+                key={keyOf(row)}
+                cells={[<Clock of={row.at} />, hosts.join(', '), <Reason text={row.text} />]}
+              />
+            ) : (
+              <EditRow key={keyOf(row)} row={row.edit} />
+            ),
+          )}
+        </DataTable>
+      )}
     </section>
   );
 }

@@ -15,17 +15,24 @@ import { whyNot } from '../data/rights.ts';
 import { cluster, store } from '../data/store.ts';
 import { consider } from '../deeds/deed.ts';
 import { Clock } from '../parts/age.tsx';
+import { Badge } from '../parts/badge.tsx';
+import { DataTable, Row } from '../parts/data-table.tsx';
 import { Menu } from '../parts/menu.tsx';
 import type { MenuEntry } from '../parts/menu.tsx';
 import { Problem } from '../parts/problem.tsx';
-import { Sign } from '../parts/sign.tsx';
+import { QuorumStatus } from '../parts/quorum-status.tsx';
+import { Reason } from '../parts/reason.tsx';
+import { ServiceLinks } from '../parts/service-links.tsx';
 import type { Tone } from '../parts/tone.ts';
+import { statusLabel } from '../parts/tone.ts';
 import { at, route, setQuery } from '../route.ts';
 
 type Lease = LiveRows['leases'];
 
+const columns = ['Lease', 'Status', 'Holder', 'Failover order', 'Details', 'Actions'];
+const candidateColumns = ['Candidate', 'Status', 'Details'];
 const turnsShown = 12;
-/** As `trouble` of a lease says it. */
+/** The problem that the daemon reports for a lease without a holder. The status badge shows it instead. */
 const nobody = 'nobody holds it';
 
 export function Leases() {
@@ -40,13 +47,15 @@ export function Leases() {
       <h1>Leases</h1>
       <Voters />
       {rows.length === 0 && <None />}
-      {rows.toSorted(byTrouble).map((row) => (
-        <LeaseCard
-          key={row.name}
-          name={row.name}
-          isOpen={opened === row.name || rows.length <= 3}
-        />
-      ))}
+      {rows.length > 0 && (
+        <section class="card">
+          <DataTable label="Leases" columns={columns} class="leases">
+            {rows.toSorted(byTrouble).map(({ name }) => (
+              <LeaseRow key={name} name={name} isOpen={opened === name} />
+            ))}
+          </DataTable>
+        </section>
+      )}
     </>
   );
 }
@@ -81,27 +90,20 @@ function Voters() {
   const quorum = cluster()?.quorum;
   if (quorum === undefined || quorum.mode === 'none') return null;
   const voters = store.leases.all()[0]?.voters ?? [];
-  const more = quorum.survives === 1 ? '1 more voter' : `${quorum.survives} more voters`;
   return (
-    <section class="card" aria-label="Voters">
-      <p class="state">
-        <Sign tone={quorum.has ? 'ok' : 'bad'} />
-        <span>
-          {quorum.mode !== 'single' && (quorum.has ? 'Majority here · ' : 'No majority here · ')}
-          {quorum.survives > 0 ? `can lose ${more}` : quorum.ifOneMoreGoes}
-        </span>
-      </p>
+    <section class="card quorum" aria-label="Quorum">
+      <QuorumStatus quorum={quorum} />
       {voters.length > 1 && <p class="muted">Voters: {voters.toSorted().join(', ')}</p>}
     </section>
   );
 }
 
-interface LeaseCardProps {
+interface LeaseRowProps {
   readonly name: string;
   readonly isOpen: boolean;
 }
 
-function LeaseCard({ name, isOpen }: LeaseCardProps) {
+function LeaseRow({ name, isOpen }: LeaseRowProps) {
   const row = store.leases.row(name);
   if (row === undefined) return null;
   const { title, holder, epoch, state, candidates, trouble, services } = row;
@@ -109,55 +111,43 @@ function LeaseCard({ name, isOpen }: LeaseCardProps) {
     store.hosts.all().flatMap((host) => (host.state === 'ready' ? host.name : [])),
   );
   const others = candidates.filter((host) => host !== holder && ready.has(host));
-  const id = `lease-${name}`;
+  const problems = trouble.filter((line) => line !== nobody);
   return (
-    <section class="card lease" aria-labelledby={id}>
-      <div class="over-list">
-        <h2 id={id} class="state">
-          <Sign tone={toneOf(row)} />
-          {title}
-        </h2>
-        <span>
-          {holder === null ? nobody : `held by ${holder}, epoch ${epoch}`}
-          {holder !== null && state !== 'active' && ` (${state})`}
-          {holder !== null && (
-            <span class="muted">
-              {others.length === 0
-                ? ' · no other host can take it'
-                : ` · next: ${others.join(', then ')}`}
-            </span>
+    <Row
+      expanded={isOpen && <Details row={row} />}
+      cells={[
+        <>
+          <b>{title}</b>
+          {services.length > 0 && (
+            <small>
+              Used by <ServiceLinks names={services} />
+            </small>
           )}
-        </span>
+          {isPlanner(row) && <small>Reschedules services when hosts join or fail</small>}
+        </>,
+        <Badge tone={toneOf(row)} label={holder === null ? 'No holder' : statusLabel(state)} />,
+        holder !== null && (
+          <>
+            <a href={at(['hosts', holder])}>{holder}</a>
+            <small>Epoch {epoch}</small>
+          </>
+        ),
+        others.join(', ') || 'None',
+        problems.length > 0 && <Reason text={problems.join('; ')} />,
         <div class="buttons">
+          <button
+            type="button"
+            aria-expanded={isOpen}
+            aria-label={`History of ${title}`}
+            onClick={() => setQuery({ lease: isOpen ? null : name })}
+          >
+            History
+          </button>
           <HandOver row={row} others={others} />
-          <Menu label={`More about ${title}`} entries={entriesFor(row)} />
-        </div>
-      </div>
-      {trouble.filter(isNews).map((line) => (
-        <p key={line} class="warning">
-          <Sign tone="warn" /> <span>{line}</span>
-        </p>
-      ))}
-      {services.length > 0 && (
-        <p class="muted">
-          {services.map((service, i) => (
-            <span key={service}>
-              {i > 0 && ', '}
-              <a href={at(['services', service])}>{service}</a>
-            </span>
-          ))}{' '}
-          {services.length === 1 ? 'runs' : 'run'} where it is held.
-        </p>
-      )}
-      {isPlanner(row) && <p class="muted">Its holder plans when hosts come and go.</p>}
-      {isOpen ? (
-        <Details row={row} />
-      ) : (
-        <button type="button" onClick={() => setQuery({ lease: name })}>
-          Before and next
-        </button>
-      )}
-    </section>
+          <Menu label={`More actions for ${title}`} entries={entriesFor(row)} />
+        </div>,
+      ]}
+    />
   );
 }
 
@@ -165,7 +155,7 @@ function entriesFor({ title, holder }: Lease): readonly MenuEntry[] {
   return [
     {
       word: 'Release',
-      not: whyNot('operator') ?? (holder === null ? nobody : undefined),
+      not: whyNot('operator') ?? (holder === null ? 'The lease has no holder' : undefined),
       act: () =>
         consider({
           title: `Release the lease of ${title}`,
@@ -176,11 +166,6 @@ function entriesFor({ title, holder }: Lease): readonly MenuEntry[] {
         }),
     },
   ];
-}
-
-/** The line above says already that nobody holds it. */
-function isNews(trouble: string): boolean {
-  return trouble !== nobody;
 }
 
 /** Returns the tone of a lease. It is normal for the lease of a stopped service to have no holder. */
@@ -198,7 +183,11 @@ interface HandOverProps {
 function HandOver({ row: { title, holder }, others }: HandOverProps) {
   const not =
     whyNot('operator') ??
-    (holder === null ? nobody : others.length === 0 ? 'No other host can take over' : undefined);
+    (holder === null
+      ? 'The lease has no holder'
+      : others.length === 0
+        ? 'No other host can take over'
+        : undefined);
   if (not !== undefined)
     return (
       <button type="button" disabled title={not}>
@@ -236,40 +225,39 @@ function Details({ row }: { readonly row: Lease }) {
     <>
       <Problem text={problem.value} />
       <Turns history={history} />
-      <ul class="candidates">
+      <DataTable label={`Candidates for ${row.title}`} columns={candidateColumns}>
         {candidates.map((candidate) => (
           <Candidate
             key={candidate.host}
             candidate={candidate}
-            turn={next.indexOf(candidate) + 1}
+            position={next.indexOf(candidate) + 1}
           />
         ))}
-      </ul>
+      </DataTable>
     </>
   );
 }
 
-function Candidate({
-  candidate: { host, isHolder, mayTake, reasons },
-  turn,
-}: {
+interface CandidateProps {
   readonly candidate: CandidateRow;
-  /** After the holder; 1 comes next. */
-  readonly turn: number;
-}) {
+  /** The host's position in the failover order, where 1 is next. */
+  readonly position: number;
+}
+
+function Candidate({ candidate: { host, isHolder, mayTake, reasons }, position }: CandidateProps) {
   const tone = isHolder ? 'ok' : mayTake ? 'idle' : 'warn';
-  const why = reasons.map(({ text }) => text).join('; ');
-  const words = isHolder
-    ? 'holds it'
-    : mayTake
-      ? turn === 1
-        ? 'comes next'
-        : `would be number ${turn} after it`
-      : `would not take it: ${why}`;
+  const label = isHolder ? 'Holder' : mayTake ? 'Standby' : 'Ineligible';
+  const details = mayTake
+    ? `Number ${position} in the failover order`
+    : reasons.map(({ text }) => text).join('; ');
   return (
-    <li>
-      <Sign tone={tone} /> <b>{host}</b> {words}
-    </li>
+    <Row
+      cells={[
+        <b>{host}</b>,
+        <Badge tone={tone} label={label} />,
+        !isHolder && <Reason text={details} />,
+      ]}
+    />
   );
 }
 

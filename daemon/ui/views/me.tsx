@@ -8,6 +8,7 @@ import { duration } from '../data/duration.ts';
 import { whyNot } from '../data/rights.ts';
 import { forget, session } from '../data/session.ts';
 import { areKeysOn } from '../keys.ts';
+import { DataTable, Row } from '../parts/data-table.tsx';
 import { useLedTo } from '../parts/led-to.ts';
 import { Problem } from '../parts/problem.tsx';
 import { theme } from '../theme.ts';
@@ -16,9 +17,10 @@ import { Displays } from './displays.tsx';
 
 const themes: Readonly<Record<Theme, string>> = {
   system: 'System default',
-  light: 'light',
-  dark: 'dark',
+  light: 'Light',
+  dark: 'Dark',
 };
+const loginColumns = ['Operator', 'Host', 'Expires in', 'Details', 'Actions'];
 
 export function Me() {
   const own = session.value;
@@ -103,7 +105,7 @@ function Logins() {
       <p class="muted">Revoking a session also closes its shells and log streams.</p>
       <Problem text={problem.value} />
       {answer.value === null && problem.value === null && <p class="muted">Loading…</p>}
-      <ul class="choices">
+      <DataTable label="Sessions" columns={loginColumns}>
         {logins
           .toSorted((a, b) => Number(isThisPage(b)) - Number(isThisPage(a)))
           .map((login) => (
@@ -113,7 +115,7 @@ function Logins() {
               onEnd={(id) => void act(() => call('operator/logout', { login: id }))}
             />
           ))}
-      </ul>
+      </DataTable>
       {unheard.map(({ host, reason }) => (
         <p key={host} class="muted">
           {host} {reason}, so its sessions may not be listed.
@@ -135,18 +137,19 @@ interface LoginProps {
 function Login({ login: { id, operator, host, until, isHeard }, onEnd }: LoginProps) {
   const isThis = isThisPage({ id });
   const isOwn = operator === session.value?.operator;
-  const not = isThis ? 'log out above' : isOwn ? undefined : whyNot('admin');
+  const not = isThis ? 'Use Log out to end this session' : isOwn ? undefined : whyNot('admin');
   const left = duration(Date.parse(until) - nowMs.value);
   return (
-    <li>
-      <span>
-        <b>{operator}</b> on {host}, {left} left
-        {isThis && ' · this page'}
-        {!isHeard && <span class="muted"> · as it was last heard</span>}
-      </span>
-      <button type="button" disabled={not !== undefined} title={not} onClick={() => onEnd(id)}>
-        End it
-      </button>
-    </li>
+    <Row
+      cells={[
+        <b>{operator}</b>,
+        host,
+        left,
+        isThis ? 'This session' : !isHeard && 'Last known state; the host is unreachable',
+        <button type="button" disabled={not !== undefined} title={not} onClick={() => onEnd(id)}>
+          Revoke
+        </button>,
+      ]}
+    />
   );
 }

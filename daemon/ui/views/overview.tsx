@@ -5,47 +5,53 @@
 import { useSignal } from '@preact/signals';
 import type { Finding } from '../../live/topics.ts';
 import { cluster, store } from '../data/store.ts';
+import { DataTable } from '../parts/data-table.tsx';
 import { Marks } from '../parts/marks.tsx';
-import { sentence } from '../parts/sentence.ts';
-import { toneOfHost, toneOfWork } from '../parts/tone.ts';
+import { QuorumStatus } from '../parts/quorum-status.tsx';
+import { statusLabel, toneOfHost, toneOfWork } from '../parts/tone.ts';
 import { at } from '../route.ts';
 import { counts, totalsOf } from '../services/state-words.ts';
-import { FindingRow } from './finding-row.tsx';
+import { findingColumns, FindingRow } from './finding-row.tsx';
 import { FirstSteps } from './first-steps.tsx';
+import { byHealth, HostTable } from './host-table.tsx';
 import { Lately } from './lately.tsx';
 
 const findingsShown = 7;
+const hostsShown = 8;
 
 export function Overview() {
   return (
     <>
       <h1 class="unseen">Overview</h1>
-      <NeedsYou />
-      <FirstSteps />
       <Totals />
+      <NeedsAttention />
+      <FirstSteps />
+      <HostResources />
       <Lately />
     </>
   );
 }
 
-function NeedsYou() {
+function NeedsAttention() {
   const isAll = useSignal(false);
   const all = store.findings.all().toSorted(byUrgency);
   const open = all.filter(({ acknowledged }) => acknowledged === null);
   const seen = all.filter(({ acknowledged }) => acknowledged !== null);
   return (
-    <section class="card" aria-labelledby="needs-you">
-      <h2 id="needs-you">
-        {open.length === 0 ? 'Nothing needs you' : `Needs you (${open.length})`}
+    <section class="card" aria-labelledby="needs-attention">
+      <h2 id="needs-attention">
+        {open.length === 0 ? 'Nothing needs attention' : `Needs attention (${open.length})`}
       </h2>
-      <ul class="findings">
-        {open.slice(0, isAll.value ? undefined : findingsShown).map((finding) => (
-          <FindingRow key={finding.id} finding={finding} />
-        ))}
-        {seen.slice(0, findingsShown).map((finding) => (
-          <FindingRow key={finding.id} finding={finding} />
-        ))}
-      </ul>
+      {all.length > 0 && (
+        <DataTable label="Findings" columns={findingColumns} class="findings">
+          {open.slice(0, isAll.value ? undefined : findingsShown).map((finding) => (
+            <FindingRow key={finding.id} finding={finding} />
+          ))}
+          {seen.slice(0, findingsShown).map((finding) => (
+            <FindingRow key={finding.id} finding={finding} />
+          ))}
+        </DataTable>
+      )}
       {open.length > findingsShown && (
         <button type="button" aria-expanded={isAll} onClick={() => (isAll.value = !isAll.value)}>
           {isAll.value ? 'Show fewer' : `Show ${open.length - findingsShown} more`}
@@ -65,43 +71,54 @@ function Totals() {
   const services = store.services.all();
   const hosts = store.hosts.all();
   const { quorum } = cluster() ?? {};
-  const away = hosts.filter(({ state }) => toneOfHost(state) === 'warn').length;
-  const serviceWords = services.length === 0 ? 'none yet' : totalsOf(services);
-  const hostWords = counts([hosts.length - away, 'here'], [away, 'away']);
+  const offline = hosts.filter(({ state }) => toneOfHost(state) === 'warn').length;
+  const serviceTotals = services.length === 0 ? 'No services yet' : totalsOf(services);
+  const hostTotals = counts([hosts.length - offline, 'online'], [offline, 'offline']);
   return (
-    <section class="card totals" aria-label="How it is">
-      <a href={at(['services'])}>
+    <section class="totals" aria-label="Summary">
+      <a class="card" href={at(['services'])}>
         <h2>Services</h2>
         <Marks
-          label={serviceWords}
+          label={serviceTotals}
           marks={services.map(({ name, condition, cause }) => ({
             id: name,
             tone: toneOfWork(condition),
             text: `${name}: ${cause ?? condition}`,
           }))}
         />
-        <span>{serviceWords}</span>
+        <span>{serviceTotals}</span>
       </a>
-      <a href={at(['hosts'])}>
+      <a class="card" href={at(['hosts'])}>
         <h2>Hosts</h2>
         <Marks
-          label={hostWords}
+          label={hostTotals}
           marks={hosts.map(({ id, name, state }) => ({
             id,
             tone: toneOfHost(state),
-            text: `${name}: ${state}`,
+            text: `${name}: ${statusLabel(state)}`,
           }))}
         />
-        <span>{hostWords}</span>
+        <span>{hostTotals}</span>
       </a>
       {quorum !== undefined && quorum.mode !== 'none' && (
-        <p class="muted">
-          {sentence(
-            quorum.ifOneMoreGoes,
-            hosts.map(({ name }) => name),
-          )}
-        </p>
+        <div class="card">
+          <h2>Failover</h2>
+          <QuorumStatus quorum={quorum} />
+        </div>
       )}
+    </section>
+  );
+}
+
+function HostResources() {
+  const hosts = store.hosts.all().toSorted(byHealth);
+  return (
+    <section class="card" aria-labelledby="host-resources">
+      <div class="over-list">
+        <h2 id="host-resources">Host resources</h2>
+        {hosts.length > hostsShown && <a href={at(['hosts'])}>View all {hosts.length} hosts</a>}
+      </div>
+      <HostTable hosts={hosts.slice(0, hostsShown)} />
     </section>
   );
 }

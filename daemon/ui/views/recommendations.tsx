@@ -23,7 +23,7 @@ export function Recommendations() {
   const progress = useSignal<string | null>(null);
   const problem = useSignal<string | null>(null);
   const look = async (): Promise<void> => {
-    progress.value = 'Looking…';
+    progress.value = 'Analyzing…';
     try {
       const onProgress = (text: string): void => void (progress.value = text);
       found.value = (await call('plan/advise', {}, { onProgress })).recommendations;

@@ -3,13 +3,13 @@ import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import { open } from '../data/live.ts';
 import { store } from '../data/store.ts';
+import { Badge } from '../parts/badge.tsx';
 import { Edits } from '../parts/edits.tsx';
 import { useLedTo } from '../parts/led-to.ts';
 import { serviceLines } from '../parts/load-lines.ts';
 import { Load } from '../parts/load.tsx';
 import { sentence } from '../parts/sentence.ts';
-import { Sign } from '../parts/sign.tsx';
-import { toneOfWork } from '../parts/tone.ts';
+import { statusLabel, toneOfWork } from '../parts/tone.ts';
 import { Words } from '../parts/words.tsx';
 import { at } from '../route.ts';
 import { useDetails } from '../services/details.ts';
@@ -40,7 +40,7 @@ export function Service({ name }: { readonly name: string }) {
           <a href={at(['services'])}>Services</a> / {name}
         </h1>
         <span class="state">
-          <Sign tone={toneOfWork(condition)} /> {countsOf(row)}
+          <Badge tone={toneOfWork(condition)} label={statusLabel(condition)} /> {countsOf(row)}
         </span>
         <ServiceButtons row={row} details={details} />
       </div>
@@ -49,7 +49,13 @@ export function Service({ name }: { readonly name: string }) {
       <section class="card about" aria-label="Service details">
         {cause !== null && (
           <p>
-            <Words text={`${cause}.`} />
+            <Words
+              text={sentence(cause, [
+                name,
+                image,
+                ...row.marks.flatMap(({ slot, host }) => [slot, host ?? slot]),
+              ])}
+            />
             {todo !== null && (
               <>
                 {' '}
@@ -70,7 +76,7 @@ export function Service({ name }: { readonly name: string }) {
           )}
           {details !== null && details.ports.length > 0 && (
             <span>
-              {details.ports.length === 1 ? 'port' : 'ports'}{' '}
+              {details.ports.length === 1 ? 'Port' : 'Ports'}{' '}
               {details.ports.map(portWords).join(', ')}
             </span>
           )}
@@ -114,7 +120,7 @@ function Inside({ name, ports }: InsideProps) {
 
 function LogPlace({ service }: { readonly service: string }) {
   return (
-    <section id="log" class="card" ref={useLedTo('log')} tabIndex={-1} aria-label="Log">
+    <section id="log" class="card" ref={useLedTo('log')} tabIndex={-1} aria-label="Logs">
       <ServiceLog service={service} />
     </section>
   );

@@ -121,13 +121,13 @@ function links(): HTMLElement[] {
 
 function step(by: 1 | -1): void {
   const all = links();
-  const here = all.findIndex((link) => link.closest('li')?.contains(document.activeElement));
+  const here = all.findIndex((link) => link.closest('tr')?.contains(document.activeElement));
   const next = here < 0 ? 0 : Math.min(all.length - 1, Math.max(0, here + by));
   all[next]?.focus();
 }
 
 function openLog(): void {
-  const row = document.activeElement?.closest('.service-row') ?? links()[0]?.closest('li');
+  const row = document.activeElement?.closest('.service-row') ?? links()[0]?.closest('tr');
   const log = row?.querySelector<HTMLAnchorElement>('.log');
   if (log != null) go(log.href);
 }

@@ -5,16 +5,20 @@ import type { SiteRow } from '../../operations/sites/site-answers.ts';
 import { useAnswer } from '../data/answer.ts';
 import { nowMs } from '../data/clock.ts';
 import { notice } from '../deeds/deed.ts';
+import { Badge } from '../parts/badge.tsx';
+import { DataTable, Row } from '../parts/data-table.tsx';
 import { Filter } from '../parts/filter.tsx';
 import { matches } from '../parts/matches.ts';
 import { Problem } from '../parts/problem.tsx';
-import { Sign } from '../parts/sign.tsx';
+import { Reason } from '../parts/reason.tsx';
+import { statusLabel } from '../parts/tone.ts';
 import { at, route } from '../route.ts';
 import { AddSite } from '../sites/add-site.tsx';
 import { SitePage } from '../sites/site-page.tsx';
 import { lookEveryMs, toneOf } from '../sites/site-tones.ts';
 
 const shownMax = 200;
+const columns = ['Site', 'Status', 'Details', 'Service', 'Load balancers', 'Certificate'];
 
 export default function Sites() {
   const { path, query } = route.value;
@@ -53,9 +57,15 @@ function List() {
           </p>
         </section>
       )}
-      {found.slice(0, shownMax).map((row) => (
-        <Card key={row.name} row={row} isKnown={problem.value === null} />
-      ))}
+      {found.length > 0 && (
+        <section class="card">
+          <DataTable label="Sites" columns={columns}>
+            {found.slice(0, shownMax).map((row) => (
+              <Site key={row.name} row={row} isKnown={problem.value === null} />
+            ))}
+          </DataTable>
+        </section>
+      )}
       {found.length > shownMax && (
         <p class="muted">{found.length - shownMax} more not shown. Use the filter to find them.</p>
       )}
@@ -66,24 +76,30 @@ function List() {
   );
 }
 
-function Card({ row, isKnown }: { readonly row: SiteRow; readonly isKnown: boolean }) {
-  const { name, service, state, reason, balancers, certificate } = row;
+function Site({ row, isKnown }: { readonly row: SiteRow; readonly isKnown: boolean }) {
+  const { name, service, state, reason, todo, balancers, certificate } = row;
+  const badge = (of: string) => (
+    <Badge tone={isKnown ? toneOf(of) : 'unknown'} label={statusLabel(of)} />
+  );
   return (
-    <section class="card about" aria-label={name}>
-      <h2>
-        <a href={at(['sites'], { site: name })}>{name}</a>
-      </h2>
-      <p>
-        <Sign tone={isKnown ? toneOf(state) : 'unknown'} /> {state}
-        {reason !== null && `: ${reason}`} · <a href={at(['services', service])}>{service}</a>{' '}
-        through {balancers.length === 0 ? 'no host' : balancers.join(', ')}
-      </p>
-      {certificate !== null && (
-        <p>
-          <Sign tone={isKnown ? toneOf(certificate.state) : 'unknown'} /> certificate:{' '}
-          {certificateWords(certificate, nowMs.value)}
-        </p>
-      )}
-    </section>
+    <Row
+      cells={[
+        <a class="name" href={at(['sites'], { site: name })}>
+          {name}
+        </a>,
+        badge(state),
+        reason !== null && <Reason text={reason} todo={todo} />,
+        <a href={at(['services', service])}>{service}</a>,
+        balancers.join(', ') || 'None',
+        certificate === null ? (
+          'None'
+        ) : (
+          <>
+            {badge(certificate.state)}
+            <small>{certificateWords(certificate, nowMs.value)}</small>
+          </>
+        ),
+      ]}
+    />
   );
 }

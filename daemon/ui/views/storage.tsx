@@ -12,19 +12,24 @@ import { size } from '../data/size.ts';
 import { store } from '../data/store.ts';
 import { consider, notice } from '../deeds/deed.ts';
 import { Age } from '../parts/age.tsx';
+import { Badge } from '../parts/badge.tsx';
+import { DataTable, Row } from '../parts/data-table.tsx';
 import { Filter } from '../parts/filter.tsx';
 import { matches } from '../parts/matches.ts';
 import { Menu } from '../parts/menu.tsx';
 import { Problem } from '../parts/problem.tsx';
+import { Reason } from '../parts/reason.tsx';
 import { RightButton } from '../parts/right-button.tsx';
+import { ServiceLinks } from '../parts/service-links.tsx';
 import { Sign } from '../parts/sign.tsx';
 import { Words } from '../parts/words.tsx';
 import { at, route } from '../route.ts';
-import { copyWords, whyNotBegin } from '../storage/copy-words.ts';
+import { replicaStatus, whyNotBegin } from '../storage/copy-words.ts';
 import { Snapshots } from '../storage/snapshots.tsx';
 
 /** The polling interval. The live stream does not include the replication status. */
 const lookEveryMs = 10_000;
+const columns = ['Host', 'Status', 'Details', 'Size', 'Actions'];
 
 export default function Storage() {
   // Also refresh after an action completes, which changes the notification.
@@ -102,11 +107,11 @@ function Card({ row, refresh }: { readonly row: StorageRow; readonly refresh: st
           </span>
         </p>
       )}
-      <ul class="choices">
+      <DataTable label={`Hosts of ${name}`} columns={columns} class="replicas">
         {hosts.map((copy) => (
           <Copy key={copy.host} row={row} copy={copy} />
         ))}
-      </ul>
+      </DataTable>
       {method === 'snapshots' && <Snapshots name={name} refresh={refresh} />}
     </section>
   );
@@ -116,13 +121,7 @@ function UsedBy({ services }: Pick<StorageRow, 'services'>) {
   if (services.length === 0) return <p class="muted">Not used by any service.</p>;
   return (
     <p>
-      Used by{' '}
-      {services.map((service, i) => (
-        <span key={service}>
-          {i > 0 && ', '}
-          <a href={at(['services', service])}>{service}</a>
-        </span>
-      ))}
+      Used by <ServiceLinks names={services} />
     </p>
   );
 }
@@ -179,30 +178,36 @@ function Convert({ name, method }: { readonly name: string; readonly method: str
 }
 
 function Copy({ row, copy }: { readonly row: StorageRow; readonly copy: StorageCopyRow }) {
-  const { host, asides } = copy;
-  const { tone, text } = copyWords(row, copy);
+  const { host, asides, bytes } = copy;
+  const { tone, label, details } = replicaStatus(row, copy);
+  const link = (
+    <a class="name" href={at(['hosts', host])}>
+      {host}
+    </a>
+  );
   return (
     <>
       {row.id !== '' && (
-        <li>
-          <div class="state">
-            <Sign tone={tone} />
-            <p>
-              <a href={at(['hosts', host])}>{host}</a> {text}
-            </p>
-          </div>
-        </li>
+        <Row
+          cells={[
+            link,
+            <Badge tone={tone} label={label} />,
+            <Reason text={details} />,
+            bytes > 0 && size(bytes),
+          ]}
+        />
       )}
       {copy.isLeft === true && (
-        <li>
-          <span class="state">
-            <Sign tone="idle" />
-            <span>
-              {host} still has its files in <code>{row.path}</code>. They are used again when the
-              file of their project is applied again.
-            </span>
-          </span>
-        </li>
+        <Row
+          cells={[
+            link,
+            <Badge tone="idle" label="Retained" />,
+            <>
+              The files remain in <code>{row.path}</code> and will be reused if the project is
+              applied again.
+            </>,
+          ]}
+        />
       )}
       {asides.map((aside) => (
         <Aside key={aside.name} of={row.name} host={host} aside={aside} />
@@ -236,16 +241,24 @@ function Aside({ of, host, aside: { name, at: since, bytes } }: AsideProps) {
       done: `Restored ${of} from ${name} on ${host}`,
     });
   return (
-    <li>
-      <span class="state">
-        <Sign tone="warn" />
-        <span>
-          {host} has set <b>{name}</b> aside <Age of={since} /> ago
-          {bytes !== null && `, ${size(bytes)}`}
-        </span>
-      </span>
-      <RightButton onClick={restore}>Restore…</RightButton>
-      <RightButton onClick={ask}>Delete…</RightButton>
-    </li>
+    <Row
+      cells={[
+        <a class="name" href={at(['hosts', host])}>
+          {host}
+        </a>,
+        <Badge tone="warn" label="Quarantined" />,
+        <>
+          <code>{name}</code>
+          <small>
+            Quarantined <Age of={since} /> ago
+          </small>
+        </>,
+        bytes !== null && size(bytes),
+        <div class="buttons">
+          <RightButton onClick={restore}>Restore…</RightButton>
+          <RightButton onClick={ask}>Delete…</RightButton>
+        </div>,
+      ]}
+    />
   );
 }

@@ -1,0 +1,65 @@
+/**
+ * The table that every list uses. On narrow screens each row wraps, and its cells show their column headings as labels.
+ * `style/table.css` gives the columns named Status, Details and Actions their own layout.
+ */
+import { createContext } from 'preact';
+import type { ComponentChildren } from 'preact';
+import { useContext } from 'preact/hooks';
+
+const Columns = createContext<readonly string[]>([]);
+
+interface DataTableProps {
+  /** The accessible name of the table. */
+  readonly label: string;
+  /** The column headings. Pass a constant, because a new array re-renders every row. */
+  readonly columns: readonly string[];
+  readonly class?: string;
+  readonly children: ComponentChildren;
+}
+
+export function DataTable({ label, columns, class: name = '', children }: DataTableProps) {
+  return (
+    <table class={`data ${name}`} aria-label={label}>
+      <thead>
+        <tr>
+          {columns.map((column) => (
+            <th key={column} scope="col" data-label={column}>
+              {column}
+            </th>
+          ))}
+        </tr>
+      </thead>
+      <tbody>
+        <Columns.Provider value={columns}>{children}</Columns.Provider>
+      </tbody>
+    </table>
+  );
+}
+
+interface RowProps {
+  /** The content of each column, in order. */
+  readonly cells: readonly ComponentChildren[];
+  readonly class?: string;
+  /** Content to show below the row, across all columns. */
+  readonly expanded?: ComponentChildren;
+}
+
+export function Row({ cells, class: name, expanded }: RowProps) {
+  const columns = useContext(Columns);
+  return (
+    <>
+      <tr class={name}>
+        {columns.map((column, i) => (
+          <td key={column} data-label={column}>
+            {cells[i] === '' ? null : cells[i]}
+          </td>
+        ))}
+      </tr>
+      {Boolean(expanded) && (
+        <tr class="expanded">
+          <td colSpan={columns.length}>{expanded}</td>
+        </tr>
+      )}
+    </>
+  );
+}

@@ -1,0 +1,29 @@
+/** The reason for a status. It is truncated to fit a table row, and expands to the full text and the suggested fix. */
+import { Words } from './words.tsx';
+
+/** A reason up to this length is shown in full if there is no suggested fix. */
+const shortCharsMax = 60;
+
+interface ReasonProps {
+  readonly text: string;
+  readonly todo?: string | null;
+}
+
+export function Reason({ text, todo = null }: ReasonProps) {
+  const hasTodo = todo !== null && todo !== '';
+  if (!hasTodo && text.length <= shortCharsMax) return <Words text={text} />;
+  return (
+    <details class="reason">
+      <summary>
+        <span>
+          <Words text={text} />
+        </span>
+      </summary>
+      {hasTodo && (
+        <p class="muted">
+          <b>Next step:</b> <Words text={todo} />
+        </p>
+      )}
+    </details>
+  );
+}

@@ -1,0 +1,95 @@
+/** The table of hosts with their status and resource usage, which the overview and the host list share. */
+import type { LiveHost } from '../../live/topics.ts';
+import type { LoadSeries } from '../../operations/hosts/load-answers.ts';
+import { hostUsage, useHostUsage } from '../data/host-usage.ts';
+import { size } from '../data/size.ts';
+import { store } from '../data/store.ts';
+import { DataTable, Row } from '../parts/data-table.tsx';
+import { HostBadge } from '../parts/host-state.tsx';
+import { lastOf } from '../parts/load-lines.ts';
+import { formatCores } from '../parts/machine.ts';
+import { Sign } from '../parts/sign.tsx';
+import { toneOfHost } from '../parts/tone.ts';
+import { at } from '../route.ts';
+
+const columns = ['Host', 'Status', 'Roles', 'Instances', 'CPU', 'Memory', 'Disk'];
+/** Usage takes one request per host, so it is fetched only for this many rows. The other rows show only their capacity. */
+const measuredMax = 50;
+/** Usage of at least this percentage is highlighted. */
+const highPercent = 90;
+
+/** Sorts unreachable hosts first, and then by name. */
+export function byHealth(a: LiveHost, b: LiveHost): number {
+  const rank = ({ state }: LiveHost): number => Number(toneOfHost(state) === 'warn');
+  return rank(b) - rank(a) || a.name.localeCompare(b.name, 'en', { numeric: true });
+}
+
+export function HostTable({ hosts }: { readonly hosts: readonly LiveHost[] }) {
+  const measured = hosts
+    .filter(({ silentSince, state }) => silentSince === null && state !== 'left')
+    .slice(0, measuredMax);
+  useHostUsage(measured.map(({ name }) => name));
+  return (
+    <DataTable label="Hosts" columns={columns} class="hosts">
+      {hosts.map((host) => (
+        <HostRow key={host.id} id={host.id} isMeasured={measured.includes(host)} />
+      ))}
+    </DataTable>
+  );
+}
+
+function HostRow({ id, isMeasured }: { readonly id: string; readonly isMeasured: boolean }) {
+  const host = store.hosts.row(id);
+  if (host === undefined) return null;
+  const { name, roles, instances, addresses, isSelf, cores, memoryBytes } = host;
+  const usage = isMeasured ? hostUsage.row(name) : undefined;
+  return (
+    <Row
+      cells={[
+        <>
+          <a class="name" href={at(['hosts', name])}>
+            {name}
+          </a>
+          {isSelf && <span class="muted"> (this host)</span>}
+          <small>{addresses[0]}</small>
+        </>,
+        <HostBadge host={host} />,
+        roles.join(', ') || <span class="muted">None</span>,
+        instances,
+        <Meter used={usage?.cores} total={usage?.total.cores || cores} format={formatCores} />,
+        <Meter
+          used={usage?.memoryBytes}
+          total={usage?.total.memoryBytes || memoryBytes}
+          format={size}
+        />,
+        <Meter used={usage?.diskBytes} total={usage?.total.diskBytes || null} format={size} />,
+      ]}
+    />
+  );
+}
+
+interface MeterProps {
+  readonly used: LoadSeries | undefined;
+  /** The host's capacity, or null if it is unknown. */
+  readonly total: number | null;
+  readonly format: (total: number) => string;
+}
+
+/** Shows usage as a bar and as text, such as '45% of 8 cores'. If the usage is unknown, it shows only the capacity. */
+function Meter({ used, total, format }: MeterProps) {
+  const now = lastOf(used ?? []);
+  if (total === null) return <span class="muted">No data</span>;
+  if (now === null) return <span class="muted">{format(total)}</span>;
+  const percent = Math.min(100, Math.round((100 * now) / total));
+  return (
+    <span class={`meter tone-${percent >= highPercent ? 'warn' : 'busy'}`}>
+      <span>
+        {percent >= highPercent && <Sign tone="warn" word="High" />} {percent}%{' '}
+        <span class="muted">of {format(total)}</span>
+      </span>
+      <i>
+        <i style={{ width: `${percent}%` }} />
+      </i>
+    </span>
+  );
+}
