@@ -1,27 +1,27 @@
 /**
- * The only way tests wait: a condition with a deadline. Never a sleep, because a sleep is either too short on a busy
- * machine or too long everywhere else.
+ * Tests wait only by polling for a condition with a deadline. They never sleep, because a sleep is either too short on
+ * a busy machine or too long everywhere else.
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import { inspect } from 'node:util';
 
 export interface Within {
-  /** Deadline in milliseconds; generous is fine, since success returns at once. */
+  /** The deadline in milliseconds. It can be generous, because the wait returns as soon as the condition is met. */
   readonly withinMs: number;
   /**
-   * Milliseconds between looks; default 20. Unless a test asks for less than 100, a slow check is repeated less often: a command in a
-   * tight loop would take a whole CPU core from the tests that run beside it.
+   * The polling interval in milliseconds (default 20). Unless a test asks for less than 100, slow checks are repeated
+   * less often, because a command in a tight loop would take a whole CPU core from other tests.
    */
   readonly everyMs?: number;
-  /** For the message, e.g. 'h2 sees the edit'. */
+  /** Describes the condition in the error message, for example 'h2 sees the edit'. */
   readonly what?: string;
 }
 
 /**
- * Looks until `check` returns something other than false, null or undefined, and returns that.
+ * Polls `check` until it returns something other than false, null or undefined, and returns that value.
  *
- * A throw counts as "not yet", so assertions may be used inside. At the deadline it throws what is still pending: the
- * last error's message, or the last value. A look that never settles counts as pending too; it is abandoned.
+ * An exception counts as "not yet", so the check may use assertions. At the deadline, this throws an error with the
+ * last exception's message or the last value. A check that never settles also counts as pending, and is abandoned.
  */
 export async function eventually<T>(
   check: () => T | Promise<T>,
@@ -35,7 +35,10 @@ export async function eventually<T>(
   }
 }
 
-/** Time in which this process could have done something: a machine that stands still for a while brings no deadline nearer. */
+/**
+ * Measures only the time during which this process was able to run, so that a stalled machine does not bring deadlines
+ * closer.
+ */
 class Stopwatch {
   readonly #startMs = performance.now();
   #tickedMs = this.#startMs;
@@ -104,12 +107,15 @@ async function lookUntil<T>(
 }
 
 function pauseAfter(lookMs: number, everyMs: number | undefined): number {
-  // Benchmarks, which run without vitest, measure with their own interval.
+  // Benchmarks run without Vitest, and need exactly the interval that they ask for.
   const isExact = process.env['VITEST'] === undefined || (everyMs ?? 100) < 100;
   return Math.max(everyMs ?? 20, isExact ? 0 : Math.min(3 * lookMs, 1_000));
 }
 
-/** Lets time pass while something is being measured over it: a rate, an idle cost. Never for waiting until something is so. */
+/**
+ * Waits for a fixed measurement period, for example to measure a rate or an idle cost. Never use it to wait for a
+ * condition.
+ */
 export async function measureFor(durationMs: number): Promise<void> {
   await pause(durationMs);
 }

@@ -1,6 +1,6 @@
 /**
- * Records of a small cluster without passphrases or certificates: what `init`, `login` and `join` produce, made directly
- * with any Crypto, so that tests and the simulator need no argon2 and no x509.
+ * Creates the signed records of a small cluster, as `init`, `login` and `join` would, but without passphrases or
+ * certificates. It works with any Crypto implementation, so tests and the simulator need neither Argon2 nor X.509.
  */
 import { hex } from '../crdt/ids.ts';
 import type { ClusterId, HostId, NodeId, SessionId } from '../crdt/ids.ts';
@@ -24,7 +24,7 @@ export interface KitSession {
   readonly login: Uint8Array;
 }
 
-/** Keys and records that founding a real cluster has made. */
+/** The keys and records that were generated when a real cluster was created. */
 export interface Founded {
   readonly authority: KeyPair;
   readonly operator: KeyPair;
@@ -34,9 +34,9 @@ export interface Founded {
 
 interface SessionOptions {
   readonly expiresAtWallMs?: number;
-  /** Another operator than the first. */
+  /** The operator who logs in. Defaults to the first operator. */
   readonly operator?: KeyPair;
-  /** Sessions of one name share a login. */
+  /** Sessions with the same login name share one login. */
   readonly login?: string;
 }
 
@@ -51,7 +51,7 @@ export class ClusterKit {
   readonly #label: string;
   #sessions = 0;
 
-  /** Equal labels give equal clusters. */
+  /** All keys are derived from the label, so the same label produces the same cluster. */
   constructor(
     crypto: Crypto,
     options: { readonly label?: string; readonly env?: string; readonly founded?: Founded } = {},
@@ -104,7 +104,7 @@ export class ClusterKit {
     return { node: hex(keys.publicKey) as NodeId, host, keys, name: `h${index + 1}` };
   }
 
-  /** A founder's record: signed by the authority, like the first host of a real cluster. */
+  /** Returns a member record signed by the cluster authority, like that of the first host in a real cluster. */
   member(host: KitHost, options: { roles?: readonly string[]; env?: string } = {}): SignedBytes {
     const consent = host.keys.sign(
       consentBytes({ clusterId: this.clusterId, hostId: host.host, hostKey: host.keys.publicKey }),
@@ -127,18 +127,18 @@ export class ClusterKit {
     );
   }
 
-  /** The keys of another operator. */
+  /** Returns the keys of an additional operator. */
   otherOperator(name: string): KeyPair {
     return this.#keys(`operator ${name}`);
   }
 
-  /** A login and one session under it; each call is another session. */
+  /** Creates a login and a session under it. Each call returns a new session. */
   session(host: KitHost, options: SessionOptions = {}): KitSession {
     const number = this.#sessions++;
     return this.namedSession(host, `session ${number}`, options);
   }
 
-  /** The same name gives the same session: for callers that count by themselves. */
+  /** Returns the same session for the same name. For callers that number their sessions themselves. */
   namedSession(host: KitHost, name: string, options: SessionOptions = {}): KitSession {
     const expiresAt = options.expiresAtWallMs ?? 4_000_000_000_000;
     const operator = options.operator ?? this.operator;

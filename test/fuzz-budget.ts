@@ -1,10 +1,13 @@
-/** The limits under which every parser must answer, whatever its input. */
+/** The resource limits that every parser must stay within, whatever its input. */
 import { expect } from 'vitest';
 
 const cpuMsMax = 1_000;
 const growthBytesMax = 256 << 20;
 
-/** Runs `work`, and fails if it takes a second of CPU time or grows the process by 256 MiB. Other load on the machine does not count. */
+/**
+ * Runs `work`, and fails if it uses a second of CPU time or grows the process by 256 MiB. Other load on the machine
+ * does not count.
+ */
 export function withinBudget<T>(input: string, work: () => T): T {
   const [cpu, peakKb] = [process.threadCpuUsage(), process.resourceUsage().maxRSS];
   const result = work();

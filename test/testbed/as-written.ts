@@ -1,4 +1,4 @@
-/** Whether a container is what its Compose file says, by what Docker Compose itself makes of that file. */
+/** Checks that a container matches its Compose file, as interpreted by Docker Compose itself. */
 import { readFileSync, statSync } from 'node:fs';
 import type { ContainerInspectInfo, ImageInspectInfo } from 'dockerode';
 
@@ -9,7 +9,7 @@ export interface ComposePort {
   readonly host_ip?: string;
 }
 
-/** As far as it is looked at here; see `docker compose config --format json`. */
+/** The fields of a service in `docker compose config --format json` that are compared here. */
 export interface ComposeService {
   readonly command: readonly string[] | null;
   readonly entrypoint: readonly string[] | null;
@@ -31,11 +31,11 @@ export interface ComposeService {
 export interface Given {
   readonly container: ContainerInspectInfo;
   readonly image: ImageInspectInfo;
-  /** The host's `/`, as this machine sees it. */
+  /** The path of the host's root directory on this machine. */
   readonly root: string;
 }
 
-/** Differences between a service as its file has it and its container, a line each. */
+/** Lists the differences between a service in its Compose file and its container, one per line. */
 export function differences(service: ComposeService, given: Given): string[] {
   const { Config } = given.container;
   const same = (what: string, wanted: unknown, found: unknown): string[] =>
@@ -56,7 +56,7 @@ export function differences(service: ComposeService, given: Given): string[] {
   ];
 }
 
-/** The output of Docker Compose has a `$` as it is written in files. */
+/** Unescapes `$$`, which Docker Compose leaves escaped in its output. */
 const plain = (text: string): string => text.replaceAll('$$', '$');
 
 function variables({ environment = {} }: ComposeService, { container, image }: Given): string[] {
@@ -88,7 +88,7 @@ function mounts({ volumes = [], secrets = [] }: ComposeService, given: Given): s
     const isFile = source !== undefined && isFileAt(`${given.root}${source}`);
     if (isFile && !hasSame(`${given.root}${source}`, `${given.root}${mount.Source}`))
       return [`${target} is not ${source}`];
-    // Files of a service that spreads are only read.
+    // Single files of a service that runs on several hosts are always mounted read-only.
     return mount.RW === !isReadOnly || isFile ? [] : [`${target} is ${mount.RW ? 'rw' : 'ro'}`];
   });
 }

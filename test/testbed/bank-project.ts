@@ -1,4 +1,7 @@
-/** An ordinary Compose project with PostgreSQL, under load from pgbench. The clients are the machine's programs, run on the LAN. */
+/**
+ * An ordinary Compose project with PostgreSQL, under load from pgbench. The clients are this machine's own PostgreSQL
+ * tools, run on the testbed LAN.
+ */
 import { spawn, type ChildProcessWithoutNullStreams } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { mustRun } from '../../bootstrap/local-cluster/run-command.ts';
@@ -30,7 +33,7 @@ volumes:
 const scale = extent({ quick: 2, full: 2, soak: 20 });
 const transactionsPerSecond = extent({ quick: 50, full: 50, soak: 200 });
 
-/** A server that has lost power closes no connection. */
+/** Clients need timeouts, because a server that has lost power does not close its connections. */
 const timeouts = 'connect_timeout=2 keepalives_idle=1 keepalives_interval=1 tcp_user_timeout=2000';
 
 /** Each pgbench transaction adds the same amount to four tables. */
@@ -46,7 +49,7 @@ export class BankProject implements DatabaseProject {
   #session: { psql: ChildProcessWithoutNullStreams; lines: AsyncIterator<string> } | null = null;
   #pgbench: ChildProcessWithoutNullStreams | null = null;
 
-  /** `address`: the host through whose published port new connections go. */
+  /** `address` returns the address of the host whose published port new connections use. */
   constructor(cluster: SystemdCluster, address: () => string) {
     this.#cluster = cluster;
     this.#address = address;
@@ -56,7 +59,7 @@ export class BankProject implements DatabaseProject {
     const host = this.#cluster.host(0);
     await importImage(host, postgresImage, 'postgres:15');
     host.writeFile('/root/bank/compose.yaml', compose);
-    // Includes copying the images to the other hosts.
+    // The long timeout covers copying the images to the other hosts.
     const apply = ['apply', '-f', '/root/bank/compose.yaml', '--wait', '--timeout', '10m'];
     await this.#cluster.json(0, apply, 15 * 60_000);
     await eventually(() => this.#query('SELECT 1'), { withinMs: 120_000, everyMs: 500 });
@@ -64,7 +67,7 @@ export class BankProject implements DatabaseProject {
     await this.#query('CREATE TABLE written (number integer PRIMARY KEY)');
   }
 
-  /** Also starts pgbench if it is not running: it exits when it loses its connections. */
+  /** Inserts one row. Also starts pgbench if it is not running, because pgbench exits when it loses its connections. */
   async write(number: number): Promise<boolean> {
     if (this.#session === null) {
       const psql = this.#spawn('psql', ['-XAtq', '--set=ON_ERROR_STOP=1']);
@@ -110,7 +113,8 @@ export class BankProject implements DatabaseProject {
   #spawn(program: string, args: readonly string[]): ChildProcessWithoutNullStreams {
     const [command, ...rest] = this.#command(program, args, timeouts);
     const child = spawn(command, rest);
-    // A client that could not connect has closed its input. `write` notices the end of its output.
+    // Ignore write errors from a client that could not connect and has closed its input. `write` detects this when the
+    // output ends.
     child.stdin.on('error', () => undefined);
     return child;
   }

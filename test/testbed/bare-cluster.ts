@@ -1,10 +1,10 @@
 /**
- * A cluster as newcomers make it: hosts with a bare Debian, the first installed from the bundle, the others joined by the line
- * that `trellis invite` prints. Engines and tools come from Debian's packages, the daemon from the bundle.
+ * A cluster set up as new users would do it, on minimal Debian hosts. The first host is installed from the bundle, and
+ * the others join with the command that `trellis invite` prints. Docker and other tools come from Debian's packages.
  *
- *   const cluster = await BareCluster.join({ hosts: 3, machine });
- *   cluster.bed.host(0).writeFile('/srv/shop/compose.yaml', text);
- *   await cluster.json(0, ['apply', '-f', '/srv/shop/compose.yaml', '--wait']);
+ * const cluster = await BareCluster.join({ hosts: 3, machine });
+ * cluster.bed.host(0).writeFile('/srv/shop/compose.yaml', text);
+ * await cluster.json(0, ['apply', '-f', '/srv/shop/compose.yaml', '--wait']);
  */
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { buildBundle } from '../../bootstrap/build.ts';
@@ -14,21 +14,21 @@ import { TestCluster } from './cluster.ts';
 import { engineSettings, type Machine } from './machines.ts';
 import { Testbed } from './testbed.ts';
 
-/** Installations from packages. */
+/** The timeout for commands that install packages. */
 const slow = { timeoutMs: 10 * 60_000 };
 
-/** Switches the firewall to rules of the older kind, as some administrators do. */
+/** Switches to iptables-legacy, as some administrators do. */
 const legacyFilter =
   'export DEBIAN_FRONTEND=noninteractive; apt-get -qq install -y --no-install-recommends iptables && update-alternatives --set iptables /usr/sbin/iptables-legacy';
 
 const keysFile = '/var/lib/trellis/first-keys.txt';
 
-/** Built once for all clusters of a test file. */
+/** The bundle is built once and shared by all clusters in a test file. */
 let bundle: Promise<Uint8Array> | undefined;
 
 export class BareCluster extends TestCluster {
   readonly #count: number;
-  /** From the first command on a bare machine until its cluster of one answers. */
+  /** The time from the first command on a new machine until its single-host cluster responds. */
   installedInMs = 0;
 
   private constructor(bed: Testbed, count: number) {
@@ -36,7 +36,7 @@ export class BareCluster extends TestCluster {
     this.#count = count;
   }
 
-  /** Hosts with nothing but what their installer brings, of which the first has Trellis. */
+  /** Creates hosts with a minimal Debian installation, and installs Trellis on the first one. */
   static async first(options: {
     readonly hosts: number;
     readonly machine: Machine;
@@ -58,7 +58,7 @@ export class BareCluster extends TestCluster {
     }
   }
 
-  /** All are ready, and somebody is logged in on each, when it resolves. */
+  /** Creates the whole cluster. Resolves when all hosts are ready and an operator is logged in on each. */
   static async join(options: {
     readonly hosts: number;
     readonly machine: Machine;
@@ -73,7 +73,7 @@ export class BareCluster extends TestCluster {
     }
   }
 
-  /** By the line that `trellis invite` prints. */
+  /** Joins the other hosts with the command that `trellis invite` prints. */
   async joinOthers(): Promise<void> {
     const uses = String(Math.max(1, this.#count - 1));
     const { command } = await this.json<{ command: string }>(0, ['invite', '--uses', uses]);
@@ -103,7 +103,7 @@ async function readBundle(): Promise<Uint8Array> {
   }
 }
 
-/** Reads the passphrase where the installer leaves it when nobody sits at a terminal. */
+/** Reads the passphrase from the file that the installer writes when it runs without a terminal. */
 function passphraseIn(host: LocalHost): string {
   const found = /shown only now:\s+(\S+)/.exec(host.readFile(keysFile))?.[1];
   if (found === undefined) throw new Error(`no passphrase in ${keysFile}`);

@@ -1,9 +1,9 @@
 /**
- * The root file system of a Debian that has nothing but what its installer brings, for hosts that join as a newcomer's do. Made
- * once by mmdebstrap, which takes a minute, and kept beside the testbeds.
+ * The root file system of a minimal Debian installation, for hosts that join as a new user's would. It is built once
+ * with mmdebstrap, which takes a minute, and then cached.
  *
- * Hosts of a testbed reach no package source. What the installer may ask for is downloaded into apt's own store here, so that it
- * installs for real.
+ * Testbed hosts cannot reach a package mirror. The packages that the installer may need are therefore downloaded into
+ * apt's cache, so that it can really install them.
  */
 import { execFile } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
@@ -16,9 +16,12 @@ const run = promisify(execFile);
 const rootsDir = '/var/tmp/trellis-roots';
 const makeMsMax = 15 * 60_000;
 
-/** Packages of a bare machine; busybox is for images that are made on the spot. */
+/** The packages on a minimal machine. busybox is used to build test images. */
 const present = ['ca-certificates', 'curl', 'iproute2', 'procps', 'busybox-static'];
-/** Packages that the installer brings (`bootstrap/install-engine.sh`), and the one that a balancer installs. */
+/**
+ * The packages that the installer (`bootstrap/install-engine.sh`) installs, plus haproxy, which a load balancer
+ * installs.
+ */
 const toInstall = [
   'docker.io',
   'iptables',
@@ -29,7 +32,7 @@ const toInstall = [
   'haproxy',
 ];
 
-/** Path of the root. Needs root, mmdebstrap and, the first time, a Debian mirror. */
+/** Returns the path of the root file system. Needs root, mmdebstrap and, on first use, a Debian mirror. */
 export async function bareRoot(suite: Suite): Promise<string> {
   const root = path.join(rootsDir, suite);
   const stamp = `${root}.made`;
@@ -42,11 +45,11 @@ export async function bareRoot(suite: Suite): Promise<string> {
   const options = { timeout: makeMsMax, maxBuffer: 64 << 20 };
   try {
     const include = `--include=${present.join(',')}`;
-    // Mirrors that lag behind have lists of unstable that are past their date.
+    // A lagging mirror may serve expired package lists for Debian unstable.
     const lists = suite === 'sid' ? ['--aptopt=Acquire::Check-Valid-Until "false"'] : [];
     await run('mmdebstrap', ['--variant=minbase', include, ...lists, suite, draft], options);
     await run('sh', ['-c', download, 'sh', draft, ...packagesOf(suite)], options);
-    // Another test file may have been faster, and its hosts may already run on that root.
+    // Another test file may have finished first, and its hosts may already be running on that root.
     if (!isMade()) {
       renameSync(draft, root);
       writeFileSync(stamp, made);

@@ -1,4 +1,7 @@
-/** An ordinary Compose project with WordPress and MariaDB. Each write uploads a file, and so changes both of its volumes. */
+/**
+ * An ordinary Compose project with WordPress and MariaDB. Each write uploads a file, which changes both of the
+ * project's volumes.
+ */
 import { eventually } from '../await.ts';
 import { importImage } from './debian-image.ts';
 import { mariadbImage } from './mariadb-image.ts';
@@ -58,7 +61,7 @@ export class BlogProject implements DatabaseProject {
   readonly #cluster: SystemdCluster;
   readonly #address: () => string;
 
-  /** `address`: the host through whose published port new connections go. */
+  /** `address` returns the address of the host whose published port new connections use. */
   constructor(cluster: SystemdCluster, address: () => string) {
     this.#cluster = cluster;
     this.#address = address;
@@ -69,7 +72,7 @@ export class BlogProject implements DatabaseProject {
     await importImage(host, mariadbImage, 'mariadb:10.11');
     await importImage(host, wordpressImage, 'wordpress:6');
     host.writeFile('/root/blog/compose.yaml', compose);
-    // Includes copying the images to the other hosts.
+    // The long timeout covers copying the images to the other hosts.
     const apply = ['apply', '-f', '/root/blog/compose.yaml', '--wait', '--timeout', '10m'];
     await this.#cluster.json(0, apply, 15 * 60_000);
     const form = new URLSearchParams({
@@ -92,7 +95,7 @@ export class BlogProject implements DatabaseProject {
     return /<name>attachment_id<\/name><value><string>[1-9]/.test(response);
   }
 
-  /** Uploads that have both their row and their content. */
+  /** Returns the uploads for which both the database row and the file content exist. */
   async stored(primary: number): Promise<ReadonlySet<number>> {
     const select = `mariadb ${asRoot} wordpress --execute 'SELECT post_title FROM wp_posts'`;
     const rows = await this.#exec(primary, 'db', select);

@@ -1,6 +1,6 @@
 /**
- * A person's browser on a host of the testbed: real Chromium in that host's network. It takes the certificates of the hosts that are
- * named and no other, as a person does who has compared a fingerprint.
+ * Runs a real Chromium in the network of a testbed host. It trusts only the certificates of the given hosts, like a
+ * user who has verified their fingerprints.
  */
 import { createHash, X509Certificate } from 'node:crypto';
 import { chmodSync, existsSync, writeFileSync } from 'node:fs';
@@ -10,11 +10,11 @@ import type { Browser, BrowserContextOptions, Page } from 'playwright-core';
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 import type { Testbed } from './testbed.ts';
 
-/** Chromium would ask its maker's servers for all sorts of things at every start. */
+/** Flags that stop Chromium from contacting Google's servers at every start. */
 export const quiet = [
   '--disable-background-networking',
   '--disable-component-update',
-  // Chromium's own menus are pages that it makes ready for every window, and nobody opens them.
+  // Chromium would otherwise preload its menus, which are web pages, for every window.
   '--disable-features=PreloadTopChromeWebUI,HttpsUpgrades,MediaRouter,OptimizationHints,PaintHolding,Translate',
   '--disable-gpu',
   '--disable-quic',
@@ -46,14 +46,14 @@ export function chromiumPath(): string {
   return found;
 }
 
-/** Hash of the public key in the certificate that the host's API shows. */
+/** Returns the hash of the public key in the host's API certificate. */
 function keyHashOf(host: LocalHost): string {
   const { publicKey } = new X509Certificate(host.readFile('/var/lib/trellis/api.pem'));
   const der = publicKey.export({ type: 'spki', format: 'der' });
   return createHash('sha256').update(der).digest('base64');
 }
 
-/** A page on which nothing went wrong unseen: errors of its own make the test fail that asks for them. */
+/** A browser page whose script and console errors are collected, so that a test can assert that there were none. */
 export interface WatchedPage {
   readonly page: Page;
   readonly errors: string[];
@@ -68,7 +68,7 @@ export async function openPage(
   const errors: string[] = [];
   page.on('pageerror', (error) => errors.push(error.message));
   page.on('console', (message) => {
-    // A host that is gone is what many tests are about.
+    // Ignore failed requests, because many tests make hosts unreachable on purpose.
     const isOfNetwork = message.text().startsWith('Failed to load resource');
     if (message.type() === 'error' && !isOfNetwork) errors.push(message.text());
   });

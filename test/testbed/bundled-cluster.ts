@@ -1,4 +1,6 @@
-/** A cluster whose hosts run bundles, each the one that its command leads to: for tests with several releases. */
+/**
+ * A cluster in which each host runs the bundle that its `trellis` symlink points to. For tests with several releases.
+ */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
@@ -9,7 +11,10 @@ import { TestCluster } from './cluster.ts';
 const root = path.dirname(path.dirname(import.meta.dirname));
 
 export class BundledCluster extends TestCluster {
-  /** Leads the host to another release, from the next start of its processes on. `bundle`: unpacked. */
+  /**
+   * Points the host at another release, which takes effect when its processes next start. `bundle` is the directory of
+   * an unpacked bundle.
+   */
   async lead(index: number, bundle: string): Promise<void> {
     const command = path.join(bundle, 'bin/trellis');
     // Fills the compile cache. A daemon that is slow to restart counts as dead, and other hosts would take over its services.
@@ -26,13 +31,16 @@ export class BundledCluster extends TestCluster {
   }
 }
 
-/** Commits that were released, oldest first: see `test/releases.txt`. */
+/** Returns the released commits from `test/releases.txt`, oldest first. */
 export function releasedCommits(): readonly string[] {
   const text = readFileSync(path.join(root, 'test/releases.txt'), 'utf8');
   return text.split('\n').filter((line) => /^[0-9a-f]{40}$/.test(line));
 }
 
-/** The bundle of a commit, made by its own build, unpacked in the empty directory `dir`. */
+/**
+ * Builds the bundle of a commit with that commit's own build script, and leaves it unpacked in the empty directory
+ * `dir`.
+ */
 export async function layOutCommit(commit: string, dir: string, version: string): Promise<void> {
   const work = mkdtempSync(path.join(tmpdir(), 'trellis-commit-'));
   try {

@@ -1,4 +1,4 @@
-/** A service of ten instances on three hosts that changes while every host sends requests to it. */
+/** A service with ten instances on three hosts, for testing rollouts while every host sends requests to it. */
 import Docker from 'dockerode';
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 import type { EnvDetails } from '../../daemon/operations/environments/env-answers.ts';
@@ -15,16 +15,16 @@ export const instances = 10;
 const service = 'site';
 const count = 4;
 const role = 'web';
-/** Ends what hangs: a busy machine may take long for ten containers. */
+/** Only guards against hangs. A busy machine may take a long time to replace ten containers. */
 const changeMs = 600_000;
 
 export interface Wanted {
   readonly version: string;
-  /** A value in its environment. */
+  /** The value of an environment variable, which lets a test change the service without changing its image. */
   readonly word?: string;
-  /** Default: the product's own. */
+  /** The `update.healthTimeout` of the service. Defaults to 2m, as in Trellis itself. */
   readonly healthTimeout?: string;
-  /** The host that is told. Default: the first. */
+  /** The host on which `apply` runs. Defaults to the first. */
   readonly from?: number;
 }
 
@@ -36,7 +36,7 @@ export class ChangingSite {
     this.cluster = cluster;
   }
 
-  /** Four hosts, of which the one that gives the turns runs no instance. The site serves as version 1. */
+  /** Creates four hosts with the service ready at version 1. The host that coordinates rollouts runs no instance. */
   static async create(): Promise<ChangingSite> {
     return ChangingSite.on(await TestCluster.create({ hosts: count }));
   }
@@ -62,13 +62,13 @@ export class ChangingSite {
     }
   }
 
-  /** `demo/site:<version>` on the first host. */
+  /** Builds `demo/site:<version>` on the first host. */
   async image(version: string, conduct?: Conduct): Promise<void> {
     const said = conduct === undefined ? {} : { conduct };
     await siteImage(this.cluster.bed.host(0), `demo/${service}:${version}`, { version, ...said });
   }
 
-  /** Index of the host that holds the planner's lease, and thereby gives turns. */
+  /** Returns the index of the host that holds the planner lease, and therefore coordinates rollouts. */
   async driver(from = 0): Promise<number> {
     const { bed } = this.cluster;
     return eventually(
@@ -81,7 +81,7 @@ export class ChangingSite {
     );
   }
 
-  /** Returns when the change is accepted. */
+  /** Applies a new version of the service, without waiting for the rollout. */
   async apply({ version, word = 'a', healthTimeout = '2m', from = 0 }: Wanted): Promise<void> {
     const yaml = `apiVersion: trellis/v1
 services:
@@ -97,7 +97,7 @@ services:
     await this.cluster.mustApply(from, yaml, []);
   }
 
-  /** Sends requests from all hosts but `without` from before `act` until it is done. */
+  /** Runs `act` while all hosts except `without` send requests to the service. */
   async during(
     act: () => Promise<unknown>,
     { without }: { readonly without?: number } = {},
@@ -106,14 +106,17 @@ services:
     return underLoad(hosts, { part: `-${service}-`, url: this.#url }, act);
   }
 
-  /** Containers that run on these hosts, each with the time of its start. */
+  /** Returns the start time of each of the service's running containers on these hosts, by container ID. */
   async serving(indexes?: readonly number[]): Promise<Readonly<Record<string, string>>> {
     const containers = await this.#containers(indexes);
     const details = await Promise.all(containers.map((container) => container.inspect()));
     return Object.fromEntries(details.map(({ Id, State }) => [Id, State.StartedAt]));
   }
 
-  /** Asks the engines at their sockets: this is polled, and `docker ps` on four hosts costs more CPU time than the rollout. */
+  /**
+   * Uses the Docker API directly. This is polled, and `docker ps` on four hosts would use more CPU time than the
+   * rollout.
+   */
   async #containers(indexes: readonly number[] = [0, 1, 2, 3]): Promise<Docker.Container[]> {
     const hosts = indexes.map((index) => this.cluster.bed.host(index));
     const of = async (host: LocalHost): Promise<Docker.Container[]> => {
@@ -126,7 +129,10 @@ services:
     return (await Promise.all(hosts.filter(({ isOn }) => isOn).map(of))).flat();
   }
 
-  /** So many containers on these hosts run that did not before, and none of the others is left when all are replaced. */
+  /**
+   * Waits until at least `count` new containers are running on these hosts. If `count` covers all instances, also waits
+   * until the old containers are gone.
+   */
   async untilReplaced(
     before: Readonly<Record<string, string>>,
     count = instances,
@@ -143,7 +149,7 @@ services:
     );
   }
 
-  /** All instances run as this version, as far as that host knows, and nothing else does. */
+  /** Waits until the host `from` reports that all instances run this version and that there are no others. */
   async untilAll(version: string, from = 0): Promise<readonly InstanceRow[]> {
     return eventually(
       async () => {

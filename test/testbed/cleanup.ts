@@ -1,6 +1,6 @@
 /**
- * Removes what killed test runs left on this machine: exactly what their records name, and only of runs whose process
- * is gone. `node test/testbed/cleanup.ts`; prints what it removed.
+ * Removes what killed test runs have left on this machine. It removes only what their records list, and only for runs
+ * whose process has exited. Run it with `node test/testbed/cleanup.ts`; it prints what it removed.
  */
 import { pathToFileURL } from 'node:url';
 import { abandonedRecords, removeRun } from '../../bootstrap/local-cluster/run-record.ts';

@@ -1,5 +1,6 @@
 /**
- * A Trellis cluster on a testbed, driven as a person would: through the CLI of any host. Daemons run from the work tree.
+ * A Trellis cluster on a testbed, driven through the CLI on any host, as a user would. The daemons run the code in the
+ * work tree.
  */
 import { connect } from 'node:net';
 import type { HostProcess, LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
@@ -15,20 +16,20 @@ import { Testbed } from './testbed.ts';
 import type { TestbedOptions } from './testbed.ts';
 
 export interface ClusterOptions extends TestbedOptions {
-  /** Roles of each host, given at init and join. */
+  /** The roles of each host, passed to `init` and `join`. */
   readonly roles?: readonly (readonly string[])[];
 }
 
 /**
- * A guard that is back after so long, in milliseconds, has kept what it held. It had renewed at most 400 ms before it ended,
- * for a second and a half, and 300 ms before that end its gates are closed. From the sources, and on a machine that is busy
- * with other things, the next one may be later: then somebody else may have taken over, and rightly so.
+ * A guard process that restarts within this many milliseconds keeps its leases. It renewed them at most 400 ms before
+ * it exited, a lease lasts 1.5 s, and cgroup gates close 300 ms before expiry. A guard that runs from source on a busy
+ * machine may take longer, and then another host may correctly take over.
  */
 export const guardBackMsMax = 700;
 
 export interface CliResult {
   readonly code: number;
-  /** Parsed when it is JSON. */
+  /** The parsed standard output, or null if it is not JSON. */
   readonly data: unknown;
   readonly stdout: string;
   readonly stderr: string;
@@ -42,7 +43,7 @@ export class TestCluster {
     this.bed = bed;
   }
 
-  /** Founded by the first host, joined by the others one after the other, logged in on all. Ready when it resolves. */
+  /** Creates a cluster on the first host, and joins the others one at a time. Resolves when all hosts are ready. */
   static async create(options: ClusterOptions): Promise<TestCluster> {
     const cluster = new TestCluster(await Testbed.create(options));
     try {
@@ -82,7 +83,7 @@ export class TestCluster {
     await this.admit(index, roles, from);
   }
 
-  /** Lets a host join whose daemon runs already. */
+  /** Joins a host whose daemon is already running. */
   async admit(index: number, roles: readonly string[] = [], from = 0): Promise<void> {
     const flags = roles.flatMap((role) => ['--role', role]);
     const ticket = await this.trellis(from, ['invite', '--json', ...flags]);
@@ -95,12 +96,12 @@ export class TestCluster {
     await this.json(index, ['login', '--passphrase-file', '/run/passphrase']);
   }
 
-  /** Starts `trellis daemon` in the host and waits until it answers. */
+  /** Starts `trellis daemon` on the host and waits until it responds. */
   async startDaemon(index: number, args: readonly string[] = []): Promise<HostProcess> {
     const host = this.bed.host(index);
     const daemon = await host.spawn(['trellis', 'daemon', ...args], { label: 'trellis' });
     this.keepDaemon(host, daemon);
-    // Long enough for three that start together while others compute.
+    // The deadline is long enough for three daemons to start at once on a busy machine.
     await eventually(() => this.ask(index, 'cluster/info'), {
       withinMs: 120_000,
       what: `the daemon of ${host.name} answers`,
@@ -108,7 +109,7 @@ export class TestCluster {
     return daemon;
   }
 
-  /** For clusters that start their daemons in another way. */
+  /** Registers a daemon process. For subclasses that start their daemons differently. */
   protected keepDaemon(host: LocalHost, daemon: HostProcess): void {
     this.#daemons.set(host, daemon);
   }
@@ -120,23 +121,29 @@ export class TestCluster {
   }
 
   async signalDaemon(index: number, signal: 'TERM' | 'KILL' | 'STOP' | 'CONT'): Promise<void> {
-    // The command of a clone starts the runtime as its child; both are meant.
+    // When run from a clone, the `trellis` command starts the runtime as a child process. Signal both.
     await this.bed.host(index).mustExec(`pkill -${signal} -f '[d]aemon(/main.ts|.mjs) daemon'`);
     if (signal === 'TERM' || signal === 'KILL') await this.daemon(index).exited;
   }
 
-  /** Process number of the guard inside the host. */
+  /** Returns the PID of the guard process inside the host. */
   async guardPid(index: number): Promise<number> {
     return Number(await this.bed.host(index).mustExec('cat /run/trellis/guard/guard.pid'));
   }
 
-  /** Does not wait: a guard that is killed is started again by its keeper, one that ends by its daemon. */
+  /**
+   * Signals the guard process without waiting. A killed guard is restarted by its supervisor, and one that exits
+   * normally is restarted by its daemon.
+   */
   async signalGuard(index: number, signal: 'TERM' | 'KILL' | 'STOP' | 'CONT'): Promise<void> {
     const pid = await this.guardPid(index);
     await this.bed.host(index).mustExec(['kill', '-s', signal, String(pid)]);
   }
 
-  /** Ends the guard and waits for the next one, whatever starts that. Returns for how many milliseconds at most no guard was there. */
+  /**
+   * Stops the guard process and waits for its replacement, however that is started. Returns an upper bound on the
+   * milliseconds without a guard.
+   */
   async replaceGuard(index: number, signal: 'TERM' | 'KILL'): Promise<number> {
     const { pid } = await this.leaseStatus(index);
     const beganMs = performance.now();
@@ -151,21 +158,27 @@ export class TestCluster {
     return performance.now() - beganMs;
   }
 
-  /** `STOP`: hung, in every thread and child. `KILL` leaves its containers; see LocalHost.stopEngine. */
+  /**
+   * Signals the container engine. `STOP` makes it hang, including all threads and children. `KILL` leaves its
+   * containers running; see LocalHost.stopEngine.
+   */
   async signalEngine(index: number, signal: 'KILL' | 'STOP' | 'CONT'): Promise<void> {
     const host = this.bed.host(index);
     const script = `kill -s ${signal} $(cat /run/docker.pid)`;
     await host.mustExec(script);
-    // Processes outside that had entered the host stopped together with the engine, and are not woken with it.
+    // Processes that entered the host from outside were stopped along with the engine, but are not resumed with it.
     if (signal === 'CONT') signalAll(keepersOf(host.initPid ?? 0), 'SIGCONT');
   }
 
-  /** Asks the guard at its own socket: works with a daemon that is dead or stopped. */
+  /** Queries the guard process on its own socket, so it works even if the daemon is dead or paused. */
   async leaseStatus(index: number): Promise<GuardStatus> {
     return askGuard(`${this.bed.host(index).rootPath}/run/trellis/guard/guard.sock`);
   }
 
-  /** Hosts whose own guard says that it holds the lease with its gate open; `title` as in 'service db'. */
+  /**
+   * Returns the hosts whose guard reports that it holds the lease with its gate open. `title` names the lease, for
+   * example 'service db'.
+   */
   async holders(title: string): Promise<{ index: number; epoch: number; name: string }[]> {
     const on = this.bed.hosts.filter((host) => host.isOn);
     const found = await Promise.all(
@@ -178,7 +191,9 @@ export class TestCluster {
     return found.flat();
   }
 
-  /** The environment's voters are so many and every guard that is on knows it: one more is added every few seconds. */
+  /**
+   * Waits until the guard on every running host reports `count` voters. The cluster adds one voter every few seconds.
+   */
   async waitVoters(count: number): Promise<void> {
     const isSo = async ({ index }: LocalHost): Promise<boolean> =>
       (await this.leaseStatus(index)).chosen?.config.voters.length === count;
@@ -195,7 +210,7 @@ export class TestCluster {
     return { code, data: parse(stdout), stdout, stderr };
   }
 
-  /** Runs with --json; throws with what the command said when it fails. */
+  /** Runs a command with --json and returns its parsed output. Throws with the command's output if it fails. */
   async json<T = unknown>(index: number, args: readonly string[], timeoutMs?: number): Promise<T> {
     const result = await this.trellis(index, [...args, '--json'], timeoutMs);
     if (result.code !== 0)
@@ -206,8 +221,8 @@ export class TestCluster {
   }
 
   /**
-   * Asks the daemon at its own socket, as the command does: for looks that are repeated until something is so. A command takes a
-   * fifth of a second of a processor, and all tests here share two.
+   * Calls the daemon's API on its socket, as the CLI does. Use this for polling, because each CLI command takes 0.2 s
+   * of CPU time and all tests share two cores.
    */
   async ask<T = unknown>(index: number, call: string, params: Params = {}): Promise<T> {
     const socket = `${this.bed.host(index).rootPath}/run/trellis/trellis.sock`;
@@ -237,7 +252,7 @@ export class TestCluster {
     return this.ask<InstanceRow[]>(index, 'service/ps', service === undefined ? {} : { service });
   }
 
-  /** All hosts agree that `count` hosts are ready. */
+  /** Waits until each host in `from` reports `count` ready hosts. */
   async waitReady(
     count: number,
     from: readonly number[] = this.bed.hosts.map((_, index) => index).slice(0, count),
@@ -258,7 +273,7 @@ export class TestCluster {
     }
   }
 
-  /** Seen from there, everything is as the desired state says, and nothing needs a person. */
+  /** Waits until the host reports that everything matches the desired state and nothing needs attention. */
   async waitAsDesired(index: number, withinMs = 60_000): Promise<void> {
     const isSo = async (): Promise<boolean> => {
       const status = await this.ask<StatusAnswer>(index, 'cluster/status');
@@ -269,7 +284,7 @@ export class TestCluster {
     await eventually(isSo, { withinMs, everyMs: 100, what });
   }
 
-  /** Container names on a host, sorted; only running ones. */
+  /** Returns the sorted names of the running containers on a host. */
   async containers(index: number): Promise<string[]> {
     const { stdout } = await this.bed.host(index).docker(['ps', '--format', '{{.Names}}']);
     return stdout
@@ -282,7 +297,7 @@ export class TestCluster {
     return this.daemon(index).log();
   }
 
-  /** After a power cut: booted, its engine and its daemon run, and somebody is logged in as before. */
+  /** Recovers a host after a power cut: boots it, starts its engine and daemon, and logs in again. */
   async powerOn(index: number): Promise<void> {
     const host = this.bed.host(index);
     await host.boot();

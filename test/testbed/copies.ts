@@ -1,16 +1,16 @@
-/** Reads from what is shown of a storage which copies have everything. */
+/** Determines from a storage's status whether its replicas are up to date. */
 import type {
   StorageCopyRow,
   StorageRow,
 } from '../../daemon/operations/storage/storage-answers.ts';
 
 /**
- * How exactly a lag is known: the active host looks at its files about every second, at the latest after 1.5, and a copy with the
- * newest that it said within 2 s lags by nothing.
+ * The precision of the reported lag. The primary scans its files about every second, and at least every 1.5 s. A
+ * replica reports no lag if it has the newest version that the primary announced within the last 2 s.
  */
 const exactToMs = 3_500;
 
-/** Do all `count` copies have what was written until `writtenMs`? Both times by the clock of the test. */
+/** Whether all `count` replicas contain everything written up to `writtenMs`. Both times use the test's clock. */
 export function haveCopies(
   row: StorageRow | undefined,
   { count, writtenMs, askedMs }: { count: number; writtenMs: number; askedMs: number },
@@ -18,7 +18,7 @@ export function haveCopies(
   const hosts = row?.hosts ?? [];
   const copies = hosts.filter(({ state }) => state === 'replica');
   const active = hosts.find(({ state }) => state === 'active');
-  // Hosts report only changes: of a storage at rest the newest version that was reported is the present one.
+  // Hosts report only changes, so for an idle storage the last reported version is the current one.
   const isWhole = ({ epoch, version }: StorageCopyRow): boolean =>
     askedMs - exactToMs > writtenMs && epoch === active?.epoch && version === active.version;
   const isNewer = ({ lagMs, ageMs }: StorageCopyRow): boolean =>

@@ -22,7 +22,7 @@ echo $count >/data/count.new && mv /data/count.new /data/count
 printf 'Content-Type: text/plain\\r\\n\\r\\n%s\\n' $count
 `;
 
-/** Keeps serving while it stops. /data/log has a line for each start and each completed stop. */
+/** A server that keeps serving while it shuts down. It logs each start and each completed stop to /data/log. */
 const serve = `#!/bin/sh
 echo started >>/data/log
 trap 'sleep $(cat /data/stop-seconds 2>/dev/null || echo 0); rm -f /data/stop-seconds; echo stopped >>/data/log; exit' TERM
@@ -45,7 +45,7 @@ export class CounterProject {
     return new CounterProject(cluster);
   }
 
-  /** Waits until the project runs and every other host could take it over. Returns the host that runs it. */
+  /** Waits until the project is running and every other host could take it over. Returns the host that runs it. */
   async settledPrimary(): Promise<number> {
     const cluster = this.#cluster;
     const find = async (): Promise<{ index: number } | null> => {
@@ -63,13 +63,13 @@ export class CounterProject {
     return (await eventually(find, { withinMs: 120_000, everyMs: 250, what: 'counter' })).index;
   }
 
-  /** Runs a shell command in the container on this host. */
+  /** Runs a shell command in the counter's container on this host. */
   inContainer(index: number, command: string): Promise<string> {
     const id = '$(docker ps -q --filter label=trellis.service=counter-app)';
     return this.#cluster.host(index).mustExec(`docker exec ${id} sh -c '${command}'`);
   }
 
-  /** One write through this host's published port. Returns the new count, or null if the request failed. */
+  /** Sends one write through this host's published port. Returns the new count, or null if the request failed. */
   async increment(index: number): Promise<number | null> {
     const url = `http://${this.#cluster.host(index).ip}:${port}/cgi-bin/count`;
     const { code, stdout } = await this.#cluster.onLan(['curl', '-fsm2', '--noproxy', '*', url]);
@@ -77,8 +77,8 @@ export class CounterProject {
   }
 
   /**
-   * Writes through these hosts in turn while `action` runs, and until a write succeeds afterwards. `lost` counts acknowledged writes
-   * that the counter has forgotten.
+   * Sends writes through these hosts in rotation while `action` runs, and until writes succeed again afterwards. `lost`
+   * is the number of acknowledged writes that are missing from the counter.
    */
   async writeDuring(
     indexes: readonly number[],

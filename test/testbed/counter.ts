@@ -1,6 +1,6 @@
 /**
- * An exclusive program that counts up in storage of its own, which is copied, and says so with its epoch and the time. What its
- * containers said proves where it ran when, and that it went on from what it had.
+ * An exclusive service that increments a counter in replicated storage, and logs each value with its epoch and the
+ * time. The container logs prove where and when it ran, and that it continued from its previous data.
  */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -24,10 +24,10 @@ done
 export const counterImage = (host: LocalHost): Promise<string> =>
   makeImage(host, 'demo/counter:1', { files: { '/bin/count': program } });
 
-/** With `counterStorage` in the same file, unless it shall keep nothing. */
+/** Returns the YAML of the counter service. With `isStored`, the same file must also contain `counterStorage`. */
 export const counterService = (options: {
   readonly isStored: boolean;
-  /** Default 'data', which is also that of the storage. */
+  /** The service's role. Defaults to 'data', which is also the role of the storage. */
   readonly role?: string;
 }): string => `
   counter:
@@ -39,18 +39,21 @@ export const counterService = (options: {
 export const counterStorage = `
   numbers: { role: data, driver: sync, exclusive: true, path: /srv/counter }`;
 
-/** One host under one epoch. */
+/** A period in which one host ran the counter under one epoch. */
 export interface Tenure {
   readonly host: string;
   readonly epoch: number;
-  /** Since the boot of the machine, whose clock all hosts have. */
+  /** The time of the first log line, in milliseconds since this machine booted. All testbed hosts share that clock. */
   readonly firstMs: number;
   readonly lastMs: number;
   readonly from: number;
   readonly to: number;
 }
 
-/** Collects tenures and remembers them, as the output of a container goes with it. Look before a host that was away may tidy up. */
+/**
+ * Collects tenures from container logs and remembers them, because a log is removed with its container. Call `look`
+ * before a host that was offline comes back and removes its containers.
+ */
 export class Tenures {
   readonly #hosts: readonly LocalHost[];
   readonly #known = new Map<string, Tenure>();
@@ -59,7 +62,9 @@ export class Tenures {
     this.#hosts = hosts;
   }
 
-  /** By epoch. Reads the disks of hosts, also of those that are off. */
+  /**
+   * Returns all tenures, sorted by epoch. Reads the hosts' disks directly, so it includes hosts that are powered off.
+   */
   look(): readonly Tenure[] {
     for (const host of this.#hosts)
       for (const line of linesOn(host)) {
@@ -80,7 +85,7 @@ export class Tenures {
     return [...this.#known.values()].toSorted((a, b) => a.epoch - b.epoch);
   }
 
-  /** Expects at most one tenure at any time, each under a higher epoch than the one before. */
+  /** Expects that no tenures overlap, and that each has a higher epoch than the previous one. */
   expectNeverTwo(): void {
     const all = this.look();
     for (const [index, next] of all.slice(1).entries()) {
@@ -91,13 +96,13 @@ export class Tenures {
   }
 }
 
-/** Lines that containers of the host printed, as its engine keeps them. */
+/** Returns the counter's lines from the Docker log files on the host. */
 function linesOn(host: LocalHost): string[] {
   const dir = join(host.dir, 'docker', 'containers');
   if (!existsSync(dir)) return [];
   return readdirSync(dir).flatMap((id) => {
     const file = join(dir, id, `${id}-json.log`);
-    // Containers come and go.
+    // The container may have been removed since the directory was listed.
     const text = existsSync(file) ? readFileSync(file, 'utf8') : '';
     return [...text.matchAll(/^\{"log":"count ([^"\\]+)\\n"/gm)].map(([, said = '']) => said);
   });

@@ -1,6 +1,6 @@
 /**
- * PostgreSQL as Debian ships it in an image made on the spot, and a client that inserts rows for as long as it is told to.
- * Nothing about its durability is relaxed.
+ * Builds an image from Debian's PostgreSQL, and provides a client that inserts rows until it is stopped. No durability
+ * setting is relaxed.
  */
 import { readdirSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -9,7 +9,7 @@ import { makeImage } from './image.ts';
 
 const installed = '/usr/lib/postgresql';
 
-/** Directory of the newest server of this machine. */
+/** Returns the directory of the newest PostgreSQL version installed on this machine. */
 export function serverDir(): string {
   const versions = readdirSync(installed).toSorted((a, b) => Number(b) - Number(a));
   return join(installed, versions[0] ?? '');
@@ -29,8 +29,8 @@ const options = [
 ];
 
 /**
- * First process of the container: makes the directory the server's own, fills it when there is nothing in it, and turns the
- * stop of a container, which for PostgreSQL means to wait for clients, into a fast one.
+ * The container's entrypoint. It gives the data directory to the server's user, and initializes it if it is empty. It
+ * also turns SIGTERM, on which PostgreSQL would wait for its clients, into a fast shutdown.
  */
 const entry = (bin: string): string => `#!/bin/sh
 set -e
@@ -63,7 +63,7 @@ wait $server || true
 wait $server
 `;
 
-/** About 70 MB; some seconds. */
+/** Builds the database image, which is about 70 MB and takes a few seconds. */
 export function databaseImage(host: LocalHost, reference: string): Promise<string> {
   const dir = serverDir();
   const version = dir.slice(installed.length + 1);
@@ -88,7 +88,7 @@ export function databaseImage(host: LocalHost, reference: string): Promise<strin
 export interface Insert {
   readonly number: number;
   readonly isOk: boolean;
-  /** Wall clock of the machine. */
+  /** When the insert was sent, by this machine's wall clock. */
   readonly atMs: number;
   readonly tookMs: number;
   readonly reason: string;
@@ -100,10 +100,13 @@ export interface InsertLoop {
 }
 
 const client = resolve(import.meta.dirname, 'postgres-client.mjs');
-/** Clients wait without end by default: a server that is gone says nothing, so that its successor has to. */
+/**
+ * Effectively no timeout, like most clients by default. A dead server sends nothing, so the client relies on the
+ * failover to close its connection.
+ */
 const answerMs = 120_000;
 
-/** One row about every 5 ms, by the name and number of the service. */
+/** Starts a client that inserts a row about every 5 ms, connecting by the service's name and cluster port. */
 export async function insertLoop(
   host: LocalHost,
   server: { readonly name: string; readonly port: number },
@@ -124,7 +127,7 @@ export async function insertLoop(
   };
 }
 
-/** The last line may be torn. */
+/** Parses the client's log, ignoring an incomplete last line. */
 function readInserts(log: string): readonly Insert[] {
   const lines = log.slice(0, log.lastIndexOf('\n') + 1).split('\n');
   return lines.flatMap((line) => {
@@ -142,7 +145,10 @@ function readInserts(log: string): readonly Insert[] {
   });
 }
 
-/** Longest time without a committed row from `fromMs` on, when it began, and how many statements failed. */
+/**
+ * Returns the longest period without a committed row since `fromMs`, when that period started, and how many statements
+ * failed.
+ */
 export function gapOf(
   inserts: readonly Insert[],
   fromMs: number,
@@ -162,12 +168,12 @@ export function gapOf(
 export interface Tenure {
   readonly host: string;
   readonly epoch: number;
-  /** Of the machine's clock since its boot. */
+  /** The time of the first heartbeat, in milliseconds since this machine booted. */
   readonly firstMs: number;
   readonly lastMs: number;
 }
 
-/** When a server ran where, by its own account, from the logs of its containers; by time. */
+/** Returns when and where a database server ran, according to the heartbeats in its container logs, sorted by time. */
 export async function tenuresOn(hosts: readonly LocalHost[]): Promise<readonly Tenure[]> {
   const script =
     'for id in $(docker ps -aq --filter label=trellis.service=database); do docker logs $id 2>/dev/null | grep "^beat"; done; true';
@@ -193,7 +199,7 @@ export async function tenuresOn(hosts: readonly LocalHost[]): Promise<readonly T
   return all.flat().toSorted((a, b) => a.firstMs - b.firstMs);
 }
 
-/** Numbers in the table, asked of the server under its name. */
+/** Queries the server by its service name and returns the numbers in the table. */
 export async function rowsIn(
   host: LocalHost,
   server: { readonly name: string; readonly port: number },

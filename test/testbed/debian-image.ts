@@ -1,4 +1,7 @@
-/** Container images built from Debian 12's packages, because testbed hosts reach no registry. They are cached between runs. */
+/**
+ * Container images built from Debian 12 packages, because testbed hosts cannot reach a registry. They are cached
+ * between runs.
+ */
 import { createHash } from 'node:crypto';
 import { mkdirSync } from 'node:fs';
 import path from 'node:path';
@@ -8,7 +11,7 @@ import { mustRun } from '../../bootstrap/local-cluster/run-command.ts';
 const imagesDir = '/var/tmp/trellis-roots';
 
 export interface DebianImage {
-  /** Names the cached archive. */
+  /** The name of the cached archive. */
   readonly name: string;
   readonly packages: readonly string[];
   /** A shell script that runs in the image after the packages are installed. */
@@ -44,13 +47,13 @@ export async function imageArchive(image: DebianImage): Promise<string> {
   return archive;
 }
 
-/** The options of `docker import` that give the image its entry point and its other settings. */
+/** Returns the `docker import` options that set the image's entrypoint and other settings. */
 export function importOptions(image: DebianImage): string[] {
   const changes = ['ENTRYPOINT ["docker-entrypoint.sh"]', ...image.changes];
   return changes.flatMap((change) => ['--change', change]);
 }
 
-/** Creates `reference` on the host's engine. */
+/** Imports the image into the host's Docker under the name `reference`. */
 export async function importImage(
   host: LocalHost,
   image: DebianImage,

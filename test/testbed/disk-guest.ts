@@ -1,6 +1,6 @@
 /**
- * An emulated Debian 12 machine (TCG, no KVM) whose ext4 disk survives a power cut, while its page cache does not. It has systemd,
- * Node, btrfs-progs and PostgreSQL, and no network. Commands reach a root shell through its serial port.
+ * An emulated Debian 12 VM (TCG, no KVM) whose ext4 disk survives a power cut, while its page cache does not. It has
+ * systemd, Node, btrfs-progs and PostgreSQL, but no network. Commands run in a root shell on its serial port.
  */
 import { spawn, type ChildProcessWithoutNullStreams } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -64,7 +64,10 @@ export class DiskGuest {
     this.#files = files;
   }
 
-  /** A machine that is off, with a new disk. In the guest, /dev/vdb is a tar archive of `paths`, which are relative to `from`. */
+  /**
+   * Creates a powered-off VM with a new disk. Inside it, /dev/vdb is a tar archive of `paths`, which are relative to
+   * `from`.
+   */
   static async create(from: string, paths: readonly string[]): Promise<DiskGuest> {
     const guest = new DiskGuest(await guestFiles());
     const script =
@@ -110,7 +113,7 @@ export class DiskGuest {
     return output;
   }
 
-  /** Waits until the output, from the offset `start` on, matches. */
+  /** Waits until the output after the offset `start` matches the pattern. */
   async waitFor(pattern: RegExp, start = 0): Promise<RegExpExecArray> {
     const match = (): RegExpExecArray | null => pattern.exec(this.output.slice(start));
     const isOver = (): boolean => match() !== null || this.#qemu?.exitCode !== null;
@@ -127,7 +130,7 @@ export class DiskGuest {
     return found;
   }
 
-  /** Kills the emulator. Blocks that the guest's kernel has handed to the disk are kept, even if it has not flushed them. */
+  /** Kills the emulator. Blocks that the VM's kernel has sent to the disk are kept, even if it has not flushed them. */
   async powerCut(): Promise<void> {
     const qemu = this.#qemu;
     this.#qemu = null;

@@ -1,6 +1,6 @@
 /**
- * Docker Compose itself, of Debian 13: what it makes of a file is what the file says, and it is the peer of benchmarks. Downloaded
- * once as a package, and kept beside the testbeds. Nothing is installed: hosts run the program where it lies.
+ * Provides Docker Compose from Debian 13, as the reference for interpreting Compose files and as the baseline in
+ * benchmarks. The package is downloaded once and cached. It is not installed; hosts run it from the cache.
  */
 import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -10,7 +10,10 @@ const home = '/var/tmp/trellis-roots/docker-compose';
 const program = path.join(home, 'usr/libexec/docker/cli-plugins/docker-compose');
 const fetchMsMax = 120_000;
 
-/** Path of the program, the same on this machine and inside its hosts. The first time it needs a Debian mirror. */
+/**
+ * Returns the path of the executable, which is the same on this machine and inside its hosts. Needs a Debian mirror on
+ * first use.
+ */
 export async function dockerCompose(): Promise<string> {
   if (existsSync(program)) return program;
   const draft = `${home}.${process.pid}`;
@@ -23,7 +26,7 @@ export async function dockerCompose(): Promise<string> {
       at('sources.list'),
       `deb [signed-by=${keys}] http://deb.debian.org/debian trixie main\n`,
     );
-    // Lists of its own: the machine's packages are those of another release.
+    // Use separate package lists, because this machine runs a different Debian release.
     const options = [
       `Dir::Etc::sourcelist=${at('sources.list')}`,
       'Dir::Etc::sourceparts=/dev/null',

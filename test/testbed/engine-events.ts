@@ -1,17 +1,17 @@
-/** How many containers of a service ran at each time, as the engines of all hosts tell it. */
+/** Tracks how many containers of a service are running over time, using the Docker events of all hosts. */
 import type { HostProcess, LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 import { eventually } from '../await.ts';
 
 export interface RunningCount {
   readonly fewest: number;
   readonly most: number;
-  /** Starts of containers. */
+  /** The number of container starts. */
   readonly started: number;
 }
 
 const format = '{{.TimeNano}} {{.Action}} {{.Actor.Attributes.name}}';
 
-/** Listens from now on: an engine remembers few of its events. */
+/** Streams Docker events from the time it is created, because Docker keeps only a few past events. */
 export class RunningWatch {
   readonly #part: string;
   readonly #before: number;
@@ -23,7 +23,7 @@ export class RunningWatch {
     this.#listeners = listeners;
   }
 
-  /** Of containers whose name holds `part`. None starts or ends until this resolves. */
+  /** Starts watching the containers whose name contains `part`. None of them may start or exit until this resolves. */
   static async on(hosts: readonly LocalHost[], part: string): Promise<RunningWatch> {
     const filters = ['type=container', 'event=start', 'event=die'].flatMap((filter) => [
       '--filter',
@@ -50,7 +50,10 @@ export class RunningWatch {
     });
   }
 
-  /** So far. A host that died has taken its listener along, and its containers with it: they count as running. */
+  /**
+   * Returns the counts so far. Containers on a host that has died still count as running, because its event stream died
+   * with it.
+   */
   peek(): RunningCount {
     const events = this.#listeners
       .flatMap((one) => one.log().split('\n'))

@@ -1,5 +1,6 @@
-// A resource that several hosts could reach at once: takes datagrams "<epoch> <ns> <host>" on port 7000, accepts those whose
-// epoch is not lower than the highest so far, and keeps count of both in a file, replaced every 50 ms.
+// A shared resource that checks fencing tokens. It receives "<epoch> <ns> <host>" datagrams on port 7000, and accepts
+// only those whose epoch is at least the highest seen so far. It writes the accepted and refused counts to a file every
+// 50 ms.
 import { createSocket } from 'node:dgram';
 import { renameSync, writeFileSync } from 'node:fs';
 
