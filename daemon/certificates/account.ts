@@ -1,9 +1,12 @@
-/** The key of the cluster's account with the authority. Its thumbprint is public, and all that a balancer needs to answer a challenge. */
+/**
+ * The key of the cluster's ACME account. Its thumbprint is public, and is all that a load balancer needs to respond to
+ * a challenge.
+ */
 import { createHash, createPrivateKey, createPublicKey, generateKeyPairSync } from 'node:crypto';
 import type { AccountClaim } from '../../crdt/facts/certificates-fact.ts';
 
 export interface Account extends AccountClaim {
-  /** Secret. */
+  /** The account's private key in PEM format. Must be kept secret. */
   readonly pem: string;
 }
 
@@ -12,7 +15,9 @@ export function newAccount(nowMs: number): Account {
   return accountOf(privateKey.export({ type: 'pkcs8', format: 'pem' }).toString(), nowMs)!;
 }
 
-/** Null: the text has no such key. RFC 7638. */
+/**
+ * Parses an ACME account key and computes its thumbprint (RFC 7638). Returns null if the text contains no P-256 key.
+ */
 export function accountOf(text: string, sinceMs: number): Account | null {
   try {
     const key = createPrivateKey(text);
@@ -27,7 +32,10 @@ export function accountOf(text: string, sinceMs: number): Account | null {
   }
 }
 
-/** Two sides of a partition may each have made one: the older stays. */
+/**
+ * Whether `one` is preferred over `other`. Each side of a network partition may have created an ACME account, and the
+ * older one wins.
+ */
 export function isBetterAccount(one: AccountClaim, other: AccountClaim | null): boolean {
   if (other === null) return true;
   if (one.thumbprint === other.thumbprint) return false;

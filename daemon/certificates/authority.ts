@@ -1,6 +1,7 @@
 /**
- * One order at an authority that speaks ACME (RFC 8555), by the single steps of `acme-client`, and its word on when to renew (RFC 9773).
- * Loaded only where an order runs. The library has one HTTP client for the whole process, so one conversation at a time.
+ * Orders a certificate from an ACME certificate authority (RFC 8555) with the low-level API of `acme-client`, and
+ * fetches its suggested renewal window (RFC 9773). This module is loaded only when needed. The library shares one HTTP
+ * client across the process, so only one exchange runs at a time.
  */
 import { KeyObject, webcrypto } from 'node:crypto';
 import { existsSync } from 'node:fs';
@@ -21,12 +22,12 @@ export interface Order {
   readonly email: string | null;
   readonly profile: string | null;
   readonly domain: string;
-  /** Null: the proof is over HTTP, which the balancers answer by themselves. */
+  /** The path of the DNS hook, or null to use the HTTP challenge, which the load balancers answer automatically. */
   readonly dnsHook: string | null;
-  /** The certificate before, from the same authority: naming it exempts the order from limits. */
+  /** The previous certificate from the same certificate authority. Naming it exempts the order from rate limits. */
   readonly replaces: string | null;
   readonly signal: AbortSignal;
-  /** Of a record that could not be removed afterwards. */
+  /** Called if the challenge's DNS record could not be removed afterward. */
   onLeftOver(reason: string): void;
 }
 
@@ -43,7 +44,7 @@ const trustFiles = [
 
 let tail: Promise<unknown> = Promise.resolve();
 
-/** Chain and key. Rejects with a `Refusal`, and with the signal. */
+/** Orders a certificate and returns its chain and key as PEM. Throws a `Refusal`, or the signal's abort reason. */
 export function orderCertificate(order: Order): Promise<string> {
   return converse(order.signal, async () => {
     const { directory: directoryUrl, accountKey, email } = order;
@@ -59,7 +60,10 @@ export function orderCertificate(order: Order): Promise<string> {
   });
 }
 
-/** The client's own `createAccount` goes on to update an account that exists, also with nothing to say, which authorities refuse. */
+/**
+ * Creates or looks up the ACME account. The library's `createAccount` is avoided because it sends an empty update for
+ * an existing account, which certificate authorities reject.
+ */
 async function signIn(client: acme.Client, email: string | null): Promise<void> {
   const { api } = client as unknown as {
     readonly api: {
@@ -86,7 +90,8 @@ async function place(client: acme.Client, order: Order): Promise<acme.Order> {
   try {
     return await client.createOrder({ ...plain, replaces } as typeof plain);
   } catch (error) {
-    // The certificate was replaced already, or was ordered by an account whose key is lost.
+    // Retry without `replaces`: the old certificate may have been replaced already, or ordered by an account whose key
+    // was lost.
     if (!(error instanceof Refusal) || error.notBeforeMs !== null) throw error;
     return await client.createOrder(plain);
   }
@@ -101,7 +106,7 @@ async function prove(
   const type = dnsHook === null ? 'http-01' : 'dns-01';
   const challenge = challenges.find((one) => one.type === type);
   if (challenge === undefined) throw new Refusal(`the authority offers no proof by ${type}`);
-  // Of the name that was ordered, and never of one that an authority makes up.
+  // Derive the record name from the ordered domain, never from a name that the certificate authority supplies.
   const name = `_acme-challenge.${order.domain.replace(/^\*\./, '')}`;
   const record = { name, value: await client.getChallengeKeyAuthorization(challenge) };
   if (!order.domain.endsWith(identifier.value))
@@ -119,7 +124,7 @@ async function prove(
   }
 }
 
-/** The signal is the limit. */
+/** Polls an order until it reaches the given status. The only timeout is the abort signal. */
 async function until(
   client: acme.Client,
   placed: acme.Order,
@@ -156,7 +161,7 @@ async function signingRequest(domain: string): Promise<{ keyPem: string; request
   return { keyPem, request: request.toString('pem') };
 }
 
-/** Null: the authority suggests none. */
+/** Fetches the renewal window that the certificate authority suggests, or returns null if it suggests none. */
 export function renewalWindow(
   directory: string,
   pem: string,
@@ -184,7 +189,10 @@ async function directoryOf(url: string): Promise<Directory> {
   return (await acme.axios.get<Directory | null>(url)).data ?? {};
 }
 
-/** Null: the certificate does not say which key has signed it. */
+/**
+ * Builds a certificate's identifier for renewal requests (RFC 9773). Returns null if it has no authority key
+ * identifier.
+ */
 async function renewalId(pem: string): Promise<string | null> {
   const x509 = await loadX509();
   const leaf = new x509.X509Certificate(
@@ -192,7 +200,7 @@ async function renewalId(pem: string): Promise<string | null> {
   );
   const keyId = leaf.getExtension(x509.AuthorityKeyIdentifierExtension)?.keyId;
   if (keyId === undefined) return null;
-  // As DER has it, where a high first bit would make it negative.
+  // Encode the serial number as in DER, which needs a leading zero byte if the high bit is set.
   const serial = /^[89a-f]/i.test(leaf.serialNumber) ? `00${leaf.serialNumber}` : leaf.serialNumber;
   return [keyId, serial].map((hex) => Buffer.from(hex, 'hex').toString('base64url')).join('.');
 }
@@ -212,7 +220,10 @@ function converse<T>(signal: AbortSignal, talk: () => Promise<T>): Promise<T> {
   return done;
 }
 
-/** A private authority is trusted as the host trusts it now: Node reads the host's store only once. */
+/**
+ * Builds an HTTPS agent from the host's current trust store, so that a newly installed private CA works. Node.js reads
+ * that store only once.
+ */
 async function trustingAgent(): Promise<Agent> {
   const files = [process.env['SSL_CERT_FILE'] ?? [], trustFiles].flat();
   const stores = await Promise.all(
@@ -224,8 +235,8 @@ async function trustingAgent(): Promise<Agent> {
 }
 
 /**
- * The library's own interceptors go: they repeat a refused request five times, each after all of its Retry-After, and then forget that
- * time; and they fail on a request that got no answer.
+ * Replaces the library's HTTP interceptors. They retry a rejected request five times, waiting out Retry-After each
+ * time, and then discard that value. They also crash on a request that got no response.
  */
 function setUpClient(httpsAgent: Agent): void {
   const { defaults, interceptors } = acme.axios;

@@ -1,6 +1,6 @@
 /**
- * The certificates of this host's sites: held, copied from other hosts, ordered when it is this host's turn, and told to the others
- * without their keys. See `daemon/docs/certificates.md`.
+ * Manages the TLS certificates of this host's sites. It stores them, copies them from other hosts, orders them when
+ * this host is responsible, and publishes their metadata without the keys. See `daemon/docs/certificates.md`.
  */
 import { certificatesTopic } from '../../crdt/facts/certificates-fact.ts';
 import type { CertificatesFact } from '../../crdt/facts/certificates-fact.ts';
@@ -27,17 +27,19 @@ export interface CertificatesOptions {
   readonly dir: string;
   readonly clock: Clock;
   readonly log: Log;
-  /** False: the daemon has just started, and has not heard what the others hold. */
+  /** False just after the daemon starts, until it has learned which certificates the other hosts have. */
   hasHeardAll(): boolean;
-  /** The balancer has something new to take. */
+  /** Called when the stored certificates change, so that the load balancer can load them. */
   onHeld(): void;
 }
 
-/** After a change of anything in the cluster; else after `idleMs`. */
+/**
+ * The delay before checking certificates after any cluster change. Without changes, they are checked every `idleMs`.
+ */
 const soonMs = 200;
 const idleMs = 2_000;
 const mendMs = 30_000;
-/** A file that somebody has damaged is told of for so long, although it was written anew at once. */
+/** How long a damaged certificate file is still reported after it has been rewritten automatically. */
 const toldMs = 600_000;
 
 export class Certificates {
@@ -50,12 +52,12 @@ export class Certificates {
   #dueMs = Number.POSITIVE_INFINITY;
   #stopListening = (): void => {};
   #isCopying = false;
-  /** Orders are made one after the other. */
+  /** The order in progress, if any. Orders run one at a time. */
   #ordering: Promise<unknown> | null = null;
   #stamp: string;
   #hasSpoken = false;
   #mendedMs = 0;
-  /** By path, when it was written anew. */
+  /** When each damaged file was rewritten, keyed by path. */
   readonly #mended = new Map<string, number>();
   #troubles: readonly HostFault[] = [];
 
@@ -91,7 +93,7 @@ export class Certificates {
     this.#timer?.cancel();
   }
 
-  /** Before the document names it. Fails with DISK_FULL. */
+  /** Stores an uploaded certificate. Call this before adding it to the configuration. Throws DISK_FULL. */
   upload(name: string, certificate: SiteCertificate): void {
     const id = certificateId(name, '');
     this.store.put({ ...certificate, id, origin: '' });
@@ -99,7 +101,9 @@ export class Certificates {
     this.#tell();
   }
 
-  /** Orders now, after an order that is under way. Fails with CONFLICT, which has the reason. */
+  /**
+   * Orders a certificate now, after any order in progress has finished. Throws CONFLICT with the reason if that fails.
+   */
   async renew(id: string): Promise<void> {
     const work = (this.#ordering ?? Promise.resolve()).then(() =>
       this.#orders.renew(id, this.#ending.signal),
@@ -123,7 +127,10 @@ export class Certificates {
     });
   }
 
-  /** Copies go on while an order waits for its authority. */
+  /**
+   * Syncs certificates with other hosts and starts any due orders. Syncing continues while an order waits for the
+   * certificate authority.
+   */
   async #look(): Promise<void> {
     const { node, clock } = this.#options;
     const { sites, siteSettings } = node.envView();
@@ -200,7 +207,7 @@ export class Certificates {
     ];
   }
 
-  /** A host that never had to do with certificates says nothing. */
+  /** Publishes this host's certificate status. A host that has never handled certificates publishes nothing. */
   #tell(): void {
     const { store } = this;
     if (this.#ending.signal.aborted) return;

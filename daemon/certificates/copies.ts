@@ -1,4 +1,7 @@
-/** Keeps this host's certificates in step with those of the others: it copies what it needs, and gives up what it need not have. */
+/**
+ * Syncs this host's certificates with the other hosts: copies those that it needs, and deletes those that it no longer
+ * needs.
+ */
 import type { HostId } from '../../crdt/ids.ts';
 import type { HostView } from '../../crdt/model.ts';
 import { isOrdered } from '../../crdt/sites/certificate-id.ts';
@@ -20,14 +23,14 @@ interface Parts {
   readonly log: Log;
 }
 
-/** `cert put` keeps a certificate first and names it in the document then. */
+/** The grace period for an upload, because `cert put` stores the certificate before adding it to the configuration. */
 const uploadMsMax = 10_000;
-/** A removal may be undone for so long. */
+/** How long a removed certificate is kept, so that its removal can be undone. */
 const unnamedMsMax = 3_600_000;
 
 export class Copies {
   readonly #parts: Parts;
-  /** Since when uploaded ones are in no document. */
+  /** When each uploaded certificate was first found to be missing from the configuration. */
   readonly #unnamedSinceMs = new Map<string, number>();
   readonly #uploadedMs = new Map<string, number>();
   #round = 0;
@@ -36,7 +39,10 @@ export class Copies {
     this.#parts = parts;
   }
 
-  /** Never rejects: a host that does not answer is asked again, or another one is. */
+  /**
+   * Copies missing and newer certificates from other hosts. Never throws; after a failure, the next round asks the same
+   * or another host.
+   */
   async fetch(standings: ReadonlyMap<string, Standing>): Promise<void> {
     const { store, self } = this.#parts;
     const asked = new Map<HostView, string[]>();
@@ -58,7 +64,7 @@ export class Copies {
     await Promise.all([...asked].map(([host, ids]) => this.take(host, ids.slice(0, askedMax))));
   }
 
-  /** Keeps those that are better than the own ones. Never rejects. */
+  /** Fetches certificates from a host and stores those that are preferable to the local ones. Never throws. */
   async take(host: HostView, ids: readonly string[]): Promise<void> {
     const { node, store, streams, log } = this.#parts;
     try {
@@ -77,7 +83,10 @@ export class Copies {
     }
   }
 
-  /** A host that is no balancer could make an account up: its word counts only where no balancer has one. */
+  /**
+   * Finds hosts with an ACME account that is preferable to the local one. A host that is not a load balancer could
+   * forge an account, so it counts only if no load balancer has one.
+   */
   #betterAccounts(): readonly Report[] {
     const { node, store } = this.#parts;
     const all = reportsOf(node).filter(
@@ -95,7 +104,10 @@ export class Copies {
     return new Set(needs.flatMap(({ id, hosts }) => (isOrdered(id) ? hosts : [])));
   }
 
-  /** Keys lie only on the balancers that use them, once those have them. One of a site that was removed stays while it is valid. */
+  /**
+   * Deletes keys that this host does not need, once the load balancers that use them have a copy. The certificate of a
+   * removed site is kept until it expires.
+   */
   dropSpare(standings: ReadonlyMap<string, Standing>, nowMs: number): void {
     const { store, self, node } = this.#parts;
     for (const held of store.held.values()) {
@@ -124,7 +136,9 @@ export class Copies {
     return nowMs - this.#unnamedSinceMs.get(id)!;
   }
 
-  /** One that was just uploaded is kept although the document still names the one before. */
+  /**
+   * Records an upload, so that the new certificate is kept while the configuration still refers to the previous one.
+   */
   noteUpload(id: string, nowMs: number): void {
     this.#uploadedMs.set(id, nowMs);
   }

@@ -1,4 +1,4 @@
-/** Proofs by a DNS record, which a program of the operator's sets and removes. */
+/** Support for ACME DNS challenges. A hook program supplied by the operator creates and removes the DNS record. */
 import { Resolver } from 'node:dns/promises';
 import { existsSync } from 'node:fs';
 import { stat } from 'node:fs/promises';
@@ -9,7 +9,10 @@ import { launch } from '../../plugins/shared/launcher.ts';
 import { resolveLinks } from '../../plugins/shared/resolve-links.ts';
 
 const hookMsMax = 300_000;
-/** Name servers here may remember for longer that there was no record; the authority asks those that have it. */
+/**
+ * The maximum wait for the DNS record to become visible. Local resolvers may cache its absence for longer, but the
+ * certificate authority queries the authoritative servers.
+ */
 const spreadMsMax = 60_000;
 const lookMs = 1_000;
 const notFound = 127;
@@ -19,7 +22,7 @@ export interface DnsRecord {
   readonly value: string;
 }
 
-/** Rejects with the last words of the program. */
+/** Runs the DNS hook. If it fails, throws an error with the last line of its output. */
 export async function runHook(
   hook: string,
   step: 'present' | 'cleanup',
@@ -40,13 +43,13 @@ export async function runHook(
   throw new Error(`\`${hook} ${step}\` ${how}: ${said}`);
 }
 
-/** The hook runs as root, so only root may be able to replace it, and no operator's container. */
+/** Verifies that only root, and no operator's container, can replace the DNS hook, because it runs as root. */
 async function assertProtected(hook: string): Promise<void> {
   const real = await resolveLinks(hook);
   const todo = 'install it as root in /usr/local/bin';
   if (!needsAdmin(hook) || !needsAdmin(real))
     throw new Error(`the DNS hook ${hook} is in a directory that containers can mount; ${todo}`);
-  // A missing hook is reported when it is started.
+  // A missing hook is reported later, when starting it fails.
   if (!existsSync(real)) return;
   for (let path = real; path !== '/'; path = dirname(path)) {
     const { uid, mode } = await stat(path);
@@ -58,7 +61,7 @@ async function assertProtected(hook: string): Promise<void> {
   }
 }
 
-/** Resolves also when the record is not seen in time. */
+/** Waits until the DNS record is visible. On timeout it resolves instead of throwing. */
 export async function untilSeen({ name, value }: DnsRecord, signal: AbortSignal): Promise<void> {
   for (const endMs = performance.now() + spreadMsMax; performance.now() < endMs;) {
     const resolver = new Resolver({ timeout: lookMs, tries: 1 });

@@ -1,6 +1,6 @@
 /**
- * Keys on their way between two hosts, over the members' authenticated connection. A host gives one only to a host that, by its own plan,
- * carries a site which needs it.
+ * Transfers certificate keys between hosts over their authenticated connection. A host sends a key only if its own copy
+ * of the plan shows that the requester serves a site that needs it.
  */
 import type { NodeId } from '../../crdt/ids.ts';
 import { isOrdered } from '../../crdt/sites/certificate-id.ts';
@@ -12,7 +12,7 @@ import type { CertificateStore } from './store.ts';
 
 export type KeyStreams = Pick<PeerNetwork, 'openStream' | 'onStream'>;
 
-/** Asked for like a certificate. */
+/** The ID under which the ACME account key is requested, in the same way as a certificate. */
 export const accountId = 'account';
 export const askedMax = 200;
 const exchangeMsMax = 15_000;
@@ -49,7 +49,7 @@ function textIn({ account, held }: CertificateStore, id: string): string | null 
   return certificate === undefined ? null : textOf(certificate);
 }
 
-/** The texts of those that the host has and gives. */
+/** Requests certificates from a host, and returns the text of those that it has and is willing to send. */
 export async function fetchKeys(
   streams: KeyStreams,
   from: NodeId,

@@ -1,6 +1,7 @@
 /**
- * Looks where a name leads before the authority does, which counts failed proofs. A balancer shows itself by answering a challenge of
- * our own. Asking from inside may fail behind a router, so silence is no obstacle; another answer is one.
+ * Checks where a domain points before ordering a certificate, because certificate authorities limit failed validations.
+ * A Trellis load balancer identifies itself by answering a test challenge. Requests from inside the network may fail
+ * behind a router, so only a wrong response blocks the order, not a missing one.
  */
 import { randomBytes } from 'node:crypto';
 import { Resolver } from 'node:dns/promises';
@@ -9,9 +10,9 @@ import { isAddressName } from '../../crdt/sites/site-name.ts';
 import { upstreamServers } from './upstream-dns.ts';
 
 export interface Look {
-  /** Why a proof would fail, as a whole clause; null: nothing is known against it. */
+  /** Why validation would fail, as a complete clause, or null if no problem was found. */
   readonly obstacle: string | null;
-  /** Something that did not answer from here; null: all did. */
+  /** Describes what did not respond from this host, or null if everything responded. */
   readonly doubt: string | null;
 }
 
@@ -19,7 +20,10 @@ const askMsMax = 3_000;
 const addressesMax = 20;
 const answerCharsMax = 200;
 
-/** Asks the name servers and not the hosts file, where the name leads to a balancer anyway. Null: none answers. */
+/**
+ * Resolves a domain through DNS, bypassing the hosts file, where it always points to a load balancer. Returns null if
+ * no name server responds.
+ */
 export async function addressesOf(domain: string): Promise<readonly string[] | null> {
   if (isAddressName(domain)) return [domain];
   const resolver = new Resolver({ timeout: askMsMax / 2, tries: 1 });
@@ -36,7 +40,10 @@ export async function addressesOf(domain: string): Promise<readonly string[] | n
   return addresses.length === 0 && found.includes(null) ? null : addresses;
 }
 
-/** `hasProxy`: something stands in front of the balancers, and may redirect to them. Never rejects. */
+/**
+ * Checks whether an HTTP challenge for a domain can succeed. `hasProxy` means that a proxy in front of the load
+ * balancers may redirect to them. Never throws.
+ */
 export async function lookAt(
   domain: string,
   { thumbprint, hasProxy }: { readonly thumbprint: string; readonly hasProxy: boolean },
@@ -66,7 +73,7 @@ interface Answer {
   readonly text: string;
 }
 
-/** Null: there is none. */
+/** Requests the test challenge from one address. Returns null if there is no response. */
 function ask(address: string, domain: string, token: string): Promise<Answer | null> {
   return new Promise((resolve) => {
     const path = `/.well-known/acme-challenge/${token}`;

@@ -1,6 +1,7 @@
 /**
- * Orders and renews the certificates of this host's sites. The first balancer that lives does it, under a lease, so that two sides of a
- * partition do not both order; the others copy. Without a majority nobody orders, and the certificates in force have weeks left.
+ * Orders and renews the certificates of this host's sites. The first live load balancer places the order and the others
+ * copy the result. It holds a lease while ordering, so that the two sides of a partition do not both order. Without a
+ * quorum nothing is ordered, which is tolerable because renewal starts weeks before expiry.
  */
 import { balancerTopic, readBalancerFact } from '../../crdt/facts/balancer-fact.ts';
 import { triesMax } from '../../crdt/facts/certificates-fact.ts';
@@ -37,26 +38,32 @@ interface Parts {
   readonly look: typeof lookAt;
   readonly clock: Pick<Clock, 'wallMs' | 'monotonicMs'>;
   readonly log: Log;
-  /** The store or a try has changed. */
+  /** Called when the stored certificates or the order attempts change. */
   readonly onChange: () => void;
 }
 
-/** A balancer waits so long for each one before it. */
+/** How long a load balancer waits for each higher-ranked one before it places an order itself. */
 const rankStepMs = 60_000;
-/** Balancers that have not taken up a site after so long are not waited for. */
+/** The maximum wait for all load balancers to load a site before its certificate is ordered. */
 const readyMsMax = 15_000;
 const blockedAgainMs = 10_000;
 const orderMsMax = 600_000;
 const looksAtOnceMax = 16;
-/** A time further ahead is a mistake of the authority, or of a clock. */
+/**
+ * The maximum retry delay accepted from a certificate authority. A longer one is assumed to be a mistake or a clock
+ * error.
+ */
 const patienceMsMax = 14 * 86_400_000;
 
 export class Orders {
   readonly #parts: Parts;
-  /** By id. */
+  /** The latest order attempt for each certificate ID. */
   readonly #tries: Map<string, Try>;
   readonly #dueSinceMs = new Map<string, number>();
-  /** By `print`: the moment in the authority's window, and when to ask for that again. */
+  /**
+   * For each certificate fingerprint, the renewal time chosen within the suggested window, and when to fetch that
+   * window again.
+   */
   readonly #windows = new Map<
     string,
     { readonly renewMs: number | null; readonly askMs: number }
@@ -75,7 +82,7 @@ export class Orders {
     return this.#windows.get(print)?.renewMs ?? null;
   }
 
-  /** One round: all that is due, in turn. */
+  /** Orders the certificates that are due, one at a time. */
   async run(signal: AbortSignal): Promise<void> {
     const { node, self } = this.#parts;
     const own = [...standingsOf(node).values()].filter(
@@ -86,7 +93,8 @@ export class Orders {
     const looks = await Promise.all(due.map((one) => this.#look(one)));
     for (const [at, standing] of due.entries()) {
       const look = looks[at]!;
-      // A renewal is put to the authority in any case: its word is the one that people need.
+      // Attempt a renewal even if the domain check failed, because users need the certificate authority's own error
+      // message.
       if (look.obstacle === null || standing.best !== null)
         await this.#order(standing, look, signal);
       else this.#note(standing, { state: 'waiting', reason: look.obstacle });
@@ -94,7 +102,7 @@ export class Orders {
     await this.#askWindow(own, signal);
   }
 
-  /** At an operator's wish, whatever is due. Rejects with the reason. */
+  /** Renews a certificate at an operator's request, even if it is not due. Throws with the reason if that fails. */
   async renew(id: string, signal: AbortSignal): Promise<void> {
     const standing = standingsOf(this.#parts.node).get(id)!;
     const { last } = standing;
@@ -120,7 +128,8 @@ export class Orders {
     const nowMs = this.#parts.clock.wallMs();
     const before = this.#tries.size;
     for (const { id, state, nextMs, after } of this.#tries.values()) {
-      // A site that is removed and added again must not get round the authority's time.
+      // Keep an active rate limit, so that removing and re-adding a site cannot bypass the certificate authority's
+      // retry time.
       const isBinding = state === 'limited' && nextMs > nowMs;
       const isOver =
         !ids.has(id) || (own.find((one) => one.id === id)?.best?.print ?? '') !== after;
@@ -155,13 +164,19 @@ export class Orders {
     );
   }
 
-  /** A fact has room for the newest tries only. */
+  /**
+   * Returns the next attempt time from local state, because the published status fact contains only the latest
+   * attempts.
+   */
   #ownNextMs({ id }: Standing): number {
     const own = this.#tries.get(id);
     return own?.origin === originOf(this.#settings) ? own.nextMs : 0;
   }
 
-  /** `isPatient`: one that another host has is waited for. */
+  /**
+   * Ensures that there is an ACME account. With `isPatient`, returns false instead of creating one if another host
+   * already has one.
+   */
   #haveAccount(isPatient = false): boolean {
     const { node, store, clock, onChange } = this.#parts;
     if (store.account !== null) return true;
@@ -185,7 +200,7 @@ export class Orders {
     return readBalancerFact(this.#parts.node.fact(balancerTopic, host.node)?.value);
   }
 
-  /** Does the host answer the challenges of our account, for all sites of the plan? */
+  /** Whether a host is ready to answer this ACME account's challenges for all sites in the plan. */
   #isReady(host: HostView): boolean {
     const { node, store } = this.#parts;
     const balancer = this.#balancerFact(host);
@@ -197,7 +212,10 @@ export class Orders {
     );
   }
 
-  /** After a failed proof over HTTP the hook gets its turn: the name may be one that only insiders reach. */
+  /**
+   * Returns the DNS hook if the next attempt should use a DNS challenge. It is tried after a failed HTTP challenge,
+   * because the domain may be reachable only internally.
+   */
   #hookFor({ id, last }: Standing): string | null {
     const domain = certificateName(id);
     const isByDns =
@@ -217,7 +235,7 @@ export class Orders {
     return this.#parts.look(domain, { thumbprint, hasProxy: this.#settings.trust !== undefined });
   }
 
-  /** Returns why it came to nothing; null: there is a new certificate. */
+  /** Orders one certificate. Returns the reason for a failure, or null if there is a new certificate. */
   async #order(standing: Standing, look: Look, signal: AbortSignal): Promise<string | null> {
     const { node, withLease } = this.#parts;
     const options = { title: 'job certificates', signal, waitMs: readyMsMax };
@@ -232,7 +250,7 @@ export class Orders {
       signal.throwIfAborted();
       if (this.#hasNewer(standing)) return null;
       const seen = look.obstacle ?? look.doubt;
-      // The look at the domain explains only the authority's own verdict.
+      // The domain check is only useful context for errors that the certificate authority itself reported.
       const isVerdict = reasonOf(error).startsWith('the authority says');
       const reason = `${reasonOf(error)}${seen === null || !isVerdict ? '' : ` (${seen})`}`;
       const notBeforeMs = error instanceof Refusal ? error.notBeforeMs : null;
@@ -253,7 +271,8 @@ export class Orders {
   async #underLease(standing: Standing, hold: Hold): Promise<void> {
     const { node, store, copies, self, log, onChange } = this.#parts;
     const { id } = standing;
-    // The holder before may have ordered it a moment ago, and its fact is still on its way.
+    // Ask the other load balancers first. The previous lease holder may have just obtained this certificate, and its
+    // status may not have arrived yet.
     const others = this.#balancersOf(standing).filter((host) => host.id !== self);
     await Promise.all(others.map((host) => copies.take(host, [id])));
     if (this.#hasNewer(standing)) return onChange();
@@ -295,7 +314,7 @@ export class Orders {
       : said.state === 'blocked'
         ? blockedAgainMs
         : lookAgainMs(atMs - sinceMs);
-    // Where the authority has named a time, that is the time.
+    // A retry time given by the certificate authority overrides the local backoff.
     const nextMs =
       notBeforeMs > atMs ? Math.min(notBeforeMs, atMs + patienceMsMax) : atMs + Math.round(pauseMs);
     const settings = this.#settings;
@@ -316,7 +335,10 @@ export class Orders {
     this.#parts.store.keepTries(this.tries);
   }
 
-  /** Of one certificate a round. An authority that does not answer leaves the time that it had named. */
+  /**
+   * Refreshes the suggested renewal window of one certificate per round. If the request fails, the previous renewal
+   * time is kept.
+   */
   async #askWindow(own: readonly Standing[], signal: AbortSignal): Promise<void> {
     const { store, clock, self, log, onChange } = this.#parts;
     const settings = this.#settings;
@@ -336,7 +358,8 @@ export class Orders {
     try {
       const { renewalWindow } = await import('./authority.ts');
       const window = await renewalWindow(settings.acmeDirectory ?? letsEncrypt, held.pem, signal);
-      // An authority that wants every new certificate replaced at once would be asked without end.
+      // Enforce a minimum age. Otherwise a certificate authority that always suggests immediate renewal would cause an
+      // endless loop.
       const earliestMs = held.fromMs + Math.min(2 * 3_600_000, (held.untilMs - held.fromMs) / 10);
       const renewMs = window === null ? null : Math.max(earliestMs, momentIn(window, print));
       this.#windows.set(print, { renewMs, askMs });

@@ -1,29 +1,32 @@
-/** A certificate with its chain and key, as people and authorities give them, checked before any balancer sees it. */
+/** Parses and validates an uploaded or issued certificate, with its chain and key, before any load balancer uses it. */
 import { X509Certificate, createHash, createPrivateKey } from 'node:crypto';
 import type { KeyObject } from 'node:crypto';
 import { isAddressName } from '../../crdt/sites/site-name.ts';
 
 export interface SiteCertificate {
-  /** Chain from the leaf on, then the key. Secret. */
+  /** The certificate chain, leaf first, followed by the private key. Must be kept secret. */
   readonly pem: string;
-  /** sha-256 of the chain: one that is uploaded again with a missing link is another. */
+  /** The SHA-256 hash of the complete chain, so it changes if a missing intermediate certificate is added. */
   readonly fingerprint: string;
-  /** Domains and addresses, in small letters. */
+  /** The domains and IP addresses that the certificate covers, in lowercase. */
   readonly names: readonly string[];
   readonly fromMs: number;
   readonly untilMs: number;
   readonly issuer: string;
-  /** Nothing but the leaf is there, and that has not signed itself. */
+  /** Whether the intermediate certificates are missing: there is only a leaf, and it is not self-signed. */
   readonly lacksChain: boolean;
 }
 
-/** A running haproxy takes no more. */
+/** The largest PEM that a running HAProxy accepts. */
 const pemCharsMax = 15_000;
 const chainMax = 10;
 const rsaBitsMin = 2_048;
 const issuerCharsMax = 40;
 
-/** `text` has the parts in any order, with anything between them. A fault is a whole clause. */
+/**
+ * Parses PEM text that contains certificates and a key in any order, ignoring other text. An error is returned as a
+ * complete clause.
+ */
 export function readCertificate(text: string): SiteCertificate | { readonly fault: string } {
   const blocks = [...text.matchAll(/-----BEGIN ([A-Z ]+)-----[^]*?-----END \1-----/g)];
   const of = (kind: RegExp): string[] =>
@@ -85,7 +88,7 @@ function withKey(
   };
 }
 
-/** Each is followed by the one that has signed it; those that have signed none of them come last. */
+/** Orders a chain so that each certificate is followed by its issuer. Unrelated certificates come last. */
 function inOrder(
   leaf: X509Certificate,
   all: readonly X509Certificate[],
@@ -99,7 +102,7 @@ function inOrder(
   return [...chain, ...left()];
 }
 
-/** Would a browser take a certificate with these names for the domain? */
+/** Whether a browser would accept a certificate with these names for the domain. */
 export function covers(names: readonly string[], domain: string): boolean {
   return (
     names.includes(domain) ||

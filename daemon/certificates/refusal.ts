@@ -1,6 +1,9 @@
-/** An order that came to nothing, in the words of the authority where it has spoken. */
+/** A failed certificate order. The message is the certificate authority's own, if it gave one. */
 export class Refusal extends Error {
-  /** The authority wants no further try before this; 0: it has named no time. Null: it has not asked for patience. */
+  /**
+   * The earliest time at which the certificate authority allows a retry. It is 0 for a rate limit without a time, and
+   * null if there is no rate limit.
+   */
   readonly notBeforeMs: number | null;
 
   constructor(words: string, notBeforeMs: number | null = null) {

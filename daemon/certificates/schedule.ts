@@ -1,4 +1,7 @@
-/** When certificates are ordered, tried again and told of. Every time follows from the life of the certificate, or from the authority. Pure. */
+/**
+ * Pure functions that decide when certificates are ordered, retried and alerted on. All times derive from the
+ * certificate's lifetime or from the certificate authority.
+ */
 import type { Claim, Try } from '../../crdt/facts/certificates-fact.ts';
 import type { SiteSettings } from '../../crdt/sites/site.ts';
 import { isAsWanted } from './standing.ts';
@@ -12,22 +15,28 @@ const lookMsMin = 5_000;
 
 type Life = Pick<Claim, 'fromMs' | 'untilMs'>;
 
-/** When the next order is due; 0: at once. */
+/** Returns when the next order is due, or 0 if it is due immediately. */
 export function orderDueMs(
   { best, last }: Pick<Standing, 'best' | 'last'>,
   settings: SiteSettings,
 ): number {
   const renewMs = best === null || !isAsWanted(best, settings) ? 0 : renewalMs(best);
-  // Another host may well get the lease that one did not.
+  // Do not wait after a host failed to get the lease, because another host may succeed.
   return Math.max(renewMs, last === null || last.state === 'blocked' ? 0 : last.nextMs);
 }
 
-/** In the authority's window, else when a third of its life is left. */
+/**
+ * Returns when to renew a certificate: at the suggested time if there is one, and otherwise when a third of its
+ * lifetime remains.
+ */
 export function renewalMs({ fromMs, untilMs, renewMs }: Claim): number {
   return Math.min(renewMs ?? Math.round(untilMs - (untilMs - fromMs) / 3), untilMs);
 }
 
-/** Chance, and yet the same on every host and at every look. */
+/**
+ * Picks a time in the renewal window from the certificate's fingerprint, so that it is random but the same on every
+ * host and every call.
+ */
 export function momentIn(
   window: { readonly startMs: number; readonly endMs: number },
   print: string,
@@ -36,13 +45,19 @@ export function momentIn(
   return Math.round(window.startMs + share * (window.endMs - window.startMs));
 }
 
-/** `failures`: in a row, this one included. A short life leaves no room for long pauses. */
+/**
+ * Returns the retry delay after `failures` consecutive failures, including this one. The delay is capped for
+ * short-lived certificates.
+ */
 export function retryAfterMs(failures: number, life: Life | null): number {
   const ms = retriesMs[Math.min(failures, retriesMs.length) - 1] ?? 0;
   return life === null ? ms : Math.min(ms, Math.max(lookMsMin, (life.untilMs - life.fromMs) / 12));
 }
 
-/** Looks are frequent at first: the record of a new site is about to be set. */
+/**
+ * Returns the delay before the next domain check. Checks are frequent at first, because a new site's DNS record is
+ * probably about to be created.
+ */
 export function lookAgainMs(waitedMs: number): number {
   return Math.min(minuteMs, Math.max(lookMsMin, waitedMs / 2));
 }
@@ -51,14 +66,17 @@ export function windowAgainMs({ fromMs, untilMs }: Life): number {
   return Math.min(6 * hourMs, Math.max(lookMsMin, (untilMs - fromMs) / 12));
 }
 
-/** When people are told that orders fail: at once where visitors are without HTTPS, or the authority has named a time. */
+/**
+ * Returns when to raise an alert for failing orders. It is immediate if the site has no HTTPS or the certificate
+ * authority has imposed a rate limit.
+ */
 export function alertAtMs(last: Try, best: Life | null): number {
   if (last.state === 'limited' || (last.state === 'failed' && best === null)) return last.sinceMs;
   const leftMs = best === null ? Number.POSITIVE_INFINITY : best.untilMs - last.sinceMs;
   return last.sinceMs + Math.min(dayMs, Math.max(0, leftMs / 4));
 }
 
-/** When people are told that an uploaded certificate, which nobody renews, runs out. */
+/** Returns when to warn that an uploaded certificate, which is not renewed automatically, is about to expire. */
 export function endingAlertMs({ fromMs, untilMs }: Life): number {
   return untilMs - Math.min(30 * dayMs, (untilMs - fromMs) / 4);
 }

@@ -1,4 +1,7 @@
-/** Which certificates the sites of an environment need, and how each stands by the word of all hosts. Pure. */
+/**
+ * Pure functions that determine which certificates an environment's sites need, and the status of each according to all
+ * hosts' reports.
+ */
 import { readCertificatesFact, certificatesTopic } from '../../crdt/facts/certificates-fact.ts';
 import type { CertificatesFact, Claim, Try } from '../../crdt/facts/certificates-fact.ts';
 import { hash32 } from '../../crdt/hash32.ts';
@@ -16,7 +19,7 @@ export interface Need {
   readonly id: string;
   readonly domains: readonly string[];
   readonly sites: readonly string[];
-  /** The balancers that need it, by name. */
+  /** The load balancers that need the certificate, sorted by name. */
   readonly hosts: readonly HostId[];
 }
 
@@ -27,13 +30,13 @@ export interface Report {
 
 export interface Standing {
   readonly id: string;
-  /** Null: no site needs it. */
+  /** The sites and hosts that need the certificate, or null if no site does. */
   readonly need: Need | null;
-  /** The one that counts; null: no host has any. */
+  /** The preferred version of the certificate, or null if no host has one. */
   readonly best: Claim | null;
-  /** Hosts that have that one. */
+  /** The hosts that have the preferred version. */
   readonly holders: readonly HostView[];
-  /** The newest attempt at its successor; null: there was none. */
+  /** The latest attempt to obtain the next certificate, or null if there has been none. */
   readonly last: (Try & { readonly host: HostView }) | null;
 }
 
@@ -42,7 +45,7 @@ export type NodeOfSites = Pick<NodeApi, 'env' | 'hosts' | 'facts' | 'committedPl
 const knownNeeds = new WeakMap<PlanInputs, ReadonlyMap<string, Need>>();
 const knownFacts = new WeakMap<object, CertificatesFact | null>();
 
-/** By id. */
+/** Returns the certificates that the plan's sites need, keyed by certificate ID. */
 export function needsOf(inputs: PlanInputs | undefined): ReadonlyMap<string, Need> {
   if (inputs === undefined) return new Map();
   const known = knownNeeds.get(inputs);
@@ -63,7 +66,7 @@ export function needsOf(inputs: PlanInputs | undefined): ReadonlyMap<string, Nee
   return needs;
 }
 
-/** Of the members of this environment; also of those that do not answer. */
+/** Returns the certificate reports of this environment's members, including offline ones. */
 export function reportsOf(node: NodeOfSites): readonly Report[] {
   const hosts = new Map(node.hosts().map((host) => [host.node, host]));
   return node.facts(certificatesTopic).flatMap(({ owner, value }) => {
@@ -76,7 +79,10 @@ export function reportsOf(node: NodeOfSites): readonly Report[] {
   });
 }
 
-/** By id: all that is needed, and all that was uploaded. Hosts that are given up hold nothing that anybody could get. */
+/**
+ * Returns the status of every needed or uploaded certificate, keyed by ID. Copies on dead hosts are ignored because
+ * they cannot be fetched.
+ */
 export function standingsOf(node: NodeOfSites): ReadonlyMap<string, Standing> {
   const settings = node.envView().siteSettings ?? {};
   const needs = needsOf(node.committedPlan()?.inputs);
@@ -95,7 +101,8 @@ export function standingsOf(node: NodeOfSites): ReadonlyMap<string, Standing> {
     [...new Set([...needs.keys(), ...uploaded])].map((id) => {
       const need = needs.get(id) ?? null;
       const all = claims.get(id) ?? [];
-      // A host that is no balancer of it could make one up: its word counts only where those have none.
+      // A host that is not one of the site's load balancers could forge a certificate, so its copy counts only if they
+      // have none.
       const ofBalancers = all.filter(({ host }) => need?.hosts.includes(host.id) === true);
       const counted = isOrdered(id) && ofBalancers.length > 0 ? ofBalancers : all;
       const best = counted.reduce<Claim | null>(
@@ -115,13 +122,19 @@ export function standingsOf(node: NodeOfSites): ReadonlyMap<string, Standing> {
   );
 }
 
-/** A corrected setting ends the wait for the next try; a time that the authority has named holds all the same. */
+/**
+ * Whether an order attempt is still relevant. Changing the settings cancels the retry delay, unless the certificate
+ * authority imposed it.
+ */
 function isOfNow(one: Try, best: Claim | null, settings: SiteSettings): boolean {
   if (one.after !== (best?.print ?? '') || one.origin !== originOf(settings)) return false;
   return one.state === 'limited' || one.terms === termsOf(settings);
 }
 
-/** The one that operators have named, then the one from the present authority, then the newer. */
+/**
+ * Whether `one` is preferred over `other`. The configured upload or a certificate from the configured certificate
+ * authority wins, and then the newer one.
+ */
 export function isBetter(one: Claim, other: Claim | null, settings: SiteSettings): boolean {
   if (other === null) return true;
   const difference =

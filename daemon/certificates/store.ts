@@ -1,4 +1,7 @@
-/** Certificates and keys of this host: files that only root reads, and their copies in memory. They are in no document, blob or log. */
+/**
+ * Stores this host's certificates and keys in root-only files and in memory. They never appear in replicated documents,
+ * blobs or logs.
+ */
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -15,7 +18,7 @@ import type { SiteCertificate } from './pem.ts';
 export interface HeldCertificate extends SiteCertificate, Pick<Claim, 'id' | 'origin'> {}
 
 const printDigits = 16;
-/** Of an uploaded one, in the fact. */
+/** The maximum number of an uploaded certificate's names that are listed in the status fact. */
 export const shownNamesMax = 20;
 
 export function printOf(fingerprint: string): string {
@@ -35,7 +38,7 @@ export function claimOf({
   return { id, print: printOf(fingerprint), fromMs, untilMs, issuer, origin, ...more };
 }
 
-/** As a file has it, and as it travels. */
+/** Serializes a certificate for storage on disk and transfer between hosts. */
 export function textOf({ id, origin, pem }: HeldCertificate): string {
   return `# ${id} ${origin}\n${pem}`;
 }
@@ -59,7 +62,7 @@ export function accountFromText(text: string): Account | null {
 }
 
 export class CertificateStore {
-  /** By path: files that could not be read at the start, and why. */
+  /** The files that could not be read at startup, as a map from path to reason. */
   readonly damaged = new Map<string, string>();
   readonly #dir: string;
   readonly #held = new Map<string, HeldCertificate>();
@@ -87,7 +90,7 @@ export class CertificateStore {
     return this.#held;
   }
 
-  /** Changes with anything that is held. */
+  /** A hash that changes whenever a stored certificate or the account changes. */
   get stamp(): string {
     const prints = (): string[] =>
       [...this.#held.values()].map(({ id, fingerprint }) => id + fingerprint);
@@ -95,7 +98,7 @@ export class CertificateStore {
     return (this.#stamp ??= printOf(createHash('sha256').update(all()).digest('hex')));
   }
 
-  /** Fails with DISK_FULL, and with CONFLICT at the limit. */
+  /** Stores a certificate. Throws DISK_FULL, or CONFLICT if the host's certificate limit has been reached. */
   put(certificate: HeldCertificate): void {
     if (!this.#held.has(certificate.id) && this.#held.size >= heldMax)
       throw new ClusterError('CONFLICT', {
@@ -114,7 +117,7 @@ export class CertificateStore {
     this.#stamp = null;
   }
 
-  /** Null: this host has none any more. */
+  /** Stores the ACME account, or deletes it if null is passed. */
   putAccount(account: Account | null): void {
     if (account === null) rmSync(this.#accountPath(), { force: true });
     else writeSecretFile(this.#accountPath(), accountText(account));
@@ -122,7 +125,7 @@ export class CertificateStore {
     this.#stamp = null;
   }
 
-  /** Writes anew what somebody has changed or removed; returns those paths. */
+  /** Restores files that were modified or deleted on disk, and returns their paths. */
   mend(): readonly string[] {
     const account = this.#account;
     const files = [
@@ -134,7 +137,10 @@ export class CertificateStore {
     return wrong.map(([path]) => path);
   }
 
-  /** Kept on disk, so that a daemon which starts again and again does not ask the authority each time. */
+  /**
+   * Reads the stored order attempts. They are persisted so that a daemon in a restart loop does not contact the
+   * certificate authority each time.
+   */
   readTries(): readonly Try[] {
     try {
       return readTries(JSON.parse(textIn(join(this.#dir, 'tries.json')) || '[]'));
@@ -155,7 +161,7 @@ export class CertificateStore {
 
   pathOf(id: string): string {
     const name = id.replace('/', '.').replace('*', '_');
-    // A domain may be longer than the name of a file.
+    // Shorten long names, because a domain may exceed the maximum file name length.
     const short =
       name.length <= 200
         ? name
@@ -168,7 +174,7 @@ export class CertificateStore {
   }
 }
 
-/** '': there is no such file, or it cannot be read. */
+/** Reads a file, or returns '' if it is missing or unreadable. */
 function textIn(path: string): string {
   try {
     return readFileSync(path, 'utf8');

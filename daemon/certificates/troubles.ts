@@ -1,4 +1,6 @@
-/** Certificates that need a person, in words for alerts. Each is told by one host. Pure. */
+/**
+ * Pure functions that build the alerts for certificates that need attention. Only one host reports each certificate.
+ */
 import type { HostId } from '../../crdt/ids.ts';
 import { listed } from '../../crdt/listed.ts';
 import { certificateName, isOrdered } from '../../crdt/sites/certificate-id.ts';
@@ -15,7 +17,7 @@ interface Moment {
   isAlive(host: HostId): boolean;
 }
 
-/** An uploaded certificate is on its way to the balancers for a moment. */
+/** The time allowed for an uploaded certificate to reach the load balancers before an alert is raised. */
 const copyMsMax = 30_000;
 
 export function certificateTroubles(

@@ -1,8 +1,14 @@
-/** Local DNS stubs, such as systemd-resolved and dnsmasq, answer from /etc/hosts, where Trellis lists every site. */
+/**
+ * Finds the upstream DNS servers. Local stub resolvers such as systemd-resolved and dnsmasq must be bypassed because
+ * they answer from /etc/hosts, where Trellis lists every site.
+ */
 import { existsSync, readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
 
-/** The host's own configuration, then the files in which stubs list their upstream servers. */
+/**
+ * The files to search for name servers: the host's resolv.conf, followed by those in which stub resolvers list their
+ * upstream servers.
+ */
 const resolverFiles = [
   '/etc/resolv.conf',
   '/run/systemd/resolve/resolv.conf',
@@ -10,7 +16,7 @@ const resolverFiles = [
   '/run/dnsmasq/resolv.conf',
 ];
 
-/** The name servers behind any local stub. Empty if none are known. */
+/** Returns the name servers behind any local stub resolver, or an empty list if none are known. */
 export function upstreamServers(files: readonly string[] = resolverFiles): readonly string[] {
   for (const file of files.filter((path) => existsSync(path))) {
     const servers = [...readFileSync(file, 'utf8').matchAll(/^\s*nameserver\s+(\S+)/gm)]

@@ -1,8 +1,8 @@
 /**
- * The run that a job has to begin now. Pure.
+ * Pure functions that determine which run of a job is due.
  *
- * A run may begin late, by an hour or half of its interval, whichever is less; of several that were missed only the newest is made up
- * for. What operators asked for comes first.
+ * A run may start late by up to an hour or half its interval, whichever is less. If several runs were missed, only the
+ * latest is made up. Manually requested runs have priority.
  */
 import { runOnce } from '../../crdt/kinds/run.ts';
 import type { Service } from '../../crdt/objects.ts';
@@ -16,15 +16,15 @@ export const lateMsMax = 3_600_000;
 const secondMs = 1_000;
 
 export interface Due {
-  /** Number of the run that is due; null: none is. */
+  /** The number of the run that is due, or null if none is. */
   readonly number: number | null;
-  /** When to ask again at the latest, by the wall clock; null: once something has changed. */
+  /** The wall clock time at which to check again, or null to wait until something changes. */
   readonly nextMs: number | null;
 }
 
 type Job = Pick<Service, 'run' | 'timeZone' | 'runSince' | 'runAsked'>;
 
-/** `runs`: those that anybody is known to have begun. */
+/** Determines which run of a job is due. `runs` lists the runs known to have started on any host. */
 export function dueRun(
   job: Job,
   runs: readonly RunRecord[],
@@ -36,7 +36,8 @@ export function dueRun(
   const isStillWanted = wallMs - askedS * secondMs <= lateMsMax;
   if (askedS > lastAskedS && isStillWanted)
     return { number: runNumber(askedS, true), nextMs: null };
-  // The record of a host whose clock was far ahead does not end a schedule: only the lease can tell.
+  // Ignore records from far in the future, so that a host with a wrong clock cannot block the schedule. The lease makes
+  // the final decision.
   const heardS = lastOf(
     runs.filter(({ number }) => tickOf(number) * secondMs <= wallMs + lateMsMax),
     false,
@@ -67,12 +68,12 @@ function latestStartMs(dueMs: number, nextMs: number | null): number {
   return dueMs + Math.min(lateMsMax, ((nextMs ?? Infinity) - dueMs) / 2);
 }
 
-/** A daemon that was stopped for days catches up over several calls. */
+/** Limits the work per call. A daemon that was stopped for days catches up over several calls. */
 const skipsPerCallMax = 100;
 
 /**
- * Counts the scheduled runs that can no longer begin, because `run` is still running. Returns `run` itself if there are no new ones.
- * `nextMs`: when to count again.
+ * Counts the scheduled runs that were missed because `run` is still running. Returns `run` unchanged if there are no
+ * new ones, and in `nextMs` the time to count again.
  */
 export function countSkipped(
   job: Job,
@@ -94,7 +95,7 @@ export function countSkipped(
   return { run: counted, nextMs: dueMs ?? Infinity };
 }
 
-/** Null: it has no schedule, or one that never comes. */
+/** Returns a job's next scheduled time, or null if it has no schedule or the schedule never matches. */
 export function nextRunMs(job: Job, afterMs: number, offsetOf: ZoneOffset): number | null {
   if (job.run === undefined || job.run === runOnce) return null;
   const read = readSchedule(job.run);
