@@ -1,6 +1,6 @@
 /**
- * Reads what the workload itself wrote down, and proves by it: no two hosts wrote at the same time, and no write came under an epoch
- * lower than one before it. All hosts are on one machine, so that their monotonic clocks are one.
+ * Reads the log that the exclusive test workload writes, and checks that no two hosts wrote at the same time and that
+ * the epoch never decreased. All hosts run on one machine, so they share a monotonic clock.
  */
 import { closeSync, openSync, readSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,18 +10,18 @@ import { makeImage } from './image.ts';
 export interface Tenure {
   readonly host: string;
   readonly epoch: number;
-  /** Monotonic clock of the machine, milliseconds. */
+  /** The time of the first write, in milliseconds on this machine's monotonic clock. */
   readonly firstMs: number;
   readonly lastMs: number;
   readonly writes: number;
 }
 
 export interface Proof {
-  /** One per host and epoch, by first write. */
+  /** One entry per host and epoch, ordered by first write. */
   readonly tenures: readonly Tenure[];
-  /** Pairs that wrote within the same time. */
+  /** Pairs of tenures whose writes overlap in time. */
   readonly overlaps: readonly string[];
-  /** Writes that arrived under a lower epoch than one before them. */
+  /** Writes that have a lower epoch than an earlier write. */
   readonly falls: readonly string[];
 }
 
@@ -29,7 +29,10 @@ const readBytes = 1 << 20;
 const fallsMax = 20;
 const program = 'exclusive-writer';
 
-/** An image whose command is the writer; its file is `/srv/shared/<file>`, its name the host's. */
+/**
+ * Builds an image that contains the writer program. The writer logs to a file in `/srv/shared`, and tags each line with
+ * its host's name.
+ */
 export async function writerImage(host: LocalHost, reference: string): Promise<string> {
   const binary = `/run/testbed/${program}`;
   const source = join(import.meta.dirname, `${program}.c`);
@@ -40,16 +43,16 @@ export async function writerImage(host: LocalHost, reference: string): Promise<s
   return makeImage(host, reference, { programs: [binary], command: ['sh'] });
 }
 
-/** The service `name`: exclusive, follows a storage that is the shared disk, writes into it. */
+/** Returns the YAML for an exclusive writer service, and for the storage on the shared disk that it writes to. */
 export function writerYaml(options: {
   readonly name: string;
   readonly role: string;
   readonly image: string;
   readonly lease?: string;
   readonly placement?: string;
-  /** Default '1s'. */
+  /** The stop grace period. Defaults to '1s'. */
   readonly stopGrace?: string;
-  /** Address to which every line is sent as a datagram too. */
+  /** An address to which every line is also sent as a datagram. */
   readonly probe?: string;
 }): string {
   const { name, role, image, lease, placement } = options;
@@ -74,16 +77,16 @@ storage:
 `;
 }
 
-/** Everything that was written from `offset` on, in the order in which it arrived at the disk. */
+/** Analyzes all writes after the byte `offset`, in the order in which they reached the disk. */
 export function proofOf(file: string, offset = 0): Proof {
   return new ProofReader(file, offset).read();
 }
 
-/** Reads a file that grows by two megabytes a minute and is looked at every few milliseconds: only what is new. */
+/** Reads the writer's log incrementally, because it grows by 2 MB per minute and is polled every few milliseconds. */
 export class ProofReader {
   readonly #file: string;
   #offset: number;
-  /** Begin of a line whose end was not there yet. */
+  /** The start of a line that was incomplete at the last read. */
   #rest = '';
   #highest = 0;
   readonly #tenures = new Map<string, { -readonly [Key in keyof Tenure]: Tenure[Key] }>();
@@ -94,7 +97,7 @@ export class ProofReader {
     this.#offset = offset;
   }
 
-  /** Throws while there is no such file. */
+  /** Reads new lines and returns the result so far. Throws if the file does not exist yet. */
   read(): Proof {
     const bytes = Buffer.allocUnsafe(readBytes);
     const fd = openSync(this.#file, 'r');
@@ -148,7 +151,7 @@ function overlapsOf(tenures: readonly Tenure[]): string[] {
   return found;
 }
 
-/** Milliseconds of the machine's monotonic clock: the same as in the file. */
+/** Returns this machine's monotonic clock in milliseconds, which is the clock used in the writer's log. */
 export function monotonicMs(): number {
   return Number(process.hrtime.bigint()) / 1e6;
 }

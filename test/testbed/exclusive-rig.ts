@@ -1,6 +1,6 @@
 /**
- * A cluster with one exclusive writer on a disk that all hosts see, for tests that break things on purpose and then read
- * from what was written who was active when.
+ * A cluster with one exclusive writer on a disk that all hosts share. Tests inject failures, and then check in the
+ * writer's log which host was active when.
  */
 import { expect } from 'vitest';
 import { join } from 'node:path';
@@ -21,22 +21,22 @@ export const lease = 'storage writer-disk';
 
 export interface RigOptions {
   readonly hosts: number;
-  /** As in a file, e.g. '{ profile: fast, onLoss: freeze }'. */
+  /** Lease settings in YAML, for example '{ profile: fast, onLoss: freeze }'. */
   readonly lease?: string;
-  /** Grace of the writer, which ends at once unless it stands still. Default '1s'. */
+  /** The writer's stop grace period (default '1s'). The writer exits immediately unless it is paused. */
   readonly stopGrace?: string;
-  /** Index of the host to which the writer sends datagrams too; it has no role, and no engine is needed there. */
+  /** Index of a host to which the writer also sends datagrams. That host gets no role and needs no container engine. */
   readonly probeOn?: number;
-  /** Indexes of the hosts with the role. Default: all but the one with the probe. */
+  /** Indexes of the hosts that get the writer's role. Defaults to all except the probe's host. */
   readonly candidates?: readonly number[];
-  /** Default: what so many hosts choose by themselves. */
+  /** The number of voters to wait for. Defaults to what a cluster of this size chooses automatically. */
   readonly voters?: number;
 }
 
 export class ExclusiveRig {
   readonly cluster: TestCluster;
   readonly file: string;
-  /** Indexes of the hosts with the role; a test that gives it to a host, or takes it, changes this set too. */
+  /** Indexes of the hosts with the writer's role. A test that adds or removes the role must update this set. */
   readonly candidates: Set<number>;
 
   readonly #written: ProofReader;
@@ -61,8 +61,8 @@ export class ExclusiveRig {
   }
 
   /**
-   * Sets the writer up on a cluster with a shared disk whose candidates have the role 'data'. It runs, and every other candidate is
-   * ready to take over; the cluster is gone when that fails.
+   * Starts the writer on a cluster that has a shared disk, and whose candidates have the role 'data'. Resolves when the
+   * writer is running and all other candidates can take over. Destroys the cluster on failure.
    */
   static async on(cluster: TestCluster, options: RigOptions): Promise<ExclusiveRig> {
     const rig = new ExclusiveRig(cluster, candidatesOf(options));
@@ -80,7 +80,7 @@ export class ExclusiveRig {
     }
   }
 
-  /** Also to change the settings of the lease while the writer runs. */
+  /** Applies the writer service. Can also be used to change the lease settings while the writer runs. */
   async apply({ lease: settings, stopGrace, probeOn }: Partial<RigOptions>): Promise<void> {
     const yaml = writerYaml({
       name: 'writer',
@@ -103,7 +103,7 @@ export class ExclusiveRig {
     );
   }
 
-  /** Waits until a host other than `notBy` writes something from `sinceMs` on; resolves to its tenure. */
+  /** Waits until a host other than `notBy` has written after `sinceMs`, and returns its tenure. */
   async waitWriting(
     options: { notBy?: string; sinceMs?: number; withinMs?: number } = {},
   ): Promise<Tenure> {
@@ -119,7 +119,7 @@ export class ExclusiveRig {
     );
   }
 
-  /** Every candidate that is on says that it would take the lease. */
+  /** Waits until every running candidate reports that it could acquire the lease. */
   async waitReady(): Promise<void> {
     const ready = this.cluster.bed.hosts.filter(
       (host) => host.isOn && this.candidates.has(host.index),
@@ -140,13 +140,16 @@ export class ExclusiveRig {
     }
   }
 
-  /** Index of the host whose workload wrote last. */
+  /** Returns the index of the host whose workload is currently writing. */
   async holder(): Promise<number> {
     const { host } = await this.waitWriting();
     return this.cluster.bed.hosts.findIndex(({ name }) => name === host);
   }
 
-  /** The writer's container and its start: the same as long as it is not started anew, also when it stood still meanwhile. */
+  /**
+   * Returns the ID, status, PID and start time of the writer's container. The result changes if the writer is
+   * restarted, but not if it was only frozen.
+   */
   async startOn(index: number): Promise<string> {
     const script = `docker inspect -f '{{.Id}} {{.State.Status}} {{.State.Pid}} {{.State.StartedAt}}' \
       $(docker ps -aq --filter label=trellis.service=writer)`;
@@ -161,20 +164,20 @@ export class ExclusiveRig {
     return sizeOf(this.file);
   }
 
-  /** The point of it all. */
+  /** Expects that no two hosts wrote at the same time, and that the epoch never decreased. */
   expectNeverTwo(offset = 0): void {
     const { overlaps, falls } = this.proof(offset);
     expect(overlaps).toEqual([]);
     expect(falls).toEqual([]);
   }
 
-  /** The host is as it was before its power was cut: booted, its daemon runs, it is ready to take over. */
+  /** Recovers a host after a power cut, and waits until it can take over again. */
   async restore(index: number): Promise<void> {
     const host = this.cluster.bed.host(index);
     await host.boot();
     await host.startEngine();
     await this.cluster.startDaemon(index);
-    // The login of before lived in memory.
+    // Log in again, because the previous login was kept only in memory.
     await this.cluster.login(index);
     await this.waitReady();
   }

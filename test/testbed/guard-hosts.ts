@@ -1,6 +1,6 @@
 /**
- * Guards as real processes on loopback in a network namespace of their own, each with its state, its part of a scratch
- * cgroup and a harness in the place of its daemon, which starts a workload when a gate opens.
+ * Runs real guard processes on the loopback interface of a separate network namespace. Each has its own state and part
+ * of a temporary cgroup. A test harness replaces the daemon, and starts a workload when a cgroup gate opens.
  */
 import { execFileSync, spawn, type ChildProcess } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
@@ -51,18 +51,18 @@ export const plannerLease = `planner/${env}`;
 export interface WorldOptions {
   readonly count: number;
   readonly isCareful?: boolean;
-  /** Besides planner and web. */
+  /** The number of leases in addition to the planner and web leases. */
   readonly moreLeases?: number;
   readonly hasTraffic?: boolean;
-  /** A program in the place of guard-workload.mjs, with the same arguments. */
+  /** A program to run instead of guard-workload.mjs, with the same arguments. */
   readonly workload?: string;
-  /** Each has a keeper that starts it again when it was killed, as where no service manager does. */
+  /** Whether each guard has a supervisor that restarts it after it is killed, as on hosts without a service manager. */
   readonly isKept?: boolean;
 }
 
 export class GuardWorld {
   readonly dir = mkdtempSync(path.join(tmpdir(), 'trellis-guards-'));
-  /** On tmpfs, as /run is. */
+  /** The run directory is on tmpfs, like /run. */
   readonly runDir = mkdtempSync('/dev/shm/trellis-guards-');
   readonly namespace = `tg${process.pid}`;
   readonly cgroup: string;
@@ -90,14 +90,15 @@ export class GuardWorld {
   }
 
   async start(): Promise<void> {
-    // The guard as it is released: from the sources it takes a second to load on a busy machine, and is not back in time.
+    // Build the guard as in a release. From source, it takes a second to load on a busy machine, which is too slow to
+    // keep its leases across a restart.
     this.program = path.join(this.dir, 'guard.mjs');
     await buildProgram('guard', this.program);
     for (const host of this.hosts) host.start();
     await Promise.all(this.hosts.map((host) => host.greeted()));
   }
 
-  /** Waits until every host votes: the chain of voters has grown to its size. */
+  /** Waits until every running guard reports the given number of voters and a quorum. */
   async settled(voters: number): Promise<void> {
     await eventually(
       () =>
@@ -113,7 +114,10 @@ export class GuardWorld {
     );
   }
 
-  /** The host whose gate is open, by the word of its own guard; one that woke up a moment ago may still say so too. */
+  /**
+   * Returns the host whose guard reports the lease as active. A guard that has just resumed may still report a stale
+   * lease, so the highest epoch wins.
+   */
   holder(name = webLease): GuardHost | null {
     const epochOf = (host: GuardHost): number => host.lease(name)?.epoch ?? 0;
     const active = this.hosts.filter((host) => host.isUp && host.lease(name)?.state === 'active');
@@ -124,7 +128,7 @@ export class GuardWorld {
     return eventually(() => this.holder(), { withinMs, what: 'a holder' });
   }
 
-  /** How much is written, and which host wrote last; cheap. */
+  /** Returns the size of the log and the host that wrote last, without reading the whole file. */
   progress(): { readonly bytes: number; readonly host: string } {
     if (!existsSync(this.journal)) return { bytes: 0, host: '' };
     const bytes = statSync(this.journal).size;
@@ -136,7 +140,7 @@ export class GuardWorld {
     return { bytes, host: last.split(' ')[2] ?? '' };
   }
 
-  /** Lines of the workloads, in the order in which they reached the file. */
+  /** Returns the lines that the workloads wrote, in file order. */
   lines(): { readonly epoch: number; readonly ns: bigint; readonly host: string }[] {
     if (!existsSync(this.journal)) return [];
     return readFileSync(this.journal, 'utf8')
@@ -152,7 +156,7 @@ export class GuardWorld {
     for (const host of this.hosts) host.kill();
     await eventually(() => this.hosts.every(({ isUp }) => !isUp), { withinMs: 10_000 });
     for (const dir of cgroupsOf(this.cgroup).toReversed()) {
-      // Processes that are still inside were started here.
+      // Any process that is still in this cgroup was started by this test.
       const procs = (): number[] =>
         readFileSync(path.join(dir, 'cgroup.procs'), 'utf8')
           .split('\n')
@@ -179,19 +183,19 @@ export class GuardHost {
   readonly port: number;
   readonly #dir: string;
   readonly #hostKeys = keyPairFromSeed(randomBytes(32));
-  /** The guard, or its keeper. */
+  /** The guard process, or its supervisor if it has one. */
   #process: ChildProcess | null = null;
-  /** Process number of the guard, by its own word. */
+  /** The PID that the guard process has reported. */
   #guardPid = 0;
   #socket: Socket | null = null;
   #lastId = 0;
   readonly #replies = new Map<number, (reply: GuardReply) => void>();
   status: GuardStatus | null = null;
   readonly notices: GuardNotice[] = [];
-  /** Called with each notice when it comes, before anything is done about it. */
+  /** Called for each notice as it arrives, before the harness handles it. */
   onNotice: (notice: GuardNotice) => void = () => undefined;
   workload: ChildProcess | null = null;
-  /** Guards that end by themselves are started again, as a service manager would. */
+  /** Whether a guard that exits is restarted, as a service manager would do. */
   restarts = true;
   starts = 0;
 
@@ -220,7 +224,7 @@ export class GuardHost {
     return this.#process !== null;
   }
 
-  /** Process number of the guard; 0: it is not there, or has not said so. */
+  /** The PID of the guard process, or 0 if it is not running or has not reported its PID yet. */
   get pid(): number {
     if (this.#isKept) return this.#guardPid;
     return this.#process?.pid ?? 0;
@@ -230,7 +234,7 @@ export class GuardHost {
     return this.world.options.isKept === true;
   }
 
-  /** 0: it has none. */
+  /** The PID of the guard's supervisor, or 0 if it has none. */
   get keeperPid(): number {
     return this.#isKept ? (this.#process?.pid ?? 0) : 0;
   }
@@ -262,7 +266,7 @@ export class GuardHost {
     this.#connect(child);
   }
 
-  /** A process of this host's guard, or of its keeper, that nothing here looks after. */
+  /** Spawns this host's guard process, or its supervisor, without tracking it. */
   run(): ChildProcess {
     const traffic = this.world.options.hasTraffic === true ? [] : ['--no-traffic'];
     const args = [
@@ -284,7 +288,7 @@ export class GuardHost {
     const command = this.#isKept ? [kept.program, ...kept.args] : guard;
     return spawn('nsenter', [`--net=/run/netns/${this.world.namespace}`, ...command], {
       stdio: ['ignore', 'inherit', 'inherit'],
-      // One group: keeper and guard can be ended at once, whichever of them is being started.
+      // Use a process group, so that the supervisor and the guard can be killed together, even during a restart.
       detached: this.#isKept,
       env: {
         ...guardMallocSettings,
@@ -305,14 +309,14 @@ export class GuardHost {
     if (this.pid !== 0) process.kill(this.pid, signal);
   }
 
-  /** Kills the guard at once, and its workload with it, as a power cut would. */
+  /** Kills the guard process and its workload immediately, as a power cut would. */
   kill(): void {
     this.workload?.kill('SIGKILL');
     if (this.#isKept) killGroup(this.keeperPid);
     else this.#process?.kill('SIGKILL');
   }
 
-  /** The guard alone. Resolves when it is gone. */
+  /** Signals only the guard process, and resolves when it has exited. */
   async killGuard(signal: NodeJS.Signals = 'SIGKILL'): Promise<void> {
     this.signal(signal);
     await eventually(() => !this.isUp, {
@@ -322,7 +326,7 @@ export class GuardHost {
     });
   }
 
-  /** Starts the host anew: nothing of its memory survives, its disk does. */
+  /** Simulates a reboot, in which the host loses its runtime state but keeps its disk. */
   reboot(): void {
     writeFileSync(path.join(this.#dir, 'boot-id'), hex(randomBytes(16)));
     rmSync(this.runDir, { recursive: true, force: true });
@@ -368,7 +372,7 @@ export class GuardHost {
     };
   }
 
-  /** Asks for the status of this moment. */
+  /** Requests the current status from the guard process. */
   async look(): Promise<GuardStatus> {
     const id = (this.#lastId += 1);
     await new Promise<unknown>((resolve) => {
@@ -379,7 +383,7 @@ export class GuardHost {
     return this.status;
   }
 
-  /** Waits until the host holds the lease and has renewed it just now. */
+  /** Waits until the host holds the lease and has just renewed it. */
   async renewed(name = webLease): Promise<void> {
     await eventually(
       async () =>
@@ -443,7 +447,7 @@ export class GuardHost {
     socket.on('data', (bytes) => {
       for (const line of splitter.push(bytes) ?? []) this.#onLine(JSON.parse(line) as FromGuard);
     });
-    // The socket is not there yet, or gone with the guard: the end of the process decides.
+    // The socket may not exist yet, or may have closed with the guard. Keep reconnecting until the process exits.
     socket.on('error', () => socket.destroy());
     socket.on('close', () => {
       if (this.#socket === socket) {
@@ -469,7 +473,8 @@ export class GuardHost {
   #onNotice(notice: GuardNotice): void {
     this.notices.push(notice);
     this.onNotice(notice);
-    // Also one that a guard opened which was killed before it said so.
+    // Also start the workload for a resumed gate if it is not running. The previous guard may have opened the gate and
+    // been killed before it sent the notice.
     const isRunning =
       this.workload !== null &&
       this.workload.exitCode === null &&
@@ -509,7 +514,7 @@ function killGroup(leader: number): void {
   if (leader !== 0) process.kill(-leader, 'SIGKILL');
 }
 
-/** A tool's own connection: it says no hello. */
+/** A tool's connection to the guard process. Unlike the daemon, a tool sends no hello message. */
 export interface Tool {
   readonly command: (command: GuardCommand) => Promise<GuardReply>;
   readonly close: () => void;

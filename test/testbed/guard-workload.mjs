@@ -1,5 +1,5 @@
-// The workload behind a gate in tests: takes itself into the gate, then appends "<epoch> <monotonic ns> <host>" to a file
-// every millisecond. With --careful it stops writing by itself when its lease directory says that authority has ended.
+// A test workload that moves itself into a cgroup gate, and then appends "<epoch> <monotonic ns> <host>" to a file
+// every millisecond. With --careful, it stops writing once the deadline in its lease directory has passed.
 import { openSync, readFileSync, writeFileSync, writeSync } from 'node:fs';
 import path from 'node:path';
 
@@ -13,7 +13,7 @@ setInterval(() => {
     const { deadlineBoottimeNs } = JSON.parse(
       readFileSync(path.join(leaseDir, 'lease.json'), 'utf8'),
     );
-    // No test host suspends: the boot clock and the monotonic one agree.
+    // Test hosts never suspend, so the boot-time clock and the monotonic clock agree.
     if (process.hrtime.bigint() >= BigInt(deadlineBoottimeNs)) return;
   }
   writeSync(out, `${epoch} ${process.hrtime.bigint()} ${host}\n`);

@@ -1,11 +1,14 @@
-/** Runs in an emulated guest: the storage plugin as the primary of the path in the first argument, until it is killed. */
+/**
+ * Runs in an emulated VM. Runs the storage plugin as the primary for the path in the first argument, until it is
+ * killed.
+ */
 import type { HostId } from '../../crdt/ids.ts';
 import { StorageRig, until } from '../conformance/storage/two-hosts.ts';
 
 const rig = new StorageRig('/var/tmp');
 const host = await rig.add('aaaa');
 host.path = process.argv[2]!;
-// With a standby, even one that is off, the primary takes a snapshot every second.
+// Add a standby, because the primary then takes a snapshot every second even if the standby is offline.
 host.settings = { replication: 'snapshots', hosts: [host.id, 'b'.repeat(32) as HostId] };
 await host.desire({ epoch: null, active: host.id, activeEpoch: 0 });
 await host.running?.activate(host.storageId, Number(process.argv[3]));

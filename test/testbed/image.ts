@@ -1,24 +1,24 @@
-/** Small images made on the spot, because a testbed reaches no registry: busybox, the files a test wants, a command. */
+/** Builds small images from busybox, some files and a command, because testbed hosts cannot reach a registry. */
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 
 export interface ImageOptions {
-  /** Path in the image to content; those below /bin or starting with '#!' are executable. */
+  /** File contents by path in the image. Files that are under /bin or start with '#!' are made executable. */
   readonly files?: Readonly<Record<string, string | Uint8Array>>;
-  /** Default: sleep for ever, obeying SIGTERM. */
+  /** The image's command. By default it sleeps until it receives SIGTERM. */
   readonly command?: readonly string[];
-  /** Programs and libraries of this machine with the libraries they need, e.g. '/usr/bin/curl'. */
+  /** Executables and libraries to copy from this machine along with their dependencies, for example '/usr/bin/curl'. */
   readonly programs?: readonly string[];
-  /** Directories of this machine, copied whole to the same place. */
+  /** Directories to copy recursively from this machine to the same path in the image. */
   readonly trees?: readonly string[];
-  /** Directories that belong to a user, by number, with all that is in them. */
+  /** The numeric user ID that owns each of these directories, recursively. */
   readonly owners?: Readonly<Record<string, number>>;
-  /** Further lines of a Dockerfile for `docker import --change`, e.g. 'EXPOSE 80'. */
+  /** Additional Dockerfile lines for `docker import --change`, for example 'EXPOSE 80'. */
   readonly changes?: readonly string[];
 }
 
 let count = 0;
 
-/** Makes `reference` on the host's engine; about 2 MB and 100 ms. Returns the image id. */
+/** Builds the image `reference` on the host, and returns its ID. A typical image is 2 MB and takes 100 ms. */
 export async function makeImage(
   host: LocalHost,
   reference: string,
@@ -61,7 +61,10 @@ export async function makeImage(
   return id.trim();
 }
 
-/** A web server on port 80 whose /index.html is `text` and /hostname the container's name. */
+/**
+ * Builds an image with a web server on port 80 that serves `text` as /index.html and the container's hostname as
+ * /hostname.
+ */
 export function webImage(host: LocalHost, reference: string, text: string): Promise<string> {
   return makeImage(host, reference, {
     files: {

@@ -1,8 +1,13 @@
-// The consumers of one host: a new connection every few milliseconds, one that is kept, and one request of 20 s after the other.
-// Prints one line for each request: `new|kept|slow ok|again|failed <sent at> <answered at> <took ms> <answer>`. `again`: answered after
-// the kernel had to send the first packet once more. `took` is time in which this process could run, so that a machine that stands
-// still makes no request late; `stood <until> <ms>` tells of such times. Plain JavaScript, because it is started very often.
-// Argument: JSON of { url, domain?, newEveryMs, keptEveryMs, isSlowAsked, patienceMs, durationMaxMs, nameServer? }.
+// Generates load from one host: a new connection every few milliseconds, one keep-alive connection, and consecutive 20
+// s requests.
+//
+// Prints one line per request: `new|kept|slow ok|again|failed <sent at> <answered at> <took ms> <answer>`. `again`
+// means that the request succeeded after the kernel retransmitted its first packet. `took` counts only the time in
+// which this process could run, so a stalled machine does not make requests look slow. Stalls are printed as `stood
+// <until> <ms>`.
+//
+// This is plain JavaScript because it is started very often. Its argument is a JSON object: { url, domain?, newEveryMs,
+// keptEveryMs, isSlowAsked, patienceMs, durationMaxMs, nameServer? }.
 import { spawnSync } from 'node:child_process';
 import { Resolver } from 'node:dns';
 import { readFileSync } from 'node:fs';
@@ -14,7 +19,7 @@ const headers = settings.domain === undefined ? {} : { host: settings.domain };
 const tickMs = 50;
 const stoppedMsMin = 200;
 const pauseMs = 100;
-/** The kernel sends a first packet again after a second. */
+/** The kernel retransmits a lost SYN after one second. */
 const againMs = 900;
 const answerCharsMax = 100;
 const kept = new Agent({ keepAlive: true, maxSockets: 1 });
@@ -23,25 +28,25 @@ const explainedMax = 3;
 let explained = 0;
 let isEnding = false;
 
-// ---- Time in which this process ran -----------------------------------------------------------------------------
+// ---- Tracking stalls of this process ----
 
 let tickedMs = performance.now();
 let waitedMs = waitedNow();
 let stoodMs = 0;
 
-/** The kernel counts how long the process was ready and got no processor. */
+/** Returns how long this process has been runnable but waiting for a CPU, according to the kernel. */
 function waitedNow() {
   return Number(readFileSync('/proc/self/schedstat', 'latin1').split(' ')[1]) / 1e6;
 }
 
 function stoodAt(nowMs) {
   const late = nowMs - tickedMs - tickMs;
-  // A process that was stopped did not even wait.
+  // The kernel does not count time in which the process was stopped as waiting, so also check how late the timer is.
   return stoodMs + Math.max(waitedNow() - waitedMs, late > stoppedMsMin ? late : 0);
 }
 
 function tick() {
-  // The clock is read once: a stop between two readings would count as time in which the process ran.
+  // Read the clock only once. Otherwise a stop between two readings would count as running time.
   const nowMs = performance.now();
   const stood = stoodAt(nowMs) - stoodMs;
   if (stood >= 1) console.log(`stood ${Date.now()} ${stood.toFixed(1)}`);
@@ -57,9 +62,11 @@ function runMs() {
   return nowMs - stoodAt(nowMs);
 }
 
-// ---- Requests ---------------------------------------------------------------------------------------------------
+// ---- Requests ----
 
-/** Every address of the name, asked for each connection: a name server tells of changes by its answers alone. */
+/**
+ * Resolves all addresses of the name for every connection, because a fresh query is the only way to see DNS changes.
+ */
 function lookUp(name, _options, done) {
   const resolver = new Resolver({ timeout: 1_000 });
   resolver.setServers([nameServer]);
@@ -99,7 +106,8 @@ function ask(kind, path, options) {
         response.on('data', (chunk) => {
           one.heardMs = runMs();
           body = (body + chunk).slice(0, answerCharsMax);
-          // The last one is not waited for to its end: it goes on, and that is all there is to know.
+          // At shutdown, do not wait for the last slow request to finish. It counts as successful because it is still
+          // receiving data.
           if (kind === 'slow' && isEnding) finish('ok', body.split('\n')[0]);
         });
         response.on('error', fail);
@@ -121,7 +129,8 @@ function ask(kind, path, options) {
       });
     });
     request.on('error', (error) => {
-      // As every client does: a server may end a kept connection at any time, also while the next request is on its way.
+      // Retry as real clients do, because a server may close a keep-alive connection at any time, even while the next
+      // request is in flight.
       const isEnded = request.reusedSocket && ['ECONNRESET', 'EPIPE'].includes(error.code);
       if (!isEnded || !open.delete(one)) return fail(error);
       console.log(`resent ${atMs}`);
@@ -130,7 +139,10 @@ function ask(kind, path, options) {
   });
 }
 
-/** By the kernel's own count: the time alone does not tell a lost packet from a busy machine. */
+/**
+ * Whether the kernel has retransmitted on this connection. Timing alone cannot distinguish a lost packet from a busy
+ * machine.
+ */
 function wasSentAgain({ localPort }) {
   const { stdout } = spawnSync('ss', ['-tinH', 'sport', '=', `:${localPort}`], {
     encoding: 'utf8',
@@ -138,7 +150,10 @@ function wasSentAgain({ localPort }) {
   return /retrans:\d+\/[1-9]/.test(stdout);
 }
 
-/** Where a silent connection led and how far it came: afterwards nobody can tell. The first few only, since asking stops all requests. */
+/**
+ * Returns the kernel's socket and conntrack state for an unresponsive connection, which would be gone later. Only the
+ * first few are examined, because this blocks all requests.
+ */
 function kernelOn(socket) {
   const port = socket?.localPort;
   if (port === undefined || explained++ >= explainedMax) return '';
@@ -149,7 +164,7 @@ function kernelOn(socket) {
   return ` (${said.join(' ').replaceAll(/\s+/g, ' ').trim()})`;
 }
 
-// ---- Consumers --------------------------------------------------------------------------------------------------
+// ---- Clients ----
 
 async function repeat(everyMs, send) {
   while (!isEnding) {
@@ -163,7 +178,7 @@ async function repeat(everyMs, send) {
 function end() {
   isEnding = true;
   clearInterval(timer);
-  // The time in which the client only waits for its slow request is no gap of the service.
+  // Mark the end now, so that time spent waiting for the slow request does not count as an outage.
   console.log(`end ${Date.now()}`);
   endWhenIdle();
 }

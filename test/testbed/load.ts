@@ -1,6 +1,6 @@
 /**
- * Consumers of a service on several hosts while something happens to it: what they were answered, and by which version. Each host's
- * are one process (load-client.mjs), which the work of the test does not disturb.
+ * Sends requests to a service from several hosts during a test, and records the responses and which version sent them.
+ * Each host runs its own client process (load-client.mjs), so the test itself does not disturb the timing.
  */
 import { resolve } from 'node:path';
 import type { HostProcess, LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
@@ -8,19 +8,25 @@ import { eventually } from '../await.ts';
 import { inContainer } from './request-loop.ts';
 
 export interface LoadOptions {
-  /** With the port; answers begin with a version and the name of the container that has it. */
+  /** The URL, including the port. Responses start with the version and the name of the container. */
   readonly url: string;
-  /** Named in each request instead of the host of `url`. */
+  /** The Host header to send instead of the host in `url`. */
   readonly domain?: string;
-  /** Between two new connections of a host. Default 20: 50 a second. */
+  /** The interval between new connections from each host. Defaults to 20, or 50 per second. */
   readonly newEveryMs?: number;
-  /** Between two requests on the connection that is kept. Default 100. */
+  /** The interval between requests on the keep-alive connection. Defaults to 100. */
   readonly keptEveryMs?: number;
-  /** Default true: one request for /slow is always under way, which takes 20 s. */
+  /** Whether a 20 s request for /slow is always in progress. Defaults to true. */
   readonly isSlowAsked?: boolean;
-  /** Silence after which a request counts as failed. Default 15 000: a busy machine is slow and loses nothing. */
+  /**
+   * How long a request may go without data before it counts as failed. The default of 15,000 allows for a busy machine,
+   * which is slow but loses nothing.
+   */
   readonly patienceMs?: number;
-  /** Sends from the network of this container of each host, and asks this server for the name in `url`. */
+  /**
+   * Sends from the network namespace of this container on each host, and resolves the name in `url` with this DNS
+   * server.
+   */
   readonly from?: { readonly container: string; readonly nameServer: string };
 }
 
@@ -29,32 +35,32 @@ type Kind = 'new' | 'kept' | 'slow';
 export interface LoadSample {
   readonly kind: Kind;
   readonly isOk: boolean;
-  /** Wall clock of the machine. */
+  /** When the request was sent, by this machine's wall clock. */
   readonly atMs: number;
   readonly answeredMs: number;
-  /** Without the time in which the machine did not let the client run. */
+  /** The duration of the request, excluding time in which the client was stalled. */
   readonly tookMs: number;
-  /** The first packet was lost, and the kernel sent it again a second later. */
+  /** Whether the first packet was lost and the kernel retransmitted it a second later. */
   readonly isSentAgain: boolean;
-  /** Version and container, or an error code. */
+  /** The version and container name from the response, or an error code. */
   readonly answer: string;
 }
 
 export interface LoadResult {
   readonly ok: number;
   readonly failed: number;
-  /** Failed ones, and those whose first packet was lost. */
+  /** The number of requests that failed or whose first packet was lost. */
   readonly lost: number;
-  /** Requests that were sent again, because the server had ended the kept connection when they arrived. */
+  /** The number of requests that were retried because the server had closed the keep-alive connection. */
   readonly resent: number;
-  /** Longest time in which a host had no answer over a new connection. */
+  /** The longest period in which a host got no response on a new connection. */
   readonly longestGapMs: number;
   readonly slowestMs: number;
-  /** Longest time in which the machine did not let a client run; it is part of no other figure. */
+  /** The longest period in which a client was stalled. It is excluded from all other figures. */
   readonly stoodMs: number;
-  /** In the order of their answers. */
+  /** All requests, ordered by response time. */
   readonly samples: readonly LoadSample[];
-  /** The first failures and losses in words. */
+  /** Descriptions of the first few failed or lost requests. */
   readonly complaints: readonly string[];
 }
 
@@ -69,7 +75,7 @@ export class Load {
     this.#clients = clients;
   }
 
-  /** Resolves when every host has had an answer of each kind but the slow one. */
+  /** Starts the clients, and resolves when every host has had a response on both a new and a keep-alive connection. */
   static async on(hosts: readonly LocalHost[], options: LoadOptions): Promise<Load> {
     const command = loadCommand(options);
     const { from } = options;
@@ -97,7 +103,7 @@ export class Load {
     return load;
   }
 
-  /** So far. */
+  /** Returns the results so far. */
   peek(): LoadResult {
     return joined(this.#clients.map((one) => readLoad(one.log())));
   }
@@ -123,7 +129,7 @@ export function loadCommand(options: LoadOptions): string[] {
   return [process.execPath, client, JSON.stringify(settings)];
 }
 
-/** The output of one client; its last line may be torn. */
+/** Parses the output of one client, ignoring an incomplete last line. */
 export function readLoad(log: string): LoadResult {
   const samples: LoadSample[] = [];
   const stood: { readonly untilMs: number; readonly ms: number }[] = [];

@@ -1,12 +1,12 @@
-/** Machines as people have them: release, engine, where that keeps images, and which packet filter the `iptables` command leads to. */
+/** Typical machine configurations: the Debian release, Docker version, image store and iptables backend. */
 import type { Suite } from './bare-root.ts';
 
 export interface Machine {
   readonly name: string;
   readonly suite: Suite;
-  /** Of the engine that Debian has there, such as '26.1'. */
+  /** The Docker version in this Debian release, such as '26.1'. */
   readonly engine: string;
-  /** Of the engine, in `docker info`. */
+  /** Docker's image store, as shown by `docker info`. */
   readonly imageStore: 'classic' | 'containerd';
   readonly packetFilter: 'legacy' | 'nf_tables';
 }
@@ -42,7 +42,10 @@ export const machines: readonly Machine[] = [
   },
 ];
 
-/** The engine's settings for it, over those of the testbed, which name the classic store's driver. */
+/**
+ * Returns the Docker settings for the machine. They override the testbed's defaults, which select the classic storage
+ * driver.
+ */
 export function engineSettings({ imageStore }: Machine): Readonly<Record<string, unknown>> {
   return imageStore === 'containerd'
     ? { features: { 'containerd-snapshotter': true }, 'storage-driver': 'overlayfs' }

@@ -1,6 +1,6 @@
 /**
- * The light mode: many daemons on one machine, without engines and without roots of their own, each with its own state
- * directory and ports. The "machine" is one host of the testbed, so that names and rules of the real one stay alone.
+ * Runs many daemons without container engines or separate root file systems, each with its own state directory and
+ * ports. They all run inside one testbed host, so the real machine's hosts file and firewall rules are not touched.
  */
 import type {
   ExecOptions,
@@ -11,9 +11,9 @@ import type { CommandResult } from '../../bootstrap/local-cluster/run-command.ts
 import { eventually } from '../await.ts';
 
 export interface DaemonUse {
-  /** Proportional set size: shared pages are divided among those who share them. */
+  /** The proportional set size, in which shared pages are divided among the processes that share them. */
   readonly pssBytes: number;
-  /** User and system time since its start. */
+  /** The user and system CPU time since the daemon started. */
   readonly cpuMs: number;
 }
 
@@ -41,7 +41,7 @@ export class LightDaemon {
     };
   }
 
-  /** Resolves when its socket answers. */
+  /** Starts the daemon, and resolves when its socket responds. */
   async start(): Promise<void> {
     const listen = ['--listen', `/ip4/${this.#host.ip}/tcp/${this.peerPort}`];
     const api = ['--api', `${this.#host.ip}:${this.apiPort}`, '--advertise', this.#host.ip];
@@ -92,7 +92,7 @@ export class LightDaemon {
     return this.#process?.log() ?? '';
   }
 
-  /** The command of a clone is a parent that passes signals on; the daemon is its child. */
+  /** When run from a clone, the `trellis` command is a wrapper that forwards signals, and the daemon is its child. */
   async #daemonPid(): Promise<string> {
     const parent = this.#process?.pid;
     const child = (
@@ -102,7 +102,10 @@ export class LightDaemon {
   }
 }
 
-/** Starts `count` daemons on one host and makes them one cluster; the first is the founder. At most `atOnce` start at a time. */
+/**
+ * Starts `count` daemons on one host and joins them into a cluster that the first one creates. At most `atOnce` start
+ * at a time.
+ */
 export async function startDaemons(
   host: LocalHost,
   { count, atOnce = 4 }: { readonly count: number; readonly atOnce?: number },

@@ -1,4 +1,4 @@
-/** Debian's MariaDB 10.11 in an image that is used like the public `mariadb:10.11`. */
+/** An image with Debian's MariaDB 10.11 that can be used like the public `mariadb:10.11`. */
 import type { DebianImage } from './debian-image.ts';
 
 const setup = String.raw`

@@ -1,15 +1,19 @@
 /**
- * Engines on a machine that may not raise its own limits: a container that is to have all rights, or more open files, would not
- * start at all there. It is started with as much as the machine has; what the engine was asked for is seen from outside as ever.
+ * Configures Docker for a machine that is not allowed to raise its resource limits. Privileged containers, and
+ * containers that need more open files, would not start there. A runc wrapper caps them at the machine's limits, while
+ * `docker inspect` still shows what was requested.
  */
 import { readFileSync } from 'node:fs';
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 import { mustRun } from '../../bootstrap/local-cluster/run-command.ts';
 
-/** Number of CAP_SYS_RESOURCE. */
+/** The capability number of CAP_SYS_RESOURCE. */
 const raisesLimits = 24n;
 
-/** The next start of the engine uses it. Returns whether one is needed. */
+/**
+ * Installs the runc wrapper if this machine needs it, and returns whether it does. It takes effect when Docker next
+ * starts.
+ */
 export async function makeModest(host: LocalHost): Promise<boolean> {
   const bounds = /^CapBnd:\s*([0-9a-f]+)$/m.exec(readFileSync('/proc/self/status', 'utf8'))?.[1];
   if (((BigInt(`0x${bounds ?? '0'}`) >> raisesLimits) & 1n) === 1n) return false;

@@ -1,4 +1,5 @@
-// A name server for tests: answers every question for an IPv4 address with the same one. Arguments: where it listens, what it says.
+// A test DNS server that answers every query with the same IPv4 address. Its arguments are the address to listen on and
+// the address to return.
 import { createSocket } from 'node:dgram';
 
 const [address, answer] = process.argv.slice(2);

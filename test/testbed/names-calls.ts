@@ -1,4 +1,4 @@
-/** Helpers for tests of the names plugin: views, and the plugin run inside a host. */
+/** Helpers for testing the names plugin. They build its input, and run it inside a testbed host. */
 import { resolve } from 'node:path';
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 import type { ClusterId, HostId } from '../../crdt/ids.ts';
@@ -10,7 +10,7 @@ import type { NamesCall } from './names-runner.ts';
 
 export const clusterId = '5a'.repeat(16) as ClusterId;
 export const virtualAddress = virtualAddressOf(clusterId);
-/** Of the service 'site' alone. */
+/** The service address of the service 'site'. */
 export const ownAddress = serviceAddressOf(clusterId, 4_321);
 
 export interface NamesResult {
@@ -18,7 +18,7 @@ export interface NamesResult {
   readonly report: NamesReport | null;
 }
 
-/** A port with number 20001 and container port 80 unless said otherwise. */
+/** Returns a port that has cluster port 20001 and container port 80, unless overridden. */
 export function portOf(changes: Partial<RoutePort>): RoutePort {
   return {
     name: 'http',
@@ -31,7 +31,7 @@ export function portOf(changes: Partial<RoutePort>): RoutePort {
   };
 }
 
-/** A view with one service 'site' that has these ports. */
+/** Returns a desired state with a single service, 'site', that has these ports. */
 export function viewOf(
   host: LocalHost,
   ports: readonly RoutePort[],
@@ -62,7 +62,7 @@ export async function callNames(host: LocalHost, call: NamesCall): Promise<Names
   ) as NamesResult;
 }
 
-/** Tables without counters, comments and time stamps: what must be equal before and after. */
+/** Returns the iptables rules without counters, comments and timestamps, so that they can be compared. */
 export async function tablesOf(host: LocalHost, program = 'iptables'): Promise<string> {
   const text = await host.mustExec(`${program}-save`);
   return text

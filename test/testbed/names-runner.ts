@@ -1,6 +1,6 @@
 /**
- * Runs the names plugin once inside a host and ends: whatever works afterwards works without a daemon. Reads
- * { action: 'reconcile' | 'purge', view, config?, times? } from standard input, prints the outcomes as JSON.
+ * Runs the names plugin once inside a host and exits, so that anything that works afterwards works without a daemon.
+ * Reads { action: 'reconcile' | 'purge', view, config?, times? } from standard input, and prints the outcomes as JSON.
  */
 import { mkdirSync } from 'node:fs';
 import { text } from 'node:stream/consumers';
@@ -11,7 +11,7 @@ export interface NamesCall {
   readonly action: 'reconcile' | 'purge';
   readonly view: DesiredView;
   readonly config?: { readonly iptables?: string; readonly hostsFile?: string | null };
-  /** Reconciles in a row in one process; default 1. */
+  /** How many times to reconcile in the same process. Defaults to 1. */
   readonly times?: number;
 }
 

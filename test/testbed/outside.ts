@@ -1,10 +1,10 @@
-/** A machine outside a cluster: visitors come from there, and it has the name server and the authority for certificates. */
+/** A machine outside the cluster that sends client requests, and runs the DNS server and the certificate authority. */
 import type { HostProcess, LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 import { eventually } from '../await.ts';
 import type { TestCluster } from './cluster.ts';
 
 export interface Visit {
-  /** 0: no answer. */
+  /** The HTTP status code, or 0 if there was no response. */
   readonly status: number;
   readonly body: string;
 }
@@ -22,7 +22,7 @@ export class Outside {
     this.host = host;
   }
 
-  /** The name server knows no name yet, and all members ask it. */
+  /** Creates the machine with an empty DNS server, and configures all cluster members to use that server. */
   static async beside(cluster: TestCluster): Promise<Outside> {
     const members = [...cluster.bed.hosts];
     const outside = new Outside(cluster, await cluster.bed.grow({ engine: false }));
@@ -37,7 +37,7 @@ export class Outside {
     return outside;
   }
 
-  /** From now on the name leads to these hosts alone. */
+  /** Makes the name resolve to exactly these hosts. */
   async point(name: string, hosts: readonly LocalHost[]): Promise<void> {
     await this.#tell('clear-a', { host: name });
     if (hosts.length > 0)
@@ -55,7 +55,7 @@ export class Outside {
     return true;
   }
 
-  /** A program for `acme.dnsHook` that sets records at this name server. */
+  /** A script for `acme.dnsHook` that sets records on this DNS server. */
   get hook(): string {
     const server = `http://${this.host.ip}:8055`;
     return `#!/bin/sh
@@ -67,7 +67,7 @@ exit 2
 `;
   }
 
-  /** Starts Pebble, which the members then trust as a server. Returns the address of its directory. */
+  /** Starts the Pebble ACME server, makes the members trust its TLS certificate, and returns its directory URL. */
   async startAuthority(lifeSeconds: number): Promise<string> {
     const { host } = this;
     await host.mustExec(
@@ -83,7 +83,7 @@ exit 2
       certificateValidityPeriod: lifeSeconds,
     };
     host.writeFile(`${dir}/pebble.json`, JSON.stringify({ pebble }));
-    // Every order has to be proved, as after the authority has forgotten the last proof.
+    // Require validation for every order, as if earlier authorizations had expired.
     const env = { PEBBLE_VA_NOSLEEP: '1', PEBBLE_AUTHZREUSE: '0' };
     const command = ['pebble', '-config', `${dir}/pebble.json`, '-dnsserver', '127.0.0.1:53'];
     this.#pebble = await host.spawn(command, { label: 'pebble', env });
@@ -102,12 +102,15 @@ exit 2
     await this.#pebble?.exited;
   }
 
-  /** Certificates that the authority has issued so far. */
+  /** The number of certificates that Pebble has issued so far. */
   get issued(): number {
     return (this.#pebble?.log() ?? '').split('Issued certificate').length - 1;
   }
 
-  /** `at`: whatever the name server says. Over HTTPS only what the authority has issued is believed, unless `flags` say otherwise. */
+  /**
+   * Requests a URL. If `at` is given, connects to that host regardless of DNS. HTTPS trusts only certificates issued by
+   * Pebble, unless `flags` override this.
+   */
   async visit(url: string, at?: LocalHost, flags: readonly string[] = []): Promise<Visit> {
     const to = at === undefined ? [] : ['--connect-to', `::${at.ip}:`];
     const trust = this.#pebble === null ? [] : ['--cacert', `${dir}/root.pem`];
@@ -127,7 +130,10 @@ exit 2
     return { status: Number(stdout.slice(end + 1)), body: stdout.slice(0, end).trim() };
   }
 
-  /** Of the certificate that this balancer shows for the name; '': it shows none. */
+  /**
+   * Returns the serial number of the certificate that this load balancer presents for the name, or '' if it presents
+   * none.
+   */
   async serial(name: string, at: LocalHost): Promise<string> {
     const shown = `openssl s_client -connect ${at.ip}:443 -servername ${name} </dev/null 2>/dev/null`;
     return (

@@ -1,16 +1,23 @@
-// Inserts one row after the other with a number that only grows, over PostgreSQL's wire protocol, and connects again by
-// itself when that breaks. Prints a line for each: `ok|failed <number> <sent at, wall ms> <took ms> <reason>`. A row whose
-// answer was lost may be there or not; it is not tried again under its number. Plain JavaScript, because it runs in a host.
-// Argument: JSON of { host, port, answerMs, everyMs, durationMaxMs }.
+// Inserts rows with increasing numbers over PostgreSQL's wire protocol, and reconnects when the connection breaks.
+// Prints one line per row: `ok|failed <number> <sent at, wall ms> <took ms> <reason>`. A row whose response was lost
+// may or may not exist, and its number is not retried.
+//
+// This is plain JavaScript because it runs inside a testbed host. Its argument is a JSON object: { host, port,
+// answerMs, everyMs, durationMaxMs }.
 import { connect } from 'node:net';
 
 const { host, port, answerMs, everyMs, durationMaxMs } = JSON.parse(process.argv[2]);
 const user = 'postgres';
-/** After a failure: a server that starts refuses at once. */
+/**
+ * The delay after a failure. It avoids a busy loop, because a server that is starting refuses connections immediately.
+ */
 const retryMs = 25;
 let isEnding = false;
 
-/** One connection. `query` resolves when the server is ready for the next one; rejects for good with the first error. */
+/**
+ * One PostgreSQL connection. `query` resolves when the server is ready for the next query. After the first error, every
+ * query rejects.
+ */
 class Session {
   #buffer = Buffer.alloc(0);
   #waiting = null;

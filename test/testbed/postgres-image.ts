@@ -1,13 +1,14 @@
 /**
- * Debian's PostgreSQL 15 in an image that is used like the public `postgres:15`. It has pgbench, pg_amcheck, pg_basebackup and perl.
+ * An image with Debian's PostgreSQL 15 that can be used like the public `postgres:15`. It includes pgbench, pg_amcheck,
+ * pg_basebackup and perl.
  *
- *   await importImage(host, postgresImage, 'postgres:15');
+ * await importImage(host, postgresImage, 'postgres:15');
  *
  * `docker import` cannot declare a stop signal, so a Compose file needs `stop_signal: SIGINT`.
  */
 import type { DebianImage } from './debian-image.ts';
 
-/** Just-in-time compilation takes half of the size, and the server runs without it. */
+/** Removes JIT support, which accounts for half of the image size and is not needed. */
 const setup = `
 rm -rf /var/lib/postgresql/15 /etc/postgresql/15
 rm -rf /usr/lib/postgresql/15/lib/bitcode /usr/lib/postgresql/15/lib/llvmjit* /usr/lib/*/libLLVM* /usr/lib/*/libz3*

@@ -1,10 +1,12 @@
 /**
- * All processes of a host, as the machine numbers them: those in its process namespace, whoever started them, and what they
- * started in namespaces of their own, which is how containers run.
+ * Finds all processes of a testbed host by their PIDs on this machine. That covers everything in the host's PID
+ * namespace, and descendants in nested namespaces, such as containers.
  */
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 
-/** Without the first process of the host. What ends meanwhile is left out. */
+/**
+ * Returns the PIDs of the host's processes, except its init process. Processes that exit during the scan are omitted.
+ */
 export function processesOf(initPid: number): readonly number[] {
   const space = spaceOf(initPid);
   const children = new Map<number, number[]>();
@@ -28,7 +30,10 @@ export function processesOf(initPid: number): readonly number[] {
   return [...found];
 }
 
-/** Processes outside that wait for one of the host's: those that entered it from the machine. */
+/**
+ * Returns the processes outside the host that have a child inside it, which are those that entered it from this
+ * machine.
+ */
 export function keepersOf(initPid: number): readonly number[] {
   const inside = new Set([...processesOf(initPid), initPid]);
   const parents = [...inside].map(parentOf).filter((pid) => pid !== null && pid > 1);
@@ -42,7 +47,7 @@ export function signalAll(pids: readonly number[], signal: NodeJS.Signals): void
     try {
       process.kill(pid, signal);
     } catch (error) {
-      // The process has ended since the tree was walked.
+      // The process has exited since the scan.
       if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error;
     }
   }
@@ -52,7 +57,7 @@ function spaceOf(pid: number): string | null {
   try {
     return readlinkSync(`/proc/${pid}/ns/pid`);
   } catch {
-    // The process has ended since the directory was read.
+    // The process has exited since /proc was listed.
     return null;
   }
 }
@@ -60,10 +65,10 @@ function spaceOf(pid: number): string | null {
 function parentOf(pid: number): number | null {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
-    // The name in parentheses may hold anything.
+    // The command name in parentheses may contain any character, so parse from the last ')'.
     return Number(stat.slice(stat.lastIndexOf(')') + 2).split(' ')[1]);
   } catch {
-    // The process has ended since the directory was read.
+    // The process has exited since /proc was listed.
     return null;
   }
 }

@@ -1,9 +1,9 @@
 /**
- * Proves that public Compose projects run on a cluster as their files say. All begin on the first host.
+ * Checks that public Compose projects run on a cluster as their files specify. All projects start on the first host.
  *
- *   const projects = await PublicProjects.bring(cluster, ['umami']);
- *   await projects.apply('umami');
- *   await projects.cutOff(['umami']);
+ * const projects = await PublicProjects.bring(cluster, ['umami']);
+ * await projects.apply('umami');
+ * await projects.cutOff(['umami']);
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
@@ -29,14 +29,14 @@ export class PublicProjects {
     this.#cluster = cluster;
   }
 
-  /** Files and images are on the first host, as with somebody who begins there. */
+  /** Puts the projects' files and images on the first host, as a user who starts there would. */
   static async bring(cluster: TestCluster, names: readonly ProjectName[]): Promise<PublicProjects> {
     await Promise.all(cluster.bed.hosts.map((host) => prepareEngine(host, names)));
     await bringProjects(cluster.bed.host(0), names);
     return new PublicProjects(cluster);
   }
 
-  /** Returns what the command said. */
+  /** Applies the project and returns the command's output. */
   async apply(name: ProjectName): Promise<string> {
     const { cd, flags } = placeOf(name);
     const { code, stdout, stderr } = await this.#cluster.bed
@@ -50,7 +50,7 @@ export class PublicProjects {
     await this.#cluster.json(0, ['down', name, '--yes']);
   }
 
-  /** Index of the one host on which all of a project runs. `from`: the host that is asked. */
+  /** Returns the index of the single host that runs the whole project, as reported by the host `from`. */
   async runsOn(name: ProjectName, from = 0): Promise<number> {
     const rows = (await this.#cluster.ps(from)).filter((row) => isOf(name, row));
     const hosts = [...new Set(rows.map(({ host }) => host))];
@@ -58,7 +58,10 @@ export class PublicProjects {
     return this.#cluster.bed.hosts.findIndex((host) => host.name === hosts[0]);
   }
 
-  /** Every program there has found all that it needs, or has done its work. */
+  /**
+   * Waits until every container of the project on the host has either found all its dependencies or finished
+   * successfully.
+   */
   async work(name: ProjectName, at: number): Promise<void> {
     const look = async (): Promise<boolean> => {
       const containers = await containersOf(this.#cluster.bed.host(at), name);
@@ -70,7 +73,10 @@ export class PublicProjects {
     await eventually(look, { withinMs: worksMsMax, everyMs: 500, what: `${name} works` });
   }
 
-  /** Containers that are not what Docker Compose makes of the file, and ports that do not answer as it says. */
+  /**
+   * Lists containers that differ from what Docker Compose would create, and ports that do not respond as the file
+   * specifies.
+   */
   async differences(name: ProjectName): Promise<string[]> {
     const at = await this.runsOn(name);
     await this.work(name, at);
@@ -90,7 +96,10 @@ export class PublicProjects {
     return [...found, ...(await this.#closedPorts(services, at))];
   }
 
-  /** All must have begun on one host. It is cut off once its copies have all; each goes on elsewhere with what it has written. */
+  /**
+   * Disconnects the host that runs all these projects once their replicas are up to date, and expects each project to
+   * continue on another host with its data.
+   */
   async cutOff(names: readonly ProjectName[]): Promise<void> {
     const { bed } = this.#cluster;
     const before = await this.runsOn(names[0] as ProjectName);
@@ -132,7 +141,10 @@ export class PublicProjects {
     return (JSON.parse(text) as { services: Record<string, ComposeService> }).services;
   }
 
-  /** Every host answers for a port, and for one on loopback only that which runs it. */
+  /**
+   * Lists published ports that behave incorrectly. A port must respond on every host, except that a loopback port must
+   * respond only on the project's host.
+   */
   async #closedPorts(
     services: Readonly<Record<string, ComposeService>>,
     at: number,
@@ -210,7 +222,7 @@ async function containersOf(host: LocalHost, project: ProjectName): Promise<Cont
     });
 }
 
-/** '': it works, or is done. */
+/** Returns '' if the container is working or has finished successfully, and otherwise its state and last log line. */
 async function lastWords({ name, state, handle }: Container): Promise<string> {
   if (state === 'exited') {
     const { State } = await handle.inspect();
@@ -221,7 +233,7 @@ async function lastWords({ name, state, handle }: Container): Promise<string> {
   return state === 'running' && line.endsWith(' works') ? '' : `${name} ${state}: ${line}`;
 }
 
-/** Notes that the project's programs made at every start, by file in its storage. */
+/** Returns the lines that the project's containers logged at each start, keyed by file in the project's storage. */
 function startsOf(host: LocalHost, project: ProjectName): Map<string, string[]> {
   const storage = `${host.rootPath}/srv/trellis/${project}`;
   const files = readdirSync(storage, { recursive: true, encoding: 'utf8' });
