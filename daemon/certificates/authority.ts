@@ -105,12 +105,13 @@ async function prove(
 ): Promise<void> {
   const type = dnsHook === null ? 'http-01' : 'dns-01';
   const challenge = challenges.find((one) => one.type === type);
-  if (challenge === undefined) throw new Refusal(`the authority offers no proof by ${type}`);
+  if (challenge === undefined)
+    throw new Refusal(`the certificate authority offers no ${type} challenge`);
   // Derive the record name from the ordered domain, never from a name that the certificate authority supplies.
   const name = `_acme-challenge.${order.domain.replace(/^\*\./, '')}`;
   const record = { name, value: await client.getChallengeKeyAuthorization(challenge) };
   if (!order.domain.endsWith(identifier.value))
-    throw new Refusal('the authority asks for another name');
+    throw new Refusal('the certificate authority sent a challenge for a different domain');
   try {
     if (dnsHook !== null) {
       await runHook(dnsHook, 'present', record, signal);
@@ -137,7 +138,9 @@ async function until(
     if (now.status === 'invalid') {
       const challenges = (await client.getAuthorizations(now)).flatMap((one) => one.challenges);
       const problem = challenges.find(({ error }) => error !== undefined)?.error ?? now.error;
-      throw new Refusal(`the authority says: ${detailOf(problem) || 'the order is invalid'}`);
+      throw new Refusal(
+        `the certificate authority reported: ${detailOf(problem) || 'the order is invalid'}`,
+      );
     }
     await pause(waitMs, undefined, { signal });
   }
@@ -251,11 +254,11 @@ function setUpClient(httpsAgent: Agent): void {
     },
     (error: { code?: string; response?: Answer; config?: { url?: string } }) => {
       if (error.response !== undefined) throw refusalOf(error.response);
-      const host = URL.parse(error.config?.url ?? '')?.host ?? 'the authority';
+      const host = URL.parse(error.config?.url ?? '')?.host ?? 'the certificate authority';
       const isDistrusted = /CERT|SIGNATURE|ISSUER/.test(error.code ?? '');
       const what = isDistrusted
         ? 'has a certificate that this host does not trust'
-        : 'does not answer';
+        : 'is not responding';
       throw new Refusal(`${host} ${what}: ${reasonOf(error)}`);
     },
   );
@@ -275,7 +278,7 @@ interface Answer {
 function refusalOf({ status, data, headers }: Answer): Refusal {
   const after = typeof headers['retry-after'] === 'string' ? headers['retry-after'] : '';
   const namedMs = /^\d+$/.test(after) ? Date.now() + Number(after) * 1_000 : Date.parse(after);
-  const words = `the authority says: ${detailOf(data) || `status ${status}`}`;
+  const words = `the certificate authority reported: ${detailOf(data) || `HTTP status ${status}`}`;
   return new Refusal(words, Number.isNaN(namedMs) ? (status === 429 ? 0 : null) : namedMs);
 }
 

@@ -194,15 +194,15 @@ export class Certificates {
     return [
       ...[...this.#mended.keys()].map((path) => ({
         subject: path,
-        text: `${path} was changed or removed, and is written anew; its site went on`,
-        todo: 'find out who did that',
+        text: `${path} was modified or deleted and has been restored; the site was not affected`,
+        todo: 'find out who or what changed the file',
       })),
       ...[...store.damaged]
         .filter(([path]) => needed.has(path))
         .map(([path, fault]) => ({
           subject: path,
           text: `${path} cannot be used: ${fault}`,
-          todo: 'it is copied from another balancer, or ordered anew; one that was uploaded takes `trellis cert put` again',
+          todo: 'it will be copied from another load balancer or ordered again; if it was uploaded, upload it again with `trellis cert put`',
         })),
     ];
   }

@@ -39,7 +39,11 @@ export async function runHook(
   if (code === 0) return;
   const said = (stderr.trim() || stdout.trim()).split('\n').at(-1)?.slice(0, 200) ?? '';
   const how =
-    code === notFound ? 'is not there' : code === null ? 'did not end' : `ended with ${code}`;
+    code === notFound
+      ? 'was not found'
+      : code === null
+        ? 'did not finish'
+        : `exited with code ${code}`;
   throw new Error(`\`${hook} ${step}\` ${how}: ${said}`);
 }
 
@@ -56,7 +60,7 @@ async function assertProtected(hook: string): Promise<void> {
     const isWritable = (mode & 0o002) !== 0 && (mode & 0o1000) === 0;
     if (uid !== 0 || isWritable)
       throw new Error(
-        `users other than root can change ${path}, so the DNS hook is not run; ${todo}`,
+        `refusing to run the DNS hook because ${path} is writable by users other than root; ${todo}`,
       );
   }
 }

@@ -19,7 +19,7 @@ const exchangeMsMax = 15_000;
 
 export function serveKeys(streams: KeyStreams, node: NodeOfSites, store: CertificateStore): void {
   streams.onStream(async (from, stream) => {
-    const timer = setTimeout(() => stream.abort('it takes too long'), exchangeMsMax);
+    const timer = setTimeout(() => stream.abort('timed out'), exchangeMsMax);
     try {
       const asked = await stream.messages[Symbol.asyncIterator]().next();
       const ids =
@@ -57,7 +57,7 @@ export async function fetchKeys(
 ): Promise<readonly string[]> {
   const signal = AbortSignal.timeout(exchangeMsMax);
   const stream = await streams.openStream(from, { signal, purpose: 'keys' });
-  const abort = (): void => stream.abort('it takes too long');
+  const abort = (): void => stream.abort('timed out');
   signal.addEventListener('abort', abort);
   try {
     await stream.send(Buffer.from(ids.join('\n')));
@@ -68,6 +68,6 @@ export async function fetchKeys(
     return texts;
   } finally {
     signal.removeEventListener('abort', abort);
-    stream.abort('it is done');
+    stream.abort('exchange finished');
   }
 }

@@ -49,8 +49,10 @@ export async function lookAt(
   { thumbprint, hasProxy }: { readonly thumbprint: string; readonly hasProxy: boolean },
 ): Promise<Look> {
   const addresses = await addressesOf(domain);
-  if (addresses === null) return { obstacle: null, doubt: 'no name server answers here' };
-  if (addresses.length === 0) return { obstacle: `${domain} leads nowhere yet`, doubt: null };
+  if (addresses === null)
+    return { obstacle: null, doubt: 'no name server responds from this host' };
+  if (addresses.length === 0)
+    return { obstacle: `${domain} has no DNS address record yet`, doubt: null };
   const token = `trellis-${randomBytes(8).toString('hex')}`;
   const answers = await Promise.all(addresses.map((address) => ask(address, domain, token)));
   const isOther = (answer: Answer | null): boolean =>
@@ -63,8 +65,11 @@ export async function lookAt(
     obstacle:
       wrong.length === 0
         ? null
-        : `${domain} leads to ${wrong.join(', ')}, where something else answers than a balancer of it`,
-    doubt: silent.length === 0 ? null : `${silent.join(', ')} does not answer on port 80 from here`,
+        : `${domain} resolves to ${wrong.join(', ')}, where a server other than the site's load balancer responds`,
+    doubt:
+      silent.length === 0
+        ? null
+        : `no response from ${silent.join(', ')} on port 80 when checked from this host`,
   };
 }
 

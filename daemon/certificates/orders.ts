@@ -114,7 +114,7 @@ export class Orders {
     this.#haveAccount();
     const failed = await this.#order(standing, await this.#look(standing), signal);
     if (failed === null) return;
-    const todo = `look at \`trellis site show ${standing.need?.sites[0] ?? ''}\``;
+    const todo = `check \`trellis site show ${standing.need?.sites[0] ?? ''}\``;
     throw new ClusterError('CONFLICT', { reason: `no certificate was issued: ${failed}`, todo });
   }
 
@@ -228,7 +228,8 @@ export class Orders {
     if (this.#hookFor(standing) !== null) return Promise.resolve({ obstacle: null, doubt: null });
     if (isWildcard(domain))
       return Promise.resolve({
-        obstacle: 'a wildcard needs `trellis env set acme.dnsHook`',
+        obstacle:
+          'a wildcard certificate requires a DNS hook, set with `trellis env set acme.dnsHook`',
         doubt: null,
       });
     const thumbprint = this.#parts.store.account?.thumbprint ?? '';
@@ -251,7 +252,7 @@ export class Orders {
       if (this.#hasNewer(standing)) return null;
       const seen = look.obstacle ?? look.doubt;
       // The domain check is only useful context for errors that the certificate authority itself reported.
-      const isVerdict = reasonOf(error).startsWith('the authority says');
+      const isVerdict = reasonOf(error).startsWith('the certificate authority reported');
       const reason = `${reasonOf(error)}${seen === null || !isVerdict ? '' : ` (${seen})`}`;
       const notBeforeMs = error instanceof Refusal ? error.notBeforeMs : null;
       const state = isBegun ? (notBeforeMs === null ? 'failed' : 'limited') : 'blocked';
@@ -293,7 +294,7 @@ export class Orders {
     const read = readCertificate(text);
     if ('fault' in read || !covers(read.names, domain))
       throw new Refusal(
-        `the authority's certificate is of no use: ${'fault' in read ? read.fault : 'it is for another name'}`,
+        `the issued certificate is unusable: ${'fault' in read ? read.fault : 'it is for a different domain'}`,
       );
     store.put({ ...read, id, origin });
     this.#tries.delete(id);
@@ -326,7 +327,7 @@ export class Orders {
     };
     this.#tries.set(id, { ...about, ...said, failures, sinceMs, atMs, nextMs });
     this.#keepTries();
-    const text = `no certificate for ${certificateName(id)}: ${said.reason}`;
+    const text = `could not obtain a certificate for ${certificateName(id)}: ${said.reason}`;
     if (isRefused) node.emit({ kind: 'certificate.refused', severity: 'warn', text });
   }
 

@@ -36,13 +36,13 @@ export function readCertificate(text: string): SiteCertificate | { readonly faul
   const [keyText] = of(/PRIVATE KEY$/);
   const texts = [...new Set(of(/^CERTIFICATE$/))];
   if (texts.length === 0)
-    return { fault: 'there is no certificate in it, as BEGIN CERTIFICATE would show' };
+    return { fault: 'it contains no certificate (no BEGIN CERTIFICATE line)' };
   if (texts.length > chainMax) return { fault: `its chain has more than ${chainMax} certificates` };
   if (keyText === undefined)
-    return { fault: 'there is no key with it, as BEGIN PRIVATE KEY would show' };
+    return { fault: 'it contains no private key (no BEGIN PRIVATE KEY line)' };
   if (keyText.includes('ENCRYPTED'))
     return {
-      fault: 'its key has a passphrase; take that off with `openssl pkey -in KEY -out PLAIN`',
+      fault: 'its key is encrypted; remove the passphrase with `openssl pkey -in KEY -out PLAIN`',
     };
   try {
     const key = createPrivateKey(keyText);
@@ -51,7 +51,7 @@ export function readCertificate(text: string): SiteCertificate | { readonly faul
       texts.map((one) => new X509Certificate(one)),
     );
   } catch {
-    return { fault: 'its key or one of its certificates is damaged' };
+    return { fault: 'its key or one of its certificates is corrupt' };
   }
 }
 
@@ -69,8 +69,7 @@ function withKey(
   const names = [
     ...(leaf.subjectAltName ?? '').matchAll(/(?:^|, )(?:DNS|IP Address):([\w.*-]+)(?=,|$)/g),
   ];
-  if (names.length === 0)
-    return { fault: 'it has no subjectAltName, without which no browser takes it' };
+  if (names.length === 0) return { fault: 'it has no subjectAltName, which browsers require' };
   const chain = inOrder(leaf, all)
     .map((one) => one.toString())
     .join('');

@@ -45,11 +45,11 @@ export function textOf({ id, origin, pem }: HeldCertificate): string {
 
 export function fromText(text: string): HeldCertificate | { readonly fault: string } {
   const [, id, origin = ''] = /^# (\S+) ([0-9a-f]*)\n/.exec(text) ?? [];
-  if (!isCertificateId(id)) return { fault: 'its first line does not say what it is' };
+  if (!isCertificateId(id)) return { fault: 'its header line is missing or invalid' };
   const read = readCertificate(text);
   if ('fault' in read) return read;
   const isRight = !isOrdered(id) || covers(read.names, certificateName(id));
-  return isRight ? { ...read, id, origin } : { fault: 'it is for another name' };
+  return isRight ? { ...read, id, origin } : { fault: 'it is for a different domain' };
 }
 
 export function accountText({ sinceMs, pem }: Account): string {
@@ -102,8 +102,8 @@ export class CertificateStore {
   put(certificate: HeldCertificate): void {
     if (!this.#held.has(certificate.id) && this.#held.size >= heldMax)
       throw new ClusterError('CONFLICT', {
-        reason: `this host holds ${heldMax} certificates, and takes no more`,
-        todo: 'give some sites other balancers with `lb`, or use a wildcard',
+        reason: `this host has reached the limit of ${heldMax} certificates`,
+        todo: 'move some sites to other load balancers with `lb`, or use a wildcard certificate',
       });
     writeSecretFile(this.pathOf(certificate.id), textOf(certificate));
     this.damaged.delete(this.pathOf(certificate.id));

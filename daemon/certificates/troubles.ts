@@ -42,34 +42,37 @@ function orderWords({ id, best, last }: Standing, { nowMs }: Moment): Words {
   const what =
     best === null
       ? `${name} has no certificate`
-      : `the certificate of ${name} ${endWords(best.untilMs, nowMs)}, and is not renewed`;
+      : `the certificate for ${name} ${endWords(best.untilMs, nowMs)} and could not be renewed`;
   const todo = {
-    limited: `wait: the authority allows the next try at ${dateWords(last.nextMs)}`,
-    waiting: `set its records as \`trellis site show ${name}\` says, or give it \`tls: off\``,
-    blocked: 'look at `trellis env show`: an order needs a majority of the voters',
-    failed: `mend that, then \`trellis cert renew ${name}\`; the next try by itself is at ${dateWords(last.nextMs)}`,
+    limited: `wait until ${dateWords(last.nextMs)}, when the certificate authority allows the next attempt`,
+    waiting: `create the DNS records shown by \`trellis site show ${name}\`, or set \`tls: off\` for the site`,
+    blocked: 'check `trellis env show`: ordering a certificate requires a quorum',
+    failed: `fix the problem, then run \`trellis cert renew ${name}\`; the next automatic attempt is at ${dateWords(last.nextMs)}`,
   }[last.state];
   return { text: `${what}: ${last.reason}`, todo };
 }
 
 function uploadWords({ id, best, need }: Standing, { nowMs, settings }: Moment): Words {
   const name = certificateName(id);
-  const todo = `upload it: \`trellis cert put ${name} CHAIN KEY\``;
+  const todo = `upload it with \`trellis cert put ${name} CHAIN KEY\``;
   const sites = listed(need?.sites ?? []);
   if (best === null || !isAsWanted(best, settings)) {
-    const instead = best === null ? 'has no HTTPS' : 'goes on with another one of that name';
-    const text = `no host that answers has certificate ${name}, so ${sites} ${instead}`;
+    const instead =
+      best === null
+        ? 'cannot serve HTTPS'
+        : 'will keep using a different certificate with that name';
+    const text = `no reachable host has certificate ${name}, so ${sites} ${instead}`;
     return { text, todo, holdMs: copyMsMax };
   }
   if (nowMs < endingAlertMs(best)) return null;
   return {
-    text: `certificate ${name} of ${sites} ${endWords(best.untilMs, nowMs)}`,
-    todo: `upload a new one: \`trellis cert put ${name} CHAIN KEY\``,
+    text: `certificate ${name}, used by ${sites}, ${endWords(best.untilMs, nowMs)}`,
+    todo: `upload a new one with \`trellis cert put ${name} CHAIN KEY\``,
   };
 }
 
 function endWords(untilMs: number, nowMs: number): string {
-  return `${untilMs <= nowMs ? 'has run out at' : 'runs out at'} ${dateWords(untilMs)}`;
+  return `${untilMs <= nowMs ? 'expired on' : 'expires on'} ${dateWords(untilMs)}`;
 }
 
 export function dateWords(ms: number): string {
