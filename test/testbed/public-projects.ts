@@ -1,4 +1,4 @@
-/** Twelve public Compose projects, unchanged, and stand-ins that answer under the names of their images. */
+/** Twelve unmodified public Compose projects, with mock images that have the same names as the real ones. */
 import { cpSync, existsSync } from 'node:fs';
 import path from 'node:path';
 import { repoDir, type LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
@@ -7,9 +7,9 @@ import { bringStandIns, standInNames } from './stand-in/images.ts';
 
 interface Project {
   readonly dir: string;
-  /** As its instructions say; absent: the one that is found there. */
+  /** The Compose file named in the project's instructions. If omitted, the default file in the directory is used. */
   readonly file?: string;
-  /** Other parts of the project's repository: scripts, and a folder that may be empty. */
+  /** Other files from the project's repository, such as scripts, or a placeholder in a directory that must exist. */
   readonly scripts?: Readonly<Record<string, string>>;
 }
 
@@ -47,7 +47,10 @@ const projects = {
 export type ProjectName = keyof typeof projects;
 export const projectNames = Object.keys(projects) as readonly ProjectName[];
 
-/** Where the public files lie beside the checkout they are taken as they are; else these, which say the same in our words. */
+/**
+ * The original Compose files are used if they exist next to the checkout. Otherwise the equivalent samples below are
+ * used.
+ */
 const published = path.join(repoDir, '../shared/inputs/compose');
 const samples: Partial<Record<ProjectName, string>> = {
   'uptime-kuma': `
@@ -79,14 +82,14 @@ volumes:
 `,
 };
 
-/** Projects whose files are to be had. */
+/** Returns the projects whose files are available. */
 export const availableOf = (names: readonly ProjectName[]): readonly ProjectName[] =>
   names.filter((name) => samples[name] !== undefined || existsSync(sourceOf(name)));
 
 const sourceOf = (name: ProjectName): string =>
   path.join(published, projects[name].dir.split('/')[0] ?? '');
 
-/** Puts files and images on a host. */
+/** Copies the projects' files and images to a host. */
 export async function bringProjects(host: LocalHost, names: readonly ProjectName[]): Promise<void> {
   for (const name of names) {
     const { dir, scripts = {} }: Project = projects[name];
@@ -104,7 +107,7 @@ export async function bringProjects(host: LocalHost, names: readonly ProjectName
   );
 }
 
-/** Prepares the engine before that, on every host that is to run the projects. */
+/** Prepares Docker for the projects. Call this on every host that may run them, before `bringProjects`. */
 export async function prepareEngine(host: LocalHost, names: readonly ProjectName[]): Promise<void> {
   const asksMuch = names.includes('dockprom') || names.includes('zulip');
   if (!asksMuch || !(await makeModest(host))) return;
@@ -112,7 +115,10 @@ export async function prepareEngine(host: LocalHost, names: readonly ProjectName
   await host.startEngine();
 }
 
-/** Directory and flags for a shell on that host; `flags` name the file as the project's instructions do. */
+/**
+ * Returns the `cd` command for the project's directory, and the flags that select its Compose file as its instructions
+ * do.
+ */
 export function placeOf(name: ProjectName): { readonly cd: string; readonly flags: string } {
   const { dir, file }: Project = projects[name];
   return { cd: `cd /root/${dir}`, flags: file === undefined ? '' : `-f ${file}` };

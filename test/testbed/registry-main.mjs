@@ -1,4 +1,5 @@
-// A registry for one image: registry-main.mjs PORT NAME DIRECTORY, which is an unpacked `docker save`. Answers any tag.
+// A registry that serves one image under any tag. Usage: registry-main.mjs PORT NAME DIRECTORY, where DIRECTORY is an
+// unpacked `docker save` archive.
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';

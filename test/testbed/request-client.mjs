@@ -1,6 +1,8 @@
-// Sends requests at a fixed rate and prints one line each: `ok|failed <sent at, wall ms> <took ms> <answer>`.
-// A new connection per request: a kept one would hide what happens to new consumers. Plain JavaScript, because it is
-// started very often. Argument: JSON of { url, everyMs, timeoutMs, requestsMax, durationMaxMs }.
+// Sends requests at a fixed rate and prints one line for each: `ok|failed <sent at, wall ms> <took ms> <answer>`. Each
+// request uses a new connection, because keep-alive would hide what new clients experience.
+//
+// This is plain JavaScript because it is started very often. Its argument is a JSON object: { url, everyMs, timeoutMs,
+// requestsMax, durationMaxMs }.
 import { get } from 'node:http';
 
 const { url, everyMs, timeoutMs, requestsMax, durationMaxMs } = JSON.parse(process.argv[2]);

@@ -1,56 +1,64 @@
-/** A consumer inside a host that sends one request after the other and remembers how each went. */
+/** A client inside a testbed host that sends requests continuously and records the outcome of each. */
 import { resolve } from 'node:path';
 import { ClusterError } from '../../daemon/errors.ts';
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 
-/** For loops of which nothing may be lost: a machine that stands still delays all requests alike, and loses none. */
+/**
+ * The timeout for tests in which no request may be lost. It is long because a stalled machine delays all requests but
+ * loses none.
+ */
 export const patientMs = 5_000;
-/** A client that lost a packet tries again after a second; meanwhile later requests are answered. */
+/** A client retransmits a lost packet after a second, during which later requests are answered. */
 const lostMs = 900;
 
 export interface RequestLoopOptions {
   readonly url: string;
-  /** Start to start; a request that is still under way is not waited for. Default 50. */
+  /** The interval between the starts of two requests, whether or not the earlier one has finished. Defaults to 50. */
   readonly everyMs?: number;
-  /** Default 1000. */
+  /** The timeout for each request. Defaults to 1000. */
   readonly timeoutMs?: number;
-  /** The loop ends by itself after so many requests (default 20 000) and so long (default 10 minutes). */
+  /**
+   * The loop stops automatically after `requestsMax` requests (default 20,000) or `durationMaxMs` (default 10 minutes).
+   */
   readonly requestsMax?: number;
   readonly durationMaxMs?: number;
-  /** Sends from the network of this container instead of the host's. */
+  /** Sends from this container's network namespace instead of the host's. */
   readonly fromContainer?: string;
 }
 
 export interface Sample {
-  /** Wall clock of the machine, when it was sent. */
+  /** When the request was sent, by this machine's wall clock. */
   readonly atMs: number;
   readonly tookMs: number;
   readonly isOk: boolean;
-  /** Body (first 100 characters) or error code. */
+  /** The first 100 characters of the response body, or an error code. */
   readonly answer: string;
 }
 
 export interface RequestLoopResult {
   readonly ok: number;
   readonly failed: number;
-  /** Failed requests, and those that lost a packet on their way: others that were sent later were answered long before. */
+  /**
+   * The number of requests that failed or lost a packet. A packet counts as lost if a later request was answered much
+   * earlier.
+   */
   readonly lost: number;
-  /** Longest time between two good answers in a row, also from start to the first and from the last to the end. */
+  /** The longest period without a successful response, including before the first one and after the last one. */
   readonly longestGapMs: number;
   readonly samples: readonly Sample[];
-  /** How often each answer came. */
+  /** How often each response occurred. */
   readonly answers: Readonly<Record<string, number>>;
 }
 
 export interface RequestLoop {
-  /** So far. */
+  /** Returns the results so far. */
   peek(): RequestLoopResult;
   stop(): Promise<RequestLoopResult>;
 }
 
 const client = resolve(import.meta.dirname, 'request-client.mjs');
 
-/** Resolves after the loop has started; its first answers may be failures. */
+/** Starts a request loop, and resolves without waiting for a successful response. */
 export async function requestLoop(
   host: LocalHost,
   options: RequestLoopOptions,
@@ -79,7 +87,7 @@ export async function requestLoop(
   };
 }
 
-/** The command as it is run in the network of a container, with the files of its host. */
+/** Wraps a command so that it runs in a container's network namespace, but with the host's file system. */
 export async function inContainer(
   host: LocalHost,
   container: string,
@@ -95,7 +103,7 @@ export async function inContainer(
   return ['nsenter', '-t', pid, '-n', '--', ...program];
 }
 
-/** Last line may be torn when it is read while being written. */
+/** Parses the client's log, ignoring a last line that is still being written. */
 export function summarise(log: string): RequestLoopResult {
   const samples: Sample[] = [];
   let startMs = 0;

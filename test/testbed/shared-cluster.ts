@@ -1,25 +1,25 @@
 /**
- * The cluster of three that the quick journeys share: made for the first file that asks, and as good as new for each next one.
- * Those files run one after the other in one process (vitest.config.ts), which is what keeps it. With that process its hosts
- * end, and what is left on disk goes with the next clean-up.
+ * The three-host cluster that the quick end-to-end tests share. It is created for the first test file and reset for
+ * each later one. The files run sequentially in one process (see vitest.config.ts), which keeps the cluster alive. The
+ * hosts exit with that process, and the next cleanup removes their files.
  */
 import { eventually } from '../await.ts';
 import { TestCluster } from './cluster.ts';
 import { webImage } from './image.ts';
 
-/** Every host has both. */
+/** Every host has both roles. */
 const roles = ['web', 'data'];
 const base = 'apiVersion: trellis/v1\nroles: { web: {}, data: {} }\n';
 const count = 3;
 const indexes = [0, 1, 2];
-/** Journeys apply everything under this source, so that the next one finds nothing of it. */
+/** Tests apply everything under this source name, so that it can all be pruned before the next test file. */
 const source = ['--source', 'journey'];
 
 let shared: TestCluster | null = null;
 
 /**
- * Three hosts with engines, logged in on all of them, h1 with the image `demo/site:1` (a web server that says "site"), and
- * nothing that runs. One that cannot be put in order is thrown away.
+ * Returns a cluster of three hosts with container engines, an operator logged in on each, and no running services. h1
+ * has the image `demo/site:1`, a web server that responds with "site". A cluster that cannot be reset is recreated.
  */
 export async function sharedCluster(): Promise<TestCluster> {
   if (shared !== null) {
@@ -41,7 +41,7 @@ export async function sharedCluster(): Promise<TestCluster> {
   return made;
 }
 
-/** Waits until all of it runs. */
+/** Applies the objects and waits until they are all running. */
 export async function begin(cluster: TestCluster, index: number, objects: string): Promise<void> {
   await cluster.mustApply(index, `apiVersion: trellis/v1\n${objects}`, [...source, '--wait']);
 }

@@ -1,22 +1,24 @@
-/** Images of the web site that changes under load (site-server.c). */
+/** Builds images of the web server (site-server.c) that tests update under load. */
 import { join } from 'node:path';
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 import { makeImage } from './image.ts';
 
 const binary = '/run/testbed/site-server';
 
-/** As in site-server.c; a number is the time in milliseconds after which it refuses every request. */
+/**
+ * How the server behaves; see site-server.c. A number is the time in milliseconds after which it fails every request.
+ */
 export type Conduct = 'serves' | 'exits' | 'refuses' | 'lingers' | number;
 
 export interface SiteOptions {
   readonly version: string;
-  /** Default 'serves': an ordinary program, which ends at once when it is told to. */
+  /** Defaults to 'serves', an ordinary server that exits immediately on SIGTERM. */
   readonly conduct?: Conduct;
-  /** The image has a check that the engine runs every second. */
+  /** Whether the image has a Docker health check, which runs every second. */
   readonly isChecked?: boolean;
 }
 
-/** Makes `reference` on the host's engine. */
+/** Builds the image `reference` on the host. */
 export async function siteImage(
   host: LocalHost,
   reference: string,

@@ -1,6 +1,6 @@
 /**
- * Attacks a member's ports as somebody without any right, from inside a host of the testbed:
- * `node stranger.ts '{"attack":"garbage","host":"10.44.0.1","port":7440,...}'`. Prints what came of it as one line of JSON.
+ * Probes a cluster member's ports as an unauthenticated client, from inside a testbed host. Usage: `node stranger.ts
+ * '{"attack":"garbage","host":"10.44.0.1","port":7440,...}'`. Prints the result as one line of JSON.
  */
 import { randomBytes } from 'node:crypto';
 import { connect } from 'node:net';
@@ -18,9 +18,9 @@ export interface Attack {
   readonly host: string;
   readonly port: number;
   readonly connections?: number;
-  /** Sent on each connection. */
+  /** The number of bytes to send on each connection. */
   readonly bytes?: number;
-  /** Begin as a libp2p dialer would, so that the bytes meet the next layer. */
+  /** Whether to start with a libp2p handshake, so that the random bytes reach the next protocol layer. */
   readonly isPolite?: boolean;
   readonly seed?: string;
   readonly clusterId?: string;
@@ -30,7 +30,7 @@ export interface Attack {
 export interface AttackResult {
   readonly opened: number;
   readonly closed: number;
-  /** Bytes that the other side took. */
+  /** The number of bytes that the other side accepted. */
   readonly sentBytes: number;
   readonly isConnected: boolean;
 }
@@ -72,7 +72,7 @@ function open(attack: Attack): {
       : connect({ host, port });
   let isOpened = false;
   const closed = new Promise<void>((resolve) => socket.on('close', () => resolve()));
-  // Being thrown out is what this program expects.
+  // Errors are expected, because the server should drop the connection.
   socket.on('error', () => socket.destroy());
   socket.on('connect', () => {
     isOpened = true;
@@ -95,7 +95,7 @@ function send(socket: Socket, attack: Attack): void {
   more();
 }
 
-/** Connects as a daemon would whose key is in no roster, or in another cluster's. */
+/** Connects like a daemon whose key is in no roster, or in another cluster's roster. */
 async function joinUnasked(attack: Attack): Promise<AttackResult> {
   const seed = attack.seed === undefined ? systemRandom.bytes(32) : unhex(attack.seed);
   const node = attack.node as NodeId;

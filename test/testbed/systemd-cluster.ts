@@ -32,7 +32,7 @@ import { Testbed } from './testbed.ts';
 
 export interface SystemdOptions {
   readonly hosts: number;
-  /** Path of a bundle archive. Default: one is built from this checkout. */
+  /** The path of a bundle archive. By default, one is built from this checkout. */
   readonly bundle?: string;
 }
 
@@ -41,14 +41,14 @@ const slow = { timeoutMs: 5 * 60_000 };
 export class SystemdCluster extends TestCluster {
   #bundle: Promise<string> | undefined;
 
-  /** Booted hosts with a running Docker engine, without Trellis. */
+  /** Boots hosts that have a running Docker engine but no Trellis. */
   static async boot(hosts: number): Promise<SystemdCluster> {
     const lower = await systemdRoot();
     const options = { hosts, lower, hostClass: SystemdHost, engines: false, hasTrellis: false };
     return new SystemdCluster(await Testbed.create(options));
   }
 
-  /** Resolves when all hosts are ready and logged in. */
+  /** Boots hosts and installs Trellis on them. Resolves when all are ready and logged in. */
   static async install(options: SystemdOptions): Promise<SystemdCluster> {
     const cluster = await SystemdCluster.boot(options.hosts);
     try {
@@ -79,7 +79,10 @@ export class SystemdCluster extends TestCluster {
     await host.mustExec(['sh', '/root/trellis/share/install.sh', ...args], slow);
   }
 
-  /** Imports a tar archive of a root file system on the machine as an image. `changes`: Dockerfile lines, such as `CMD […]`. */
+  /**
+   * Imports a root file system archive from this machine as an image. `changes` are Dockerfile lines, such as `CMD
+   * […]`.
+   */
   async loadImage(
     index: number,
     archive: string,
@@ -93,18 +96,18 @@ export class SystemdCluster extends TestCluster {
     await host.mustExec(['rm', '/root/image.tar']);
   }
 
-  /** The command line that runs a program of the machine on the LAN, outside all hosts. */
+  /** Returns a command line that runs one of this machine's programs on the testbed LAN, outside all hosts. */
   lanCommand(command: readonly string[]): [string, ...string[]] {
     return ['nsenter', '-t', String(this.bed.switch.pid), '-n', '--', ...command];
   }
 
-  /** Runs a program of the machine on the LAN. */
+  /** Runs one of this machine's programs on the testbed LAN. */
   onLan(command: readonly string[], options?: CommandOptions): Promise<CommandResult> {
     const [program, ...args] = this.lanCommand(command);
     return runCommand(program, args, options);
   }
 
-  /** Reboots these hosts in an orderly way, all at once. Resolves when each is logged in again. */
+  /** Gracefully reboots these hosts, all at once. Resolves when each is logged in again. */
   async reboot(...indexes: readonly number[]): Promise<void> {
     await Promise.all(indexes.map((index) => this.host(index).reboot()));
     await Promise.all(indexes.map((index) => this.#loginAfterBoot(index)));

@@ -1,4 +1,4 @@
-/** A testbed host whose first process is systemd. `SystemdCluster` creates them. */
+/** A testbed host that runs systemd as its init process. `SystemdCluster` creates these hosts. */
 import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import path from 'node:path';
@@ -20,18 +20,18 @@ export class SystemdHost extends LocalHost {
     await super.boot();
   }
 
-  /** An orderly shutdown. Resolves when the host is off. */
+  /** Shuts the host down gracefully, and resolves when it is off. */
   async powerOff(withinMs = 180_000): Promise<void> {
     await this.#shutDown('poweroff', withinMs);
   }
 
-  /** An orderly shutdown and a boot. */
+  /** Shuts the host down gracefully and boots it again. */
   async reboot(withinMs = 180_000): Promise<void> {
     await this.#shutDown('reboot', withinMs);
     await this.boot();
   }
 
-  /** The output of `journalctl` with these options. The journal survives reboots. */
+  /** Returns the output of `journalctl` with these options. The journal survives reboots. */
   journal(...options: readonly string[]): Promise<string> {
     return this.mustExec(['journalctl', '--no-pager', '--quiet', ...options]);
   }
@@ -55,13 +55,13 @@ export class SystemdHost extends LocalHost {
 
   async #shutDown(verb: 'poweroff' | 'reboot', withinMs: number): Promise<void> {
     const { processes } = this;
-    // The shutdown may kill the command before it exits, so its exit code says nothing.
+    // The shutdown may kill the command before it exits, so its exit code is ignored.
     await this.exec(['systemctl', verb]);
     await eventually(() => !processes.some(isRunning), {
       withinMs,
       what: `${this.name} has shut down`,
     });
-    // Removes the cgroups and the network port.
+    // The host is already off; this only removes its cgroups and its network port.
     await this.powerCut();
   }
 
@@ -79,8 +79,8 @@ export class SystemdHost extends LocalHost {
   }
 
   /**
-   * With cgroup v1 the host lies below the cgroups of the test run, whose limits then apply to it. Version 2 gives no
-   * controllers to the children of a cgroup that has processes, so there the host lies at the top.
+   * With cgroup v1, the host is placed below the test run's cgroups, so their limits apply to it. cgroup v2 does not
+   * enable controllers for the children of a cgroup that has processes, so there the host is placed at the top level.
    */
   #cgroupsByHierarchy(): { readonly root: string; readonly name: string }[] {
     const [own = ''] = super.cgroups;

@@ -1,6 +1,6 @@
 /**
- * The root file system of hosts with systemd: Debian 12 with Docker and every package that Trellis would install, because testbed
- * hosts reach no package source. It is built once with mmdebstrap and cached between runs.
+ * The root file system for hosts with systemd: Debian 12 with Docker and every package that Trellis would install,
+ * because testbed hosts cannot reach a package mirror. It is built once with mmdebstrap and cached between runs.
  */
 import { createHash } from 'node:crypto';
 import { mkdirSync } from 'node:fs';
@@ -15,7 +15,7 @@ const packages = [
   ['haproxy', 'ufw', 'busybox-static', 'ca-certificates', 'curl', 'openssl'],
 ].flat();
 
-/** Units that would change the shared kernel, or that need a console or a package source. */
+/** Units that would change the shared kernel, or that need a console or a package mirror. */
 const maskedUnits = [
   ['systemd-sysctl.service', 'systemd-modules-load.service', 'systemd-pstore.service'],
   ['systemd-binfmt.service', 'proc-sys-fs-binfmt_misc.automount', 'proc-sys-fs-binfmt_misc.mount'],
@@ -35,7 +35,10 @@ chroot "$root.draft" systemctl --quiet mask ${maskedUnits.join(' ')}
 ln -sf ../run/systemd/resolve/stub-resolv.conf "$root.draft/etc/resolv.conf"
 mv "$root.draft" "$root"`;
 
-/** Returns the path of the root. The first call needs mmdebstrap and a Debian mirror, and takes about a minute. */
+/**
+ * Returns the path of the root file system. The first call needs mmdebstrap and a Debian mirror, and takes about a
+ * minute.
+ */
 export async function systemdRoot(): Promise<string> {
   const recipe = createHash('sha256').update(build).digest('hex').slice(0, 8);
   const root = path.join(rootsDir, `systemd-${recipe}`);

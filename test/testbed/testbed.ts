@@ -1,9 +1,9 @@
 /**
- * Several Docker hosts on this machine for end-to-end tests and benchmarks. What hosts and switch can do is in
- * bootstrap/local-cluster; this adds images, request loops and the promise that nothing stays behind.
+ * Runs several Docker hosts on this machine for end-to-end tests and benchmarks. The hosts and the network switch are
+ * implemented in bootstrap/local-cluster. The testbed adds images, request loops and guaranteed cleanup.
  *
- *   const bed = await Testbed.create({ hosts: 3, engines: true });
- *   try { ... } finally { await bed.destroy(); }
+ * const bed = await Testbed.create({ hosts: 3, engines: true });
+ * try { ... } finally { await bed.destroy(); }
  */
 import { randomBytes } from 'node:crypto';
 import { LocalLan } from '../../bootstrap/local-cluster/local-lan.ts';
@@ -12,17 +12,20 @@ import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 
 export interface TestbedOptions {
   readonly hosts: number;
-  /** Default true. Without them a host takes about 30 ms and 2 MB: what 20 daemons on one machine need. */
+  /**
+   * Whether to start Docker on each host (default true). Without it, a host takes about 30 ms and 2 MB, which makes 20
+   * hosts on one machine feasible.
+   */
   readonly engines?: boolean;
-  /** Default random. */
+  /** The testbed's name. Defaults to a random one. */
   readonly name?: string;
-  /** Default true; false for tests of the installer: no `/usr/local/bin/trellis`. */
+  /** Whether hosts have `/usr/local/bin/trellis` (default true). Installer tests set this to false. */
   readonly hasTrellis?: boolean;
-  /** Default false. True: `<dir>/shared` on the machine is /srv/shared on every host. */
+  /** Whether `<dir>/shared` on this machine is mounted at /srv/shared on every host. Defaults to false. */
   readonly hasSharedDisk?: boolean;
-  /** Root of another system, such as that of `bareRoot`; default: the machine's. */
+  /** The root file system for the hosts, such as one from `bareRoot`. Defaults to this machine's own. */
   readonly lower?: string;
-  /** A subclass for hosts that boot in another way, such as `SystemdHost`. */
+  /** A subclass for hosts that boot differently, such as `SystemdHost`. */
   readonly hostClass?: typeof LocalHost;
 }
 
@@ -75,7 +78,7 @@ export class Testbed {
     return this.#lan.grow(options);
   }
 
-  /** Kills every process and removes every file, cgroup and interface. Fine to call twice. */
+  /** Kills every process, and removes every file, cgroup and interface. Safe to call twice. */
   async destroy(): Promise<void> {
     await this.#lan.destroy();
     open.delete(this.#lan);
@@ -89,8 +92,8 @@ export class Testbed {
 let isListening = false;
 
 /**
- * Every end of this process ends the hosts: the kernel kills them with their parent (also after SIGKILL), these
- * handlers do it in good order, and what is left on disk then is removed by cleanup.ts.
+ * Makes sure that the hosts stop whenever this process exits. These handlers stop them cleanly, and the kernel kills
+ * them with their parent even after SIGKILL. In that case, cleanup.ts later removes what is left on disk.
  */
 function listenForEnd(): void {
   if (isListening) return;

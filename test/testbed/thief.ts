@@ -1,7 +1,7 @@
 /**
- * Somebody who copied a member's state directory and a login of an operator, run inside a host of the testbed while that host's daemon
- * is off: `node thief.ts '{"host":"10.44.0.1",...}'`. Signs all that such keys could once sign, and sends it to a member. Prints
- * whether it was let in.
+ * Simulates an attacker who has copied a member's state directory and an operator's login. It signs every kind of
+ * record that these keys could once sign, sends the records to a member, and prints whether the connection was
+ * accepted. Run it inside a testbed host whose daemon is stopped: `node thief.ts '{"host":"10.44.0.1",...}'`.
  */
 import { readFileSync } from 'node:fs';
 import { TrellisDocument } from '../../crdt/document/document.ts';
@@ -21,18 +21,18 @@ import { sessionIdOf } from '../../daemon/trust/identity.ts';
 
 export interface Loot {
   readonly clusterId: string;
-  /** Id of the host whose keys these are. */
+  /** The ID of the host that the keys belong to. */
   readonly hostId: string;
-  /** Paths of `host.key` and of a kept login. */
+  /** The paths of the copied `host.key` and of a saved login. */
   readonly hostKey: string;
   readonly login: string;
-  /** The member that gets the signed records. */
+  /** The address of the member that receives the signed records. */
   readonly host: string;
   readonly port: number;
   readonly node: string;
-  /** Another member, to be put out. */
+  /** Another member, which the attacker tries to remove. */
   readonly victim: string;
-  /** An invitation that was used up. */
+  /** The ID of an invitation that has no uses left. */
   readonly invite: string;
 }
 
@@ -50,7 +50,7 @@ function signed(record: AnyRecord, keys: KeyPair): SignedBytes {
   return seal(record, (bytes) => keys.sign(bytes));
 }
 
-/** A host that nobody invited, admitted with the member's key. */
+/** Returns a record that admits an uninvited host, signed with the stolen host key. */
 function admission(): SignedBytes {
   const keys = systemCrypto.keyPair(systemRandom.bytes(32));
   const hostId = hex(systemRandom.bytes(16));
@@ -162,7 +162,7 @@ if (isLetIn) {
     loot.node as NodeId,
     encodeMessage(clusterId, { t: 'push', r: records, e: [edit()] }),
   );
-  // The answer to this call shows that everything sent before it has arrived.
+  // The response to this call confirms that everything sent before it has arrived.
   await network.call(loot.node as NodeId, new Uint8Array(1)).catch(() => null);
 }
 process.stdout.write(`${JSON.stringify({ isLetIn })}\n`);

@@ -1,4 +1,4 @@
-/** The commands of the README's tour, each as a person would type it. */
+/** Extracts the commands of the README tour, exactly as a user would type them. */
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { repoDir } from '../../bootstrap/local-cluster/local-host.ts';

@@ -1,4 +1,4 @@
-/** Requests and running containers of a service while something happens to it. */
+/** Tracks the requests to a service and its running containers during a test action. */
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 import { RunningWatch, type RunningCount } from './engine-events.ts';
 import { Load, type LoadOptions, type LoadResult } from './load.ts';
@@ -8,7 +8,7 @@ export interface UnderLoad {
   readonly running: RunningCount;
 }
 
-/** The hosts send requests from before `act` until it is done. `part`: of the names of the service's containers. */
+/** Runs `act` while the hosts send requests. `part` is a substring of the names of the service's containers. */
 export async function underLoad(
   hosts: readonly LocalHost[],
   { part, ...options }: LoadOptions & { readonly part: string },

@@ -1,4 +1,7 @@
-/** Set-up file of end-to-end tests: `trellis` on their hosts runs a build of the work tree. An empty value selects the sources. */
+/**
+ * The setup file for end-to-end tests. It makes `trellis` on the testbed hosts run a build of the work tree. Set the
+ * variable to an empty string to run from source instead.
+ */
 import { workTreeCommand } from './work-tree-build.ts';
 
 process.env['TRELLIS_LOCAL_COMMAND'] ??= await workTreeCommand();

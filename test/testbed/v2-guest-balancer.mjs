@@ -1,4 +1,7 @@
-/** Runs inside the guest of `v2-guest.ts`: the balancer's unit under a real systemd, which hosts of a testbed do not have. */
+/**
+ * Runs inside the VM that `v2-guest.ts` boots. Tests the load balancer's unit under a real systemd, which ordinary
+ * testbed hosts do not have.
+ */
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { createServer } from 'node:net';
@@ -7,7 +10,7 @@ import { Control } from '../../plugins/balancer/control.ts';
 import { Generations } from '../../plugins/balancer/generations.ts';
 import { BalancerProcess, cannotBind, unitName } from '../../plugins/balancer/process.ts';
 
-/** With characters that mean something in a unit. */
+/** The path contains characters that need escaping in a systemd unit. */
 const stateDir = '/var/lib/proof 100%/lb';
 const runDir = '/run/trellis/lb';
 const port = 8080;

@@ -1,6 +1,7 @@
 /**
- * Runs inside the guest that `v2-guest.ts` boots: Debian 12, systemd, cgroup v2, the engine with its systemd driver, and our
- * gate code. Each line that begins with `PROOF ` is a step with what was seen; the host reads them from the serial line.
+ * Runs inside the VM that `v2-guest.ts` boots, and tests the cgroup gate code on Debian 12 with systemd, cgroup v2 and
+ * Docker's systemd cgroup driver. It prints the result of each step on a line that starts with `PROOF `, which the test
+ * reads from the serial console.
  */
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
@@ -14,11 +15,11 @@ import { proveBalancer } from './v2-guest-balancer.mjs';
 const socketPath = '/run/docker.sock';
 const gate = 'trellis-x-0a1b2c3d-0123456789ab-abcdef';
 const marks = '/run/proof';
-/** An emulated machine is slow: what is to happen gets this long. */
+/** How long to wait for an expected event. It is long because an emulated machine is slow. */
 const limitMs = 120_000;
-/** A call to the engine that must not come to an end is given up after this. */
+/** How long to wait for a Docker call that is expected to hang. */
 const hangMs = 6_000;
-/** How long something that must not happen is watched for. */
+/** How long to watch for something that must not happen. */
 const stillMs = 1_000;
 
 const warnings = [];
@@ -76,7 +77,7 @@ async function world() {
   });
 }
 
-/** The same trial of a gate as `doctor` makes on every host. */
+/** Runs the same cgroup gate test that `doctor` runs on every host. */
 async function gateAlone() {
   const result = await testGate(gates, 'trellis-x-0a1b2c3d-test1-abcdef', '/run');
   say('gate-alone', { ok: result.fault === null, ...result });
@@ -99,7 +100,7 @@ async function image() {
   say('image', { ok: answer.status === 200, status: answer.status });
 }
 
-/** A cgroup is made frozen, then taken over by systemd as a unit, which must not thaw it. */
+/** Creates a frozen cgroup, and checks that systemd does not thaw it when it takes it over as a unit. */
 async function unit() {
   const answer = await gates.freeze(gate);
   await until('the slice is a unit', () => unitState() === 'active');
@@ -195,7 +196,8 @@ async function clearAndSee(step) {
   const before = marked();
   const isStill = isFrozen();
   await until('the engine sees the end', async () => !(await state('late')).Running);
-  // The engine takes its scope away; ours must stay, empty and frozen, also when systemd collects what nobody uses.
+  // Docker removes its own scope. The gate's cgroup must remain, empty and frozen, even when systemd garbage-collects
+  // unused units.
   await until('the scope is gone', () => shell('find', dir, '-mindepth', '1', '-type', 'd') === '');
   shell('systemctl', 'daemon-reload');
   await pause(stillMs);
@@ -210,7 +212,7 @@ async function clearAndSee(step) {
   });
 }
 
-/** The gate is empty and frozen: a start that comes now must not execute, and is killed without having run. */
+/** Checks that a container started in an empty, frozen gate does not execute, and is killed without having run. */
 async function lateStart() {
   writeFileSync(`${marks}/ran`, '');
   const start = await call('POST', '/containers/late/start', hangMs);
@@ -238,7 +240,7 @@ async function lateStart() {
 
 async function openStart() {
   await gates.thaw(gate);
-  // The start that was killed in the frozen gate does not come back.
+  // The container that was killed in the frozen gate must not start after the thaw.
   await pause(stillMs);
   say('thaw-after-clear', {
     ok: marked() === 0 && gates.look(gate) === 'empty',
@@ -267,9 +269,9 @@ async function leave() {
   say('remove', { ok: true, unit: unitState() });
 }
 
-/** State of the machine that a person would look at first. */
+/** Collects diagnostics about the machine for a failure report. */
 function scene() {
-  // After the steps of the gate it is gone.
+  // The cgroup no longer exists once the gate steps have finished.
   const isThere = existsSync(dir);
   return {
     cgroups: isThere ? shell('find', dir, '-type', 'd') : null,
@@ -320,7 +322,7 @@ async function until(what, check) {
   }
 }
 
-/** Status null: no answer in time. */
+/** Calls the Docker API. The status is null if there was no response in time. */
 function call(method, target, timeoutMs = limitMs, body = null, type = 'application/json') {
   return new Promise((resolve, reject) => {
     const request = http.request({ socketPath, method, path: target, agent: false });

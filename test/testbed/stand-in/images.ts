@@ -1,13 +1,13 @@
 /**
- * Small images under the names of public programs, for Compose files that nobody changed: one layer for all of them, so that an
- * engine takes them in a second.
+ * Small mock images with the names of public applications, so that Compose files can run unmodified. All of them share
+ * one layer, so Docker loads them in a second.
  *
- *   await bringStandIns(host, ['postgres:15-alpine']);
+ * await bringStandIns(host, ['postgres:15-alpine']);
  *
- * Pages of each of its ports:
- *   /cgi-bin/tell               environment, user, host name, mounts, and the files that its data keeps
- *   /cgi-bin/ask?http://…       what it gets from there
- *   /cgi-bin/keep?WORD          writes the word into its data
+ * Each port of a mock serves these pages:
+ * - /cgi-bin/tell returns its environment, user, hostname, mounts and data files
+ * - /cgi-bin/ask?http://… fetches the URL and returns the response
+ * - /cgi-bin/keep?WORD writes the word to its data
  */
 import { createHash } from 'node:crypto';
 import { chmodSync, copyFileSync, mkdirSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';
@@ -20,11 +20,11 @@ import { traps } from './traps.ts';
 
 const kinds: Readonly<Record<string, Kind>> = { ...programs, ...traps };
 
-/** Of public programs. */
+/** The names of all images that mock public applications. */
 export const standInNames = Object.values(programs).flatMap(({ images }) => images);
 export const trapNames = Object.values(traps).flatMap(({ images }) => images);
 
-/** Makes them known to the engine of that host. Default: all. */
+/** Loads the mock images into the host's Docker. By default, loads all that mock public applications. */
 export async function bringStandIns(host: LocalHost, images = standInNames): Promise<void> {
   const archive = '/run/testbed/stand-ins.tar';
   const file = `${host.rootPath}${archive}`;
@@ -36,8 +36,8 @@ export async function bringStandIns(host: LocalHost, images = standInNames): Pro
 }
 
 /**
- * An engine knows an image by a digest only when a registry has said so, and nobody can make one that has the digest of another.
- * Its list of names is written while it is off.
+ * Registers the images under their pinned digests. Docker learns digests only from a registry, and a mock cannot have
+ * the real image's digest, so this edits Docker's repository list while Docker is stopped.
  */
 async function pin(host: LocalHost, images: readonly string[]): Promise<void> {
   const list = '/var/lib/docker/image/overlay2/repositories.json';
@@ -57,7 +57,7 @@ async function pin(host: LocalHost, images: readonly string[]): Promise<void> {
   await host.startEngine();
 }
 
-// ---- As `docker load` takes them ----------------------------------------------------------------------------------
+// ---- The archive for `docker load` ----
 
 const architecture = process.arch === 'x64' ? 'amd64' : process.arch;
 const searched = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
@@ -107,7 +107,7 @@ function configOf(name: string, kind: Kind, of: { image: string; layer: string }
     architecture,
     os: 'linux',
     created: '2026-01-01T00:00:00Z',
-    // Two tags of one program are two images.
+    // Makes two tags of the same application distinct images.
     comment: of.image,
     config: {
       User: user,
@@ -126,9 +126,9 @@ function configOf(name: string, kind: Kind, of: { image: string; layer: string }
 const sha256 = (bytes: string | Uint8Array): string =>
   createHash('sha256').update(bytes).digest('hex');
 
-// ---- The layer --------------------------------------------------------------------------------------------------
+// ---- The layer ----
 
-/** Numbers of the users that images or files name. */
+/** The IDs of the users that images or Compose files refer to by name. */
 const users: Readonly<Record<string, number>> = {
   root: 0,
   postgres: 70,
@@ -147,7 +147,7 @@ async function layOut(root: string): Promise<void> {
   chmodSync(at('tmp'), 0o1777);
   copyFileSync('/bin/busybox', at('bin/busybox'));
   await mustRun('chroot', [root, '/bin/busybox', '--install', '-s', '/bin']);
-  // The shell of busybox takes its own programs before those of the image, such as `ps`.
+  // Use dash, because the busybox shell prefers its own applets to the image's executables, such as `ps`.
   await copyProgram('/bin/dash', root);
   rmSync(at('bin/sh'));
   symlinkSync('dash', at('bin/sh'));
@@ -181,7 +181,7 @@ async function layOut(root: string): Promise<void> {
   }
 }
 
-/** Copies a program with the libraries that it needs. */
+/** Copies an executable and the libraries that it needs. */
 async function copyProgram(program: string, root: string): Promise<void> {
   const needed = (await mustRun('ldd', [program])).match(/\/\S+/g) ?? [];
   for (const file of [program, ...needed]) {
@@ -197,7 +197,7 @@ const tools = [
   '/usr/local/bin/docker-entrypoint.sh',
 ];
 
-/** In the words of `program.sh`. */
+/** Returns the mock's settings as shell variables for `program.sh`. */
 function settingsOf(kind: Kind): string {
   const values = {
     ports: kind.ports?.join(' '),

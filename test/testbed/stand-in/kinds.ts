@@ -1,52 +1,55 @@
 /**
- * Public programs as their Compose files see them: which ports they listen on, where they keep data and as whom, and without what
- * they end. Facts of the real images; numbers of users are the real ones where files name them. `program.sh` acts on it.
+ * Describes public applications as their Compose files see them: their ports, where they store data and as which user,
+ * and what they cannot run without. The details come from the real images, including user IDs that Compose files refer
+ * to. `program.sh` implements this behavior.
  */
 
 export interface Kind {
-  /** Names in those files, with tag and digest. */
+  /** The image names used in the Compose files, with tag and digest. */
   readonly images: readonly string[];
   readonly ports?: readonly number[];
-  /** Places that it must be able to write to. In the image they belong to its user. */
+  /** Directories that the application must be able to write to. In the image, they are owned by its user. */
   readonly data?: readonly string[];
-  /** Further places whose files it tells. */
+  /** Additional directories whose files the mock reports. */
   readonly shows?: readonly string[];
-  /** Declared by the image. */
+  /** The volumes that the image declares. */
   readonly volumes?: readonly string[];
-  /** User as whom the image runs. */
+  /** The user that the image runs as. */
   readonly user?: string;
-  /** The program begins as root, makes its data this user's, and goes on as that one. */
+  /** The application starts as root, changes the owner of its data to this user, and then continues as this user. */
   readonly runsAs?: string;
-  /** Directories that its image has besides. */
+  /** Additional directories that exist in the image. */
   readonly has?: readonly string[];
   readonly workingDir?: string;
   readonly env?: Readonly<Record<string, string>>;
   readonly entrypoint?: readonly string[];
   readonly command?: readonly string[];
-  /** Further names of the program. */
+  /** Additional paths under which the executable is available. */
   readonly programs?: readonly string[];
-  /** The program refuses to run beside another process 1. */
+  /** Whether the application refuses to run unless it is PID 1. */
   readonly isFirst?: boolean;
-  /** Variables that must have a value. */
+  /** Environment variables that must be set. */
   readonly needs?: readonly string[];
 
-  // ---- Text of a shell, with the variables that the container gets ------------------------------------------------
+  // ---- Shell snippets, which can use the container's environment variables ----
 
   readonly reads?: string;
-  /** Other programs that this one logs in to, as URLs. */
+  /** URLs of other services that this application logs in to. */
   readonly reaches?: string;
-  /** A line for each login that it accepts; absent: all of them. */
+  /** The credentials that the application accepts, one per line. If omitted, it accepts any. */
   readonly admits?: string;
-  /** Commands that come before the logins. */
+  /** Commands that run before the application logs in to other services. */
   readonly begin?: string;
 
-  /** Ends at once where another program does not answer yet, instead of waiting for it. */
+  /** Whether the application exits immediately if a dependency does not respond yet, instead of waiting for it. */
   readonly isHasty?: boolean;
-  /** Pages that answer once all programs that this one needs were reached. */
+  /** Pages that are served once all dependencies have been reached. */
   readonly pages?: readonly string[];
 }
 
-/** Entry point of the official images: hands over to a command, or gives the program its words. */
+/**
+ * The entrypoint of Docker's official images, which either runs a command or passes its arguments to the application.
+ */
 const official = ['/usr/local/bin/docker-entrypoint.sh'];
 const tini = ['/usr/bin/tini', '--'];
 
@@ -112,7 +115,7 @@ const grafana = {
 
 const penpot = { user: '1001' } satisfies Partial<Kind>;
 
-/** A file holds what the variable of the same name would. */
+/** Returns a shell expression that reads a Zulip secret from its file, rather than from an environment variable. */
 const secretOf = (name: string): string => `$(cat /run/secrets/zulip__${name})`;
 
 export const kinds: Readonly<Record<string, Kind>> = {
@@ -231,7 +234,7 @@ export const kinds: Readonly<Record<string, Kind>> = {
     ports: [80],
     shows: ['/var/www/html'],
     reads: '/etc/nginx/nginx.conf',
-    // The program asks the name server of its settings, and not the hosts file.
+    // nginx queries the DNS server in its configuration, and ignores the hosts file.
     begin: "server=$(sed -n 's/^ *resolver \\([0-9.]*\\).*/\\1/p' /etc/nginx/nginx.conf)",
     reaches: 'dns://$server/app $(neighbours_in /etc/nginx/nginx.conf)',
   },
@@ -346,7 +349,7 @@ export const kinds: Readonly<Record<string, Kind>> = {
     entrypoint: [...tini, '/docker-entrypoint.sh'],
     programs: ['/docker-entrypoint.sh'],
     needs: ['N8N_ENCRYPTION_KEY'],
-    // Programs that open the same data have to bring the same key.
+    // All n8n processes that open the same data must use the same key.
     begin: `
       key=/home/node/.n8n/config
       [ -e $key ] || echo "$N8N_ENCRYPTION_KEY" >$key
@@ -370,7 +373,7 @@ export const kinds: Readonly<Record<string, Kind>> = {
     data: ['/var/tempo'],
     entrypoint: ['/tempo'],
     programs: ['/tempo'],
-    // The program's own name is in its settings, too: it listens where that leads.
+    // Tempo's configuration also contains its own hostname, and it listens on the address that the name resolves to.
     begin: `
       config=$(flag -config.file "$@")
       ports="3200 9095 $(neighbours_in "$config" | sed -n 's,http://tempo:,,p')"`,
@@ -410,7 +413,7 @@ export const kinds: Readonly<Record<string, Kind>> = {
     has: ['/etc/rabbitmq'],
     entrypoint: official,
     command: ['rabbitmq-server'],
-    // The program names its data after its host name, and begins anew under another one.
+    // RabbitMQ names its data directory after its hostname, so it starts with empty data if the hostname changes.
     begin: `
       node=/var/lib/rabbitmq/mnesia/rabbit@$(hostname)
       mkdir -p "$node" && hostname >>"$node/starts"`,

@@ -1,11 +1,11 @@
-/** Programs as awkward as some public ones, for Compose files that trip over them. */
+/** Mock applications with the awkward behavior of some public ones, for Compose files that depend on it. */
 import type { Kind } from './kinds.ts';
 
 const store = { ports: [5432], data: ['/data'], runsAs: 'postgres' } satisfies Partial<Kind>;
 
 export const traps: Readonly<Record<string, Kind>> = {
   store: { ...store, images: ['demo/store:1', 'demo/store:2'] },
-  /** This store answers once somebody has come to its door three times. */
+  /** A database that starts responding only after a client has tried to connect three times. */
   'slow-store': {
     ...store,
     images: ['demo/slow-store:latest'],
@@ -13,7 +13,7 @@ export const traps: Readonly<Record<string, Kind>> = {
       httpd -f -p 5431 -h $home &
       until [ "$(grep -c knock /data/kept)" -ge 3 ]; do sleep 0.5; done`,
   },
-  /** Ends until its database answers. */
+  /** An application that exits if its database is not responding yet. */
   impatient: {
     images: ['demo/impatient:latest'],
     entrypoint: ['/bin/stand-in'],
@@ -24,7 +24,7 @@ export const traps: Readonly<Record<string, Kind>> = {
     reaches: 'http://db:5432',
     isHasty: true,
   },
-  /** Says that it is ready, and has nothing more to do a little later. */
+  /** A job that reports that it is ready, and exits a few seconds later. */
   job: {
     images: ['demo/job:latest'],
     data: ['/certs'],
@@ -32,7 +32,7 @@ export const traps: Readonly<Record<string, Kind>> = {
   },
   node: { images: ['demo/node:latest'], data: ['/certs'], reads: '/certs/ready' },
   dns: { images: ['demo/dns:latest'], ports: [53] },
-  /** This program reaches the host that $PEER names, if it names any. */
+  /** An application that connects to the host in $PEER, if that is set. */
   app: { images: ['demo/app:latest'], ports: [80], reaches: '${PEER:+http://$PEER}' },
   'only-as-pid-1': { images: ['demo/only-as-pid-1:latest'], ports: [8123], isFirst: true },
   vpn: { images: ['demo/vpn:latest'] },
