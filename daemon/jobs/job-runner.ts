@@ -1,10 +1,11 @@
 /**
- * Runs the jobs of this host: services with `run`.
+ * Runs this host's jobs, which are services with a `run` setting.
  *
- * Two leases keep the promise "at most once, and never two at a time". A job is an exclusive service, so only the holder of its lease
- * runs its container, in a gate that closes when the lease is lost. And before a run begins, its holder takes the lease `job/…` with an
- * epoch that is made of the run's time. Voters grant no epoch twice: whoever gets just this one is the only host that ever begins this
- * run, also when others have not heard of it. See `daemon/docs/adr/` on jobs.
+ * Two leases guarantee that each run starts at most once and that runs never overlap. First, a job is an exclusive
+ * service, so only its lease holder runs the container, inside a cgroup gate that closes if the lease is lost. Second,
+ * before starting a run, the holder acquires the lease `job/…` with an epoch derived from the run's scheduled time.
+ * Voters never grant an epoch twice, so only the host that gets exactly this epoch starts the run, even if other hosts
+ * never learn of it. See the ADR on jobs in `daemon/docs/adr/`.
  */
 import { join } from 'node:path';
 import type { InstanceFact } from '../../crdt/facts/instances-fact.ts';
@@ -46,15 +47,15 @@ export interface JobRunnerOptions {
     NodeApi,
     'committedPlan' | 'emit' | 'env' | 'fact' | 'facts' | 'publishFact' | 'self'
   > & {
-    /** The view of this host is to be made anew. */
+    /** Tells the node to recompute its view of this host. */
     leasesChanged(): void;
   };
   readonly withLease: WithLease;
-  /** Leases under which containers may be started here. */
+  /** Returns the leases under which this host may start containers. */
   readonly held: () => ReadonlyMap<LeaseName, Epoch>;
-  /** The lease is about to be handed over: a run that began now would be ended by that. */
+  /** Whether the lease is about to be handed over, which would interrupt a run started now. */
   readonly isLeaving: (lease: LeaseName) => boolean;
-  /** Null: the container engine is not known yet. */
+  /** Returns the container runtime, or null if the container engine has not been detected yet. */
   readonly runtime: () => Pick<ContainerRuntime, 'pastLines'> | null;
   readonly stateDir: string;
   readonly clock: Clock;
@@ -62,23 +63,29 @@ export interface JobRunnerOptions {
 }
 
 const lookMs = 1_000;
-/** No majority answers, or somebody else asks for the same run. */
+/** The retry delay when there is no quorum or another host is competing for the same run. */
 const retryMs = 5_000;
-/** After a handover in order, the former holder's word of how its run ended may come a moment after the lease. */
+/**
+ * How long to wait after an orderly handover, because the previous holder's result for its run may arrive slightly
+ * after the lease.
+ */
 const lastWordMs = 3_000;
 
 export class JobRunner {
   readonly #options: JobRunnerOptions;
   readonly #file: LatestFile;
-  /** Runs of jobs that this host has run, with those that it has heard of. */
+  /** The run history of each job that this host has run, including runs reported by other hosts. */
   readonly #book: Map<ObjectId, readonly RunRecord[]>;
-  /** The next run as it was worked out last, by job. */
+  /** The cached next run of each job. */
   readonly #next = new Map<ObjectId, Due & { readonly key: string }>();
-  /** By job: when to count its skipped runs again. */
+  /** When to next count the skipped runs of each job. */
   readonly #nextSkip = new Map<ObjectId, { readonly key: string; readonly nextMs: number }>();
   readonly #retryAtMs = new Map<ObjectId, number>();
   readonly #trying = new Set<ObjectId>();
-  /** By job: since when this host has the lease while another host is said to run it. */
+  /**
+   * For each job, the time since which this host has held the lease while another host's run is still recorded as
+   * running.
+   */
   readonly #orphanedMs = new Map<ObjectId, number>();
   #jobs: { readonly inputs: PlanInputs; readonly all: readonly Service[] } | null = null;
   readonly #ending = new AbortController();
@@ -95,13 +102,13 @@ export class JobRunner {
     this.#tick();
   }
 
-  /** Runs that are under way go on. */
+  /** Stops scheduling runs. Runs in progress keep running. */
   stop(): void {
     this.#timer?.cancel();
     this.#ending.abort(new Error('the daemon is stopping'));
   }
 
-  /** For the view of this host: the run that the container of each job is for. */
+  /** Returns the run that each job's container belongs to, for the node's view of this host. */
   turns(): ReadonlyMap<ObjectId, JobTurn> {
     const { host } = this.#options.node.self;
     return new Map(
@@ -114,14 +121,17 @@ export class JobRunner {
     );
   }
 
-  /** A run is under way here under this lease, or is just being begun. */
+  /** Whether a run is in progress or starting on this host under the given lease. */
   isBusy(lease: LeaseName): boolean {
     return this.#jobsUnder(lease).some(
       (job) => this.#running(job) !== null || this.#trying.has(job.id),
     );
   }
 
-  /** Everything under the lease is about to be stopped. `why` completes 'Trellis ended it: '. */
+  /**
+   * Records that the runs under a lease are about to be stopped. `why` completes the message 'Trellis stopped the run:
+   * '.
+   */
   endRuns(lease: LeaseName, why: string): void {
     for (const job of this.#jobsUnder(lease)) {
       const run = this.#running(job);
@@ -143,7 +153,7 @@ export class JobRunner {
     });
   }
 
-  /** One look; the timer does it. */
+  /** Checks all jobs once. The timer calls this periodically. */
   look(): void {
     const { node, held, isLeaving } = this.#options;
     const inputs = node.committedPlan()?.inputs;
@@ -188,7 +198,7 @@ export class JobRunner {
     return runs.find((run) => run.state === 'running' && run.host === host) ?? null;
   }
 
-  // ---- Begin ----------------------------------------------------------------------------------------------------------
+  // ---- Starting runs ----
 
   #lookAt(job: Service, heard: readonly RunRecord[]): void {
     const { clock } = this.#options;
@@ -201,7 +211,10 @@ export class JobRunner {
     void this.#try(job, due.number, runs).finally(() => this.#trying.delete(id));
   }
 
-  /** This host has the lease: whoever had it before runs the job no more. */
+  /**
+   * Marks another host's unfinished run as lost. This host holds the lease now, so the previous holder cannot still be
+   * running the job.
+   */
   #asEnded(run: RunRecord): RunRecord {
     if (run.state !== 'running' || run.host === this.#options.node.self.host) return run;
     const why = 'its host lost the lease, and was not heard to end the run';
@@ -219,7 +232,7 @@ export class JobRunner {
     return due;
   }
 
-  /** Never rejects. */
+  /** Tries to claim and start a run. Never throws. */
   async #try(job: Service, number: number, runs: readonly RunRecord[]): Promise<void> {
     const { node, withLease, clock, log } = this.#options;
     const { id, name } = job;
@@ -260,7 +273,7 @@ export class JobRunner {
     this.#keep(job.id, run, []);
   }
 
-  // ---- End ------------------------------------------------------------------------------------------------------------
+  // ---- Finishing runs ----
 
   #follow(job: Service, run: RunRecord, lease: Pick<RunSituation, 'isHeld' | 'endedBy'>): void {
     const instance = this.#instanceOf(job);
@@ -273,7 +286,10 @@ export class JobRunner {
     if (instance?.run === run.number) void this.#keepOutput(job, end, instance);
   }
 
-  /** This host has the lease, so a run of another host is over, whether or not a further one is due. */
+  /**
+   * Closes a run that another host left unfinished. This host holds the lease, so that run is over even if no new one
+   * is due.
+   */
   #closeOrphan(job: Service, heard: readonly RunRecord[]): void {
     const orphan = runUnderWay(merged(this.#book.get(job.id) ?? [], heard));
     const nowMs = this.#options.clock.monotonicMs();
@@ -289,7 +305,10 @@ export class JobRunner {
     this.#tellFailure(job, end);
   }
 
-  /** Another holder has given this host's run up. Were it left open here, its container would be made and started again with the lease. */
+  /**
+   * Accepts that another lease holder marked this host's run as lost. If the run stayed open here, its container would
+   * start again when the lease returns.
+   */
   #acceptLoss(job: Service, heard: readonly RunRecord[]): void {
     const own = this.#running(job);
     const lost = heard.find(
@@ -301,7 +320,7 @@ export class JobRunner {
     if (!mayTell) this.#keep(job.id, lost, []);
   }
 
-  /** Never rejects: the record is worth having without its lines. */
+  /** Adds the last output lines to a failed run's record. Never throws, because the record is useful without them. */
   async #keepOutput(job: Service, end: RunRecord, instance: InstanceFact): Promise<void> {
     const { runtime, log } = this.#options;
     const { signal } = this.#ending;
@@ -355,7 +374,7 @@ function parsed(text: string | null): unknown {
   try {
     return text === null ? null : JSON.parse(text);
   } catch {
-    // A file that was cut off by a power cut: others know the runs, too.
+    // The file was probably truncated by a power failure. Other hosts have the run history too.
     return null;
   }
 }

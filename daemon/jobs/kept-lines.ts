@@ -1,4 +1,4 @@
-/** The last lines of a failed run, cut to a size that its record can carry to every host. Pure. */
+/** Truncates a failed run's last output lines so that its record is small enough to replicate to every host. */
 import { fieldsOf } from '../../crdt/facts/fact-fields.ts';
 import type { OutputLine } from '../../plugins/api.ts';
 
@@ -7,7 +7,7 @@ const lineCharsMax = 200;
 const momentCharsMax = 40;
 export const keptCharsMax = keptLinesMax * (lineCharsMax + momentCharsMax);
 
-/** Lines of the engine, or those in the fact of another host. */
+/** Validates and truncates output lines from the container engine or from another host's status fact. */
 export function readKeptLines(lines: readonly unknown[]): readonly OutputLine[] {
   return lines.slice(-keptLinesMax).flatMap((line): OutputLine[] => {
     const { at, stream, text } = fieldsOf(line);

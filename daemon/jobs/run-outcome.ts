@@ -1,22 +1,25 @@
-/** How a run has ended, by what the engine of its host says of the container. Pure. */
+/** Derives the outcome of a job run from the container state that the engine reports. */
 import type { InstanceFact } from '../../crdt/facts/instances-fact.ts';
 import type { RunRecord } from './runs.ts';
 
-/** Time to fetch an image and make the container. */
+/** The time allowed for pulling the image and creating the container. */
 const beginMsMax = 15 * 60_000;
-/** The end of a container is seen a moment before it is known how it came. */
+/** How long to wait for the exit status, which becomes known slightly after the container stops. */
 const endKnownMs = 5_000;
 
 export interface RunSituation {
-  /** The lease of the job is held here, and its gate is open. */
+  /** Whether this host holds the job's lease and its cgroup gate is open. */
   readonly isHeld: boolean;
   readonly isEnabled: boolean;
   readonly wallMs: number;
-  /** Why Trellis stops everything under the lease now, to complete 'Trellis ended it: '. Absent: it does not. */
+  /**
+   * Why Trellis is stopping everything under the lease, completing 'Trellis stopped the run: '. Omitted if it is not
+   * stopping anything.
+   */
   readonly endedBy?: string | undefined;
 }
 
-/** Null: it is under way. */
+/** Returns the run's final record, or null if the run is still in progress. */
 export function outcomeOf(
   run: RunRecord,
   instance: InstanceFact | null,
@@ -30,7 +33,8 @@ export function outcomeOf(
     ...more,
   });
   const isMade = instance?.run === run.number;
-  // Judged before the program ends: one that is told to end may exit with 0, its work half done.
+  // Decide this before the process exits, because a process that is told to stop may exit with 0 without having
+  // finished its work.
   if (!isMade || instance.state !== 'exited' || instance.lastEnd === undefined) {
     if (!isEnabled) return failed('an operator has stopped it', { state: 'stopped' });
     if (endedBy !== undefined) return failed(`Trellis ended it: ${endedBy}`);

@@ -1,6 +1,6 @@
 /**
- * Runs of jobs and how they went, as hosts tell each other. A host that takes a job over also takes over what it has heard of it, so that
- * the history outlives the host that made it.
+ * The job run history that hosts share with each other. A host that takes over a job also adopts its known history, so
+ * the history survives the loss of the host that recorded it.
  */
 import { fieldsOf, numberOr, textOr, wordOr } from '../../crdt/facts/fact-fields.ts';
 import type { HostId, ObjectId } from '../../crdt/ids.ts';
@@ -8,30 +8,33 @@ import type { OutputLine } from '../../plugins/api.ts';
 import type { NodeApi } from '../node-api.ts';
 import { keptCharsMax, readKeptLines } from './kept-lines.ts';
 
-/** Topic of the fact, by every host that ever ran a job. */
+/** The topic of the status fact that every host publishes once it has run a job. */
 export const runsTopic = 'runs';
 
 const states = ['running', 'done', 'failed', 'stopped', 'lost'] as const;
 
 export interface RunRecord {
-  /** Names the run, see `runNumber`. */
+  /** Identifies the run. See `runNumber`. */
   readonly number: number;
   readonly host: HostId;
-  /** `stopped`: an operator stopped the service, which is no failure. `lost`: nobody can say whether it has ended, or even begun. */
+  /**
+   * The run's state. `stopped` means that an operator stopped the service, which is not a failure. `lost` means that it
+   * is unknown whether the run finished, or even started.
+   */
   readonly state: (typeof states)[number];
-  /** Wall clock of the host, as all times here. */
+  /** When the run started. Like all times in this record, it is from the host's wall clock. */
   readonly startedMs: number;
-  /** Absent: it runs. */
+  /** When the run finished. Omitted while it is running. */
   readonly endedMs?: number;
-  /** Absent: it runs, or there is none. */
+  /** The exit code. Omitted while the run is in progress, or if there is no exit code. */
   readonly exitCode?: number;
-  /** Why the run did not end well, for people. Absent: it did, or it runs. */
+  /** A human-readable reason why the run did not succeed. Omitted if it succeeded or is still running. */
   readonly why?: string;
-  /** Last lines of a failed run, which outlive its container. Absent: none are kept. */
+  /** The last output lines of a failed run, which remain after its container is removed. Omitted if none were kept. */
   readonly output?: readonly OutputLine[];
-  /** Scheduled runs that were skipped because this one was still running. Absent: none. */
+  /** The number of scheduled runs that were skipped because this one was still running. Omitted if there were none. */
   readonly skipped?: number;
-  /** When the last of them was due. */
+  /** When the last skipped run was due. */
   readonly lastSkippedMs?: number;
 }
 
@@ -42,14 +45,17 @@ export interface RunsFact {
 
 export type KnownRuns = ReadonlyMap<ObjectId, readonly RunRecord[]>;
 
-/** Results that are kept of each job. */
+/** The number of results kept per job. */
 export const runsMax = 10;
-/** Of all jobs of one host, so that the fact stays small. */
+/** The maximum number of runs that one host publishes across all jobs, which keeps its status fact small. */
 const allRunsMax = 1_000;
 const whyCharsMax = 300;
 const allOutputCharsMax = 60_000;
 
-/** From the second for which it is due, and whether an operator asked for it: both may fall on the same second. */
+/**
+ * Builds a run number from the second at which the run is due and whether it was requested manually. A scheduled and a
+ * manual run may fall on the same second.
+ */
 export function runNumber(tick: number, isAsked: boolean): number {
   return tick * 2 + (isAsked ? 1 : 0);
 }
@@ -62,7 +68,10 @@ export function isAsked(number: number): boolean {
   return number % 2 === 1;
 }
 
-/** Newest first, each once: the word of the host that ran it counts before what others suppose. */
+/**
+ * Merges run histories, newest first and without duplicates. The result reported by the host that ran the job takes
+ * precedence over what other hosts assumed.
+ */
 export function merged(...lists: readonly (readonly RunRecord[])[]): readonly RunRecord[] {
   const runs = new Map<number, RunRecord>();
   for (const run of lists.flat()) {
@@ -81,7 +90,10 @@ export function hasFailed({ state }: Pick<RunRecord, 'state'>): boolean {
   return state === 'failed' || state === 'lost';
 }
 
-/** Failed runs since the last success, newest first. A run that is under way or was stopped says nothing either way. */
+/**
+ * Returns the failed runs since the last success, newest first. Running and stopped runs count as neither success nor
+ * failure.
+ */
 export function failuresIn(runs: readonly RunRecord[]): readonly RunRecord[] {
   const success = runs.findIndex(({ state }) => state === 'done');
   return (success < 0 ? runs : runs.slice(0, success)).filter(hasFailed);
@@ -91,7 +103,7 @@ export function runUnderWay(runs: readonly RunRecord[] = []): RunRecord | null {
   return runs.find(({ state }) => state === 'running') ?? null;
 }
 
-/** By the word of all hosts. */
+/** Returns each job's run history, merged from the reports of all hosts. */
 export function knownRuns(node: Pick<NodeApi, 'facts'>): KnownRuns {
   const all = new Map<ObjectId, readonly RunRecord[]>();
   for (const { value } of node.facts(runsTopic))
@@ -131,7 +143,10 @@ function readRun(value: unknown): readonly RunRecord[] {
   ];
 }
 
-/** The oldest runs are left out where there are too many, and only the newest outputs are kept. */
+/**
+ * Builds the status fact for the run history. If there are too many runs the oldest are dropped, and only the newest
+ * outputs are kept.
+ */
 export function runsFact(all: KnownRuns): RunsFact {
   const each = Math.max(1, Math.min(runsMax, Math.floor(allRunsMax / Math.max(1, all.size))));
   const jobs = [...all].slice(0, allRunsMax);
