@@ -1,24 +1,31 @@
 import { defineConfig } from 'vitest/config';
 
 /**
- * Six projects: `unit` (what needs nothing but a process), `conformance` (single parts on a real kernel and engine), `model` (the
- * lease protocol, searched by Spin), `page` (the web page in a browser, before a simulated cluster), `e2e-quick` (the journeys of
- * `npm test` on real hosts, engines and packets) and `e2e` (all other real ones). All but the first two are listed only when a run
- * names them (`--project e2e` or a path such as test/e2e), so that a bare `vitest run` never starts hosts or browsers.
+ * Defines six test projects:
+ * - `unit`: tests that need only a process
+ * - `conformance`: individual components on a real kernel and container engine
+ * - `model`: the lease protocol, model-checked with Spin
+ * - `page`: the web UI in a browser, against a simulated cluster
+ * - `e2e-quick`: the end-to-end scenarios of `npm test`, on real hosts, engines and networks
+ * - `e2e`: all other end-to-end tests
  *
- * Tests load through Node's own loader (`viteModuleRunner: false`): what Node refuses in production fails here too.
+ * All but the first two are included only when a run names them (`--project e2e`, or a path such as test/e2e), so that
+ * a plain `vitest run` never starts hosts or browsers.
+ *
+ * Tests are loaded by Node's own loader (`viteModuleRunner: false`), so code that Node rejects in production fails here
+ * too.
  */
 const isNamed = (word: string): boolean => process.argv.some((argument) => argument.includes(word));
 
 const native = { experimental: { viteModuleRunner: false } };
 
-// Ends what hangs. How long something may take is what a test says itself: a machine may have other things to do.
+// These timeouts only guard against hangs, because the machine may be busy. Tests set their own deadlines.
 const single = { ...native, testTimeout: 90_000, hookTimeout: 90_000 };
 
-// Tabs of a browser compute all the time: with more of them than processors, each only takes longer.
+// Browser tabs use the CPU constantly, so running more of them than there are cores only slows each one down.
 const tabs = { ...single, maxConcurrency: 2 };
 
-// One file at a time in each vitest process; test/run/main.ts starts a process per file.
+// Each Vitest process runs one file at a time. test/run/main.ts starts a separate process for each file.
 const hosts = {
   ...native,
   fileParallelism: false,
@@ -33,7 +40,7 @@ const e2e = [
       ...hosts,
       name: 'e2e-quick',
       include: ['test/e2e/quick/**/*.test.ts'],
-      // All files in one process, one after the other: it keeps the cluster that they share.
+      // Run all files sequentially in one process, which keeps their shared cluster alive.
       isolate: false,
       maxWorkers: 1,
       sequence: { groupOrder: 1 },
@@ -51,7 +58,7 @@ const e2e = [
 
 export default defineConfig({
   test: {
-    // Per vitest process; test/run/schedule.ts runs several of those side by side.
+    // This limit is per Vitest process. test/run/schedule.ts runs several processes in parallel.
     maxWorkers: 2,
     projects: [
       {
@@ -59,7 +66,7 @@ export default defineConfig({
           ...single,
           name: 'unit',
           include: ['test/{unit,property,sim}/**/*.test.ts'],
-          // Files share their process: to load the sources for each took longer than the tests.
+          // Test files share a process, because loading the sources for each file took longer than the tests.
           isolate: false,
           setupFiles: ['test/unit/light-argon.ts'],
         },

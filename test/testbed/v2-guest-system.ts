@@ -1,6 +1,7 @@
 /**
- * The guest's system: Debian 12 with systemd and an engine, its kernel, and an initrd that needs no tool of the guest. Made
- * once from packages (about two minutes) and kept in the temporary directory under the hash of this file and of Node.
+ * Builds the VM's system: Debian 12 with systemd and Docker, its kernel, and a self-contained initrd. It is built once
+ * from packages (about two minutes), and cached in the temporary directory under a hash of this file and the Node
+ * version.
  */
 import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -35,7 +36,7 @@ const packages = [
   'libstdc++6',
 ];
 const kernelPackage = 'linux-image-cloud-amd64';
-/** Modules that the kernel needs to reach its first disk. */
+/** The modules that the kernel needs to access its first disk. */
 const bootModules = [
   'virtio_ring',
   'virtio',
@@ -71,7 +72,7 @@ export async function guestSystem(): Promise<GuestSystem> {
   try {
     await buildSystem(building);
     await rename(building, dir).catch(async (error: unknown) => {
-      // Somebody else was faster: theirs is as good.
+      // If another process has finished the same build first, use its result.
       if (!(await isThere(system.disk))) throw error;
     });
   } finally {
@@ -128,7 +129,7 @@ async function unpackKernel(tree: string, dir: string): Promise<string> {
   return kernel;
 }
 
-/** Loads the modules, mounts both disks and hands over to systemd. */
+/** Builds an initrd that loads the modules, mounts both disks and starts systemd. */
 async function makeInitrd(tree: string, kernel: string, dir: string): Promise<void> {
   const initrd = path.join(dir, 'initrd-root');
   for (const name of ['bin', 'modules', 'proc', 'sys', 'dev', 'root']) {
@@ -166,7 +167,7 @@ async function configure(tree: string): Promise<void> {
   };
   await mkdir(path.join(tree, 'opt/trellis'), { recursive: true });
   await cp(process.execPath, path.join(tree, 'usr/local/bin/node'));
-  // Neither network nor packets are needed: the proof is about processes.
+  // Disable Docker's networking, because the test only concerns processes.
   await put('etc/docker/daemon.json', '{"bridge":"none","iptables":false,"ip-forward":false}\n');
   await put('etc/hostname', 'guest\n');
   await put('etc/fstab', '');
@@ -187,7 +188,7 @@ async function configure(tree: string): Promise<void> {
   );
   const wants = path.join(tree, 'etc/systemd/system/basic.target.wants');
   await mkdir(wants, { recursive: true });
-  // Started as early as may be: the guest has nothing else to do.
+  // Start the test as early as possible, because the VM has nothing else to do.
   await put(
     'etc/systemd/system/proof.target',
     '[Unit]\nRequires=basic.target proof.service\nAfter=basic.target\n',
@@ -212,7 +213,7 @@ function ignoreExisting(error: unknown): void {
   if (!(error instanceof Error && 'code' in error && error.code === 'EEXIST')) throw error;
 }
 
-/** An ext4 image of a directory, made without mounting anything. */
+/** Creates an ext4 image from a directory without mounting anything. */
 export async function makeDisk(tree: string, file: string, megabytes: number): Promise<void> {
   await run('mke2fs', [
     '-q',

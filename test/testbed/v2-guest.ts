@@ -1,6 +1,7 @@
 /**
- * A guest with cgroup v2, systemd and an engine, for what this machine's own cgroups cannot show. Emulated (TCG, no KVM), so
- * that it runs wherever tests run. The code under test comes on a disk of its own that is made for each run.
+ * Runs a VM with cgroup v2, systemd and Docker, for behavior that cannot be tested with this machine's cgroups. It is
+ * emulated (TCG, no KVM), so it runs wherever the tests do. The code under test is on a separate disk that is built for
+ * each run.
  */
 import { spawn } from 'node:child_process';
 import { cp, mkdtemp, rm } from 'node:fs/promises';
@@ -23,13 +24,13 @@ export interface ProofStep {
 
 export interface GuestRun {
   readonly steps: readonly ProofStep[];
-  /** The whole serial output, for the message of a failure. */
+  /** The complete serial console output, for failure messages. */
   readonly serial: string;
   readonly buildMs: number;
   readonly runMs: number;
 }
 
-/** Builds what is missing, boots the guest, and collects its steps until it says `end` or `limitMs` is over. */
+/** Builds the VM if necessary, boots it, and collects its steps until it reports `end` or `limitMs` has passed. */
 export async function runV2Guest(limitMs: number): Promise<GuestRun> {
   const startMs = performance.now();
   const system = await guestSystem();
@@ -60,7 +61,7 @@ async function makeCodeDisk(dir: string): Promise<string> {
   return disk;
 }
 
-/** Ends with the step `end`, the guest's own end, or the limit, whatever comes first. */
+/** Boots the VM and returns its serial output once it reports the `end` step, shuts down, or reaches the time limit. */
 function boot(system: GuestSystem, code: string, limitMs: number): Promise<string> {
   const append =
     'console=ttyS0 quiet panic=-1 apparmor=0 mitigations=off systemd.show_status=0 net.ifnames=0';

@@ -1,10 +1,11 @@
-// Visitors of one site. Requests leave at a fixed rate whatever the answers do, and none is sent twice. A thousand a second are too many
-// for a line each, so the output has only these:
-//   answer <at> <text>         an answer that nobody has had for a second
-//   lost <at> <kind> <reason>  no whole answer, or another status than 200
-//   closed <at> <text>         a websocket has ended; the text is the last that it heard
-//   count <whole> <slowest>    so far; the second number is in milliseconds, of the short requests
-// Argument: JSON of the settings in visitors.ts.
+// Simulates the clients of one site. Requests are sent at a fixed rate regardless of the responses, and are never
+// retried. A thousand per second are too many to log individually, so only these lines are printed:
+// - `answer <at> <text>`: a response that has not been seen in the last second
+// - `lost <at> <kind> <reason>`: an incomplete response, or a status other than 200
+// - `closed <at> <text>`: a WebSocket closed, with the last message that it received
+// - `count <complete> <slowest>`: the complete responses so far, and the slowest short request in milliseconds
+//
+// The argument is a JSON object with the settings from visitors.ts.
 import { randomInt } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import http from 'node:http';
@@ -22,18 +23,18 @@ const trust =
     ? {}
     : { secureContext: createSecureContext({ ca: readFileSync(settings.rootFile) }) };
 const patienceMs = 15_000;
-/** A proxy may hold a long answer back until it is whole. */
+/** A proxy may buffer a slow response until it is complete. */
 const slowPatienceMs = 20_000 + patienceMs;
 const newsMs = 1_000;
 const countEveryMs = 250;
 const messageEveryMs = 500;
 const againMs = 100;
-/** Long requests and websockets begin one after the other within this time. */
+/** The starts of slow requests and WebSockets are spread over this period. */
 const spreadMs = 5_000;
 const keptAgent = () => new Agent({ keepAlive: true });
 const kept = Array.from({ length: 20 }, keptAgent);
 const form = 'x'.repeat(4_096);
-/** A text frame of one letter, under a mask of zeros. */
+/** A WebSocket text frame with one character and an all-zero mask. */
 const message = Buffer.from([0x81, 0x81, 0, 0, 0, 0, 0x78]);
 const upgrade = {
   connection: 'Upgrade',
@@ -44,9 +45,12 @@ const upgrade = {
 const heardMs = new Map();
 let [whole, slowestMs, underWay, isEnding] = [0, 0, 0, false];
 
-// ---- Requests ---------------------------------------------------------------------------------------------------
+// ---- Requests ----
 
-/** As a browser does with several records of a name: any of them, and the next one when that refuses. */
+/**
+ * Returns the addresses starting at a random one. Like a browser, the client then tries the next address if a
+ * connection is refused.
+ */
 function lookup(_name, _options, done) {
   const first = randomInt(addresses.length);
   const all = [...addresses.slice(first), ...addresses.slice(0, first)];
@@ -74,7 +78,7 @@ function hear(text) {
   heardMs.set(text, nowMs);
 }
 
-/** Resolves with the first line of a whole answer, or with the reason for which there is none. */
+/** Sends a request, and resolves with the first line of a complete response or the reason for the failure. */
 function exchange(options) {
   return new Promise((settle) => {
     const fail = (error) => settle({ isWhole: false, text: error.code ?? error.message });
@@ -91,7 +95,9 @@ function exchange(options) {
   });
 }
 
-/** The same on a new connection without Node's HTTP client, which would take the processors from what is measured. */
+/**
+ * Sends a request on a new raw socket, because Node's HTTP client would take CPU time from the system being measured.
+ */
 function exchangeBare(method) {
   return new Promise((settle) => {
     const content = method === 'POST' ? form : '';
@@ -131,7 +137,10 @@ async function askShort(kind, agent, number) {
   slowestMs = Math.max(slowestMs, performance.now() - startMs);
 }
 
-/** On a kept connection a balancer may send the request over one of its own idle ones. */
+/**
+ * Sends a slow request. If it arrives on a keep-alive connection, a load balancer may forward it on one of its own idle
+ * connections.
+ */
 async function askSlow(agent) {
   const { isWhole, text } = await exchange({ agent, path: '/slow' });
   if (isWhole) whole++;
@@ -166,9 +175,9 @@ function converse() {
   });
 }
 
-// ---- Visitors ---------------------------------------------------------------------------------------------------
+// ---- Clients ----
 
-/** A timer that comes late sends all that was due meanwhile. */
+/** Calls `send` at a fixed rate. If the timer fires late, it catches up on all calls that were due. */
 function atRate(perSecond, send) {
   if (perSecond === 0) return;
   const startMs = performance.now();
@@ -196,7 +205,7 @@ for (let index = 0; index < slow; index++) {
 }
 for (let index = 0; index < websockets; index++)
   void repeat((index * spreadMs) / websockets, converse);
-// Long requests and websockets that are open at the end count neither way.
+// Slow requests and WebSockets that are still open at the end count as neither successful nor lost.
 setInterval(() => {
   console.log(`count ${whole} ${Math.round(slowestMs)}`);
   if (isEnding && underWay === 0) process.exit(0);

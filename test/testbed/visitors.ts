@@ -1,42 +1,48 @@
-/** Visitors of a site from one machine, at a fixed rate: what they lost, and when an answer was new. See visitor-client.mjs. */
+/**
+ * Sends client requests to a site from one machine at a fixed rate. Records which requests were lost, and when a new
+ * response first appeared. See visitor-client.mjs.
+ */
 import { resolve } from 'node:path';
 import type { HostProcess, LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 import { eventually } from '../await.ts';
 
 export interface VisitorOptions {
   readonly url: string;
-  /** The name in `url` leads to these hosts. */
+  /** The hosts that the name in `url` resolves to. */
   readonly at: readonly LocalHost[];
-  /** Requests on a connection of their own. */
+  /** Requests per second that each use a new connection. */
   readonly newPerSecond: number;
-  /** Requests on twenty connections that are kept. */
+  /** Requests per second that share twenty keep-alive connections. */
   readonly keptPerSecond?: number;
-  /** One of so many requests is a POST of 4 kB. */
+  /** Every nth request is a POST of 4 kB. */
   readonly postEvery?: number;
-  /** So many requests of 20 s are always under way, half of them on kept connections. */
+  /** The number of 20 s requests that are always in progress, half of them on keep-alive connections. */
   readonly slow?: number;
-  /** So many are open; one that ends is opened again. */
+  /** The number of open WebSockets. One that closes is reopened. */
   readonly websockets?: number;
-  /** Failures are expected, and show only as answers. */
+  /** Whether failures are expected. If so, they are recorded only as responses, not as losses. */
   readonly isProbe?: boolean;
-  /** On the visitors' machine: the one authority that is believed. */
+  /** The path, on the client machine, of the only CA certificate to trust. */
   readonly rootFile?: string;
 }
 
 export interface Moment {
-  /** Wall clock of the machine. */
+  /** The time by this machine's wall clock. */
   readonly atMs: number;
   readonly text: string;
 }
 
 export interface Visits {
   readonly whole: number;
-  /** Of the short requests that were answered. */
+  /** The duration of the slowest successful short request. */
   readonly slowestMs: number;
-  /** Bodies, 'HTTP-404' and the like, or error codes: each when nobody had had it for a second. */
+  /**
+   * Response bodies, statuses such as 'HTTP-404', or error codes. Each is recorded only if it had not been seen for a
+   * second.
+   */
   readonly answers: readonly Moment[];
   readonly lost: readonly Moment[];
-  /** Ends of websockets, each with the last message that it heard. */
+  /** WebSockets that closed, each with the last message that it received. */
   readonly closed: readonly Moment[];
 }
 
@@ -52,7 +58,7 @@ export class Visitors implements AsyncDisposable {
     this.#client = started;
   }
 
-  /** Resolves when the first request has ended, well or not. */
+  /** Starts the client, and resolves when the first request has either succeeded or failed. */
   static async from(host: LocalHost, { at, ...options }: VisitorOptions): Promise<Visitors> {
     const settings = { ...defaults, ...options, addresses: at.map(({ ip }) => ip) };
     const command = [process.execPath, client, JSON.stringify(settings)];
@@ -61,7 +67,7 @@ export class Visitors implements AsyncDisposable {
     return visitors;
   }
 
-  /** The first new answer since then that fits. */
+  /** Waits for the first new response after `sinceMs` that matches the pattern. */
   answer(sinceMs: number, fits: RegExp): Promise<Moment> {
     const look = (): Moment => {
       const { answers } = this.peek();
@@ -72,7 +78,7 @@ export class Visitors implements AsyncDisposable {
     return eventually(look, { withinMs, everyMs: 100, what: `an answer like ${fits}` });
   }
 
-  /** So far; the last line of the output may be torn. */
+  /** Returns the results so far, ignoring an incomplete last line of output. */
   peek(): Visits {
     const lines = this.#client.log().split('\n').slice(0, -1);
     const moments = (kind: string): Moment[] =>
@@ -90,7 +96,10 @@ export class Visitors implements AsyncDisposable {
     };
   }
 
-  /** Rejects when the client has died meanwhile, since it would have lost nothing from then on. */
+  /**
+   * Stops the client and returns the results. Rejects if the client has crashed, because it would have recorded no
+   * losses since then.
+   */
   async stop(): Promise<Visits> {
     await this[Symbol.asyncDispose]();
     const code = await this.#client.exited;
@@ -103,7 +112,10 @@ export class Visitors implements AsyncDisposable {
   }
 }
 
-/** '3 of 9000 requests lost (2 kept-POST HTTP-502, 1 slow-new ECONNRESET), the slowest short one took 40 ms'. */
+/**
+ * Summarizes the losses, for example '3 of 9000 requests lost (2 kept-POST HTTP-502, 1 slow-new ECONNRESET), the
+ * slowest short one took 40 ms'.
+ */
 export function lossWords(all: readonly Visits[]): string {
   const lost = all.flatMap((one) => one.lost);
   const sent = all.reduce((sum, { whole }) => sum + whole, lost.length);

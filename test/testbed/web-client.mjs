@@ -1,5 +1,5 @@
-// Sends requests until it is told to end, and then tells how each went: new connections at a fixed rate, one that is kept for as long as the
-// server lets it, and one slow request after the other. Argument: the URL.
+// Sends requests until it is stopped, and then reports their outcomes. It uses new connections at a fixed rate, one
+// keep-alive connection, and consecutive slow requests. The argument is the URL.
 import { Agent, get } from 'node:http';
 
 const [, , url] = process.argv;
@@ -28,7 +28,7 @@ function ask(kind, path, agent) {
   });
 }
 
-/** One after the other, at no more than the rate of new connections. */
+/** Sends requests one at a time, no faster than the rate of new connections. */
 async function loop(kind, path, agent) {
   while (!isEnding)
     await Promise.all([ask(kind, path, agent), new Promise((next) => setTimeout(next, everyMs))]);
@@ -40,7 +40,10 @@ const timer = setInterval(() => {
   fresh.add(one);
 }, everyMs);
 const loops = [loop('kept', '/', kept), loop('slow', '/slow', false)];
-/** Tells whoever started it, or its output where it is a container of its own. */
+/**
+ * Stops sending, and reports the results to the parent process and to stdout, which is used when it runs in a
+ * container.
+ */
 async function end() {
   isEnding = true;
   clearInterval(timer);

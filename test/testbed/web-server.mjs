@@ -1,5 +1,6 @@
-// Answers with its version; /slow after four seconds. Told to end, it answers what comes on open connections and closes each after
-// that, as a well-behaved server does. Runs inside a container, whose environment says what it is to do.
+// A test server that responds with its version, after four seconds for /slow. On SIGTERM, it finishes requests on open
+// connections and then closes them, as a well-behaved server does. It runs in a container and is configured by
+// environment variables.
 import { createServer } from 'node:http';
 
 const { VERSION = '1', BAD_AFTER_MS = '', START_MS = '0', EXIT = '' } = process.env;
@@ -26,7 +27,7 @@ setTimeout(() => server.listen(80), Number(START_MS));
 
 process.on('SIGTERM', () => {
   isEnding = true;
-  // Idle connections stay until their client asks again: the loop of the test never rests for long.
+  // Idle connections stay open until their next request, which comes soon because the test client sends continuously.
   const timer = setInterval(
     () => server.getConnections((_, count) => count === 0 && process.exit(0)),
     20,

@@ -1,4 +1,7 @@
-/** Debian's WordPress with Apache in an image that is used like the public `wordpress`: its first start fills /var/www/html. */
+/**
+ * An image with Debian's WordPress and Apache that can be used like the public `wordpress` image. It populates
+ * /var/www/html on first start.
+ */
 import type { DebianImage } from './debian-image.ts';
 
 const setup = String.raw`

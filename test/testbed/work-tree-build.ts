@@ -1,6 +1,7 @@
 /**
- * The work tree, built as the npm package is. A daemon starts from it with 0.5 s of CPU time, against 3 s from the sources on a new host.
- * Builds are kept in dist/testbed under a hash of the sources, so test files and later runs share one.
+ * Builds the work tree in the same way as the npm package. A daemon starts from this build with 0.5 s of CPU time,
+ * compared with 3 s from source on a new host. Builds are cached in dist/testbed under a hash of the sources, so test
+ * files and later runs share them.
  */
 import { createHash } from 'node:crypto';
 import { existsSync, globSync, readFileSync, statSync } from 'node:fs';
@@ -21,7 +22,7 @@ import { root } from '../../bootstrap/setup.mjs';
 import { version } from '../../daemon/version.ts';
 
 const buildsDir = path.join(root, 'dist/testbed');
-/** Longer than any test file runs. */
+/** Unused builds are kept for longer than any test file runs. */
 const keepUnusedMs = 60 * 60_000;
 
 /** Returns the path of the build's command, which is run with Node. */
@@ -30,7 +31,7 @@ export async function workTreeCommand(): Promise<string> {
   const command = path.join(dir, 'trellis.mjs');
   if (!existsSync(dir)) {
     await build(dir);
-    // Fills the compile cache: hosts can read it, but what they write stays on their own disk.
+    // Fill the compile cache now. Hosts can read it, but anything they write stays on their own disk.
     for (const program of [[], ['daemon'], ['guard']])
       await mustRun(process.execPath, [command, ...program, '--help']);
   }

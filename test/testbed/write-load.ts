@@ -2,14 +2,14 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { eventually } from '../await.ts';
 
-/** A Compose project with a database, as its clients and its administrator use it. */
+/** A Compose project with a database, with the operations that its clients and its administrator use. */
 export interface DatabaseProject {
   readonly name: string;
-  /** The pause between two writes. */
+  /** The delay between two writes. */
   readonly intervalMs: number;
   /** Resolves to whether the write was acknowledged. */
   write(number: number): Promise<boolean>;
-  /** The numbers that the database on this host has. */
+  /** Returns the numbers stored in the database on this host. */
   stored(primary: number): Promise<ReadonlySet<number>>;
   /** Rejects if the database's own integrity check finds a problem. */
   checkIntegrity(primary: number): Promise<void>;
@@ -41,7 +41,7 @@ export class WriteLoad {
     });
   }
 
-  /** The longest time without an acknowledgment since `sinceMs`. */
+  /** Returns the longest period without an acknowledgment since `sinceMs`. */
   longestGapMs(sinceMs: number): number {
     const times = this.writes.map((write) => write.acknowledgedMs).filter((ms) => ms > sinceMs);
     return Math.max(...times.map((ms, index) => ms - (times[index - 1] ?? sinceMs)));
