@@ -217,7 +217,7 @@ export class JobRunner {
    */
   #asEnded(run: RunRecord): RunRecord {
     if (run.state !== 'running' || run.host === this.#options.node.self.host) return run;
-    const why = 'its host lost the lease, and was not heard to end the run';
+    const why = 'its host lost the lease and never reported a result';
     return { ...run, state: 'lost', endedMs: this.#options.clock.wallMs(), why };
   }
 
@@ -337,7 +337,7 @@ export class JobRunner {
     this.#options.node.emit({
       kind: 'job.failed',
       severity: 'warn',
-      text: `job ${job.name} has failed: ${end.why ?? 'nobody knows why'}`,
+      text: `job ${job.name} failed: ${end.why ?? 'unknown reason'}`,
       details: { service: job.name },
     });
   }
@@ -365,9 +365,9 @@ export class JobRunner {
 function begunElsewhere(name: string, epoch: Epoch, wallMs: number): string {
   const begunMs = Math.floor(epoch / epochsPerTick) * 1_000;
   if (begunMs <= wallMs + lateMsMax)
-    return `another host may have begun it and was not heard; to have it for certain: \`trellis job run ${name}\``;
+    return `another host may have started this run without reporting it; to make sure that it runs, use \`trellis job run ${name}\``;
   const until = new Date(begunMs).toISOString().slice(0, 16);
-  return `a host whose clock was ahead has begun runs up to ${until}; remove the service and apply it again`;
+  return `a host whose clock was ahead already started runs up to ${until}; remove the service and apply it again`;
 }
 
 function parsed(text: string | null): unknown {

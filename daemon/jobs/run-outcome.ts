@@ -36,8 +36,8 @@ export function outcomeOf(
   // Decide this before the process exits, because a process that is told to stop may exit with 0 without having
   // finished its work.
   if (!isMade || instance.state !== 'exited' || instance.lastEnd === undefined) {
-    if (!isEnabled) return failed('an operator has stopped it', { state: 'stopped' });
-    if (endedBy !== undefined) return failed(`Trellis ended it: ${endedBy}`);
+    if (!isEnabled) return failed('an operator stopped it', { state: 'stopped' });
+    if (endedBy !== undefined) return failed(`Trellis stopped the run: ${endedBy}`);
   }
   const reason = instance?.reason?.replace(/^[A-Z][A-Z_]+: /, '');
   if (!isMade || instance.state !== 'exited') {
@@ -46,7 +46,7 @@ export function outcomeOf(
     const isLate = wallMs - run.startedMs > beginMsMax;
     if (isRefused || isLate)
       return failed(
-        reason ?? (isHeld ? 'its container was not made' : 'its host has lost the lease'),
+        reason ?? (isHeld ? 'its container could not be created' : 'its host lost the lease'),
       );
     return null;
   }
@@ -58,5 +58,5 @@ export function outcomeOf(
     return failed(lastEnd.text, { endedMs, ...(exitCode === null ? {} : { exitCode }) });
   }
   if (wallMs - Math.max(run.startedMs, instance.sinceMs) < endKnownMs) return null;
-  return failed(isHeld ? 'it was stopped before it had ended' : 'its host has lost the lease');
+  return failed(isHeld ? 'it was stopped before it finished' : 'its host lost the lease');
 }
