@@ -1,4 +1,4 @@
-/** The command line in a directory with a Compose file. */
+/** Tests the CLI in a directory that contains a Compose file. */
 import { chmodSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -64,7 +64,7 @@ async function sentBy(
   return { code, params, sent, said: terminal.stderr() };
 }
 
-test('a project is sent as desired state under its name, with a first role where there is none', async () => {
+test('sends a project as desired state under its name, with a default role if there is none', async () => {
   const { code, params, sent } = await sentBy('plan', 'plan/show', bare, ['--json']);
   expect(code).toBe(0);
   expect(params).toMatchObject({
@@ -75,7 +75,7 @@ test('a project is sent as desired state under its name, with a first role where
   expect(sent.services['shop-db']).toMatchObject({ role: 'main', image: 'demo/db:1' });
 });
 
-test('the only role is used; of several one must be chosen; a project keeps the one it has', async () => {
+test("uses the only role, requires a choice between several, and keeps a project's existing role", async () => {
   const web = { name: 'web', hosts: ['h1'] };
   const db = { name: 'db', hosts: ['h1'] };
   expect((await diff({ ...bare, roles: [web] })).sent.services['shop-db']?.role).toBe('web');
@@ -93,13 +93,13 @@ test('the only role is used; of several one must be chosen; a project keeps the 
   );
 });
 
-test('where no host can hold leases the data stays on its host, and a note says so', async () => {
+test('keeps the data on one host and prints a note if no host can hold leases', async () => {
   const made = await diff({ ...bare, hosts: [{ ...host, leaseFault: 'no cgroups' }] });
   expect(made.sent.storage.shop).toEqual({ role: 'main', path: '/srv/trellis/shop' });
   expect(made.said).toContain('does not move: no host can hold leases (h1: no cgroups)');
 });
 
-test('a new project begins here, or with the data that an earlier one of that name has left', async () => {
+test('starts a new project on this host, or on the host that has data from an earlier project of that name', async () => {
   const [h2, h3] = ['h2', 'h3'].map((name) => ({ ...host, name, isSelf: false, hasFiles: true }));
   const plan = (...others: readonly (typeof host)[]) =>
     sentBy('plan', 'plan/show', { ...bare, hosts: [host, ...others] }, []);
@@ -108,12 +108,12 @@ test('a new project begins here, or with the data that an earlier one of that na
   expect(found.params).toMatchObject({ beginOn: 'h2' });
   expect(found.said).toContain('it begins with what h2 has in /srv/trellis/shop');
   expect((await plan(h2!, h3!)).said).toContain('h2 and h3 have files of an earlier project');
-  // A host that is off cannot be asked.
+  // An offline host cannot be checked for existing data.
   const off = { ...h2!, isAlive: false, hasFiles: false };
   expect((await plan(off)).params).not.toHaveProperty('beginOn');
 });
 
-test('a project does not begin where another service has the same image in the network of the host', async () => {
+test('avoids a host where another service runs the same image with host networking', async () => {
   const begun = async (...ports: string[]) => {
     const hosts = [
       { ...host, ports },
@@ -126,7 +126,7 @@ test('a project does not begin where another service has the same image in the n
   expect(await begun('host/demo/hub:1')).toMatchObject({ beginOn: 'h2' });
 });
 
-test('a health check that the image has is not reported as missing', async () => {
+test('does not report a health check as missing if the image defines one', async () => {
   write(
     'docker-compose.yml',
     'services: { db: { image: "demo/db:1" }, web: { image: web, depends_on: { db: { condition: service_healthy } } } }',
@@ -146,7 +146,7 @@ test('a health check that the image has is not reported as missing', async () =>
   expect(await said({ 'demo/db:1': true })).not.toContain('health check');
 });
 
-test('errors in .env and in the Compose file are reported at once', async () => {
+test('reports errors in .env and in the Compose file together', async () => {
   write('.env', "TAG='a'b");
   write('docker-compose.yml', 'services: { db: { image: "demo/db:$TAG", tyt: true } }');
   const both = await diff(bare);
@@ -157,7 +157,7 @@ test('errors in .env and in the Compose file are reported at once', async () => 
   expect((await diff(bare)).said).toContain('.env is not valid: line 1: TAG: "b" stands behind');
 });
 
-test('messages call the directory of the file `.`, as people have written it', async () => {
+test("shows the Compose file's directory as `.` in messages, as the user wrote it", async () => {
   write(
     'docker-compose.yml',
     'services: { db: { image: x, volumes: [".:/app", "./data:/data"] } }',
@@ -166,7 +166,7 @@ test('messages call the directory of the file `.`, as people have written it', a
   expect(said).toContain('what containers write to ., ./data is in /srv/trellis/shop/files/here, ');
 });
 
-test('a secret that the user of its service cannot read is reported', async () => {
+test("reports a secret that the service's user cannot read", async () => {
   write('key', 'x');
   const of = async (mode: number, user: string, secret = 'key') => {
     chmodSync(path.join(dir, 'key'), mode);
@@ -188,12 +188,12 @@ test('a secret that the user of its service cannot read is reported', async () =
     expect(readable).not.toContain('cannot read');
 });
 
-test('a project name that somebody else has is refused', async () => {
+test('rejects a project name that another source already uses', async () => {
   const project = { role: 'main', mayMove: true, source: 'site.yaml' };
   expect((await diff({ ...bare, project })).said).toContain('--project');
 });
 
-test('a second file that Compose would merge is merged, too, and a note says so', async () => {
+test('merges an override file as Compose would, and prints a note', async () => {
   write('compose.override.yaml', 'services: { db: { image: "demo/db:2", tty: $NO } }');
   const wrong = await diff(bare);
   expect(wrong.said).toContain('compose.override.yaml, line 1: services.db.tty must be');
@@ -208,7 +208,7 @@ test('a second file that Compose would merge is merged, too, and a note says so'
   expect((await diff(bare)).said).toContain('COMPOSE_FILE names other.yml, which is not there');
 });
 
-test('plan shows the command for a site of another reverse proxy, until the site exists', async () => {
+test("plan suggests `site add` for another reverse proxy's virtual host until the site exists", async () => {
   write(
     'docker-compose.yml',
     'services:\n  web:\n    image: x\n    environment: [VIRTUAL_HOST=a.test]\n',
@@ -220,7 +220,7 @@ test('plan shows the command for a site of another reverse proxy, until the site
   expect(await said([{ name: 'a.test' }])).not.toContain('site add');
 });
 
-test('refusals of the cluster name the line that people wrote', async () => {
+test("maps the daemon's validation errors to lines of the Compose file", async () => {
   write(
     'docker-compose.yml',
     'services:\n  db:\n    image: x\n  hc_g:\n    image: x\n    ports: ["8443:443"]\n',
@@ -249,14 +249,14 @@ test('refusals of the cluster name the line that people wrote', async () => {
   }
 });
 
-test('a value of `.env` that has lost a part is reported once, also when a service reads it too', async () => {
+test('reports an unset variable in a `.env` value once, even if a service also reads that file', async () => {
   write('.env', 'PASSWORD=a$bc\n');
   write('docker-compose.yml', 'services: { db: { image: "demo/db:1", env_file: .env } }');
   const { said } = await diff(bare);
   expect(said.match(/PASSWORD: variable bc is not set/g)).toHaveLength(1);
 });
 
-test('a variable that would become empty is refused, unless somebody confirms it', async () => {
+test('rejects a variable that would become empty, unless it is explicitly set to empty', async () => {
   const text = (tail: string) =>
     `services: { db: { image: "demo/db:1", environment: { PASSWORD: ${tail} } } }`;
   write('docker-compose.yml', text('$PASSWORD'));
@@ -272,7 +272,7 @@ test('a variable that would become empty is refused, unless somebody confirms it
   expect((await apply()).params).toMatchObject({ source: 'shop' });
 });
 
-test('when .env is empty every lost variable is named, and no file is sent before the refusal', async () => {
+test('lists every missing variable if .env is empty, and uploads no file before failing', async () => {
   write('.env', '');
   const fields = (image: string) =>
     `services: { db: { image: "${image}", ports: ["\${WEB_PORT}:80"], environment: [PASSWORD], configs: [c] } }`;
@@ -303,7 +303,7 @@ test('when .env is empty every lost variable is named, and no file is sent befor
   expect((await apply({})).sent).toHaveLength(1);
 });
 
-test('changes of files that the project has only begun with are reported, and are no difference', async () => {
+test("reports changes to files that only seeded the project's storage, without treating them as a difference", async () => {
   write(
     'docker-compose.yml',
     'services: { web: { image: x, volumes: ["./html:/www", "./e:/e"] } }',
@@ -328,13 +328,13 @@ test('changes of files that the project has only begun with are reported, and ar
   expect(after.sent.services['shop-web']?.mounts).toEqual(begun);
   expect(after.said).toContain('./html has changed here');
   expect(after.said).toContain('`:ro`');
-  // Another directory in its place is a change like any other.
+  // Mounting a different directory at the same path is an ordinary change.
   expect(
     (await again({ ...begun, '/www': 'files/site' })).sent.services['shop-web']?.mounts,
   ).not.toEqual(begun);
 });
 
-test('services that left the file, unused files and stopped services are reported with the next command', async () => {
+test('reports removed services, unused data and stopped services with the command to run next', async () => {
   const terminal = fakeTerminal({});
   const path = '/srv/trellis/shop/volumes/data';
   const answer = {
@@ -367,7 +367,7 @@ test('services that left the file, unused files and stopped services are reporte
   expect(said).toContain('all of it that is not stopped runs');
 });
 
-test('down deletes what the file made, after a confirmation', async () => {
+test('down deletes what the file created, after confirmation', async () => {
   const terminal = fakeTerminal({});
   const pruned = ['service shop-db', 'storage shop'];
   const answers = {
@@ -385,8 +385,8 @@ test('down deletes what the file made, after a confirmation', async () => {
   expect(await runCli(['down', 'shop', '--yes', '--json'], terminal, () => client)).toBe(0);
   const [taken, awaited] = client.asked.slice(-2);
   expect(taken?.params).toMatchObject({ source: 'shop', prune: true, overwrite: false });
-  // Services that stay are nobody's to wait for, and none of them goes.
-  // Neither are hosts that are busy with other work.
+  // The final wait uses an empty file without pruning, so it removes nothing and does not wait for remaining services
+  // or busy hosts.
   expect(awaited?.params).toMatchObject({ source: 'shop', prune: false, wait: true, watchMs: 0 });
   expect(awaited?.params['text']).not.toContain('services');
   expect(terminal.stderr()).toContain('h2 keeps the files in /srv/trellis/shop: `trellis apply`');
@@ -399,7 +399,7 @@ test('down deletes what the file made, after a confirmation', async () => {
   expect(client.asked.at(-2)?.params).toMatchObject({ prune: true, overwrite: true });
 });
 
-test('down finds a project by the last part of its path, and says where all names are listed', async () => {
+test('down finds a project by the last part of its path, and suggests `project ls` for an unknown name', async () => {
   const terminal = fakeTerminal({});
   const names = ['/srv/a/q1.yaml', '/srv/a/two.yaml', '/srv/b/two.yaml'];
   const client = fakeClient({
@@ -420,7 +420,7 @@ test('down finds a project by the last part of its path, and says where all name
   expect(terminal.stdout()).toContain('trellis project ls');
 });
 
-describe('another directory of the same name', () => {
+describe('a second directory with the same name', () => {
   const from = (directory: string, isSelf = true): ProjectGround => {
     const origin = { host: isSelf ? 'h1' : 'h2', isSelf, directory };
     return { ...bare, project: { role: 'main', mayMove: true, source: 'shop', origin } };
@@ -455,7 +455,7 @@ describe('another directory of the same name', () => {
     const client = fakeClient(answers, [{ type: 'result', data: null }]);
     for (const [argv, at] of [
       [['apply', '-f', dir, '--prune'], -1],
-      // Waiting afterwards is another call.
+      // The last call is the one that waits for the containers to stop.
       [['down', 'shop'], -2],
     ] as const) {
       const terminal = fakeTerminal({ answers: ['y'] });
@@ -465,7 +465,7 @@ describe('another directory of the same name', () => {
     }
   });
 
-  test('is named, and confirmed before it changes anything', async () => {
+  test('triggers a warning and a confirmation before it changes anything', async () => {
     const other = path.dirname(dir);
     const asked = await applied(from(other), { changes });
     expect([asked.code, asked.last?.['dryRun']]).toEqual([3, true]);
@@ -478,7 +478,7 @@ describe('another directory of the same name', () => {
     expect((await applied(from('/elsewhere', false), { changes })).code).toBe(3);
   });
 
-  test('is the same project when it was moved, and is only named when another host has it at the same place', async () => {
+  test('counts as the same project if it was moved, and only triggers a note if another host has the same path', async () => {
     const link = path.join(path.dirname(dir), 'link');
     symlinkSync(dir, link);
     for (const ground of [from(dir), from(`${dir}-before`), from(link)]) {
@@ -490,14 +490,14 @@ describe('another directory of the same name', () => {
     const other = { ...gone, project: { ...gone.project, images } } as typeof gone;
     const asked = await applied(other, { changes });
     expect([asked.code, asked.said]).toEqual([3, expect.stringContaining('last applied from')]);
-    // A file that comes through a pipe has no directory: it may be typed anywhere.
+    // Piped input has no directory, so it can be applied from anywhere.
     const piped = await applied(from('/'), { changes }, '-f', '-', '--project', 'shop');
     expect([piped.code, piped.last]).toEqual([0, expect.not.objectContaining({ directory: dir })]);
     const far = await applied(from(dir, false), { changes });
     expect([far.code, far.said]).toEqual([0, expect.stringContaining(`from ${dir} on h2`)]);
   });
 
-  test('keeps its services when this one is taken down', async () => {
+  test('keeps its services when `down` runs in the first directory', async () => {
     const terminal = fakeTerminal({});
     const storage = { shop: { role: 'main', path: '/srv/trellis/shop' } };
     const blog = { role: 'main', image: 'x' };
@@ -521,7 +521,7 @@ describe('another directory of the same name', () => {
   });
 });
 
-describe('a directory with another name', () => {
+describe('a renamed directory', () => {
   const two = 'services: { db: { image: "postgres:17" }, web: { build: . } }';
   const whole = { db: 'postgres', web: 'web' };
   const withOther = (directory: string, images: Record<string, string>) => {
@@ -535,7 +535,7 @@ describe('a directory with another name', () => {
     return made.said;
   };
 
-  test('does not become a second project without data, unless somebody says so', async () => {
+  test('does not become a second, empty project unless --project requests that', async () => {
     write('docker-compose.yml', two);
     const refused = await applied(`${dir}-before`, whole);
     expect(refused).toContain(`apply would be refused: project old has the same services`);
@@ -543,13 +543,14 @@ describe('a directory with another name', () => {
     expect(refused).toContain('if it is the same, go on with it by --project old');
     expect(refused).toContain('if not, make a new one by --project shop');
     expect(await applied(`${dir}-before`, whole, '--project', 'shop')).not.toContain('old');
-    // Went on from here by that flag, which somebody has forgotten now, and has one service more since.
+    // The project was applied from here with --project, which the user has now omitted, and its services have changed
+    // since.
     const fewer = { ...whole, cache: 'redis' };
     expect(await applied(dir, fewer)).toContain('project old was applied from this directory');
     expect(await applied(path.dirname(dir), whole)).not.toContain('old');
   });
 
-  test('is a new project when its services have only the names of those of another one', async () => {
+  test('is a new project if only its service names match another project', async () => {
     write('docker-compose.yml', 'services: { db: { image: "redis:7" } }');
     for (const directory of [`${dir}-before`, dir])
       for (const images of [{ db: 'postgres' }, { db: 'redis', web: 'wiki' }, {}])
@@ -559,7 +560,7 @@ describe('a directory with another name', () => {
     expect(params['source']).toBe('shop');
   });
 
-  test('is a new project with a note where one service or most of them are alike', async () => {
+  test('is a new project, with a note, if its only service or most of its services match another project', async () => {
     write('docker-compose.yml', 'services: { db: { image: "redis:7" } }');
     const one = await applied(`${dir}-before`, { db: 'redis' });
     expect(one).toContain('shop is a new project; old, whose directory');
@@ -571,7 +572,7 @@ describe('a directory with another name', () => {
     expect(most).not.toContain('refused');
   });
 
-  test('leads `down` to the project that it was, if it is the same', async () => {
+  test('makes `down` suggest the original project if the services match', async () => {
     write('docker-compose.yml', two);
     const terminal = fakeTerminal({});
     const client = fakeClient({
@@ -584,7 +585,7 @@ describe('a directory with another name', () => {
   });
 });
 
-test('without a file diff takes the Compose file here or above, and plan is about the cluster', async () => {
+test('without --file, diff uses the Compose file in this or a parent directory, and plan covers the cluster', async () => {
   const before = process.cwd();
   process.chdir(path.join(dir, 'inner'));
   try {
@@ -608,12 +609,12 @@ test('without a file diff takes the Compose file here or above, and plan is abou
   }
 });
 
-test('a password that is cut short at its $ is reported with its line, also from .env', async () => {
+test('reports a password that is truncated at a $ with its line number, including in .env', async () => {
   write('.env', 'TAG=1\nPASSWORD=pa$word');
   expect((await diff(bare)).said).toContain('.env, line 2: PASSWORD: variable word is not set');
 });
 
-test('a field that is wrong for lack of a variable is reported with that variable and the missing .env', async () => {
+test('reports a field that is invalid because of an unset variable, naming the variable and the missing .env', async () => {
   write('docker-compose.yml', 'services:\n  db:\n    image: "demo/db:${TAG}"');
   rmSync(path.join(dir, '.env'));
   const { code, said, params } = await diff(bare);
@@ -627,7 +628,7 @@ test('a field that is wrong for lack of a variable is reported with that variabl
   expect(half).not.toContain('there is no .env');
 });
 
-test('a directory that is too large to be sent is refused with a way that works', async () => {
+test('rejects a directory that is too large to upload and suggests a working alternative', async () => {
   write('docker-compose.yml', 'services: { db: { image: x, volumes: ["./data:/data"] } }');
   mkdirSync(path.join(dir, 'data'));
   write('data/rows', 'x'.repeat(17 << 20));
@@ -641,7 +642,7 @@ test('a directory that is too large to be sent is refused with a way that works'
   expect([command.words, params['cmd']]).toEqual([['exec'], ['tar', '-C', '/data', '-x']]);
 });
 
-test('places where containers write are listed when the project begins, and not again', async () => {
+test('lists the paths that containers write to only when the project is first applied', async () => {
   write('docker-compose.yml', 'services: { job: { image: x, volumes: ["./backups:/backups"] } }');
   mkdirSync(path.join(dir, 'backups'));
   const first = await diff(bare);
@@ -653,7 +654,7 @@ test('places where containers write are listed when the project begins, and not 
   expect((await again()).said).not.toContain('./backups');
 });
 
-test('a file that containers may write is sent again only when it has changed here', async () => {
+test('uploads a writable mounted file again only if it has changed locally', async () => {
   const project = { role: 'main', mayMove: true, source: 'shop', hasFiles: true };
   const salt = { salt: 'ab'.repeat(16), names: [] };
   const again = (services: object, ground: ProjectGround = { ...bare, level: 4, project }) =>
@@ -674,7 +675,7 @@ test('a file that containers may write is sent again only when it has changed he
   const third = (await again(services)).sent.services['shop-db'];
   expect(third).toMatchObject({ keeps: { '/app.conf': 'single/app.conf' } });
   expect(third).not.toEqual(services['shop-db']);
-  // A host of an earlier release would let nobody write to it.
+  // A host with an older release would mount the file read-only.
   const older = await again(services, { ...bare, level: 3, project });
   expect(older.sent.services['shop-db']).not.toHaveProperty('keeps');
   expect(older.said).toContain(
@@ -682,7 +683,7 @@ test('a file that containers may write is sent again only when it has changed he
   );
 });
 
-test('a missing variable is a note, a missing file an error with its line, before anything is asked', async () => {
+test('reports an unset variable as a note, and a missing file as an error with its line before sending anything', async () => {
   write('.env', '');
   write('docker-compose.yml', 'services:\n  db:\n    image: demo/db:1\n    environment: [A=$NO]');
   expect((await diff(bare)).said).toContain('docker-compose.yml, line 4: variable NO is not set');

@@ -1,4 +1,4 @@
-/** `trellis doctor` on a host whose daemon does not run, perhaps because something is missing. */
+/** Tests `trellis doctor` on a host whose daemon is not running, possibly because a dependency is missing. */
 import { spawnSync } from 'node:child_process';
 import path from 'node:path';
 import { expect, test } from 'vitest';
@@ -7,7 +7,7 @@ import { installCommand } from '../../../plugins/shared/packages.ts';
 
 const command = path.resolve(import.meta.dirname, '../../../daemon/cli/main.ts');
 
-test('without a daemon doctor names every program that is missing, and how this system installs it', () => {
+test('without a daemon, doctor lists every missing program with its installation command', () => {
   const nowhere = '/trellis-no-such-directory';
   const env = {
     PATH: nowhere,

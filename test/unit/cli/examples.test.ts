@@ -1,4 +1,4 @@
-/** Every example of every help page runs against a simulated cluster, with the output that a person sees. */
+/** Runs every example from the help pages against a simulated cluster, with normal text output. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -41,7 +41,7 @@ volumes: { data: {} }
 const needRealHost =
   /^(daemon|dev|lock|lb (config|adopt)|firewall (show|keep)|storage (snapshot|rollback|convert) shop)\b/;
 
-/** Examples that do not end with 0 here, and how they end: an exit code, or the code of an error. The first match counts. */
+/** Examples that do not exit with 0 here, with their expected exit code or error code. The first match applies. */
 const endings: readonly (readonly [RegExp, number | ErrorCode])[] = [
   // These commands wait for something that never happens here, until they are interrupted.
   [/^(invite (--wait|watch)|logs .*-f\b|events -f|live|job run|site add (example|:5432))/, 130],
@@ -119,7 +119,9 @@ afterAll(async () => {
   rmSync(dir, { recursive: true });
 });
 
-/** Replaces the made-up IDs of an example by real ones, and the domain of a site by an address, which needs no DNS query. */
+/**
+ * Replaces an example's placeholder IDs with real ones, and a site's domain with an IP address to avoid DNS queries.
+ */
 async function withRealIds(line: string): Promise<string> {
   if (line.startsWith('site ')) return line.replace(/(shop\.)?example\.com/, '127.0.0.1');
   const ids: Readonly<Record<string, () => Promise<string>>> = {

@@ -1,4 +1,4 @@
-/** A daemon that answers from a table and remembers what it was asked. */
+/** A fake daemon client that responds from a table and records its requests. */
 import type { CallHooks, Client, Params } from '../../../daemon/cli/client.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
 import type { ServerLine } from '../../../daemon/operations/wire.ts';
@@ -10,7 +10,7 @@ export interface Asked {
 
 export type Answer = (params: Params, hooks: CallHooks) => unknown;
 
-/** `lines`: what a two-way call answers. */
+/** Creates the fake client. `lines` is the response to any bidirectional call. */
 export function fakeClient(
   answers: Readonly<Record<string, Answer>>,
   lines: readonly ServerLine[] = [],

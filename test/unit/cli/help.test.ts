@@ -11,7 +11,7 @@ import { views } from '../../../daemon/cli/views.ts';
 
 const plain = makeStyle(false);
 
-test('every command has help, a summary and examples that its own parser takes', () => {
+test('every command has help, a summary and examples that parse', () => {
   const list = overview(commands, plain);
   for (const command of commands) {
     const name = command.words.join(' ');
@@ -28,7 +28,7 @@ test('every command has help, a summary and examples that its own parser takes',
   }
 });
 
-test('names are unique, flags too, and every view exists', () => {
+test('command and flag names are unique, and every referenced view exists', () => {
   const names = commands.map((command) => command.words.join(' '));
   expect(new Set(names).size).toBe(names.length);
   for (const command of commands) {
@@ -76,27 +76,27 @@ test.each([
   [['history', 'service', ''], null, 'service'],
   [['exec', 'site', '--', ''], null, 'file'],
   [['--json', 'host', 'show', ''], null, 'host'],
-])('completion of %j', (words, fixed, completer) => {
+])('completes %j', (words, fixed, completer) => {
   const wanted = whatNext(commands, words);
   expect(wanted.completer).toEqual(completer);
   if (fixed !== null) expect(wanted.fixed.map(({ word }) => word)).toContain(fixed);
 });
 
-test('completion exists for bash, zsh and fish and for nothing else', () => {
+test('provides completion scripts only for bash, zsh and fish', () => {
   for (const shell of ['bash', 'zsh', 'fish']) {
     expect(completionScript(shell)).toContain('trellis __complete');
   }
   expect(completionScript('constructor')).toBe(null);
 });
 
-test('colours are for terminals only, and NO_COLOR turns them off', () => {
+test('uses colors only on terminals, unless NO_COLOR is set', () => {
   expect(isColoured({}, true)).toBe(true);
   expect(isColoured({}, false)).toBe(false);
   expect(isColoured({ NO_COLOR: '1' }, true)).toBe(false);
   expect(makeStyle(true).bad('x')).toBe('\u001b[31mx\u001b[0m');
 });
 
-test('a passphrase can be corrected while it is typed', () => {
+test('allows a passphrase to be edited while it is typed', () => {
   const type = (keys: string) => {
     let typed = '';
     for (const key of keys) {

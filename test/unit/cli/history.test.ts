@@ -1,4 +1,4 @@
-/** `trellis history` and `history undo` at the keyboard. */
+/** Tests the output and prompts of `trellis history` and `history undo`. */
 import { expect, test } from 'vitest';
 import { runCli } from '../../../daemon/cli/run.ts';
 import type { HistoryRow, UndoAnswer } from '../../../daemon/operations/history/history-answers.ts';
@@ -24,7 +24,7 @@ async function typed(argv: readonly string[], answer: unknown, answers: string[]
   return { code, asked, out: terminal.stdout(), err: terminal.stderr() };
 }
 
-test('two words name an object, one word the beginning of a path', async () => {
+test('treats two arguments as an object and one as a path prefix', async () => {
   const paramsOf = async (...words: string[]) => (await typed(['history', ...words], [])).asked;
   expect(await paramsOf('service', 'mail')).toEqual([{ object: 'service mail' }]);
   expect(await paramsOf('service mail')).toEqual([{ object: 'service mail' }]);
@@ -32,7 +32,7 @@ test('two words name an object, one word the beginning of a path', async () => {
   expect(await paramsOf()).toEqual([{}]);
 });
 
-test('values are shown below their edit, with notes about later changes and about lost values', async () => {
+test('shows changed values below their entry, marking overwritten and unknown values', async () => {
   const changes = [
     { ...image, stands: true },
     { ...image, field: 'role', from: null, to: 'web', stands: false },
@@ -94,7 +94,7 @@ const undone: UndoAnswer = {
   },
 };
 
-test('undo shows what would change, what stays and what follows, and does nothing without a yes', async () => {
+test('undo previews the reverted fields, the kept fields and the plan, and does nothing without confirmation', async () => {
   const refused = await typed(['history', 'undo', '3f2a91b0'], undone, ['n']);
   expect(refused.code).toBe(3);
   expect(refused.asked).toEqual([{ hash: '3f2a91b0', dryRun: true }]);
@@ -113,12 +113,12 @@ test('undo shows what would change, what stays and what follows, and does nothin
   expect(out).toMatch(/warning: one host votes\ntaken back: 1 field changed/);
 });
 
-test('when nothing can be taken back the reason is given, and nobody is asked', async () => {
+test('explains why nothing can be reverted, without prompting', async () => {
   const nothing = { ...undone, hash: null, changed: 0, changes: [], planned: null };
   const dry = await typed(['history', 'undo', '3f2a91b0', '--dry-run'], nothing);
   expect(dry.out).toContain('was changed since by ben');
   expect(dry.out).toContain('nothing of it can be taken back');
-  // The daemon refuses what comes next, in the same words.
+  // The CLI still sends the real request, which the daemon rejects with the same explanation.
   const { asked } = await typed(['history', 'undo', '3f2a91b0'], nothing);
   expect(asked).toEqual([{ hash: '3f2a91b0', dryRun: true }, { hash: '3f2a91b0' }]);
 });

@@ -9,7 +9,7 @@ import type { InstanceRow } from '../../../daemon/operations/services/service-an
 const on = (columns: number) => ({ ...makeStyle(true), columns });
 const linesOf = (text: string) => stripVTControlCharacters(text).trimEnd().split('\n');
 
-test('the list of instances fits on a terminal of 80 columns, with reasons below', () => {
+test('fits the instance list on an 80-column terminal by moving reasons below their rows', () => {
   const cause = 'talk-0 on h1 has ended 4 times, last with exit code 1: cannot read its settings';
   const row = {
     instance: 'talk-0',
@@ -31,7 +31,7 @@ test('the list of instances fits on a terminal of 80 columns, with reasons below
   expect(lines[2]).toBe('    has ended 4 times, last with exit code 1: cannot read its settings');
 });
 
-test('long cells take more lines on a terminal, and nothing of them is lost', () => {
+test('wraps long cells on a terminal without losing text', () => {
   const rows = [
     ['web', 'one two three four five six seven'],
     ['db', 'x'.repeat(40)],
@@ -46,7 +46,7 @@ test('long cells take more lines on a terminal, and nothing of them is lost', ()
   expect(table(['NAME', 'FOUND'], rows, makeStyle(false))).toContain('x'.repeat(40));
 });
 
-test('of many ports a few are shown, with ranges joined', () => {
+test('summarizes many ports by merging ranges and showing only the first few', () => {
   const port = (host: number | null, protocol?: 'udp') => ({
     name: `p${host}`,
     container: host ?? 80,

@@ -82,7 +82,7 @@ const details: LeaseDetails = {
   seenFrom: 'h1',
 };
 
-test('lease ls prints a table for people, and rows for programs', async () => {
+test('lease ls prints a table, or the raw rows with --json', async () => {
   const nobody = {
     ...row,
     title: 'lock x',
@@ -121,7 +121,7 @@ test('storage ls prints a line for each host', async () => {
   );
 });
 
-test('lease show prints holder, time, candidates with reasons, voters and history', async () => {
+test('lease show prints the holder, timing, candidates with reasons, voters and history', async () => {
   const { stdout, asked } = await cli(['lease', 'show', 'service', 'db'], {
     'lease/show': () => details,
   });
@@ -140,7 +140,7 @@ test('lease show prints holder, time, candidates with reasons, voters and histor
     expect(stdout).toContain(text);
 });
 
-test('switch and release show what they do and ask; --yes does not', async () => {
+test('switch and release show their plan and ask for confirmation, unless --yes is given', async () => {
   const answers: Record<string, Answer> = {
     'lease/switch': (params) =>
       params['dryRun'] === true
@@ -161,7 +161,7 @@ test('switch and release show what they do and ask; --yes does not', async () =>
   expect(sure.asked).toEqual([{ call: 'lease/release', params: { name: ['db'] } }]);
 });
 
-test('a project is moved by switching its lease, and is listed with its hosts', async () => {
+test("project move switches the project's lease, and project ls lists its hosts", async () => {
   const moved = { title: 'storage shop', from: 'h1', to: 'h2', epoch: 8, tookMs: 312 };
   const answers: Record<string, Answer> = {
     'lease/switch': (params) =>
@@ -182,7 +182,7 @@ test('a project is moved by switching its lease, and is listed with its hosts', 
   expect(stdout).toMatch(/^shop +h2, h1 +3 +2 running, 1 failing$/m);
 });
 
-test('force-active needs two confirmations, by flags or by hand', async () => {
+test('force-active requires two confirmations, given as flags or at prompts', async () => {
   const answers: Record<string, Answer> = {
     'lease/force-active': (params) =>
       params['dryRun'] === true
@@ -206,7 +206,7 @@ test('force-active needs two confirmations, by flags or by hand', async () => {
   expect(flags.asked[1]?.params).toEqual({ name: ['db'], of: 'h2', confirm: 'db' });
 });
 
-test('env force-voters asks for the name of the environment', async () => {
+test('env force-voters requires the environment name as confirmation', async () => {
   const answers: Record<string, Answer> = {
     'env/force-voters': (params) =>
       params['dryRun'] === true ? { plan: ['a', 'b'] } : { env: 'prod', voters: ['h1'] },
@@ -247,7 +247,7 @@ test('env show and env ls print environments', async () => {
   expect(listed.stdout).toMatch(/prod +2\/2 +h1 +no majority, frozen/);
 });
 
-test('env set takes words as people type them', async () => {
+test('env set passes a multi-word value to the daemon', async () => {
   const edited = { hash: 'a'.repeat(64), changed: 1, warnings: ['h3 is dead'] };
   const { stdout, asked } = await cli(['env', 'set', 'voters', 'witness', 'h3'], {
     'env/set': () => edited,
@@ -257,7 +257,7 @@ test('env set takes words as people type them', async () => {
   expect((await cli(['env', 'set', 'voters'], {})).exit).toBe(2);
 });
 
-test('alert ls and alert ack print alerts and acknowledge them', async () => {
+test('alert ls lists alerts and alert ack acknowledges them', async () => {
   const alert = {
     id: 'daemon-down:h2',
     kind: 'daemon-down',
@@ -280,7 +280,7 @@ test('alert ls and alert ack print alerts and acknowledge them', async () => {
   expect(acked.stdout).toContain('acknowledged: daemon-down:h2');
 });
 
-test('park says how to end it, and unpark that it has ended', async () => {
+test('park explains how to unpark, and unpark confirms the result', async () => {
   const parked = await cli(['lease', 'park'], {
     'lease/park': () => ({ host: 'h1', leases: [], parked: true }),
   });
@@ -291,7 +291,7 @@ test('park says how to end it, and unpark that it has ended', async () => {
   expect(unparked.stdout).toBe('service db is no longer parked\n');
 });
 
-test('status --redundancy prints which losses the cluster survives', async () => {
+test('status --redundancy shows how many failures each exclusive service tolerates', async () => {
   const data = {
     ok: true,
     cluster: 'c',
@@ -332,7 +332,7 @@ test('status --redundancy prints which losses the cluster survives', async () =>
   expect(plain.stdout).not.toContain('EXCLUSIVE');
 });
 
-test('names of leases and alerts are completed', async () => {
+test('completes lease names and lock profiles', async () => {
   const found = await cli(['__complete', 'lease', 'show', ''], {
     'lease/ls': () => [{ title: 'service db' }],
   });

@@ -16,12 +16,14 @@ import { eventually, measureFor } from '../../await.ts';
 import { fakeClient } from './fake-client.ts';
 import { fakeTerminal } from './terminal.ts';
 
-/** A guard at its socket: answers as the test says, remembers what it was told. */
+/**
+ * A fake guard process on a unix socket. It replies as the test specifies and records the messages that it receives.
+ */
 class FakeGuard {
   readonly heard: ToGuard[] = [];
   readonly path: string;
   answer: (command: GuardCommand & { kind: 'acquire' }, nth: number) => GuardReply | null;
-  /** The client has ended its side. */
+  /** Whether no client is connected. */
   isAlone = true;
   #socket: Socket | null = null;
   readonly #server: Server;
@@ -89,7 +91,7 @@ const granted = (): GuardReply => ({
   gateProcs: [procs],
   leaseDir: dir,
 });
-/** As the guard writes it before it opens the gate. */
+/** Writes the epoch file, as the guard does before it opens the cgroup gate. */
 const setEpoch = (epoch: number) => writeFileSync(join(dir, 'epoch'), `${epoch}\n`);
 
 beforeEach(async () => {
@@ -123,7 +125,7 @@ async function lock(argv: readonly string[], prepare = ticket) {
 const out = () => join(dir, 'out');
 const sh = (script: string) => ['--', '/bin/sh', '-c', script];
 
-test('the command runs inside the gate with its epoch, and the lease is given back after it; its exit code is returned', async () => {
+test('runs the command in the cgroup gate with its epoch, releases the lease, and returns the exit code', async () => {
   const script = `echo "$TRELLIS_EPOCH $TRELLIS_LEASE_DIR $$" > ${out()}; exit 3`;
   const { exit, stderr, asked } = await lock([
     'x',
@@ -137,7 +139,7 @@ test('the command runs inside the gate with its epoch, and the lease is given ba
   expect(asked).toEqual([{ call: 'lock/prepare', params: { name: 'x', profile: 'wan' } }]);
   const [epoch, leaseDir, pid] = readFileSync(out(), 'utf8').trim().split(' ');
   expect([epoch, leaseDir]).toEqual(['7', dir]);
-  // The process entered the gate before it became the command.
+  // The process joined the cgroup gate before it executed the command.
   expect(readFileSync(procs, 'utf8').trim()).toBe(pid);
   expect(guard.heard[0]).toMatchObject({ kind: 'hello', v: 1 });
   expect(guard.commands()).toMatchObject([
@@ -147,7 +149,7 @@ test('the command runs inside the gate with its epoch, and the lease is given ba
   await eventually(() => expect(guard.isAlone).toBe(true), { withinMs: 5_000 });
 });
 
-test('the command enters the gate in every hierarchy of cgroups', async () => {
+test('joins the gate in every cgroup hierarchy', async () => {
   const second = join(dir, 'second.procs');
   writeFileSync(second, '');
   guard.answer = () => ({ isOk: true, epoch: 7, gateProcs: [procs, second], leaseDir: dir });
@@ -155,7 +157,7 @@ test('the command enters the gate in every hierarchy of cgroups', async () => {
   expect(readFileSync(second, 'utf8')).toBe(readFileSync(procs, 'utf8'));
 });
 
-test('arguments reach the command unchanged', async () => {
+test('passes arguments to the command unchanged', async () => {
   const { exit } = await lock([
     'x',
     '--',
@@ -172,7 +174,7 @@ test('arguments reach the command unchanged', async () => {
 });
 
 test.each(['LEASE_BUSY', 'NO_QUORUM', 'TIMED_OUT'])(
-  '%s at the end of the wait exits 5',
+  'exits with 5 if the wait ends with %s',
   async (code) => {
     guard.answer = () => ({ isOk: false, code, details: {} });
     const { exit, stderr } = await lock(['x', '--wait', '100ms', ...sh(`touch ${out()}`)]);
@@ -181,25 +183,25 @@ test.each(['LEASE_BUSY', 'NO_QUORUM', 'TIMED_OUT'])(
   },
 );
 
-test('the holder of the lock is named', async () => {
+test('names the host that holds the lock', async () => {
   guard.answer = () => ({ isOk: false, code: 'LEASE_BUSY', details: { holder: 'aa' } });
   expect((await lock(['x', '--wait', '0', '--', 'true'])).stderr).toContain('h9 has it');
 });
 
-test('a guard that is busy with another command of this host is asked again', async () => {
+test('retries while another command on this host holds the lock', async () => {
   guard.answer = (_, nth) =>
     nth < 3 ? { isOk: false, code: 'LEASE_BUSY', details: { reason: 'busy' } } : granted();
   expect((await lock(['x', '--wait', '20s', '--', 'true'])).exit).toBe(0);
 });
 
-test('a guard that has just been started is asked again, whatever the wait', async () => {
+test('retries a guard that has just started, even with --wait 0', async () => {
   const reason = 'it has not heard from a daemon yet';
   guard.answer = (_, nth) =>
     nth < 3 ? { isOk: false, code: 'GUARD_UNREACHABLE', details: { reason } } : granted();
   expect((await lock(['x', '--wait', '0', '--', 'true'])).exit).toBe(0);
 });
 
-test('a refusal of the guard keeps its code', async () => {
+test("preserves the guard's error code", async () => {
   guard.answer = () => ({ isOk: false, code: 'GATE_FAULT', details: { reason: 'no freezer' } });
   const { exit, stderr } = await lock(['x', '--', 'true']);
   expect(exit).toBe(1);
@@ -209,7 +211,7 @@ test('a refusal of the guard keeps its code', async () => {
   expect((await lock(['x', '--', 'true'])).stderr).toContain('the guard named no gate');
 });
 
-test('a command that cannot enter the gate does not run', async () => {
+test('does not run a command that cannot join the cgroup gate', async () => {
   guard.answer = () => ({
     isOk: true,
     epoch: 1,
@@ -226,10 +228,10 @@ const closed = (epoch: number): FromGuard => ({
   notice: { kind: 'closed', name: 'lock/x', epoch, isKilled: true, why: 'no majority' },
 });
 
-test('a lost lease ends the command, with a message and exit 1', async () => {
+test('kills the command and exits with 1 if the lease is lost', async () => {
   const running = lock(['x', ...sh(`echo on > ${out()}; exec sleep 60`)]);
   await eventually(() => expect(existsSync(out())).toBe(true), { withinMs: 5_000 });
-  // This message is about another command that had the lease before.
+  // This notice is for an earlier epoch, so it must be ignored.
   guard.say(closed(6));
   guard.say(closed(7));
   const { exit, stderr } = await running;
@@ -237,18 +239,18 @@ test('a lost lease ends the command, with a message and exit 1', async () => {
   expect(stderr).toContain('error LEASE_LOST: lease lock x was lost: no majority');
 });
 
-test('a command that the guard kills may end before the message about the lost lease arrives', async () => {
+test("reports a lost lease even if the guard's kill arrives before its notice", async () => {
   const running = lock(['x', ...sh('kill -9 $$')]);
   await eventually(() => expect(readFileSync(procs, 'utf8')).not.toBe(''), { withinMs: 5_000 });
   guard.say(closed(7));
   expect((await running).stderr).toContain('LEASE_LOST');
 });
 
-test("a kill that did not come from the guard is the command's own end", async () => {
+test("treats a kill that did not come from the guard as the command's own exit", async () => {
   expect((await lock(['x', ...sh('kill -9 $$')])).exit).toBe(137);
 });
 
-test('when the guard is gone, everything in the gate is killed', async () => {
+test('kills everything in the cgroup gate if the guard dies', async () => {
   const running = lock(['x', ...sh(`echo on > ${out()}; exec sleep 60`)]);
   await eventually(() => expect(existsSync(out())).toBe(true), { withinMs: 5_000 });
   guard.die();
@@ -257,7 +259,7 @@ test('when the guard is gone, everything in the gate is killed', async () => {
   expect(stderr).toContain('the guard has ended');
 });
 
-test('a command that comes too late finds another one in the gate, and does not run', async () => {
+test('does not run the command if the gate already belongs to a later epoch', async () => {
   setEpoch(8);
   const { exit, stderr } = await lock(['x', ...sh(`touch ${out()}`)]);
   expect([exit, existsSync(out())]).toEqual([1, false]);
@@ -265,7 +267,7 @@ test('a command that comes too late finds another one in the gate, and does not 
   expect(stderr).toContain('before the command began');
 });
 
-test('processes in the gate under a later epoch are left alone', async () => {
+test('does not kill processes that are in the gate under a later epoch', async () => {
   const running = lock(['x', ...sh(`echo on > ${out()}; exec sleep 60`)]);
   await eventually(() => expect(existsSync(out())).toBe(true), { withinMs: 5_000 });
   const other = spawn('sleep', ['60']);
@@ -281,7 +283,7 @@ test('processes in the gate under a later epoch are left alone', async () => {
   }
 });
 
-test('signals reach the command', async () => {
+test('forwards signals to the command', async () => {
   const script = `trap 'echo got > ${out()}.got; exit 9' TERM; echo on > ${out()}; while :; do sleep 0.05; done`;
   const running = lock(['x', ...sh(script)]);
   await eventually(() => expect(existsSync(out())).toBe(true), { withinMs: 5_000 });
@@ -290,7 +292,7 @@ test('signals reach the command', async () => {
   expect(existsSync(`${out()}.got`)).toBe(true);
 });
 
-test('a signal ends the wait for the lease', async () => {
+test('stops waiting for the lease on a signal', async () => {
   guard.answer = () => null;
   const running = lock(['x', '--', 'true']);
   await eventually(() => expect(guard.commands().length).toBe(1), { withinMs: 5_000 });
@@ -299,7 +301,7 @@ test('a signal ends the wait for the lease', async () => {
   await eventually(() => expect(guard.isAlone).toBe(true), { withinMs: 5_000 });
 });
 
-test('--json prints one value, with the output of the command', async () => {
+test("--json prints one value that includes the command's output", async () => {
   const { exit, stdout } = await lock(['x', '--json', ...sh('echo hello; echo bad >&2; exit 4')]);
   expect(exit).toBe(4);
   expect(JSON.parse(stdout)).toEqual({
@@ -311,13 +313,13 @@ test('--json prints one value, with the output of the command', async () => {
   });
 });
 
-test('processes that the command left in the background do not keep its lease', async () => {
+test('releases the lease even if the command left background processes', async () => {
   const { exit, stdout } = await lock(['x', '--json', ...sh('sleep 2 & echo done')]);
   expect([exit, (JSON.parse(stdout) as { stdout: string }).stdout]).toEqual([0, 'done\n']);
   expect(guard.commands().at(-1)?.kind).toBe('release');
 });
 
-test('without a guard the command does not run', async () => {
+test('does not run the command without a guard', async () => {
   const gone = () => ({ ...ticket(), socket: join(dir, 'nobody.sock') });
   const { exit, stderr } = await lock(['x', '--', 'true'], gone);
   expect(exit).toBe(1);
@@ -326,7 +328,7 @@ test('without a guard the command does not run', async () => {
   expect((await lock(['x'])).exit).toBe(2);
 });
 
-test('a wait without end lasts longer than one timer can', async () => {
+test('caps a very long --wait so that it does not overflow the timer', async () => {
   const busy: GuardReply = { isOk: false, code: 'LEASE_BUSY', details: { name: 'lock/x' } };
   guard.answer = (_, nth) => (nth === 1 ? busy : granted());
   const { exit, stderr } = await lock(['x', '--wait', '3650d', ...sh('exit 0')]);

@@ -19,7 +19,7 @@ async function cli(argv: readonly string[], answer: unknown) {
   return { exit, stdout: terminal.stdout(), stderr: terminal.stderr(), asked: client.asked };
 }
 
-test('without a file the map is text: hosts, what runs there, and who needs whom', async () => {
+test('without -o, prints the hosts, their services and the dependencies as text', async () => {
   const { stdout, asked } = await cli([], mapOf(clusterOf(12)));
   expect(asked[0]?.params).toEqual({ format: 'json' });
   expect(stdout).toContain('shop / prod as h1 saw it at 2026-12-20 14:02:03Z');
@@ -31,12 +31,12 @@ test('without a file the map is text: hosts, what runs there, and who needs whom
   expect(stdout).toMatch(/role web +cache +1 of 1 run +web-1\n/);
 });
 
-test('lanes that are shown as numbers take a line each', async () => {
+test('prints one line for each collapsed lane', async () => {
   const { stdout } = await cli([], mapOf(clusterOf(300)));
   expect(stdout).toMatch(/10\.0\.3\.0\/24 +100 hosts +86 ready, 8 dead, 6 drained +not ready: /);
 });
 
-test("with a file the map is a picture of the kind that the file's name says", async () => {
+test('with -o, writes a diagram in the format given by the file extension', async () => {
   const svg = path.join(directory, 'a.svg');
   const drawn = await cli(['-o', svg, '--theme', 'dark'], { format: 'svg', text: '<svg/>' });
   expect(drawn.asked[0]?.params).toEqual({ format: 'svg', theme: 'dark' });
@@ -53,13 +53,13 @@ test.each([
   [['--theme', 'dark'], '--theme needs -o FILE.svg'],
   [['-o', 'map.svg', '--paper', 'a3'], '--paper needs -o FILE.pdf'],
   [['--select', 'db'], '--select needs -o FILE.svg, or --json'],
-])('%j is refused before anybody is asked', async (argv, words) => {
+])('rejects %j before contacting the daemon', async (argv, words) => {
   const { exit, stderr, asked } = await cli(argv, null);
   expect([exit, asked]).toEqual([2, []]);
   expect(stderr).toContain(words);
 });
 
-test('a daemon that knows no maps yet is reported as such', async () => {
+test('explains that an older daemon does not support maps', async () => {
   const terminal = fakeTerminal({});
   const details = { kind: 'operation', name: 'cluster map', list: 'trellis help' };
   const client = fakeClient({
@@ -71,7 +71,7 @@ test('a daemon that knows no maps yet is reported as such', async () => {
   expect(terminal.stderr()).toContain('is of an earlier release, which draws no maps');
 });
 
-test('a file that cannot be written is reported', async () => {
+test('reports an output file that cannot be written', async () => {
   const { exit, stderr } = await cli(['-o', path.join(directory, 'no/a.svg')], {
     format: 'svg',
     text: '',
