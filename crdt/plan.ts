@@ -69,6 +69,7 @@ export interface PlanInputs extends ObjectLists {
    * Messages about services that were not updated or not added because a value or file is missing. Not part of the
    * hash.
    */
+  // Older hosts compare these messages when they validate a plan, so their wording is fixed.
   readonly lacking?: readonly string[];
 }
 

@@ -31,5 +31,5 @@ export function fileProblems({
 /** Returns the error for a required value that is not set, or null if it is set or optional. */
 export function missingWords(value: ConfigValue): string | null {
   if (textOfValue(value) !== undefined) return null;
-  return `value ${value.name} is not set: run \`trellis config set ${value.name} VALUE\``;
+  return `value ${value.name} is not set: \`trellis config set ${value.name} VALUE\``;
 }

@@ -64,6 +64,6 @@ function servicesMeant([name, field, port]: readonly string[], all: Known['servi
     return { fault: 'the fields of a service are host, ports.PORT and address' };
   if (field !== 'ports' || port === undefined || ports.includes(port))
     return { values: [], services: [name] };
-  const has = ports.length === 0 ? 'it has no ports' : `its ports are ${ports.join(', ')}`;
+  const has = ports.length === 0 ? 'it has none' : `it has ${ports.join(', ')}`;
   return { fault: `service ${name} has no port named ${port.slice(0, 63)}; ${has}` };
 }
