@@ -20,6 +20,7 @@ export class Acquiring {
   #waiting: Waiting | null = null;
   /** Whether the command fails as soon as another host is found to hold the lease. */
   #isImpatient = false;
+  #timeoutMs = 0;
   /** The competing holder that caused the last attempt to be rejected, or null if there was none. */
   #rival: { readonly owner: Owner | null } | null = null;
 
@@ -39,7 +40,8 @@ export class Acquiring {
   begin(command: number, { waitMs, epochMin = 0 }: AcquireWish, turn: Turn): void {
     const isEpoch = Number.isSafeInteger(epochMin) && epochMin <= leaseLimits.counterMax;
     if (isEpoch) this.#proposer.sawEpoch(epochMin - 1);
-    this.#waiting = { id: command, untilMs: turn.authorityMs + Math.max(waitMs, waitMsMin) };
+    this.#timeoutMs = Math.max(waitMs, waitMsMin);
+    this.#waiting = { id: command, untilMs: turn.authorityMs + this.#timeoutMs };
     this.#isImpatient = waitMs <= 0;
     this.#rival = null;
   }
@@ -86,7 +88,7 @@ export class Acquiring {
     else
       turn.refuse(waiting.id, 'LEASE_TIMED_OUT', {
         name,
-        seconds: 0,
+        seconds: Math.round(this.#timeoutMs / 1_000),
         reason: 'a quorum of voters did not grant it',
       });
   }
