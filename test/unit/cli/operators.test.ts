@@ -1,4 +1,4 @@
-/** Questions, codes and passphrases that operators meet at the keyboard. */
+/** Tests the prompts for confirmations, enrollment codes and passphrases. */
 import { mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -16,14 +16,17 @@ function keyboard(): { input: PassThrough; output: PassThrough } {
   return { input, output: Object.assign(new PassThrough(), { isTTY: true, columns: 80 }) };
 }
 
-test.each(['\u0003', '\u0004'])('typing %j ends a question and a passphrase', async (key) => {
-  for (const ask of [askLine, readSecret]) {
-    const { input, output } = keyboard();
-    const answer = ask('Go on? [y/N] ', input as never, output);
-    input.write(key);
-    await expect(answer).rejects.toBeInstanceOf(Interrupted);
-  }
-});
+test.each(['\u0003', '\u0004'])(
+  'pressing %j cancels both a normal prompt and a passphrase prompt',
+  async (key) => {
+    for (const ask of [askLine, readSecret]) {
+      const { input, output } = keyboard();
+      const answer = ask('Go on? [y/N] ', input as never, output);
+      input.write(key);
+      await expect(answer).rejects.toBeInstanceOf(Interrupted);
+    }
+  },
+);
 
 test('an interrupted command prints nothing and exits with 130', async () => {
   const terminal = {
@@ -35,7 +38,7 @@ test('an interrupted command prints nothing and exits with 130', async () => {
   expect(terminal.stderr()).toBe('  end all logins\n');
 });
 
-test('login says that there are several operators before it asks for a passphrase', async () => {
+test('login reports that there are several operators before prompting for a passphrase', async () => {
   const terminal = fakeTerminal({ answers: ['secret'] });
   const rows = ['ada', 'ben'].map((name) => ({ name, state: 'active' }));
   const client = fakeClient({ 'operator/ls': () => rows });
@@ -44,7 +47,7 @@ test('login says that there are several operators before it asks for a passphras
   expect(terminal.stderr()).not.toContain('Passphrase');
 });
 
-test('a code is found below blank lines, and a file without one is named', async () => {
+test('reads a code after blank lines, and names a file that contains none', async () => {
   const file = join(mkdtempSync(join(tmpdir(), 'trellis-code-')), 'code');
   const entered = { operator: 'ben', expiresAt: new Date(0).toISOString() };
   const client = fakeClient({ 'operator/enter': () => entered });
@@ -60,7 +63,7 @@ test('a code is found below blank lines, and a file without one is named', async
   expect(await enter()).toContain(`${file} holds no code`);
 });
 
-test('an empty list of operators says so', async () => {
+test('prints a message if there are no operators', async () => {
   const terminal = fakeTerminal({});
   await runCli(['operator', 'ls'], terminal, () => fakeClient({ 'operator/ls': () => [] }));
   expect(terminal.stdout()).toContain('there is no operator');

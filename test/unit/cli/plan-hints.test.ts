@@ -1,4 +1,4 @@
-/** The commands that plans and their neighbours send people to. */
+/** Tests the follow-up commands that `plan` and related commands suggest. */
 import { expect, test } from 'vitest';
 import { runCli } from '../../../daemon/cli/run.ts';
 import { fakeClient } from './fake-client.ts';
@@ -24,7 +24,7 @@ const step = {
 const plan = { id: '3c0ffee12345', steps: [step], warnings: [], unplaceable: [] };
 
 test.each(['spread', 'make-room'])(
-  'the dry run of plan %s ends with a command that commits its plan',
+  'the dry run of plan %s ends with a command that applies that plan',
   async (word) => {
     const answers = { [`plan/${word}`]: () => plan };
     const { text } = await cli(['plan', word, '--dry-run'], answers);
@@ -35,14 +35,14 @@ test.each(['spread', 'make-room'])(
   },
 );
 
-test('make-room without a move does not say that it has committed anything', async () => {
+test('make-room does not claim to have applied a plan if nothing can move', async () => {
   const { text } = await cli(['plan', 'make-room'], {
     'plan/make-room': () => ({ ...plan, steps: [] }),
   });
   expect(text).toMatch(/^nothing moves/);
 });
 
-test('a plan in which something has no place points to the advice', async () => {
+test('a plan with unplaceable instances suggests `plan advise`', async () => {
   const unplaceable = [{ service: 'big', slot: '0', perHost: [] }];
   const { text } = await cli(['plan'], {
     'plan/show': () => ({ ...plan, steps: [], unplaceable }),
@@ -51,15 +51,15 @@ test('a plan in which something has no place points to the advice', async () => 
   expect(text).not.toContain('nothing to do');
 });
 
-test('a command for a node is named as that for a host', async () => {
+test('suggests the `host` command for a `node` command', async () => {
   expect((await cli(['node', 'drain', 'h1'])).text).toContain('`trellis host drain`');
 });
 
-test('the help of env set explains the freeze and automatic planning', async () => {
+test('the help for env set explains freezing and automatic planning', async () => {
   expect((await cli(['help', 'env', 'set'])).text).toMatch(/no\s+update.*auto-apply\s+off/s);
 });
 
-test('advice that finds no way does not say that everything has a place', async () => {
+test('plan advise names the unplaceable instances if it has no recommendation', async () => {
   const answer = { recommendations: [], unplaceable: ['big-0'] };
   const { text } = await cli(['plan', 'advise'], { 'plan/advise': () => answer });
   expect(text).toContain('no move, role or host was found that gives big-0 a place');

@@ -28,7 +28,7 @@ async function said(line: string, env = {}): Promise<string> {
   return terminal.stderr();
 }
 
-test('a habit of Compose is answered with the command for the project in this directory', async () => {
+test("suggests the command for the current directory's project when a Compose command is typed", async () => {
   write('services: { db: { image: x } }');
   expect(await said('restart')).toContain(
     'for project my-shop, which stands here, that is `trellis project restart my-shop`',
@@ -38,14 +38,14 @@ test('a habit of Compose is answered with the command for the project in this di
   expect(await said('up -d')).toContain('`trellis apply --wait`');
   expect(await said('pull')).toContain('`trellis apply --pull`');
   expect(await said('logs -f')).toContain('`trellis logs --project my-shop`');
-  // Of one service.
+  // With an argument, the command refers to one service.
   expect(await said('restart db')).toContain('`trellis service restart SERVICE`');
   write('name: ${NAME:-blog}\nservices: { db: { image: x } }');
   expect(await said('restart')).toContain('`trellis project restart blog`');
   expect(await said('restart', { NAME: 'wiki' })).toContain('`trellis project restart wiki`');
 });
 
-test('outside a project both commands are named: for a project, and for one service', async () => {
+test('outside a project, suggests both the project command and the service command', async () => {
   for (const word of ['restart', 'stop', 'start']) {
     const words = await said(word);
     expect(words).toContain(`\`trellis project ${word} PROJECT\``);

@@ -1,4 +1,4 @@
-/** The output of `apply`, `status` and `findings` for a simulated cluster. */
+/** Tests the output of `apply`, `status` and `findings` against a simulated cluster. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { runNumber } from '../../../daemon/jobs/runs.ts';
 import { tellRuns } from '../../page/changing.ts';
@@ -35,7 +35,7 @@ test.each(['service update site --env V=4 --wait', 'service restart site --wait'
   },
 );
 
-test('after an automatic rollback `status` shows the image that runs', async () => {
+test('after an automatic rollback, `status` shows the image that is running', async () => {
   world.fates.set('api', { successor: { refuses: 'answers 500' } });
   await outputOf('service update api --image demo/api:2');
   world.pass(20_000);
@@ -55,7 +55,7 @@ test('a service is degraded while some instances are ready and others have no ho
   expect(await outputOf('status')).toMatch(/^wide +web +degraded +2\/3 /m);
 });
 
-test('a job that skips runs is named by its history, `status` and a finding', async () => {
+test("reports a job's skipped runs in its history, in `status` and as a finding", async () => {
   const number = runNumber(Math.floor(world.clock.wallMs() / 1_000) - 1_200, false);
   tellRuns(world, 'sweep', [{ number, state: 'running', skipped: 18 }]);
   world.pass(2_000);

@@ -38,7 +38,7 @@ const rows = [
   },
 ];
 
-test('people get a table, programs exactly one JSON value', async () => {
+test('prints a table by default, and exactly one JSON value with --json', async () => {
   const answers = { 'role/ls': () => rows };
   const people = await cli(['role', 'ls'], answers);
   expect(people.stdout.split('\n')[1]).toMatch(/^web +1\/1 +2$/);
@@ -53,23 +53,26 @@ test.each([
   ['TIMED_OUT', 5],
   ['INVALID', 2],
   ['INTERNAL', 1],
-] as const)('%s exits %i, on stderr for people and as JSON on stdout', async (code, exit) => {
-  const answers = {
-    'role/ls': () => {
-      throw new ClusterError(code, { reason: 'because' });
-    },
-  };
-  const people = await cli(['role', 'ls'], answers);
-  expect([people.exit, people.stdout]).toEqual([exit, '']);
-  expect(people.stderr).toMatch(new RegExp(`^error ${code}: .*; .*\n$`));
-  const programs = await cli(['role', 'ls', '--json'], answers);
-  expect([programs.exit, programs.stderr]).toEqual([exit, '']);
-  expect(JSON.parse(programs.stdout)).toMatchObject({
-    error: { code, details: { reason: 'because' } },
-  });
-});
+] as const)(
+  '%s exits with %i and is printed to stderr, or as JSON to stdout with --json',
+  async (code, exit) => {
+    const answers = {
+      'role/ls': () => {
+        throw new ClusterError(code, { reason: 'because' });
+      },
+    };
+    const people = await cli(['role', 'ls'], answers);
+    expect([people.exit, people.stdout]).toEqual([exit, '']);
+    expect(people.stderr).toMatch(new RegExp(`^error ${code}: .*; .*\n$`));
+    const programs = await cli(['role', 'ls', '--json'], answers);
+    expect([programs.exit, programs.stderr]).toEqual([exit, '']);
+    expect(JSON.parse(programs.stdout)).toMatchObject({
+      error: { code, details: { reason: 'because' } },
+    });
+  },
+);
 
-test('texts from hosts cannot control the terminal', async () => {
+test('text from hosts cannot send control sequences to the terminal', async () => {
   const evil = 'web\u001b]0;owned\u0007\u009b2J';
   const answers = { 'role/ls': () => [{ ...rows[0], name: evil }] };
   const people = await cli(['role', 'ls'], answers);
@@ -79,7 +82,7 @@ test('texts from hosts cannot control the terminal', async () => {
   expect((JSON.parse(programs.stdout) as { name: string }[])[0]?.name).toBe(evil);
 });
 
-test('a wrong command line is refused as JSON when JSON was asked for', async () => {
+test('reports a usage error as JSON if --json was given', async () => {
   const { exit, stdout } = await cli(['rol', '--json'], {});
   expect(exit).toBe(2);
   expect(JSON.parse(stdout)).toMatchObject({ error: { code: 'USAGE' } });
@@ -105,7 +108,7 @@ test('status exits 1 when something is wrong', async () => {
   expect(bad.stdout).toContain('host h3 is dead');
 });
 
-test('findings says what is wrong, since when and what to do, and exits with 1 until all of it was acknowledged', async () => {
+test('findings shows each problem with its age and fix, and exits with 1 until all are acknowledged', async () => {
   const finding = {
     id: 'all-failed:storage shop',
     kind: 'lease',
@@ -128,7 +131,7 @@ test('findings says what is wrong, since when and what to do, and exits with 1 u
   expect(await run()).toMatchObject({ exit: 0, stdout: 'nothing needs you\n' });
 });
 
-test('a plan says which services stand still meanwhile, unless an earlier daemon made it', async () => {
+test('a plan reports service downtime, unless it comes from an older daemon', async () => {
   const step = { kind: 'update', service: 'db', slot: '0', host: 'h1', reason: 'changed: image' };
   const answer = { id: 'abc', steps: [step], warnings: [], unplaceable: [] };
   const summary = '1 is made anew; db stands still for at least 2 s, nothing else does';
@@ -137,7 +140,7 @@ test('a plan says which services stand still meanwhile, unless an earlier daemon
   expect((await cli(['plan'], { 'plan/show': () => answer })).stdout).toContain('plan apply abc');
 });
 
-test('errors about a parameter name it as it was typed', async () => {
+test('a parameter error names the flag or argument that the user typed', async () => {
   const refused = (reason: string, field: string) => () => {
     throw new ClusterError('INVALID', { reason, fields: [field] });
   };
@@ -151,7 +154,7 @@ test('errors about a parameter name it as it was typed', async () => {
   expect(odd.stderr).toContain('INVALID: EDIT cannot be "x"');
 });
 
-test('a missing file is reported with similar names beside it', async () => {
+test('suggests a similar name for a missing file', async () => {
   writeFileSync(join(dir, 'compose-near.yaml'), '');
   const apply = async (file: string) => (await cli(['apply', '-f', file], {})).stderr;
   const near = join(dir, 'compose-near.yaml');
@@ -162,7 +165,7 @@ test('a missing file is reported with similar names beside it', async () => {
   expect(await apply(dir)).toContain('is a directory without a Compose file (compose.yaml)');
 });
 
-test('doctor without a daemon says so, and checks what a daemon needs', async () => {
+test('doctor reports an unreachable daemon and checks its prerequisites', async () => {
   const none = () => {
     throw new ClusterError('DAEMON_UNREACHABLE', { socket: '/run/trellis/trellis.sock' });
   };
@@ -181,7 +184,7 @@ test('doctor without a daemon says so, and checks what a daemon needs', async ()
   expect(elsewhere.stderr).toContain('DAEMON_UNREACHABLE');
 });
 
-test('a loss is shown and must be confirmed; without a terminal it is refused', async () => {
+test('a destructive command requires confirmation, and is rejected without a terminal', async () => {
   const answers: Record<string, Answer> = {
     'host/remove': (params) =>
       params['dryRun'] === true
@@ -201,7 +204,7 @@ test('a loss is shown and must be confirmed; without a terminal it is refused', 
   expect(sure.asked).toEqual([{ call: 'host/remove', params: { host: 'h3' } }]);
 });
 
-test('a confirmed change is made as it was shown, or not at all', async () => {
+test('applies a confirmed change exactly as it was shown, or not at all', async () => {
   const dry = { plan: ['remove host h3'], planned: { id: 'ab12cd34ef56' } };
   const done = { hash: null, changed: 0, removed: 'h3' };
   const remove = (refusal: ClusterError | null, ...flags: string[]) =>
@@ -224,13 +227,13 @@ test('a confirmed change is made as it was shown, or not at all', async () => {
   const late = await remove(stale);
   expect([late.exit, late.asked.length]).toEqual([3, 2]);
   expect(late.stderr).toContain('the cluster changed since this was shown, and nothing was done');
-  // A daemon of an earlier release.
+  // An older daemon rejects the `seenPlan` parameter.
   const unknown = new ClusterError('USAGE', { reason: 'x', command: 'y', fields: ['seenPlan'] });
   const old = await remove(unknown);
   expect([old.exit, old.asked.at(-1)?.params]).toEqual([0, { host: 'h3' }]);
 });
 
-test('a dry run is shown without a question', async () => {
+test('shows a dry run without prompting', async () => {
   const warnings = ['mail has no second host'];
   const answers: Record<string, Answer> = {
     'host/drain': () => ({ plan: ['drain host h3', 'move mail-0 from h3 to h1'], warnings }),
@@ -255,7 +258,7 @@ test('a dry run is shown without a question', async () => {
   expect(forced.stdout).toContain('take service db from h1');
 });
 
-test('a removed host may leave, and is told what that deletes', async () => {
+test('a removed host can leave, and the prompt lists what will be deleted', async () => {
   const answers: Record<string, Answer> = {
     'cluster/info': () => ({ isMember: false, clusterName: 'shop', host: { name: null } }),
     'cluster/leave': () => ({ name: 'shop', plan: ['only here: /srv/files'] }),
@@ -276,7 +279,7 @@ const applied = {
   dryRun: false,
 };
 
-test('apply sends the text under the path of the file, and asks only before it prunes', async () => {
+test("apply uses the file's path as the source, and prompts only before pruning", async () => {
   const file = join(dir, 'site.yaml');
   writeFileSync(file, 'apiVersion: trellis/v1\n');
   const plain = await cli(['apply', '-f', file], { 'desired/apply': () => applied });
@@ -297,14 +300,14 @@ test('apply sends the text under the path of the file, and asks only before it p
   expect([missing.exit, missing.asked]).toEqual([2, []]);
 });
 
-test('a file from a pipe has no name: nothing is pruned under one that others have, too', async () => {
+test('rejects --prune for piped input, whose default source name is shared', async () => {
   const answers = { 'desired/apply': () => applied };
   const plain = await cli(['apply', '-f', '-'], answers, { input: 'a: 1\n' });
   expect(plain.asked[0]?.params).toMatchObject({ source: 'stdin' });
   const prune = await cli(['apply', '-f', '-', '--prune', '--yes'], answers, { input: 'a: 1\n' });
   expect([prune.exit, prune.asked]).toEqual([2, []]);
   expect(prune.stderr).toContain('--prune needs --source NAME');
-  // As `<(…)` of a shell gives it.
+  // This is the kind of path that shell process substitution (`<(…)`) produces.
   const file = join(dir, 'piped');
   writeFileSync(file, 'a: 1\n');
   const fd = openSync(file, 'r');
@@ -313,7 +316,7 @@ test('a file from a pipe has no name: nothing is pruned under one that others ha
   expect(piped.asked[0]?.params).toMatchObject({ source: 'stdin' });
 });
 
-test('apply and diff name what belongs to another file, and how much they leave out', async () => {
+test('apply and diff report objects that belong to another file, and how many changes are not shown', async () => {
   const foreign = [{ object: 'service site', source: '/srv/a.yaml', fields: ['resources/cpu'] }];
   const file = join(dir, 'two words.yaml');
   writeFileSync(file, 'apiVersion: trellis/v1\n');
@@ -329,7 +332,7 @@ test('apply and diff name what belongs to another file, and how much they leave 
   });
   expect([diff.exit, diff.stdout]).toEqual([1, expect.stringContaining(words)]);
   expect(diff.stdout).toContain('and 7 more changes');
-  // As somebody would write it into the file.
+  // Sizes are shown in the file's notation.
   expect(diff.stdout).toContain('services/site/resources/memory: 32Mi -> 64M\n');
   const step = { kind: 'start', service: 's', slot: '0', host: 'h1', reason: 'new' };
   const answer = { id: 'abc', steps: [step], warnings: [], unplaceable: [] };
@@ -338,7 +341,7 @@ test('apply and diff name what belongs to another file, and how much they leave 
   expect((await cli(['plan'], { 'plan/show': () => answer })).stdout).toContain('plan apply abc');
 });
 
-test('drain says that the work is still on its way, unless it waited for that', async () => {
+test('drain reports that instances are still moving, unless --wait was given', async () => {
   const drain = async (...flags: string[]) => {
     const answer = { hash: 'a'.repeat(64), changed: 1 };
     return (await cli(['host', 'drain', 'h2', ...flags], { 'host/drain': () => answer })).stdout;
@@ -347,7 +350,7 @@ test('drain says that the work is still on its way, unless it waited for that', 
   expect(await drain('--wait')).toContain('all that may move has left h2');
 });
 
-test('a file is sent as the text that people saved, or refused with its line', async () => {
+test('decodes UTF-8 and UTF-16 files, and rejects other encodings with the line number', async () => {
   const file = join(dir, 'saved.yaml');
   const text = 'a: 1\nb: Müller\n';
   const sent = async (bytes: Buffer) => {
@@ -364,7 +367,7 @@ test('a file is sent as the text that people saved, or refused with its line', a
   expect(piped.stderr).toContain('line 1 looks like UTF-16 without its mark');
 });
 
-test('^C while apply waits says that the change is made, and shows the last output of the program', async () => {
+test("apply --wait warns on Ctrl-C that the change is already applied, and shows a failed process's last output", async () => {
   const file = join(dir, 'site.yaml');
   const terminal = fakeTerminal({});
   const client = fakeClient({
@@ -386,7 +389,7 @@ test('^C while apply waits says that the change is made, and shows the last outp
   );
 });
 
-test('a passphrase comes from a file or a prompt, never from the command line', async () => {
+test('reads a passphrase from a file or a prompt, never from the command line', async () => {
   const login = {
     'operator/ls': () => [{ name: 'ada', state: 'active' }],
     'operator/login': () => ({ operator: 'ada', expiresAt: 0 }),
@@ -407,13 +410,13 @@ test('a passphrase comes from a file or a prompt, never from the command line', 
   expect(generated.asked[0]?.params).toEqual({ name: 'n' });
 });
 
-test('join names what the host ran as another member, and says that its data is kept', async () => {
+test('join lists containers removed from a previous membership and notes that their data is kept', async () => {
   const answer = { name: 'n', hostName: 'h3', env: 'e', roles: ['web'], ended: ['trellis-1-db-0'] };
   const { stdout } = await cli(['join'], { 'cluster/join': () => answer }, { input: 'xyz\n' });
   expect(stdout).toMatch(/^h3 is a member of n.*\n.*data is kept:\n {2}trellis-1-db-0\n$/);
 });
 
-test('the code of an invitation comes from a file, the environment or standard input', async () => {
+test('reads the invitation code from a file, the environment or standard input', async () => {
   const join = { 'cluster/join': () => ({ name: 'n', hostName: 'h', env: 'e', roles: [] }) };
   const fromEnv = await cli(['join', '--peer', '10.0.0.1:8443'], join, {
     env: { TRELLIS_CODE: 'abc' },
@@ -432,7 +435,7 @@ test('the code of an invitation comes from a file, the environment or standard i
   });
 });
 
-test('logs are cut into lines, and several instances are told apart', async () => {
+test('splits logs into lines and prefixes them with the instance name', async () => {
   const chunk = (instance: string, text: string) => ({
     host: 'h1',
     instance,
@@ -458,7 +461,7 @@ test('logs are cut into lines, and several instances are told apart', async () =
   ]);
 });
 
-test('one run of a program is shown with its end, and one minute with who changed what', async () => {
+test('logs --attempt shows how the run exited, and events --around shows who changed what', async () => {
   const chunk = { host: 'h1', instance: 'site-0', stream: 'stdout', bytes: 'YnllCg==' };
   const at = '2026-12-20T14:02:11.034123456Z';
   const logs: Record<string, Answer> = {
@@ -490,7 +493,7 @@ test('one run of a program is shown with its end, and one minute with who change
   expect((await cli(['events', '--around', '5m', '-f'], moment)).exit).toBe(2);
 });
 
-test('followed lines have the time of the host, and events their own', async () => {
+test("live timestamps changes with the host's time and events with their own", async () => {
   const answers: Record<string, Answer> = {
     'cluster/live': (_, hooks) => {
       const hosts = { h1: { name: 'h1', state: 'ready' } };
@@ -504,13 +507,13 @@ test('followed lines have the time of the host, and events their own', async () 
   );
 });
 
-test('incomplete logs are reported as such, and exit with 1', async () => {
+test('reports incomplete logs and exits with 1', async () => {
   const failed = [{ instance: 'site-1', host: 'h2', reason: 'its host is dead' }];
   const { exit, stderr } = await cli(['logs', 'site'], { 'service/logs': () => ({ failed }) });
   expect([exit, stderr]).toEqual([1, expect.stringContaining('site-1 on h2 did not answer')]);
 });
 
-test('an invitation is printed with its notes as comments, and with who made it where', async () => {
+test("prints an invitation's notes as comments, and lists who created it on which host", async () => {
   const expiresAt = '2026-01-01T00:00:00.000Z';
   const made = { id: 'i1', command: '(c=x)', expiresAt, notes: ['there is no role wbe yet'] };
   const shown = await cli(['invite', '--role', 'wbe'], { 'invite/create': () => made });
@@ -520,13 +523,13 @@ test('an invitation is printed with its notes as comments, and with who made it 
   expect(listed.stdout).toMatch(/MADE BY +ON[^]*ada +h3/);
 });
 
-test('a terminal that does not know its size gets the usual one', () => {
+test('uses 80x24 for a terminal of unknown size', () => {
   expect(terminalSize({ columns: 120, rows: 40 })).toEqual({ columns: 120, rows: 40 });
   for (const unknown of [{}, { columns: 0, rows: 0 }])
     expect(terminalSize(unknown)).toEqual({ columns: 80, rows: 24 });
 });
 
-test('exec takes the value of a variable from the caller when only its name is given', async () => {
+test("exec takes a variable's value from the caller's environment if only its name is given", async () => {
   const result = { type: 'result', data: { exitCode: 0, host: 'h1', instance: 's-0' } } as const;
   const client = fakeClient({}, [result]);
   const argv = ['exec', '-e', 'LANG', '-e', 'NONE', '-e', 'A=b', 'site', '--', 'env'];
@@ -534,7 +537,7 @@ test('exec takes the value of a variable from the caller when only its name is g
   expect(client.opened[0]?.params).toMatchObject({ environment: { LANG: 'de', A: 'b' } });
 });
 
-test('exec --json keeps letters that lie across two pieces, and says what it cut', async () => {
+test('exec --json handles characters split across chunks and reports truncated output', async () => {
   const run = async (pieces: readonly Buffer[]) => {
     const lines: ServerLine[] = pieces.map((bytes) => ({
       type: 'data',
@@ -553,7 +556,7 @@ test('exec --json keeps letters that lie across two pieces, and says what it cut
   expect(cut).toMatchObject({ isCut: true });
 });
 
-test('completion gets names from the daemon, and says nothing without one', async () => {
+test('completion fetches names from the daemon, and prints nothing if it is unreachable', async () => {
   const found = await cli(['__complete', 'host', 'show', 'h'], {
     'host/ls': () => [{ name: 'h1' }, { name: 'x2' }],
   });

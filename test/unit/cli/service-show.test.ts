@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { makeStyle } from '../../../daemon/cli/terminal.ts';
 import { serviceViews } from '../../../daemon/cli/views-services.ts';
 
-test('service show prints everything that a failing check wrote, and its table the beginning', () => {
+test("service show prints a failing health check's full output, and ps only its beginning", () => {
   const cause = 'the check of site-0 on h1 fails: exit code 1: grep: no';
   const instance = {
     instance: 'site-0',

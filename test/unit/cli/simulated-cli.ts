@@ -1,4 +1,4 @@
-/** Runs command lines against a simulated cluster: the real parser, operations and views, in virtual time. */
+/** Runs CLI commands against a simulated cluster in virtual time, using the real parser, operations and views. */
 import type { Client, Params } from '../../../daemon/cli/client.ts';
 import { Interrupted } from '../../../daemon/cli/interrupted.ts';
 import { runCli } from '../../../daemon/cli/run.ts';
@@ -12,14 +12,14 @@ const stepMs = 250;
 
 export interface Outcome {
   readonly exit: number;
-  /** Both streams, in the order in which they were written. */
+  /** Standard output and standard error, interleaved in the order in which they were written. */
   readonly output: string;
 }
 
 export interface CliOptions {
-  /** Typed at the prompts, in order. */
+  /** Answers to type at the prompts, in order. */
   readonly answers?: readonly string[];
-  /** The caller disconnects after so much virtual time, as with ^C. */
+  /** Virtual time after which the client disconnects, as if the user pressed Ctrl-C. */
   readonly forMs?: number;
 }
 

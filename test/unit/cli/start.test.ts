@@ -1,10 +1,10 @@
-/** Modules that every command loads before it does anything, `--help` and `status` included. */
+/** Tests which modules the CLI loads at startup for every command, including `--help` and `status`. */
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { expect, test } from 'vitest';
 import { root } from '../house/repository.ts';
 
-/** Of a source file that is loaded, with types left out: files and packages that are loaded with it. */
+/** Lists the files and packages that a source file imports statically, excluding type-only imports. */
 function loadedBy(file: string): string[] {
   const text = readFileSync(path.join(root, file), 'utf8');
   const statements = text.matchAll(/^(?:import|export)\s(?!type\s)[^;]*?from '([^']+)'/gm);
@@ -13,7 +13,7 @@ function loadedBy(file: string): string[] {
   );
 }
 
-test('a command starts without the reader of Compose files, schemas or a network', () => {
+test('the CLI starts without loading the Compose reader, schemas or networking code', () => {
   const loaded = new Set(['daemon/cli/main.ts']);
   for (const file of loaded)
     if (file.endsWith('.ts')) for (const next of loadedBy(file)) loaded.add(next);

@@ -1,18 +1,18 @@
-/** A terminal that remembers what was written, for tests of the client. */
+/** A fake terminal that records its output, for CLI tests. */
 import { makeStyle } from '../../../daemon/cli/terminal.ts';
 import type { Terminal } from '../../../daemon/cli/terminal.ts';
 
 export interface FakeTerminal extends Terminal {
   readonly stdout: () => string;
   readonly stderr: () => string;
-  /** Text that ^C would print now. */
+  /** Returns the message that Ctrl-C would print now. */
   readonly onInterrupt: () => string;
 }
 
 export function fakeTerminal(options: {
   env?: Record<string, string>;
   input?: string | Buffer;
-  /** Given: standard input is a terminal on which these are typed in turn. */
+  /** If set, standard input is a terminal and these answers are typed in order. */
   answers?: string[];
 }): FakeTerminal {
   const written = { stdout: '', stderr: '', onInterrupt: '' };

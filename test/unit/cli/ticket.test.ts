@@ -6,7 +6,7 @@ const caPem = `-----BEGIN CERTIFICATE-----\n${'QUJD'.repeat(16)}\nREVG\n-----END
 const code = 'y0sq-sgc3-5tks-mz6p-h3my-259j-1yw6-vnye';
 const peers = ['10.0.0.1:8443', '[fd00::2]:8443'];
 
-test('join takes the bare code, the JSON of invite and the printed line', () => {
+test('join accepts a bare code, the JSON from `invite`, or the printed join command', () => {
   expect(parseTicket(`${code}\n`)).toEqual({ code });
   expect(parseTicket(JSON.stringify({ code, peers, caPem, id: 'x' }))).toEqual({
     code,
@@ -17,7 +17,7 @@ test('join takes the bare code, the JSON of invite and the printed line', () => 
   expect(parseTicket(line)).toEqual({ code, peers, caPem });
 });
 
-test('any other text stays a code, and is refused as one', () => {
+test('treats any other text as a code', () => {
   expect(parseTicket('{broken')).toEqual({ code: '{broken' });
   expect(parseTicket('')).toEqual({ code: '' });
 });

@@ -1,4 +1,4 @@
-/** Changes of services as people type and read them. */
+/** Tests the CLI commands and output for service rollouts. */
 import { expect, test } from 'vitest';
 import { runCli } from '../../../daemon/cli/run.ts';
 import { fakeClient } from './fake-client.ts';
@@ -32,7 +32,7 @@ const plan = {
   summary: '1 instance is made anew; nothing stands still',
 };
 
-test('a plan reads as one line for each service, and ends with the command that does it', async () => {
+test('a plan has one line per service and ends with the command that applies it', async () => {
   const { stdout } = await cli(['plan'], { 'plan/show': () => plan });
   expect(stdout.trimEnd().split('\n')).toEqual([
     'cache  moves h1 → h3           h1 is drained',
@@ -44,19 +44,19 @@ test('a plan reads as one line for each service, and ends with the command that 
   ]);
 });
 
-test('a plan of a daemon that knows no such lines reads as before', async () => {
+test('a plan from an older daemon has one line per step', async () => {
   const { services: _lines, unchanged: _number, ...former } = plan;
   const { stdout } = await cli(['plan'], { 'plan/show': () => former });
   expect(stdout).toContain('~ make anew site-0 on h1  r');
 });
 
-test('a plan that only knows more is offered, too', async () => {
+test('offers to apply a plan that has no visible steps', async () => {
   const quiet = { ...plan, steps: [], services: [], isQuiet: true };
   const { stdout } = await cli(['plan'], { 'plan/show': () => quiet });
   expect(stdout).toContain('trellis plan apply 3c0ffee12345');
 });
 
-test('a rollback of whatever changed last is asked about, one of a named service is not', async () => {
+test('a rollback without a service name asks for confirmation, and one with a name does not', async () => {
   const answers = {
     'service/rollback': ({ dryRun }: Readonly<Record<string, unknown>>) =>
       dryRun === true
@@ -70,7 +70,7 @@ test('a rollback of whatever changed last is asked about, one of a named service
   expect([named.exit, named.asked.map(({ params }) => params['service'])]).toEqual([0, ['site']]);
 });
 
-test('progress has a line for each instance, what it waits for, and the way back', async () => {
+test('shows a rollout with one line per instance, what it is waiting for, and the rollback command', async () => {
   const slot = { host: 'h1', version: ':2', why: null };
   const change = {
     service: 'site',
