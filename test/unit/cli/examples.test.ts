@@ -60,7 +60,7 @@ const endings: readonly (readonly [RegExp, number | ErrorCode])[] = [
     /^(conflicts pick|volume rm|image rm demo|cert (renew|rm)|alert ack daemon|map --lane|service rm)/,
     'NOT_FOUND',
   ],
-  [/^(storage (begin|restore|discard)|operator (revert ann|rm ben --yes))/, 'NOT_FOUND'],
+  [/^(storage (init|restore|discard)|operator (revert ann|rm ben --yes))/, 'NOT_FOUND'],
 ];
 
 /** Commands that run before an example, to create what it refers to. */
