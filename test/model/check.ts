@@ -1,6 +1,7 @@
 /**
- * Model checking of the lease protocol: `npm run model`. Prints one line per search and exits 0 only when the real rules
- * hold everywhere and every mutant is caught. `--quick`: what `npm run test:full` runs. `--only TEXT`: lines that contain it.
+ * Model checks the lease protocol (`npm run model`). Prints one line per search, and exits with 0 only if the real
+ * rules always hold and every mutant is caught. `--quick` selects the searches that `npm run test:full` runs; `--only
+ * TEXT` selects those whose name contains TEXT.
  */
 import { parseArgs } from 'node:util';
 import { modelRuns } from './runs.ts';

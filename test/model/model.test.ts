@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { modelRuns } from './runs.ts';
 import { searchModel } from './spin.ts';
 
-/** Spin, the compiler and the search, on a machine that does other things too. */
+/** Time limit for Spin, the compiler and the search together, on a busy machine. */
 const limitMs = 240_000;
 
 for (const run of modelRuns.filter(({ isQuick }) => isQuick)) {
@@ -14,7 +14,7 @@ for (const run of modelRuns.filter(({ isQuick }) => isQuick)) {
   });
 }
 
-test('every rule that is broken on purpose is listed once, and each model has all kinds of runs', () => {
+test('lists each variant once, and has safe, mutant and reachability runs for every model', () => {
   const names = modelRuns.map(({ model, variant }) => `${model} ${variant}`);
   expect(new Set(names).size).toBe(names.length);
   for (const model of ['acquire', 'renew', 'chain'])

@@ -1,23 +1,30 @@
-/** The runs of the model checker: the real rules in several worlds, and each rule broken once. Read by `check.ts` and `model.test.ts`. */
+/**
+ * The list of model checker runs: the real rules at several model sizes, and one mutant for each broken rule. Used by
+ * `check.ts` and `model.test.ts`.
+ */
 
 export interface ModelRun {
   readonly model: 'acquire' | 'renew' | 'chain';
-  /** Unique within its model. */
+  /** The name of the run, unique within its model. */
   readonly variant: string;
-  /** Preprocessor definitions: the size of the world, and which rule is broken. */
+  /** Preprocessor definitions that set the model size and select the rule to break. */
   readonly defines: readonly string[];
   /**
-   * `safe`: no violation in any state. `caught`: a broken rule, so there must be a counterexample. `reached`: what it
-   * asserts to be impossible is what shows that the model is not empty of behaviour.
+   * The expected result. `safe`: no state violates an assertion. `caught`: a rule is broken, so there must be a
+   * counterexample. `reached`: a state that is asserted to be unreachable must be reached, which shows that the model
+   * is not vacuous.
    */
   readonly expects: 'safe' | 'caught' | 'reached';
-  /** In every `npm run test:full`; the others in `npm run model` only. */
+  /** Whether `npm run test:full` includes this run. Other runs are only part of `npm run model`. */
   readonly isQuick: boolean;
 }
 
 const noEpochs = ['NO_EPOCH_RULE', 'NO_EPOCH_CHECK'];
 const oneRestartEach = ['K=3', 'ACCEPTOR_RESTARTS=1', 'PROPOSER_RESTARTS=1'];
-/** Voters {0} -> {0,1} -> {1}, or the way back: the smallest chain with two links that share no majority. */
+/**
+ * The voter set changes {0} -> {0,1} -> {1}, or the reverse. This is the smallest chain in which two configurations
+ * share no majority.
+ */
 const smallChain = ['NA=2', 'FIRST=1', 'STEPS=2', 'K=2'];
 
 export const modelRuns: readonly ModelRun[] = [
@@ -36,7 +43,8 @@ export const modelRuns: readonly ModelRun[] = [
   caught('acquire', 'late timer', ['K=3', 'LATE_TIMER'], 'quick'),
   caught('acquire', 'volatile epochs', ['K=3', 'VOLATILE_EPOCH'], 'quick'),
   caught('acquire', 'overwriting acceptor', ['K=3', 'OVERWRITE']),
-  // One rule covers for another: broken alone it does no harm in this world, broken together they do.
+  // These two rules mask each other: in this model, breaking one is harmless, and only breaking both causes a
+  // violation.
   safe('acquire', 'masked: timer late at promises', ['K=2', 'LATE_AT_QUORUM']),
   caught(
     'acquire',
@@ -88,7 +96,7 @@ export const modelRuns: readonly ModelRun[] = [
     'RENEW',
   ]),
   safe('chain', 'rules, {0,1} one step', ['NA=3', 'FIRST=3', 'STEPS=1', 'K=2']),
-  // Which one leaves is a matter of name.
+  // By symmetry, it does not matter which voter is removed.
   safe('chain', 'rules, {0,1,2}, {0,1}', [
     'NA=3',
     'FIRST=7',

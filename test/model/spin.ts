@@ -1,4 +1,4 @@
-/** One search: Spin makes a verifier of a model, the compiler a program of it, and its report is read. */
+/** Runs one model checker search: generates a verifier with Spin, compiles and runs it, and parses its report. */
 import { spawn } from 'node:child_process';
 import { mkdtemp, rm } from 'node:fs/promises';
 import os from 'node:os';
@@ -9,24 +9,30 @@ export interface ModelResult {
   readonly run: ModelRun;
   readonly states: number;
   readonly transitions: number;
-  /** Longest path from the start, in steps of the verifier. */
+  /** The longest path from the initial state, in verifier steps. */
   readonly depth: number;
   readonly memoryMb: number;
-  /** Duration of the search alone, without the compiler. */
+  /** Duration of the search, excluding compilation. */
   readonly seconds: number;
-  /** Which assertion broke; null: none. */
+  /** The assertion that failed, or null if none did. */
   readonly violation: string | null;
-  /** Every state was visited; only said without a violation. Whole states are stored, neither bits nor hashes of them. */
+  /**
+   * Whether the search visited every state without finding a violation. The verifier stores full states, not bitstate
+   * or hash approximations.
+   */
   readonly isComplete: boolean;
   readonly isAsExpected: boolean;
 }
 
 const memoryMbMax = 6_000;
-/** Steps of one path; every model here stays far below, and a search that does not is called incomplete. */
+/**
+ * Maximum number of steps in one path. All our models stay far below it; a search that reaches it is reported as
+ * incomplete.
+ */
 const depthMax = 1_000_000;
 const outputBytesMax = 1 << 20;
 
-/** Runs in a directory of its own, which goes afterwards. Throws when a tool fails or the search outlasts `limitMs`. */
+/** Runs the search in a temporary directory. Throws if a tool fails or the search takes longer than `limitMs`. */
 export async function searchModel(run: ModelRun, limitMs: number): Promise<ModelResult> {
   const dir = await mkdtemp(path.join(os.tmpdir(), 'trellis-model-'));
   const deadline = performance.now() + limitMs;
@@ -36,7 +42,8 @@ export async function searchModel(run: ModelRun, limitMs: number): Promise<Model
     const source = path.join(import.meta.dirname, `${run.model}.pml`);
     await tool('spin', [...run.defines.map((define) => `-D${define}`), '-a', source]);
     await tool('gcc', ['-w', ...compilerOptions(run), '-o', 'pan', 'pan.c']);
-    // Without -E a state in which nothing can happen any more would count as a deadlock: here it is the end of a run.
+    // Without -E, the verifier reports a state with no enabled step as a deadlock. In these models, such a state is the
+    // normal end of a run.
     const report = await tool('nice', [
       '-n',
       '10',
@@ -53,7 +60,7 @@ export async function searchModel(run: ModelRun, limitMs: number): Promise<Model
 }
 
 function compilerOptions(run: ModelRun): string[] {
-  // A mutant of the quick share is found in less time than the optimiser takes.
+  // For quick mutant runs, compiler optimization would take longer than the search itself.
   const level = run.isQuick && run.expects !== 'safe' ? '-O0' : '-O2';
   const options = [level, '-DSAFETY', '-DNOREDUCE', `-DMEMLIM=${memoryMbMax}`];
   return options;
@@ -72,7 +79,7 @@ function readReport(run: ModelRun, report: string): ModelResult {
   };
   const broken = /assertion violated (.*) \(at depth/.exec(report)?.[1] ?? null;
   const errors = number(/errors: (\d+)/);
-  // Out of memory, too deep, or ended early: pan says each in words.
+  // The verifier (pan) reports only in text that it ran out of memory, hit the depth limit or stopped early.
   const isCut = /not completed|too small|out of memory|aborting|interrupted/i.test(report);
   const isComplete = errors === 0 && !isCut;
   const expectsViolation = run.expects !== 'safe';
@@ -89,7 +96,7 @@ function readReport(run: ModelRun, report: string): ModelResult {
   };
 }
 
-/** The assertions of lease.pml, as Spin prints them. */
+/** Maps an assertion from lease.pml, as Spin prints it, to a readable name. */
 function nameOf(assertion: string | null): string {
   if (assertion === null) return 'error of another kind';
   if (assertion.includes('&&')) return 'two holders';

@@ -1,16 +1,21 @@
-/** Failover of work that may run twice, by the whole node in the simulator: time, overlap and the limit of moves. */
+/**
+ * Simulates failover of non-exclusive services with complete nodes, and checks failover time, overlap and the limit on
+ * moves.
+ */
 import { describe, expect, test } from 'vitest';
 import type { ObjectId } from '../../crdt/ids.ts';
 import { ClusterError } from '../../daemon/errors.ts';
 import { serviceLeaves, TrellisWorld } from './trellis-world.ts';
 
 const ids = { service: 'a'.repeat(16) as ObjectId, role: 'b'.repeat(16) as ObjectId };
-/** Detection, 3 s of hold-down, start of the container; the published time of `failover-shared` is 10 s. */
+/**
+ * Covers failure detection, a 3 s hold-down and the container start. The documented time for `failover-shared` is 10 s.
+ */
 const failoverWithinMs = 10_000;
-/** Overlap allowed after a cut has ended. */
+/** How long an instance may run twice after a network partition heals. */
 const overlapMs = 15_000;
 
-/** A cluster that runs `count` instances of one service, planned by an operator. */
+/** Creates a cluster in which an operator has deployed `count` instances of one service. */
 function running(seed: number, nodeCount: number, count: number): TrellisWorld {
   const world = new TrellisWorld({ seed, nodeCount });
   world.converge({ withinMs: 10_000 });
@@ -39,7 +44,9 @@ function owner(world: TrellisWorld, instance: string): number {
   return index;
 }
 
-/** Milliseconds during which an instance ran on more than one host, and the longest gap without any, since `sinceMs`. */
+/**
+ * Measures, since `sinceMs`, how long an instance ran on more than one host and the longest time that it ran on none.
+ */
 function timeline(
   world: TrellisWorld,
   instance: string,
@@ -62,8 +69,8 @@ function timeline(
   return { overlapMs: overlap, gapMs: gap };
 }
 
-describe('failover of work that may run twice', () => {
-  test('a power-cut host: its instance runs elsewhere within 10 s, and goes back alone when it returns', () => {
+describe('failover of non-exclusive services', () => {
+  test('moves an instance within 10 s when its host loses power, and moves only that instance back when the host returns', () => {
     for (const seed of [1, 2, 3, 4, 5]) {
       const world = running(seed, 5, 3);
       const others = ['site-1', 'site-2'].map((name) => [name, owner(world, name)] as const);
@@ -80,7 +87,8 @@ describe('failover of work that may run twice', () => {
       world.start(victim);
       world.run({ forMs: 30_000 });
       expect(world.hostsRunning('site-0')).toEqual([victim]);
-      // The instance ran twice only while its own host was proving that it can; nothing else moved or restarted.
+      // The instance ran twice only while its original host was showing that it can run it again. Nothing else moved or
+      // restarted.
       expect(timeline(world, 'site-0', returnedMs).overlapMs).toBeLessThan(overlapMs);
       expect(timeline(world, 'site-0', cutMs).gapMs).toBeLessThan(failoverWithinMs);
       for (const [name, host] of others) {
@@ -92,7 +100,7 @@ describe('failover of work that may run twice', () => {
     }
   });
 
-  test('a cut host keeps its work; the overlap ends within 15 s of the cut', () => {
+  test('keeps instances running on a partitioned host, and ends the overlap within 15 s after the partition heals', () => {
     for (const seed of [1, 2, 3, 4, 5]) {
       const world = running(seed, 5, 3);
       const victim = owner(world, 'site-0');
@@ -106,7 +114,7 @@ describe('failover of work that may run twice', () => {
     }
   });
 
-  test('a dead daemon does not make a dead host: its containers run on, and the next daemon adopts them', () => {
+  test('does not fail over when only the daemon dies, and the next daemon adopts the running containers', () => {
     const world = running(6, 3, 3);
     const victim = owner(world, 'site-0');
     const sinceMs = world.nowMs;
@@ -118,7 +126,7 @@ describe('failover of work that may run twice', () => {
   });
 
   test(
-    'a flapping host moves a slot at most 3 times an hour, and each slot runs once when it stops',
+    'moves a slot of a flapping host at most 3 times an hour, and runs each slot once after the flapping stops',
     { timeout: 300_000 },
     () => {
       for (const seed of [1, 2]) {
@@ -150,7 +158,7 @@ describe('failover of work that may run twice', () => {
     },
   );
 
-  test('half of the hosts vanish: the brake holds failover back, and nothing runs twice for long', () => {
+  test('delays failover when half of the hosts become unreachable, so that nothing runs twice for long', () => {
     const world = running(8, 6, 6);
     const sinceMs = world.nowMs;
     world.partition([0, 1, 2], [3, 4, 5]);
@@ -162,7 +170,7 @@ describe('failover of work that may run twice', () => {
     for (let slot = 0; slot < 6; slot++) expect(world.hostsRunning(`site-${slot}`)).toHaveLength(1);
   });
 
-  test('an isolated host in a cluster of five takes nothing over', () => {
+  test('does not let an isolated host in a cluster of five take over any instance', () => {
     for (const seed of [9, 10, 11, 12, 13, 14]) {
       const world = running(seed, 5, 5);
       world.isolate(4);

@@ -1,4 +1,4 @@
-/** Safety of edits: an edit that was acknowledged to somebody is everywhere in the end, whatever crashed meanwhile. */
+/** Checks durability: an acknowledged edit eventually reaches every node, regardless of crashes. */
 import type { Hash } from '../../../crdt/ids.ts';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import type { TrellisNode } from '../../../daemon/node.ts';
@@ -26,7 +26,10 @@ export class AcknowledgedChecker {
     this.#edits.push(edit);
   }
 
-  /** Throws the first edit that this node has lost; with `by` only those that it acknowledged itself. */
+  /**
+   * Throws for the first acknowledged edit that this node has lost. With `by`, checks only the edits that the node
+   * itself acknowledged.
+   */
   check(node: TrellisNode, name: string, only?: { by: number }): void {
     for (const { hash, by, atMs } of this.#edits) {
       if (only !== undefined && only.by !== by) continue;

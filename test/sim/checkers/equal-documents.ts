@@ -1,4 +1,6 @@
-/** Convergence: nodes that have the same envelopes have byte-equal documents, conflicts and rosters. */
+/**
+ * Checks convergence: nodes that have received the same envelopes have byte-identical documents, conflicts and rosters.
+ */
 import { compareText, encode, equalBytes } from '../../../crdt/codec.ts';
 import type { TrellisNode } from '../../../daemon/node.ts';
 
@@ -7,7 +9,7 @@ interface Named {
   readonly node: TrellisNode;
 }
 
-/** Everything that must be the same everywhere, in canonical bytes. */
+/** Encodes, in canonical form, the parts of a document that must be identical on every node. */
 export function documentBytes(node: TrellisNode, doc: string): Uint8Array {
   const document = node.replica.documents.document(doc);
   const containers = ['names', 'settings', ...[...document.objectIds()].toSorted()] as const;
@@ -21,7 +23,7 @@ export function documentBytes(node: TrellisNode, doc: string): Uint8Array {
   });
 }
 
-/** Null when all agree; else what differs between the first and some other. */
+/** Describes how the first node differs from another one, or returns null if all nodes agree. */
 export function documentsDifference(nodes: readonly Named[]): string | null {
   const [first, ...others] = nodes;
   if (first === undefined) return null;
@@ -44,8 +46,8 @@ export function documentsDifference(nodes: readonly Named[]): string | null {
 }
 
 /**
- * No plan in force here, and an automatic one of an older document refused: nobody but an operator can tell that those
- * services were ever wanted. The next `apply` ends it.
+ * Whether the node has no active plan and has rejected an automatic plan based on an older document. Only an operator
+ * can confirm that those services were ever wanted, so this state lasts until the next `apply`.
  */
 function waitsForApply(node: TrellisNode): boolean {
   return node.committedPlan() === null && node.replica.plans.refused().length > 0;

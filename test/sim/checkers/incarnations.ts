@@ -1,11 +1,14 @@
-/** Safety: in one life of an observer nobody changes status at a lower incarnation, nor comes back at the same one. */
+/**
+ * Checks incarnation numbers: while an observer is running, it never sees a member change status at a lower
+ * incarnation, or become alive again at the same one.
+ */
 import type { NodeId } from '../../../crdt/ids.ts';
 import type { StatusChange } from '../../../daemon/membership/membership.ts';
 
 export class IncarnationChecker {
   readonly #newest = new Map<NodeId, number>();
 
-  /** Throws on a breach. One checker per life of an observer. */
+  /** Throws on a violation. Use a new checker each time the observer restarts. */
   onChange(change: StatusChange): void {
     const { node, status, was, incarnation } = change;
     const newest = this.#newest.get(node) ?? -1;

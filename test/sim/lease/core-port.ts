@@ -1,4 +1,6 @@
-/** The part of the core that the simulator needs. The mutants replace the files behind it, never this one. */
+/**
+ * The interface of the lease core that the simulator uses. Mutants replace the implementation files, never this one.
+ */
 import type { CoreEffect, CoreEvent, CoreStart } from '../../../daemon/lease/core-api.ts';
 import type { GuardStatus } from '../../../daemon/lease/guard-api.ts';
 import type { Instant } from '../../../daemon/lease/model.ts';

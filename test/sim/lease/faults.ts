@@ -1,4 +1,7 @@
-/** Faults, and acts of operators meanwhile, in one seed. Every fault ends by itself or when `stopAll` ends all. */
+/**
+ * Injects the faults and operator commands of one simulation run. Each fault ends on its own or when `stopAll` is
+ * called.
+ */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { GuardCommand } from '../../../daemon/lease/guard-api.ts';
 import type { CoreEffect } from '../../../daemon/lease/core-api.ts';
@@ -13,17 +16,17 @@ function isPlannerless({ spec, candidates }: LeaseTruth): boolean {
   return spec.name.startsWith('planner/') && candidates.length === 0;
 }
 
-/** As the daemon numbers them. */
+/** The number of epochs reserved for each scheduled job run, as in the daemon. */
 const epochsPerTick = 256;
 
-/** The longest wait of a force, and what its questions may take. */
+/** The longest that a force command can take, including its queries to other hosts. */
 const forceMsMax = 75_000;
 
 export class Faults {
   readonly #world: LeaseWorld;
   readonly #random: SimRandom;
   #isStopped = false;
-  /** The host whose disk damages what it has. */
+  /** The host whose disk corrupts stored data. */
   readonly #badDisk: number;
   readonly counts = new Map<string, number>();
 
@@ -35,7 +38,10 @@ export class Faults {
     if (world.options.acts.length > 0) this.#nextAct();
   }
 
-  /** Everybody is up, the network whole, disks quick, nothing frozen or parked: now it has to converge. */
+  /**
+   * Ends all faults: starts every host, heals the network, makes disks fast and unfreezes all leases. The cluster must
+   * then converge.
+   */
   stopAll(): void {
     const world = this.#world;
     this.#isStopped = true;
@@ -57,7 +63,7 @@ export class Faults {
       const guard = world.guards[index];
       if (guard !== undefined) guard.onEffect = null;
       world.stallDisk(index, 0);
-      // A host that an operator declared dead is not back before the force is over.
+      // A host that an operator declared dead stays off until the force command has finished.
       if (!machine.isUp && machine.isKeptOff)
         world.scheduler.after(forceMsMax, () => {
           machine.isKeptOff = false;
@@ -78,12 +84,12 @@ export class Faults {
         ...lease,
         isFrozen: false,
         mayAcquire: lease.mayAcquire.map(() => true),
-        // Without a planner nobody makes the voters grant what a longer profile needs.
+        // Without a planner, nothing would raise the voters' grant limit to what a longer profile needs.
         candidates: isPlannerless(lease) ? this.#able() : lease.candidates,
       })),
       failing: world.truth.failing.map(() => false),
     });
-    // Daemons that swallowed a question are asked again when they come back.
+    // Restart the daemons, so that any request they dropped is sent again.
     for (const daemon of world.daemons) {
       daemon.kill();
       daemon.start();
@@ -125,7 +131,7 @@ export class Faults {
     return this.#random.index(this.#world.machines.length);
   }
 
-  /** Picks a host for a fault, and holders more often: faults at those show more. */
+  /** Picks a host for a fault. Lease holders are preferred, because faults there reveal more bugs. */
   #host(): number {
     if (this.#random.chance(0.4)) {
       const lease = this.#random.pick(this.#world.truth.leases);
@@ -212,7 +218,10 @@ export class Faults {
     );
   }
 
-  /** Damages a disk; the guard sees it when it starts. Always of the same host: see the fault budget. */
+  /**
+   * Corrupts a disk, which the guard process detects at its next start. The fault model allows this on only one host
+   * per run.
+   */
   #damage(): void {
     const world = this.#world;
     const host = this.#badDisk;
@@ -228,7 +237,7 @@ export class Faults {
     world.scheduler.after(this.#forMs(), () => world.resumeGuard(host));
   }
 
-  /** The next turn of this guard is cut short: before, or after, one of its effects. */
+  /** Interrupts this guard's next step just before or after one of its effects. */
   #arm(host: number, fault: 'stop-between' | 'crash-at-effect'): void {
     const world = this.#world;
     const guard = world.guards[host];
@@ -296,7 +305,7 @@ export class Faults {
     });
   }
 
-  /** Cuts and heals at about the period of renewals. */
+  /** Repeatedly disconnects and reconnects a host, at about the lease renewal interval. */
   #flap(host: number, others: readonly number[], times: number): void {
     const world = this.#world;
     if (times === 0 || this.#isStopped) {
@@ -315,7 +324,7 @@ export class Faults {
     );
   }
 
-  // ---- Operators --------------------------------------------------------------------------------------------------------
+  // ---- Operator commands ----
 
   #change(change: Partial<Truth>): void {
     const world = this.#world;
@@ -383,7 +392,7 @@ export class Faults {
     }
   }
 
-  /** A lock, or the use of an invitation: held for a while by the daemon that asked, unless that one dies before. */
+  /** Acquires a lock or an invitation lease. The requesting daemon holds it for a while, unless it dies first. */
   #lock(): void {
     const random = this.#random;
     const name = random.pick(['lock/x', 'lock/x', 'invite/i']);
@@ -396,7 +405,7 @@ export class Faults {
     );
   }
 
-  /** Hosts whose clocks disagree want to run the same tick, or one that is over. */
+  /** Makes hosts with skewed clocks try to start the same scheduled job run, or one that has already passed. */
   #tick(): void {
     const world = this.#world;
     const host = this.#anyHost();
@@ -442,7 +451,7 @@ export class Faults {
         return;
       case 'profile':
         this.#changeLease(at, {
-          // Longer ones than the voters allow are never granted.
+          // Voters never grant a lease whose profile is longer than their configuration allows.
           profile: random.pick(
             (['fast', 'wan', 'fenced'] as const).filter(
               (name) => profiles[name].exclusionMs <= world.options.ttlMsMax,
@@ -456,7 +465,10 @@ export class Faults {
     }
   }
 
-  /** Only against hosts that are without power, and stay so: see the fault budget. */
+  /**
+   * Forces a lease or the voter set, but only against hosts that are powered off and stay off, as the fault model
+   * requires.
+   */
   #force(act: 'force-active' | 'force-voters', name: string): void {
     const world = this.#world;
     const dead = world.machines.filter(({ isUp }) => !isUp);
@@ -473,7 +485,7 @@ export class Faults {
       });
       return;
     }
-    // The dead ones stay dead until the liveness phase, which begins with a whole network.
+    // Hosts that were declared dead stay off until the liveness phase, which starts with a healed network.
     for (const machine of dead) machine.isKeptOff = true;
     world.command(index, {
       kind: 'force-voters',

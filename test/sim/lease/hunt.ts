@@ -1,4 +1,7 @@
-/** In a directory with one mutant in it: `node hunt.ts NAME` looks for a breach and prints what it found as JSON. */
+/**
+ * Run `node hunt.ts NAME` in a source tree with one mutant applied. Searches for an invariant violation and prints the
+ * result as JSON.
+ */
 import { Breach } from './checkers/checks.ts';
 import { mutants } from './mutants.ts';
 import { runLeaseSeed } from './run-lease-seed.ts';

@@ -1,22 +1,28 @@
 /**
- * The laws of leases, looked at after every step. Each breach names its law (I1 to I21) and stops the run.
+ * Checks the lease invariants (I1 to I21) after every simulation step. A violation names its invariant and stops the
+ * run.
  *
- * **Fault budget**: what each law is claimed under.
- * - Messages: lost, repeated, reordered, late without bound, to later incarnations. Clocks within ±ρ. Crashes and power cuts
- *   of anything at any moment; tmpfs kept or lost as a whole; disks lose or tear only what was not synced.
- * - I2 (traffic), and everything about acceptors, ballots, epochs and voters (I3 to I10, I12 to I14, I17, I18): always.
- * - I1 (what runs): while the host's guard is alive and prompt. A guard that is dead, stopped, or late by more than 25 ms at
- *   the end of its authority cannot freeze; until it has been back for `settleMs` its host is *excused*: the workload may
- *   live on there, cut off from traffic. The specification's table says so ("all three killed and kept dead"). The same for
- *   a host that slept, until its guard has looked. An excuse never covers the time before the end of the own authority.
- * - `onLoss: keep` is excused from I1, I2 and the order of activations: that is what it means.
- * - A freeze that the kernel refuses is outside (fence: panic or watchdog), until one succeeds.
- * - Force: only against hosts that are without power. An operator who lies may have two.
- * - A log that loses its middle: of one host in a world, and not beside forces that declare hosts dead. Where all who knew of a
- *   generation have forgotten it, those who were declared dead come back and find nobody who could tell them.
+ * **Fault model**: the conditions under which each invariant is claimed to hold.
+ * - Messages may be lost, duplicated, reordered, delayed without bound or delivered to a later incarnation. Clock rates
+ *   stay within ±ρ. Anything may crash or lose power at any time. A tmpfs is kept or lost as a whole. Disks lose or
+ *   tear only unsynced writes.
+ * - I2 (traffic) and all invariants about acceptors, ballots, epochs and voters (I3 to I10, I12 to I14, I17, I18)
+ *   always hold.
+ * - I1 (a workload runs on one host at most) holds while the host's guard process is alive and on time. A guard that is
+ *   dead, stopped or more than 25 ms late when its authority expires cannot freeze the workload. Its host is *excused*
+ *   until the guard has been back for `settleMs`: the workload may keep running there, but receives no traffic. The
+ *   specification's table documents this ("all three killed and kept dead"). The same applies to a host that was
+ *   suspended, until its guard has run again. A host is never excused for the time before its authority expires.
+ * - By definition, `onLoss: keep` is exempt from I1, I2 and the ordering of activations.
+ * - If the kernel refuses a freeze, the host is outside the model until a freeze succeeds. A panic or the watchdog
+ *   fences it.
+ * - Force commands are used only against hosts that are powered off. An operator who falsely declares a host dead may
+ *   get two holders.
+ * - Only one host per run loses the middle of its log, and never in a run where force commands declare hosts dead. If
+ *   every host that knew a generation forgot it, the hosts that were declared dead could return and never learn of it.
  *
- * Acceptors are judged by what they say (`accepted`, `promise`), in real time: a shadow of each acceptor's records is kept
- * here by the rules of the specification, not by those of the code.
+ * Acceptors are checked in real time by the messages they send (`accepted`, `promise`). The checker keeps a shadow copy
+ * of each acceptor's records that follows the specification, not the implementation.
  */
 import type { HostId } from '../../../../crdt/ids.ts';
 import type { AcceptorState } from '../../../../daemon/lease/voter/acceptor.ts';
@@ -50,7 +56,7 @@ import { compareRefs } from '../../../../daemon/lease/chain/voter-config.ts';
 import type { Machine, SimGate } from '../machine.ts';
 import type { LeaseWorld } from '../world.ts';
 
-/** A guard that is back has this long to close what it finds: a tick, and the kernel. */
+/** Time that a restarted guard process has to close open gates: one tick, plus the kernel's delay. */
 export const settleMs = 150;
 
 export class Breach extends Error {
@@ -67,18 +73,18 @@ interface ShadowRecord {
   readonly counter: number;
   readonly generation: number;
   readonly n: number;
-  /** The acceptor may have forgotten this grant by right. */
+  /** Whether the acceptor may legitimately have forgotten this grant. */
   readonly isDoubtful: boolean;
-  /** The proposal asked for the full majority. */
+  /** Whether the proposal required a full majority. */
   readonly isFull: boolean;
-  /** On the acceptor's monotonic clock of this boot. */
+  /** When the grant expires, on the acceptor's monotonic clock for the current boot. */
   readonly deadlineMonoMs: number;
   readonly boot: number;
 }
 
 interface ShadowAcceptor {
   record: ShadowRecord | null;
-  /** Highest ballot promised in a message, as far as the acceptor's volatile state still knows. */
+  /** The highest ballot that the acceptor promised in a message and still has in its volatile state. */
   promised: number;
 }
 
@@ -111,28 +117,28 @@ interface LinkRef {
   readonly n: number;
 }
 
-/** All that is known of one lease, over all hosts. */
+/** Everything that the checker tracks about one lease, across all hosts. */
 class LeaseBook {
   readonly acceptors: ShadowAcceptor[];
   readonly attempts: (Attempt | null)[];
   readonly arms: (Arm | null)[];
-  /** The newest of each host that there was. */
+  /** The most recent lease authority of each host, even if it has ended. */
   readonly lastArms: (Arm | null)[];
   readonly activations: Activation[] = [];
-  /** Highest epoch with which a shared resource was written. */
+  /** The highest epoch that was used to write to a shared resource. */
   written = 0;
   parkedBy: number | null = null;
-  /** By host: it was told to unpark, and may end its park at any moment. */
+  /** For each host, whether it was told to unpark the lease, which it may then do at any time. */
   readonly isUnparking: boolean[];
   forced = false;
-  /** By host: the last ballot that acquired there. */
+  /** For each host, the last ballot to which it granted the lease. */
   readonly grants: string[] = [];
-  /** By host: it has asked for a park, which some voter may still have. */
+  /** For each host, whether it has asked to park the lease. Some voter may still store that request. */
   readonly hasParked: boolean[] = [];
-  /** By host: when it was told to force, and when somebody parked last. */
+  /** When each host was last told to force the lease. `parkedMs` is when any host last parked it. */
   readonly forcedMs: number[] = [];
   parkedMs = 0;
-  /** By host: the last fence command that it asked for. */
+  /** The last fence command that each host requested. */
   readonly fences: ({ readonly epoch: number; readonly isDone: boolean } | undefined)[] = [];
   constructor(count: number) {
     this.acceptors = Array.from({ length: count }, () => ({ record: null, promised: 0 }));
@@ -146,26 +152,35 @@ class LeaseBook {
 export class Checks {
   readonly #world: LeaseWorld;
   readonly #books = new Map<string, LeaseBook>();
-  /** By host: on its monotonic clock, and the boot that this belongs to. */
+  /** For each host, the time on its monotonic clock until which it must not vote. */
   readonly #silentUntil: number[] = [];
   readonly #configs = new Map<string, ChosenConfig>();
   readonly #configTexts = new Map<string, string>();
   readonly #newestServed: number[] = [];
   #isForcing = false;
-  /** Deadlines are looked at before an event: requests of its turn may still follow the desired state before it. */
+  /**
+   * Whether the current event is a new desired state. Deadlines are processed before the event, so requests in the same
+   * step may still follow the previous desired state.
+   */
   #isTold = false;
-  /** After an fsync the acceptor still sends answers that it decided on before. */
+  /**
+   * Whether the current event is a completed fsync, after which the acceptor sends responses that it decided on
+   * earlier.
+   */
   #isLateAnswer = false;
-  /** The last desired state that each guard was told. */
+  /** The last desired state that each guard process received. */
   readonly #desired: (GuardDesired | null)[] = [];
   readonly #generations: number[] = [];
-  /** By host: the newest link that it had when it lost memory, until it was let in anew. */
+  /**
+   * For each host that lost stored state, the newest voter configuration that it had at the time. Cleared when the host
+   * is readmitted.
+   */
   readonly #forgotten: (LinkRef | null)[] = [];
   readonly #newestLinks: LinkRef[] = [];
-  /** By tick of the one job: the host that began it. */
+  /** Maps each scheduled run (tick) of the simulated job to the host that started it. */
   readonly #ticks = new Map<number, number>();
   #newest: ChosenConfig | null = null;
-  /** Highest epoch activated under voters of index `n`, by lease: for the floors. */
+  /** For each lease, the highest epoch activated under voter configuration `n`. Used to check the epoch floors. */
   readonly #epochUnder = new Map<string, number[]>();
   readonly counters = {
     activations: 0,
@@ -208,25 +223,28 @@ export class Checks {
     return book;
   }
 
-  // ---- Lives -----------------------------------------------------------------------------------------------------------
+  // ---- Starts and crashes ----
 
   onStart(machine: Machine, isFreshBoot: boolean, isVolatileKept: boolean, now: Instant): void {
     const { index } = machine;
     if (isVolatileKept) {
-      // Renewals at the own vote alone leave nothing to keep: an older tenure comes back, and shorter.
+      // Renewals that need only the local vote are not saved, so a restart restores an older, shorter grant.
       for (const { acceptors } of this.#books.values()) {
         const own = acceptors[index];
         if (own?.record?.host === machine.id) own.record = { ...own.record, isDoubtful: true };
       }
       return;
     }
-    // A host that never knew any voters has never granted anything.
+    // A host that never had a voter configuration has never granted a lease.
     const isNew = !machine.durable.has('chosen') && !machine.durable.has('forgotten');
     this.#silentUntil[index] = isNew ? 0 : (isFreshBoot ? 0 : now.monoMs) + this.#ttlMsMax(machine);
     this.#forget(index);
   }
 
-  /** Longest grant that may still be in force: a voter grants for no longer than the last link that it knew allowed. */
+  /**
+   * The longest grant that may still be active. A voter never grants for longer than its last known configuration
+   * allows.
+   */
   #ttlMsMax(machine: Machine): number {
     const link = machine.durable.get('chosen');
     if (link?.kind === 'chosen') return link.chosen.config.ttlMsMax;
@@ -234,7 +252,7 @@ export class Checks {
     return lost?.kind === 'forgotten' ? (lost.beyond?.ttlMsMax ?? 0) : 0;
   }
 
-  /** This host's acceptor has lost its memory. */
+  /** Records that this host's acceptor has lost its volatile state. */
   #forget(index: number): void {
     for (const book of this.#books.values()) {
       const acceptor = book.acceptors[index];
@@ -242,12 +260,12 @@ export class Checks {
       acceptor.record = null;
       acceptor.promised = 0;
       book.arms[index] = null;
-      // Work that this host had parked does not run any more, and the host may say so.
+      // A workload that this host had parked is no longer running, so the host may give up the parked lease.
       if (book.parkedBy === index) book.parkedBy = null;
     }
   }
 
-  /** Marks the grants of this host as doubtful: the next look shows whether it still knows them. */
+  /** Marks this host's grants as uncertain. The next check shows whether the host still has them. */
   #doubt(index: number): void {
     for (const book of this.#books.values()) {
       const acceptor = book.acceptors[index];
@@ -257,7 +275,7 @@ export class Checks {
     }
   }
 
-  /** The guard died before it kept, or said, what it had just decided. */
+  /** Handles a guard process that died before it saved or sent its latest decision. */
   onCut(machine: Machine): void {
     const state = machine.volatile;
     if (state === null) return;
@@ -274,12 +292,15 @@ export class Checks {
     }
   }
 
-  /** Earlier promises of this host are lost; I7 is judged from here. */
+  /** Records that this host has lost its earlier promises. Invariant I7 is checked from this point on. */
   onDamage({ index }: Machine): void {
     this.#forgotten[index] = this.#newestLinks[index] ?? { generation: 0, n: -1 };
   }
 
-  /** I7: no vote, of either kind, before it was removed, added or forced. */
+  /**
+   * Invariant I7: a host that lost part of its log must not vote on leases or configurations until it has been removed,
+   * added or forced.
+   */
   #mayVote(machine: Machine, kind: string): void {
     if (this.#forgotten[machine.index] ?? null)
       throw new Breach('I7', `h${machine.index} sends ${kind} although its log lost its middle`);
@@ -290,7 +311,7 @@ export class Checks {
     for (const book of this.#books.values()) book.arms[machine.index] = null;
   }
 
-  // ---- Events and effects ------------------------------------------------------------------------------------------------
+  // ---- Events and effects ----
 
   beforeEvent(machine: Machine, event: CoreEvent, now: Instant): void {
     this.#isTold = event.kind === 'desired';
@@ -324,7 +345,7 @@ export class Checks {
   ): void {
     if (event?.kind === 'message' && event.message.kind === 'accept')
       if (event.message.purpose === 'acquire') this.#mayBeGranted(machine, event.message);
-    // A message of a host to itself is answered last.
+    // Requests are checked after responses, because a host answers its own messages last.
     this.#onSends(machine, effects, now, false);
     this.#onSends(machine, effects, now, true);
     if (event !== null && this.#mayHoldMore(machine, event)) this.#lookAtTenures(machine, now);
@@ -333,7 +354,10 @@ export class Checks {
     if (this.#isPolicyFixed()) this.#onThaws(machine, effects, now);
   }
 
-  /** I15, at the moment of the decision: that the gate is closed again in the same turn undoes nothing that ran in between. */
+  /**
+   * Checks invariant I15 when the guard decides to open a gate. Closing the gate again in the same step would not undo
+   * what ran in between.
+   */
   #onThaws(machine: Machine, effects: readonly CoreEffect[], now: Instant): void {
     const files = new Map<string, number | null>();
     for (const effect of effects) {
@@ -362,7 +386,10 @@ export class Checks {
     }
   }
 
-  /** A grant comes with an answer, or at once where the own vote is enough. */
+  /**
+   * Whether the event could give the host a grant. A grant arrives with a response, or immediately if the local vote is
+   * enough.
+   */
   #mayHoldMore(machine: Machine, event: CoreEvent): boolean {
     if (event.kind !== 'message')
       return event.kind !== 'tick' || this.#votersOf(machine) <= 2 || this.#holds(machine);
@@ -419,8 +446,8 @@ export class Checks {
   }
 
   /**
-   * Looks at what this acceptor has granted and compares it with what it had: a live grant gives way to its own session, to
-   * its release, and to time, and to nothing else (I6).
+   * Invariant I6: compares the acceptor's current grant with its previous one. An unexpired grant may only be replaced
+   * by the same session or released.
    */
   #observe(
     machine: Machine,
@@ -449,7 +476,7 @@ export class Checks {
         `h${index} gives up the live grant of ${record.host[0]}/${record.session.slice(0, 4)} on ${name} for ` +
           (granted === null ? 'nothing' : `${granted.host[0]}/${granted.session.slice(0, 4)}`),
       );
-    // The message is about an earlier ballot, after a later one was granted in the same turn.
+    // The message refers to an earlier ballot, and a later ballot was granted in the same step.
     const isOld = under.ballot !== undefined && granted?.counter !== under.ballot.counter;
     if (isOld && granted?.session === under.ballot?.session) return;
     const isSame =
@@ -465,14 +492,17 @@ export class Checks {
             generation: link.generation,
             n: link.n,
             isDoubtful: false,
-            // The first answer to a ballot counts: that one may be the one that arrives.
+            // Use the first response to a ballot, because it may be the only one that arrives.
             isFull: isSame ? record.isFull : under.isFull === true,
             deadlineMonoMs: seat.untilMs,
             boot: machine.boot,
           };
   }
 
-  /** I21: a grant is judged when it is made, not when it is said, which may be later, and more than once. */
+  /**
+   * Invariant I21: only candidates are granted a lease. Checked when the grant is made, because it may be reported
+   * later and more than once.
+   */
   #mayBeGranted(machine: Machine, message: Accept): void {
     const { host, session, counter } = message.ballot;
     const seat = seatOf(this.#world.core(machine.index).volatileState(), message.name);
@@ -483,7 +513,7 @@ export class Checks {
     book.grants[machine.index] = ballot;
     const lease = this.#desired[machine.index]?.leases.find(({ name }) => name === message.name);
     if (lease === undefined || lease.candidates.includes(host)) return;
-    // A host may come back for what it parked.
+    // A host may reacquire a lease that it parked.
     const index = this.#world.indexOf(host);
     if (book.hasParked[index] === true) return;
     throw new Breach(
@@ -492,14 +522,14 @@ export class Checks {
     );
   }
 
-  /** L3: who only waits never makes a renewal of the holder fail. */
+  /** Liveness rule L3: a host that is only waiting for a lease never causes the holder's renewal to fail. */
   #onReject(machine: Machine, message: Reject, now: Instant): void {
     if (message.why !== 'ballot' || this.#isLateAnswer) return;
     const { ballot } = message;
     const seat = seatOf(this.#world.core(machine.index).volatileState(), message.name);
     if (seat === null || seat.granted === null || now.monoMs >= seat.untilMs) return;
     if (seat.granted.session !== ballot.session || ballot.counter <= seat.granted.counter) return;
-    // Outrun by another ballot of its own.
+    // The ballot was superseded by a later ballot of the same session.
     if (seat.promisedTo === ballot.session) return;
     throw new Breach(
       'L3',
@@ -513,7 +543,7 @@ export class Checks {
       throw new Breach('I7', `h${index} promises ${message.name} while it has to be silent`);
     if (!message.isOpen) return;
     this.#onServed(machine, message);
-    // The acceptor as it was before this turn, in which this host itself may have been granted something since.
+    // This is the acceptor's state before the current step, during which the host may have granted itself a lease.
     const acceptor = this.#book(message.name).acceptors[index] as ShadowAcceptor;
     const { record } = acceptor;
     if (
@@ -532,22 +562,23 @@ export class Checks {
     this.#observe(machine, message.name, now, message);
   }
 
-  /** I13: an acceptor never serves older voters than it did. */
+  /** Invariant I13: an acceptor never goes back to an older voter configuration. */
   #onServed(machine: Machine, message: { generation: number; n: number }): void {
     const at = message.generation * 1e6 + message.n;
-    // The grant came before the newer voters, and is said after an fsync: a late answer like any other.
+    // The grant was made before the configuration changed and is only sent after an fsync, so it is an ordinary delayed
+    // response.
     if (this.#isLateAnswer) return;
     if (at < (this.#newestServed[machine.index] ?? 0))
       throw new Breach('I13', `h${machine.index} serves voters ${message.n} after newer ones`);
     this.#newestServed[machine.index] = at;
   }
 
-  // ---- Sending -----------------------------------------------------------------------------------------------------------
+  // ---- Sent messages ----
 
   onSend(machine: Machine, _to: HostId, message: Message): void {
     if (message.kind === 'prepare') this.#onAttempt(machine, message, 'prepare');
     else if (message.kind === 'accept') {
-      // A message that asks for no grant is no attempt.
+      // A message that does not request a grant does not count as an attempt.
       if (message.exclusionMs > 0) this.#onAttempt(machine, message, message.purpose);
       if (message.purpose === 'park') this.#book(message.name).hasParked[machine.index] = true;
     } else if (message.kind === 'release') {
@@ -557,7 +588,7 @@ export class Checks {
     }
   }
 
-  /** I10 */
+  /** Invariant I10: a host never reuses a ballot or goes back to a lower one. */
   #onAttempt(machine: Machine, message: Prepare | Accept, use: string): void {
     const { index } = machine;
     const book = this.#book(message.name);
@@ -577,18 +608,18 @@ export class Checks {
     book.attempts[index] = { session, counter, use, life, atMs: this.#world.nowMs };
   }
 
-  /** I19 */
+  /** Invariant I19: a witness never requests a lease, and no host requests a frozen lease. */
   #mayAsk(machine: Machine, message: Prepare): void {
     if (this.#isTold) return;
     const { index } = machine;
     const book = this.#book(message.name);
     const last = book.attempts[index] ?? null;
-    // The attempt is repeated, or was begun before the freeze.
+    // The attempt is a retransmission, or it started before the lease was frozen.
     if (last?.session === message.ballot.session && last.counter >= message.ballot.counter) return;
     const desired = this.#desired[machine.index] ?? null;
     const lease = desired?.leases.find(({ name }) => name === message.name);
     if (desired === null || lease === undefined || book.forced) return;
-    // A host may always end a park of its own.
+    // A host may always unpark a lease that it parked.
     if (book.isUnparking[index] === true) return;
     if (desired.isWitness)
       throw new Breach('I19', `the witness h${index} asks for ${message.name}`);
@@ -596,9 +627,9 @@ export class Checks {
       throw new Breach('I19', `h${index} asks for ${message.name}, which is frozen`);
   }
 
-  // ---- Authority ---------------------------------------------------------------------------------------------------------
+  // ---- Lease authority ----
 
-  /** Compares what the core believes to hold with the rules, after an event that may have changed it. */
+  /** Validates the leases that the core believes it holds, after an event that may have changed them. */
   #lookAtTenures(machine: Machine, now: Instant): void {
     const core = this.#world.guards[machine.index]?.core;
     if (core === null || core === undefined) return;
@@ -606,13 +637,13 @@ export class Checks {
     for (const agent of memory.agents) {
       const book = this.#book(agent.name);
       const before = book.arms[machine.index] ?? null;
-      // Parks end where voters are forced.
+      // Forcing the voter configuration cancels all parked leases.
       if (!agent.isParked && book.parkedBy === machine.index && this.#isForcing)
         book.parkedBy = null;
       if (!agent.isHolding && !agent.isParked) {
         if (before !== null) book.arms[machine.index] = null;
         book.isUnparking[machine.index] = false;
-        // The host's own vote may have been given back without a word to anybody.
+        // The host may have released its own vote without sending a message.
         const own = book.acceptors[machine.index];
         if (own?.record?.host === machine.id) own.record = null;
         continue;
@@ -634,7 +665,7 @@ export class Checks {
     }
   }
 
-  /** A guard takes authority until `untilMs` of its own clock, or extends it. */
+  /** Checks a guard that acquires a lease, or extends it, until `untilMs` on its own clock. */
   #granted(machine: Machine, agent: LeaseMemory, session: string, now: Instant): void {
     const { index } = machine;
     const { name } = agent;
@@ -667,7 +698,10 @@ export class Checks {
     this.#onActivation(index, name, book, epoch, session, under);
   }
 
-  /** I3: a workload is never told of more time than the lease has, at the moment of the decision: carrying it out may be late. */
+  /**
+   * Invariant I3: the lease file never promises a workload more time than the lease has left. Checked when the guard
+   * decides to write the file, because the write may be delayed.
+   */
   #onLeaseFileMade(
     machine: Machine,
     effect: CoreEffect & { readonly kind: 'lease-file' },
@@ -687,7 +721,10 @@ export class Checks {
     return { monoMs: machine.monoMs(realMs), authorityMs: machine.authorityMs(realMs) };
   }
 
-  /** I4 and I5: a quorum of distinct voters of one configuration refuses others for longer than this authority lasts. */
+  /**
+   * Invariants I4 and I5: a quorum of distinct voters from one configuration rejects other hosts for longer than the
+   * holder's authority lasts.
+   */
   #certificate(
     machine: Machine,
     book: LeaseBook,
@@ -747,7 +784,7 @@ export class Checks {
       last.session === session
     )
       return;
-    // A park within a second after an operator's command counts as meant by the operator.
+    // If the lease was parked within a second of a force command, the operator is assumed to have overridden that too.
     if ((book.forcedMs[host] ?? -1e9) + 1_100 > book.parkedMs && book.forcedMs[host] !== undefined)
       book.parkedBy = null;
     if (book.parkedBy !== null && book.parkedBy !== host)
@@ -767,7 +804,7 @@ export class Checks {
     return list;
   }
 
-  /** I12: nobody lives under voters two steps back. */
+  /** Invariant I12: no host holds a lease under a voter configuration that is two or more steps old. */
   #adjacent(under: { generation: number; n: number }, name: string): void {
     for (const [index, machine] of this.#world.machines.entries()) {
       const arm = this.#book(name).arms[index];
@@ -782,7 +819,7 @@ export class Checks {
     }
   }
 
-  // ---- Gates -------------------------------------------------------------------------------------------------------------
+  // ---- Cgroup gates ----
 
   onThaw(machine: Machine, gate: SimGate): void {
     const { process } = gate;
@@ -811,7 +848,7 @@ export class Checks {
     return !this.#world.options.acts.includes('profile');
   }
 
-  /** The command that takes the last owner's power was asked for, or has done it. */
+  /** Records that the fence command, which powers off the previous holder, was requested or has completed. */
   onFence(machine: Machine, name: string, epoch: number, isDone: boolean): void {
     this.#book(name).fences[machine.index] = { epoch, isDone };
     if (isDone) this.counters.fences++;
@@ -829,7 +866,7 @@ export class Checks {
     );
   }
 
-  /** I1. */
+  /** Invariant I1: a workload never runs on two hosts at once. */
   #exclusion(machine: Machine, gate: SimGate): void {
     if (!gate.isRunning || this.#isKept(gate.name)) return;
     if (this.#isExcused(machine, gate)) return;
@@ -842,7 +879,7 @@ export class Checks {
     this.#write(machine, gate);
   }
 
-  /** I9: a resource that has seen a higher epoch never refuses a host that may write. */
+  /** Invariant I9: a host that is allowed to write is never rejected by a resource that has seen a higher epoch. */
   #write(machine: Machine, gate: SimGate): void {
     if (gate.trafficUntilMs <= machine.authorityMs(this.#world.nowMs)) return;
     const book = this.#book(gate.name);
@@ -858,7 +895,7 @@ export class Checks {
     if (gate.isBroken || machine.isAsleep) return true;
     const realMs = this.#world.nowMs;
     if (gate.fileUntilMs !== null && machine.authorityMs(realMs) < gate.fileUntilMs) return false;
-    // The lease was given up a moment ago: the kernel is about to freeze the work.
+    // The lease was just released, and the kernel is about to freeze the workload.
     if (gate.fileUntilMs === null && realMs - gate.fileAtMs < settleMs) return true;
     const guard = this.#world.guards[machine.index];
     if (guard === undefined || !guard.isPrompt()) return true;
@@ -879,7 +916,7 @@ export class Checks {
     }
   }
 
-  /** I15, and I1 as time passes. */
+  /** Checks, as time passes, that no gate is open without a lease (I15) and that no workload runs twice (I1). */
   afterEvent(): void {
     for (const machine of this.#world.machines) {
       if (!machine.isUp || machine.isAsleep) continue;
@@ -901,7 +938,10 @@ export class Checks {
     }
   }
 
-  /** Nothing excuses a gate that is still open: the guard was prompt since it should have frozen it, and the kernel has had its time. */
+  /**
+   * Whether an open gate is overdue: the guard process has been responsive since the freeze deadline, and the kernel
+   * has had time to freeze it.
+   */
   #isLateToClose(machine: Machine, gate: SimGate): boolean {
     const { fileUntilMs } = gate;
     if (fileUntilMs === null || gate.isBroken || !this.#isPolicyFixed()) return false;
@@ -914,19 +954,19 @@ export class Checks {
     return guard?.isPrompt() === true && realMs - guard.promptSinceMs >= settleMs;
   }
 
-  // ---- Voters --------------------------------------------------------------------------------------------------------------
+  // ---- Voter configurations ----
 
   onDurable(machine: Machine, record: DurableRecord): void {
     if (record.kind !== 'chosen') return;
     this.#learnConfig(record.chosen);
     const { generation } = record.chosen.config;
     this.onLink(machine, record.chosen);
-    // After voters were forced, a host that had no part in that forgets what it granted under the old ones.
+    // After the voters are forced, a host that did not take part forgets its grants from the old configuration.
     if (generation > (this.#generations[machine.index] ?? 0)) this.#doubt(machine.index);
     this.#generations[machine.index] = generation;
   }
 
-  /** A voter that lost memory counts again with a link beyond all that it had. */
+  /** A voter that lost stored state may vote again once it receives a configuration newer than any it had before. */
   onLink(machine: Machine, { config, electorate }: ChosenConfig): void {
     const { index, id } = machine;
     const beyond = this.#forgotten[index] ?? null;
@@ -938,7 +978,10 @@ export class Checks {
     if (newest === undefined || compareRefs(config, newest) > 0) this.#newestLinks[index] = config;
   }
 
-  /** I12 and I14: one line of configurations per generation, each a step from the last, above every epoch two steps back. */
+  /**
+   * Invariants I12 and I14: each generation has a single sequence of configurations, each changes at most one voter,
+   * and its epoch floors cover every epoch used two or more steps earlier.
+   */
   #learnConfig(chosen: ChosenConfig): void {
     const { config } = chosen;
     const key = `${config.generation}/${config.n}`;
@@ -978,7 +1021,7 @@ export class Checks {
     }
   }
 
-  // ---- Operators -----------------------------------------------------------------------------------------------------------
+  // ---- Operator commands ----
 
   onCommand(machine: Machine, command: GuardCommand, _id: number): void {
     if (command.kind === 'unpark' || command.kind === 'park') {
@@ -1000,7 +1043,7 @@ export class Checks {
       for (const book of this.#books.values()) book.parkedBy = null;
   }
 
-  /** Y10: a tick of a job is begun at most once, whatever hosts and clocks there are. */
+  /** Invariant Y10: each scheduled run of a job starts at most once, regardless of hosts and clocks. */
   onTick(host: number, tick: number): void {
     const before = this.#ticks.get(tick);
     if (before !== undefined)
@@ -1025,7 +1068,7 @@ interface SeenSeat {
   } | null;
   readonly untilMs: number;
   readonly promised: number;
-  /** Session. */
+  /** The session that received the promise. */
   readonly promisedTo: string;
 }
 
@@ -1034,7 +1077,7 @@ function isHeld(state: unknown, name: string): boolean {
   return agent !== undefined && (agent.isHolding || agent.isParked);
 }
 
-/** White box: what the core would store of this lease's acceptor. */
+/** Reads the acceptor's state for one lease from the core's internal state. */
 function seatOf(state: unknown, name: string): SeenSeat | null {
   const { seats } = (state as { readonly acceptor: AcceptorState }).acceptor;
   const seat = seats.find(([known]) => known === name);
