@@ -6,7 +6,7 @@ import { systemRandom } from '../../daemon/random.ts';
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 
-test('the same seed gives the same key and signatures as libp2p', async () => {
+test('derives the same key and signatures from a seed as libp2p', async () => {
   const seed = systemRandom.bytes(32);
   const ours = systemCrypto.keyPair(seed);
   const theirs = await generateKeyPairFromSeed('Ed25519', seed);
@@ -14,7 +14,7 @@ test('the same seed gives the same key and signatures as libp2p', async () => {
   expect(ours.sign(bytes('x'))).toEqual(new Uint8Array(await theirs.sign(bytes('x'))));
 });
 
-test('verify accepts the exact bytes only and never throws', () => {
+test('verify accepts only the signed bytes and never throws', () => {
   const keys = systemCrypto.keyPair(new Uint8Array(32).fill(7));
   const { publicKey } = keys;
   const signature = keys.sign(bytes('hello'));
@@ -25,14 +25,14 @@ test('verify accepts the exact bytes only and never throws', () => {
   expect(systemCrypto.verify(publicKey, bytes('hello'), new Uint8Array(64))).toBe(false);
 });
 
-test('sha-256 is the same in one piece and in several', () => {
+test('incremental SHA-256 matches one-shot SHA-256', () => {
   const sum = startSha256();
   sum.update(bytes('ab'));
   sum.update(bytes('c'));
   expect(sum.digest()).toEqual(systemCrypto.sha256(bytes('abc')));
 });
 
-test('a timer never fires early and not after cancel', async () => {
+test('a timer never fires early or after it is canceled', async () => {
   const begin = systemClock.monotonicMs();
   const cancelled = systemClock.setTimer(1, () => {
     throw new Error('fired after cancel');

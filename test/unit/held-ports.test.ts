@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { FixedPorts } from '../../plugins/names/fixed-ports.ts';
 import { besideEachOther, HeldPorts, isFree } from '../../plugins/names/held-ports.ts';
 
-/** Serves on a free port of 127.0.0.1, and says the port to each client. */
+/** Starts a server on a free port of 127.0.0.1 that replies "served" to every client. */
 async function serve(): Promise<{ server: Server; port: number }> {
   const server = createServer((socket) => socket.end('served'));
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
@@ -12,7 +12,7 @@ async function serve(): Promise<{ server: Server; port: number }> {
   return { server, port: (server.address() as AddressInfo).port };
 }
 
-test('a held port cannot be opened by others, and connections to it are passed on', async () => {
+test('prevents other processes from binding a held port, and forwards its connections', async () => {
   const service = await serve();
   const other = await serve();
   const place = { protocol: 'tcp', port: other.port, address: '127.0.0.1' } as const;
@@ -24,7 +24,7 @@ test('a held port cannot be opened by others, and connections to it are passed o
   expect([await isFree(place), await held.hold(place, ways)]).toEqual([true, true]);
   expect([await isFree(place), held.has(place)]).toEqual([false, true]);
   expect(await text(connect(other.port, '127.0.0.1'))).toBe('served');
-  // The port is open at all addresses from now on: still no other program has it.
+  // The port is now wanted on all addresses, and still counts as held by the daemon.
   const everywhere = { ...place, address: '0.0.0.0' };
   expect(held.has(everywhere)).toBe(true);
   held.keepOnly([everywhere]);
@@ -33,7 +33,7 @@ test('a held port cannot be opened by others, and connections to it are passed o
   expect([await isFree(place), held.has(place)]).toEqual([true, false]);
 });
 
-test('a port on loopback and the same number at all other addresses can be held side by side', async () => {
+test('holds the same port number on loopback and on all other addresses at once', async () => {
   const { server, port } = await serve();
   await new Promise((resolve) => server.close(resolve));
   const own = { protocol: 'tcp', port, address: '127.0.0.1', isAlone: true } as const;
@@ -41,7 +41,7 @@ test('a port on loopback and the same number at all other addresses can be held 
   const held = new HeldPorts();
   onTestFinished(() => held.keepOnly([]));
   expect(await held.hold(own, [])).toBe(true);
-  // Nobody but this daemon is in the way.
+  // Only the daemon's own listener conflicts, so the daemon treats the port as free.
   expect([await isFree(everywhere), await held.isFree(everywhere)]).toEqual([false, true]);
   expect([held.has(own), held.has(everywhere)]).toEqual([true, false]);
   const both = besideEachOther([own, everywhere].map((place) => ({ place, ways: [] })));
@@ -59,7 +59,7 @@ test('a port on loopback and the same number at all other addresses can be held 
   expect(await held.isFree(theirs)).toBe(false);
 });
 
-test('a port at an address that the host does not have is looked for at all of its addresses', async () => {
+test('checks a port on all local addresses if the host does not have the requested address', async () => {
   const { port } = await serve();
   expect(await isFree({ protocol: 'tcp', port, address: '192.0.2.1' })).toBe(false);
 });
@@ -84,7 +84,7 @@ test.each([
     },
   ],
 ])(
-  'a port that another program has does not hold up the others (it runs here: %s)',
+  'reports a port used by another process without blocking other ports (local instance: %s)',
   async (isLocal, said) => {
     const { port: number } = await serve();
     const route = { service: 'web', port: { name: 'http', protocol: 'tcp' } };
@@ -109,7 +109,7 @@ test.each([
   },
 );
 
-test('a port at all addresses is passed on from those of IPv6, and makes room for a service that has one of them', async () => {
+test('forwards IPv6 connections to a wildcard port, and frees an address that one service binds specifically', async () => {
   const [service, { server, port }] = [await serve(), await serve()];
   await new Promise((resolve) => server.close(resolve));
   const ways = [{ address: '127.0.0.1', to: `127.0.0.1:${service.port}`, isLocal: true }];

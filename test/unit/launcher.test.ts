@@ -1,4 +1,4 @@
-/** Real programs, run by the shell that stands by. */
+/** Tests the launcher, a long-lived shell that starts child processes, with real programs. */
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
@@ -10,19 +10,19 @@ const limits = { timeoutMs: 20_000, charsMax: 1 << 20 };
 test.each([
   ["it's", '$(id)', '`id`', '"', '\\', '*', ''],
   ['two\nlines\n', '; exit 3', '-n', 'EOF'],
-])('arguments reach a program as plain text: %j', async (...words) => {
+])('passes arguments without shell expansion: %j', async (...words) => {
   const ended = await launch('printf', ['%s|', ...words], limits);
   expect(ended).toEqual({ stdout: words.map((word) => `${word}|`).join(''), stderr: '', code: 0 });
 });
 
-test("a program gets its input, also when it is long, and nothing of the next program's", async () => {
+test('passes long input to a process, and does not leak input between processes', async () => {
   const input = `${'$HOME `id` \\ line\n'.repeat(20_000)}`;
   expect((await launch('cat', [], { ...limits, input })).stdout).toBe(input);
   expect((await launch('cat', [], { ...limits, input: '' })).stdout).toBe('');
   expect((await launch('cat', [], limits)).stdout).toBe('');
 });
 
-test('exit code and both outputs are kept apart, with many programs at a time', async () => {
+test('keeps exit code, stdout and stderr separate for many concurrent processes', async () => {
   const all = await Promise.all(
     Array.from({ length: 12 }, (_, n) =>
       launch('sh', ['-c', `printf out${n}; printf err${n} >&2; exit ${n}`], limits),
@@ -32,7 +32,7 @@ test('exit code and both outputs are kept apart, with many programs at a time', 
   expect((await launch('trellis-no-such-program', [], limits)).code).toBe(127);
 });
 
-test('a program that does not end, is cancelled or prints too much is killed with all that it started', async () => {
+test('kills a process and its children on timeout, cancellation or too much output', async () => {
   const mark = `3${process.pid}.5`;
   const isRunning = async (): Promise<boolean> => {
     const { stdout } = await promisify(execFile)('ps', ['-eo', 'args']);
@@ -53,7 +53,7 @@ test('a program that does not end, is cancelled or prints too much is killed wit
   expect((await launch('echo', ['on'], limits)).stdout).toBe('on\n');
 });
 
-test('the launcher does not keep a process alive that has nothing else to do', async () => {
+test('does not keep an otherwise idle Node process alive', async () => {
   const file = new URL('../../plugins/shared/launcher.ts', import.meta.url);
   const program = `import { launch } from '${file.href}'; console.log(await launch('echo', ['done'], { timeoutMs: 20000, charsMax: 99 }))`;
   const { stdout } = await promisify(execFile)(process.execPath, [

@@ -1,6 +1,7 @@
 /**
- * Passphrases are proven hundreds of times in these tests, and each proof takes half a second of a processor by design. Here it takes
- * a sixteenth of the memory and one pass. `trust/trust.test.ts` holds the real function against another implementation.
+ * Makes Argon2 cheaper in unit tests, which verify hundreds of passphrases at half a second of CPU time each. This
+ * version uses a sixteenth of the memory and one pass. `trust/trust.test.ts` checks the real function against another
+ * implementation.
  */
 import crypto from 'node:crypto';
 import { syncBuiltinESMExports } from 'node:module';

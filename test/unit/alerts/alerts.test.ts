@@ -23,7 +23,7 @@ import { chosenOf, FakeLeases } from '../operations/fake-leases.ts';
 import { FakeNode, runOperation } from '../operations/fake-node.ts';
 
 class PublishingNode extends FakeNode {
-  /** Hosts that were never heard in this run. */
+  /** Hosts that this daemon has not heard from since it started. */
   readonly unheard = new Set<HostId>();
 
   override members(): ReturnType<FakeNode['members']> {
@@ -78,13 +78,13 @@ function withHost(name: string, changes: Partial<AlertHost>): Partial<AlertSnaps
   return { hosts };
 }
 
-describe('causes of alerts', () => {
-  test('nothing, when all is well', () => {
+describe('alert conditions', () => {
+  test('finds no alerts in a healthy cluster', () => {
     leases.hold(lease, 3, { title: 'service db' });
     expect(found()).toEqual([]);
   });
 
-  test('no-quorum: this guard hears no majority, once it knows any voters', () => {
+  test('raises no-quorum when the local guard knows the voters but cannot reach a quorum', () => {
     leases.deaf.add(id('h2')).add(id('h3'));
     expect(found()).toEqual(['no-quorum:prod']);
     leases.chosen = null;
@@ -93,12 +93,12 @@ describe('causes of alerts', () => {
     expect(found()).toEqual([]);
   });
 
-  test('removed-host: a host that was removed runs again', () => {
+  test('raises removed-host when a removed host tries to reconnect', () => {
     node.knocking = ['h9'];
     expect(found()).toEqual(['removed-host:h9']);
   });
 
-  test('unsafe-keep: the gate is open although this host has lost the lease', () => {
+  test('raises unsafe-keep when the gate stays open after this host has lost the lease', () => {
     const held = leases.hold(lease, 3, { title: 'service db', onLoss: 'keep' });
     expect(found()).toEqual([]);
     held.state = 'waiting';
@@ -107,7 +107,7 @@ describe('causes of alerts', () => {
     expect(found()).not.toContain('unsafe-keep:service db on h1');
   });
 
-  test('flapping: more than three moves within an hour; renewals and old moves do not count', () => {
+  test('raises flapping after more than three lease moves in an hour, ignoring renewals and older moves', () => {
     const wallMs = clock.wallMs();
     const entry = (i: number, host: string, agoMs: number) => ({
       epoch: i,
@@ -129,7 +129,7 @@ describe('causes of alerts', () => {
     expect(found()).toEqual([]);
   });
 
-  test('daemon-down: silent for 5 s while its guard still holds; an alert and no more', () => {
+  test('raises daemon-down, and takes no action, when a daemon is unreachable for 5 s while its guard holds a lease', () => {
     const owner = { host: id('h2'), session: 's' };
     const known = leases.lease(lease, {
       title: 'service db',
@@ -158,7 +158,7 @@ describe('causes of alerts', () => {
     expect(leases.commands).toEqual([]);
   });
 
-  test('old-release: a host that knows less than the environment needs, or cannot read its plan', () => {
+  test("raises old-release when a host is below the environment's feature level or cannot read the plan", () => {
     expect(found()).toEqual([]);
     node.host('h2').level = firstLevel;
     expect(found()).toEqual(['old-release:h2']);
@@ -167,14 +167,14 @@ describe('causes of alerts', () => {
     expect(found({ isBehind: true })).toEqual(['old-release:h1']);
   });
 
-  test('gate-fault: each host reports its own', () => {
+  test('raises gate-fault only for the local host', () => {
     leases.setFact('h2', { gateFault: 'no freezer' });
     expect(found()).toEqual([]);
     leases.gateFault = 'no freezer';
     expect(found()).toEqual(['gate-fault:h1']);
   });
 
-  test('voter-forgot: a voter reports that it lost its memory, and what to do', () => {
+  test('raises voter-forgot, with a next step, when the local voter has lost its state', () => {
     leases.setFact('h2', { hasForgotten: true });
     expect(found()).toEqual([]);
     leases.hasForgotten = true;
@@ -182,7 +182,7 @@ describe('causes of alerts', () => {
     expect(findAlerts(snapshot())[0]?.todo).toContain('env');
   });
 
-  test('all-failed: nobody holds the lease, and no live candidate would take it', () => {
+  test('raises all-failed when a lease has no holder and no live candidate can acquire it', () => {
     const known = leases.lease(lease, {
       title: 'service db',
       candidates: [id('h1'), id('h2')],
@@ -198,7 +198,8 @@ describe('causes of alerts', () => {
     const owner = { host: id('h3'), session: 's' };
     known.holder = { owner, state: 'active', remainMs: 0 };
     expect(found()).toEqual(['all-failed:service db']);
-    // This host does not vote: it was told of the holder a moment ago, and the holder's daemon says nothing any more.
+    // This host is not a voter. It learned of the holder recently, and the holder's daemon has since stopped
+    // responding.
     leases.chosen = chosenOf([id('h3')]);
     node.host('h3').liveness = 'dead';
     expect(found()).not.toContain('all-failed:service db');
@@ -209,7 +210,7 @@ describe('causes of alerts', () => {
     expect(found()).toEqual([]);
   });
 
-  test('all-failed: no host that may take the lease has a copy of its storage', () => {
+  test('raises all-failed when no candidate for a storage lease has a replica', () => {
     leases.lease(lease, {
       title: 'storage files',
       candidates: [],
@@ -221,7 +222,7 @@ describe('causes of alerts', () => {
     expect(alert?.text).toContain('h1: this host has no copy of files that is in sync');
   });
 
-  test('zombie: work runs where its lease is not held, while another host holds it', () => {
+  test('raises zombie when a service runs on one host while another host holds its lease', () => {
     leases.setFact('h2', { held: [{ name: lease, epoch: 4, state: 'active' }] });
     const work = (...names: string[]) => [
       { lease, service: 'db', runsOn: names.map(id), movesWithoutDaemon: false },
@@ -232,7 +233,7 @@ describe('causes of alerts', () => {
     expect(found({ work: work('h3') })).toEqual([]);
   });
 
-  test('no-copy: no other host could take the storage over, with every reason', async () => {
+  test('raises no-copy, with a reason for each standby, when no host can take over a storage', async () => {
     const text = `apiVersion: trellis/v1
 roles: { db: {} }
 storage: { data: { role: db, driver: sync, exclusive: true, path: /srv/db } }
@@ -260,26 +261,26 @@ storage: { data: { role: db, driver: sync, exclusive: true, path: /srv/db } }
     expect(copies()).toEqual([]);
     says('h2', { state: 'replica', lagMs: 90_000, isInSync: false });
     expect(copies()[0]?.text).toMatch(/h2 is 90 s behind/);
-    // Storage that is pinned to the host that has it is for nobody else to take over.
+    // Storage that is pinned to its current host is not expected to fail over.
     const placement = 'placement: { policy: pinned, hosts: [h1] }, path:';
     const pinned = { text: text.replace('path:', placement) };
     await runOperation(applyOperations, 'desired/apply', pinned, { node, leases });
     expect(copies()).toEqual([]);
     await runOperation(applyOperations, 'desired/apply', { text }, { node, leases });
     expect(copies()).toHaveLength(1);
-    // Where no other host is to have a copy none is missing.
+    // No replica is missing if no other host is supposed to have one.
     for (const host of ['h2', 'h3']) node.host(host).roles = [];
     expect(copies()).toEqual([]);
   });
 
-  test('stale-guard-version: the guard is of another release than its daemon', () => {
+  test('raises stale-guard-version when the guard and the daemon run different releases', () => {
     leases.version = '0.0.9';
     expect(findAlerts(snapshot())).toMatchObject([
       { id: 'stale-guard-version:h1', severity: 'warn' },
     ]);
   });
 
-  test('only so many are reported at once', () => {
+  test('limits the number of alerts reported at once', () => {
     const work = Array.from({ length: 100 }, (_, i) => ({
       lease,
       service: `s${i}`,
@@ -291,11 +292,11 @@ storage: { data: { role: db, driver: sync, exclusive: true, path: /srv/db } }
   });
 });
 
-describe('an alert', () => {
+describe('alert lifecycle', () => {
   const one = (kind: 'no-quorum' | 'daemon-down') =>
     ({ id: `${kind}:x`, kind, severity: 'alarm', subject: 'x', text: 't', todo: '' }) as const;
 
-  test('is raised once its cause has lasted, and only once', () => {
+  test('raises an alert once, after its condition has persisted', () => {
     const book = new AlertBook();
     const look = (atMs: number, isThere = true) =>
       book.look(isThere ? [one('no-quorum')] : [], { nowMs: atMs, wallMs: atMs });
@@ -308,21 +309,21 @@ describe('an alert', () => {
     expect(look(8_000, false).cleared).toEqual([]);
   });
 
-  test('is never raised when its cause has gone before', () => {
+  test('does not raise an alert whose condition clears during the delay', () => {
     const book = new AlertBook();
     book.look([one('no-quorum')], { nowMs: 0, wallMs: 0 });
     expect(book.look([], { nowMs: 3_000, wallMs: 0 }).cleared).toEqual([]);
     expect(book.look([one('no-quorum')], { nowMs: 6_000, wallMs: 0 }).raised).toEqual([]);
   });
 
-  test('is raised at once when its cause needs no waiting', () => {
+  test('raises an alert immediately if its kind has no delay', () => {
     const book = new AlertBook();
     expect(book.look([one('daemon-down')], { nowMs: 0, wallMs: 7.6 }).raised).toMatchObject([
       { sinceWallMs: 8 },
     ]);
   });
 
-  test('about a dead daemon is raised once, however seldom its guard is heard', () => {
+  test("raises daemon-down only once, even if the host's guard is rarely heard from", () => {
     const book = new AlertBook();
     const told: string[] = [];
     const look = (atMs: number, isThere: boolean) => {
@@ -337,7 +338,7 @@ describe('an alert', () => {
     expect(told).toEqual(['raised 0', 'over 62000']);
   });
 
-  test('about a dead daemon ends when that one answers again', () => {
+  test('clears daemon-down when the daemon responds again', () => {
     const book = new AlertBook();
     book.look([one('daemon-down')], { nowMs: 0, wallMs: 0 });
     const { cleared } = book.look([], { nowMs: 1, wallMs: 1 }, new Set(['daemon-down:x']));
@@ -348,13 +349,13 @@ describe('an alert', () => {
   });
 });
 
-describe('the watch for alerts', () => {
+describe('alert watcher', () => {
   const watch = () =>
     new AlertWatch({ node, leases, clock, version: '0.1.0', faults: () => faults });
   const told = (): Pick<EventEntry, 'kind' | 'severity'>[] =>
     node.eventList.map(({ kind, severity }) => ({ kind, severity }));
 
-  test('reports a full disk of a storage within 20 s, with its path and its host', () => {
+  test('reports a full storage disk within 20 s, with its path and host', () => {
     const full: DataDisk = {
       paths: ['/srv/shop'],
       writers: ['shop-db'],
@@ -376,13 +377,13 @@ describe('the watch for alerts', () => {
     expect(status.differences.join()).toContain('disk of /srv/shop on h1');
   });
 
-  test('reports and publishes each alert, and its end', () => {
+  test('emits an event and publishes a fact when an alert is raised or cleared', () => {
     const watching = watch();
     watching.look();
     expect(node.facts('alerts')).toEqual([]);
     leases.gateFault = 'no freezer';
     watching.look();
-    // The gate may not have been tried yet.
+    // The alert is delayed, because the gate may not have been tested yet.
     expect(told()).toEqual([]);
     nowMs += 5_000;
     watching.look();
@@ -395,7 +396,7 @@ describe('the watch for alerts', () => {
     expect(alertsOfAll(node)).toEqual([]);
   });
 
-  test('makes faults around a host alerts, and status says what helps', () => {
+  test('turns host problems into alerts, and shows the remedy in status', () => {
     const { reason, todo } = engineFlushed.details as { reason: string; todo: string };
     faults = hostFaults({
       failures: [{ ...engineFlushed, plugin: 'names' }],
@@ -415,13 +416,13 @@ describe('the watch for alerts', () => {
     expect(alertsOfAll(node)).toEqual([]);
   });
 
-  test('misses a guard that does not answer only where there is exclusive work', () => {
+  test('reports an unresponsive guard only if there are exclusive services', () => {
     const work = [{ lease, service: 'db', runsOn: [], movesWithoutDaemon: false }];
     expect(found({ status: null })).toEqual([]);
     expect(found({ status: null, work })).toEqual(['host-fault:guard on h1']);
   });
 
-  test('lets one host report what several see', () => {
+  test('emits the event on only one host when several see the same problem', () => {
     leases.deaf.add(id('h2')).add(id('h3'));
     const first = watch();
     first.look();
@@ -445,7 +446,7 @@ describe('the watch for alerts', () => {
     expect(alertsOfAll(last).length).toBe(1);
   });
 
-  test('does not call a daemon dead that this one has not reached yet since its start', () => {
+  test('does not report a daemon as down while this daemon is still connecting after startup', () => {
     const owner = { host: id('h2'), session: 's' };
     leases.lease(lease, { title: 'db', holder: { owner, state: 'active', remainMs: 900 } });
     node.unheard.add(id('h2'));
@@ -458,7 +459,7 @@ describe('the watch for alerts', () => {
     expect(alertsOfAll(node).map(({ alert }) => alert.id)).toEqual(['daemon-down:h2']);
   });
 
-  test('lets one of those hosts report that know of a fault, without waiting for one whose guard is gone', () => {
+  test('picks the reporter among the hosts that see the problem, skipping one whose guard is down', () => {
     const inOrder = node.hostList.toSorted((a, b) => (a.id < b.id ? -1 : 1));
     const [low = '', middle = '', high = ''] = inOrder.map(({ name }) => name);
     const tellers = (candidates: readonly string[]): string[] =>
@@ -495,7 +496,7 @@ describe('the watch for alerts', () => {
     expect(tellers([middle, high])).toContain(high);
   });
 
-  test('sees a second running copy in what engines report', async () => {
+  test('detects a duplicate instance of an exclusive service from the container status facts', async () => {
     const text =
       'apiVersion: trellis/v1\nroles: { database: {} }\nservices: { db: { role: database, image: x, exclusive: true } }\n';
     node.host('h1').roles = ['database'];
@@ -506,7 +507,7 @@ describe('the watch for alerts', () => {
     expect(found()).toEqual(['zombie:db on h3']);
   });
 
-  test('does not miss anybody to run a service that an operator stopped', async () => {
+  test('does not raise all-failed for a service that an operator stopped', async () => {
     const text =
       'apiVersion: trellis/v1\nroles: { database: {} }\nservices: { db: { role: database, image: x, exclusive: true } }\n';
     node.host('h1').roles = ['database'];
@@ -525,7 +526,7 @@ describe('the watch for alerts', () => {
     expect(await rows()).toEqual([]);
   });
 
-  test('reports a service that does not run with its cause, in the words of status', async () => {
+  test('reports a service that is down with the same cause that status shows', async () => {
     node.host('h1').roles = ['web'];
     const text = 'apiVersion: trellis/v1\nservices: { crash: { role: web, image: x } }\n';
     await runOperation(applyOperations, 'desired/apply', { text }, { node });
@@ -535,7 +536,7 @@ describe('the watch for alerts', () => {
     const list = () =>
       runOperation(alertOperations, 'alert/ls', {}, { node, leases, clock }) as Promise<AlertRow[]>;
     const cause = 'crash-0 on h1 has ended 2 times, last with exit code 1';
-    // The host that notices the failure lists it at once, before it is published.
+    // The host that detects the failure lists the alert immediately, before publishing it.
     expect(await list()).toMatchObject([{ id: 'service-down:crash', text: cause }]);
     const { differences } = statusOf(node, clock.wallMs(), leases);
     expect(differences).toEqual([`service crash: 0 of 1 instances run (${cause})`]);
@@ -552,7 +553,7 @@ describe('the watch for alerts', () => {
     expect(alertsOfAll(node)).toEqual([]);
   });
 
-  test('raises one alert for work that is tried again and again, whatever its state between the tries', async () => {
+  test('raises one alert for a service that keeps retrying, regardless of its state between attempts', async () => {
     node.host('h1').roles = ['web'];
     const text = 'apiVersion: trellis/v1\nservices: { ghost: { role: web, image: nope:1 } }\n';
     await runOperation(applyOperations, 'desired/apply', { text }, { node });
@@ -572,7 +573,7 @@ describe('the watch for alerts', () => {
     for (const state of ['pulling', 'failed', 'waiting', 'pulling', 'failed'] as const)
       expect(lookAfter(14_000, state)).toBe(first);
     expect(told()).toHaveLength(1);
-    // An image that is on its way at last is no trouble.
+    // The alert clears once the image pull keeps running without failing.
     lookAfter(1_000, 'pulling');
     expect(lookAfter(30_000, 'pulling')).toBe('');
     expect(told()).toHaveLength(2);
@@ -581,7 +582,7 @@ describe('the watch for alerts', () => {
     expect(told()).toHaveLength(4);
   });
 
-  test('tells of a changed service that has made no progress for ten minutes, with what it waits for', async () => {
+  test('reports a rollout that has been stalled for ten minutes, with the reason', async () => {
     node.host('h1').roles = ['web'];
     const apply = async (image: string): Promise<void> => {
       const text = `apiVersion: trellis/v1\nservices: { site: { role: web, image: ${image} } }\n`;
@@ -604,7 +605,7 @@ describe('the watch for alerts', () => {
     expect(row?.alert.todo).toContain('`trellis service progress`');
   });
 
-  test('raises one alert for a program that ends every 20 s, until it runs for longer than that', async () => {
+  test('keeps one alert for a process that exits every 20 s until the process stays up longer', async () => {
     node.host('h1').roles = ['web'];
     const text = 'apiVersion: trellis/v1\nservices: { crash: { role: web, image: x } }\n';
     await runOperation(applyOperations, 'desired/apply', { text }, { node });
@@ -625,7 +626,7 @@ describe('the watch for alerts', () => {
     expect(alertsOfAll(node)).toEqual([]);
   });
 
-  test('gives the work of a host that has just died time to move', async () => {
+  test('allows time for failover before reporting the services of a host that just died', async () => {
     node.host('h2').roles = ['web'];
     const text = 'apiVersion: trellis/v1\nservices: { site: { role: web, image: x } }\n';
     await runOperation(applyOperations, 'desired/apply', { text }, { node });
@@ -639,7 +640,7 @@ describe('the watch for alerts', () => {
     expect(told()).toEqual([{ kind: 'alert.service-down', severity: 'alarm' }]);
   });
 
-  test('skips facts of other hosts that make no sense', () => {
+  test('ignores malformed alert facts from other hosts', () => {
     node.setFact('alerts', 'h2', { v: 1, alerts: [{ id: 7 }, null, 'x'] });
     node.setFact('alerts', 'h3', 'nonsense');
     expect(alertsOfAll(node)).toEqual([]);
@@ -669,7 +670,7 @@ describe('alert ls and ack', () => {
     });
   });
 
-  test('list each alert once, whoever reports it; dead hosts report nothing', async () => {
+  test('lists each alert once across all reporters, and ignores reports from dead hosts', async () => {
     const rows = await run<AlertRow[]>('alert/ls');
     expect(rows.map((row) => [row.id, row.since, row.reportedBy])).toEqual([
       ['no-quorum:prod', new Date(1_000).toISOString(), ['h1', 'h2']],
@@ -679,14 +680,14 @@ describe('alert ls and ack', () => {
     expect((await run<AlertRow[]>('alert/ls')).map((row) => row.id)).toEqual(['no-quorum:prod']);
   });
 
-  test('list no daemon as dead on its own word, or on that of a host that hears it', async () => {
+  test('omits daemon-down for a daemon that reports itself or that this host can reach', async () => {
     const alerts = ['h1', 'h2', 'h3'].map((name) => raised('daemon-down', name, 1));
     node.setFact('alerts', 'h2', { v: 1, alerts });
     const ids = async () => (await run<AlertRow[]>('alert/ls')).map((row) => row.id);
     expect(await ids()).toEqual(['daemon-down:h3', 'no-quorum:prod']);
     node.unheard.clear();
     expect(await ids()).toEqual(['no-quorum:prod']);
-    // A host that was cut off brings along the alerts that were true for it.
+    // A host that reconnects after a partition still publishes the alerts that it raised while isolated.
     node.setFact('alerts', 'h1', { v: 1, alerts: [] });
     node.setFact('alerts', 'h2', { v: 1, alerts: [raised('no-quorum', 'prod', 1)] });
     expect(await ids()).toEqual(['no-quorum:prod']);
@@ -694,7 +695,7 @@ describe('alert ls and ack', () => {
     expect(await ids()).toEqual([]);
   });
 
-  test('an acknowledged alert is no difference any more until it comes back', async () => {
+  test('hides an acknowledged alert from status until it is raised again', async () => {
     const differences = () => statusOf(node, 1_000, leases).differences.join('\n');
     expect(differences()).toContain('alert daemon-down:h3');
     const answer = await run<{ acknowledged: string[] }>('alert/ack', { id: 'daemon' });
@@ -711,7 +712,7 @@ describe('alert ls and ack', () => {
     expect((await run<{ hash: null }>('alert/ack', { all: true })).hash).toBe(null);
   });
 
-  test('refuse bad input', async () => {
+  test('rejects invalid input', async () => {
     await expect(run('alert/ack')).rejects.toMatchObject({ code: 'USAGE' });
     await expect(run('alert/ack', { id: 'nope' })).rejects.toMatchObject({ code: 'NOT_FOUND' });
     node.setFact('alerts', 'h3', { v: 1, alerts: [raised('daemon-down', 'h4', 1)] });

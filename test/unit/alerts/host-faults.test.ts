@@ -16,7 +16,7 @@ const failure = (plugin: string, changes: Partial<Failure>): Failure => ({
 });
 const found = (...failures: Failure[]) => hostFaults({ failures, disabled: new Map() });
 
-test('a fault that no service can report is reported for the host, with what helps', () => {
+test('reports a failure that belongs to no service as a host problem, with a remedy', () => {
   const tool = { tool: 'iptables', how: 'apt-get install iptables' };
   const missing = failure('names', { item: 'rules', code: 'TOOL_MISSING', details: tool });
   expect(found(missing)).toEqual([
@@ -33,7 +33,7 @@ test('a fault that no service can report is reported for the host, with what hel
   expect(found(closed)).toMatchObject([{ subject: 'site-0', text: reason, todo }]);
 });
 
-test('a plugin that has not started is tried again by itself, and only that of the engine holds up others', () => {
+test('reports that a disabled plugin is retried automatically, and treats only the docker plugin as blocking', () => {
   const disabled = new Map([
     ['names', 'no room'],
     ['docker', 'no room'],
@@ -44,11 +44,11 @@ test('a plugin that has not started is tried again by itself, and only that of t
   expect([names?.holdsUp, docker?.holdsUp]).toEqual([undefined, true]);
 });
 
-test('a fault that a plugin has mended itself does not make commands wait for the host', () => {
+test('does not block commands on a problem that a plugin has already repaired', () => {
   expect(found({ ...engineFlushed, plugin: 'names' })[0]).not.toHaveProperty('holdsUp');
 });
 
-test('a fault that a service, or a daemon without rights, reports is not reported again for the host', () => {
+test('does not report service failures or missing daemon privileges as host problems', () => {
   expect(
     found(
       failure('docker', { item: 'site-0', code: 'IMAGE_UNAVAILABLE' }),
@@ -58,7 +58,7 @@ test('a fault that a service, or a daemon without rights, reports is not reporte
   ).toEqual([]);
 });
 
-test('an engine that cannot make networks because its rules are gone is reported with what helps', () => {
+test('reports, with a remedy, that Docker cannot create networks because its iptables rules are missing', () => {
   const message =
     'engine refused to create network a: Failed to Setup IP tables: (iptables failed: iptables --wait -t nat -I DOCKER -i a -j RETURN: iptables: No chain/target/match by that name.)';
   expect(found(failure('docker', { item: 'engine', code: 'ENGINE_REFUSED', message }))).toEqual([
@@ -71,7 +71,7 @@ test('an engine that cannot make networks because its rules are gone is reported
   ]);
 });
 
-test('a full disk is reported before anybody is refused for it', () => {
+test('reports a nearly full disk before operations start to fail', () => {
   expect(diskFaults(300, 256)).toEqual([]);
   expect(diskFaults(255 * 2 ** 20, 256 * 2 ** 20)).toMatchObject([{ subject: 'disk' }]);
 });
@@ -86,7 +86,7 @@ const disk: DataDisk = {
   hasState: false,
 };
 
-test('a disk on which nobody can write is reported with the directories of the services there', () => {
+test('reports an unwritable disk with the service directories that are on it', () => {
   const told = (changes: Partial<DataDisk>) => diskFaults(300, 256, [{ ...disk, ...changes }]);
   expect(told({})).toEqual([]);
   expect(told({ freeBytes: 0 })).toMatchObject([
@@ -99,14 +99,14 @@ test('a disk on which nobody can write is reported with the directories of the s
   expect(told({ isOutOfFiles: true })[0]?.text).toMatch(/ takes no more files: /);
 });
 
-test("one full disk is one fault, also with the daemon's state and files of services on it", () => {
+test('reports a full disk once when it contains both daemon state and service files', () => {
   const full = { ...disk, hasState: true, freeBytes: 0 };
   const [first, ...others] = diskFaults(0, 256, [full]);
   expect([first?.subject, others]).toEqual(['disk', []]);
   expect(first?.text).toContain('for state, images and /srv/shop: ');
 });
 
-test('missing rules of the engine are reported only while the engine is there', () => {
+test('reports missing Docker iptables rules only while Docker is reachable', () => {
   const rules: Failure = { ...engineFlushed, plugin: 'names' };
   const away = failure('docker', { item: 'engine', code: 'ENGINE_UNREACHABLE' });
   expect(found(rules).map(({ subject }) => subject)).toEqual(['engine-rules']);

@@ -3,7 +3,7 @@ import { goneWords } from '../../../crdt/storage-path.ts';
 import { hostFaults } from '../../../daemon/alerts/host-faults.ts';
 import { copyTroubles } from '../../../daemon/alerts/storage.ts';
 
-test('without a copy in sync the alert names the switch only where the original is gone', () => {
+test("suggests `lease switch` for out-of-sync replicas only if the primary's data is lost", () => {
   const copies = {
     storage: 'shop',
     active: 'h2',
@@ -21,7 +21,7 @@ test('without a copy in sync the alert names the switch only where the original 
   expect(slow?.todo).not.toContain('switch');
 });
 
-test('a host that misses a directory says what brings it back, and nothing else', () => {
+test('reports a missing storage directory with only the steps to recover it', () => {
   const failure = {
     plugin: 'storage',
     item: 'storage shop',

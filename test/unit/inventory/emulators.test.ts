@@ -15,7 +15,7 @@ const write = (name: string, text: string): void => {
   writeFileSync(path.join(root, name), text);
 };
 
-test('programs for another processor run when the kernel has an emulator that is switched on', async () => {
+test('lists the CPU architectures that have an enabled binfmt emulator', async () => {
   const directory = 'proc/sys/fs/binfmt_misc';
   write(`${directory}/status`, 'enabled\n');
   write(
@@ -26,7 +26,7 @@ test('programs for another processor run when the kernel has an emulator that is
   expect(await emulatedProcessors(root)).toEqual(['arm64']);
 });
 
-test('a container cannot see the emulators of its host, and finds out which programs run', async () => {
+test("probes architectures by running binaries inside a container, where the host's emulators are not visible", async () => {
   const tried = () => Promise.resolve(['arm64']);
   expect(await emulatedProcessors(root, tried)).toEqual([]);
   write('.dockerenv', '');
@@ -34,7 +34,7 @@ test('a container cannot see the emulators of its host, and finds out which prog
   expect(await emulatedProcessors(root, () => Promise.resolve(null))).toBe(null);
 });
 
-test("programs for the host's own processor run, and nothing is reported where not even those do", async () => {
+test('omits the native architecture from probe results, and returns null if even native binaries fail', async () => {
   const [own] = processorsOf(process.arch);
   const found = await triedProcessors(own);
   expect(found).not.toBe(null);

@@ -77,8 +77,8 @@ function start(raw: Record<string, unknown>): {
   return { published, now, running: inventoryPlugin.start(context, config) };
 }
 
-describe('inventory of a prepared tree', () => {
-  test('reads processors, memory, disks, kernel, OS, identity and privileges', async () => {
+describe('inventory of a fake root file system', () => {
+  test('reads CPUs, memory, disks, kernel, OS, identity and privileges', async () => {
     const { published, running } = start({});
     await running;
     expect(published).toHaveLength(1);
@@ -100,21 +100,21 @@ describe('inventory of a prepared tree', () => {
     });
   });
 
-  test('lists each local file system once, network ones never, and decodes spaces', async () => {
+  test('lists each local file system once, skips network file systems, and decodes spaces in paths', async () => {
     const { running } = start({ stateDir: '/srv/big disk/state' });
     const fact = (await running).current();
     expect(fact?.filesystems.map(({ mount }) => mount)).toEqual(['/', '/srv/big disk']);
     expect(fact?.stateDisk?.mount).toBe('/srv/big disk');
   });
 
-  test('lists interfaces with MAC, without the ends of containers', async () => {
+  test('lists interfaces with their MAC addresses, and skips container veth interfaces', async () => {
     const fact = (await start({}).running).current();
     expect(fact?.interfaces).toEqual([
       { name: 'eth0', mac: '52:54:00:12:34:56', mtu: 1500, isUp: true, addresses: [] },
     ]);
   });
 
-  test('names what could not be read and gives the rest', async () => {
+  test('lists the files that could not be read and returns the remaining data', async () => {
     rmSync(path.join(root, 'proc/meminfo'));
     const fact = (await start({}).running).current();
     expect(fact?.gaps).toEqual([expect.stringContaining('proc/meminfo: ENOENT')]);
@@ -122,15 +122,15 @@ describe('inventory of a prepared tree', () => {
     expect(fact?.cpu.count).toBe(2);
   });
 
-  test('takes the boot id from another file where one is named', async () => {
+  test('reads the boot ID from a custom path if one is configured', async () => {
     writeFileSync(path.join(root, 'boot'), 'second-boot\n');
     const fact = (await start({ bootIdPath: path.join(root, 'boot') }).running).current();
     expect(fact?.bootId).toBe('second-boot');
   });
 });
 
-describe('refreshing', () => {
-  test('a reconcile takes it again only when it is older than the interval', async () => {
+describe('inventory refresh', () => {
+  test('rescans on reconcile only after the interval has elapsed', async () => {
     const { published, now, running } = start({ intervalMs: 1_000 });
     const inventory = await running;
     const reconcile = (): Promise<unknown> =>
@@ -146,7 +146,7 @@ describe('refreshing', () => {
     expect(published).toHaveLength(2);
   });
 
-  test('a rescan sees changes, and calls at the same time share one', async () => {
+  test('picks up changes on rescan, and shares one scan between concurrent calls', async () => {
     const { published, running } = start({});
     const inventory = await running;
     writeFileSync(path.join(root, 'etc/hostname'), 'renamed\n');
@@ -157,7 +157,7 @@ describe('refreshing', () => {
   });
 });
 
-test('the inventory of this machine has no gaps and agrees with Node', async () => {
+test("reads a complete inventory of the test machine that matches Node's os module", async () => {
   const { running } = start({ sysroot: '/' });
   const fact = (await running).current();
   expect(fact?.gaps).toEqual([]);
@@ -168,7 +168,7 @@ test('the inventory of this machine has no gaps and agrees with Node', async () 
   expect(addresses).toContain('127.0.0.1');
 });
 
-test('refuses bad configuration by field name', () => {
+test('rejects an invalid configuration and names the field', () => {
   expect(() => parseInventoryConfig({ intervalMs: 'soon' })).toThrow('intervalMs');
   expect(() => parseInventoryConfig({ sysroot: 7 })).toThrow('sysroot');
   expect(() => parseInventoryConfig([])).toThrow('object');
@@ -187,10 +187,10 @@ test.each([
   ['fe80::1', 'link'],
   ['fd00::1', 'private'],
   ['2001:db8::1', 'public'],
-] as const)('%s is %s', (address, scope) => expect(scopeOf(address)).toBe(scope));
+] as const)('classifies %s as %s', (address, scope) => expect(scopeOf(address)).toBe(scope));
 
-describe('the engine', () => {
-  test('that did not answer is found again when it does, long before the next inventory', async () => {
+describe('container engine detection', () => {
+  test('detects an engine as soon as it starts responding, without waiting for the next scan', async () => {
     const { published, running } = start({ engineEndpoint: `unix://${root}/engine.sock` });
     const inventory = await running;
     const reconcile = (): Promise<unknown> =>
@@ -217,7 +217,7 @@ describe('the engine', () => {
     return { endpoint: `unix://${socket}`, close: () => server.close() };
   }
 
-  test('that answers is listed with its version', async () => {
+  test('reports the version of an engine that responds', async () => {
     const { endpoint, close } = await serve((_, response) =>
       response.end(JSON.stringify({ Version: '20.10.24', ApiVersion: '1.41' })),
     );
@@ -230,13 +230,13 @@ describe('the engine', () => {
     close();
   });
 
-  test('is not a server that answers nonsense', async () => {
+  test('reports an engine that sends an invalid response as hung', async () => {
     const { endpoint, close } = await serve((_, response) => response.end('hello'));
     expect(await askEngine(endpoint)).toMatchObject({ state: 'hung', version: null });
     close();
   });
 
-  test('that accepts connections and never answers is called hung, in bounded time', async () => {
+  test('times out and reports an engine as hung if it accepts connections but never responds', async () => {
     const held: net.Socket[] = [];
     const server = net.createServer((connection) => held.push(connection));
     const socket = path.join(root, 'hung.sock');
@@ -247,7 +247,7 @@ describe('the engine', () => {
   });
 });
 
-test('versions of tools are asked for once, and again when the file changes', async () => {
+test("caches a tool's version until its executable changes", async () => {
   const tool = path.join(root, 'curl');
   const write = (version: string): void =>
     writeFileSync(tool, `#!/bin/sh\necho run >> ${root}/runs\necho "curl ${version} (x)"\n`, {
@@ -263,7 +263,7 @@ test('versions of tools are asked for once, and again when the file changes', as
   expect(second['haproxy']).toBeNull();
 });
 
-test('a tool that did not answer in time is asked again', async () => {
+test('retries the version query of a tool that timed out', async () => {
   const isSlow = path.join(root, 'slow');
   writeFileSync(isSlow, '');
   const script = `#!/bin/sh\n[ ! -e ${isSlow} ] || exec sleep 60\necho curl 7.88.1\n`;
@@ -274,16 +274,16 @@ test('a tool that did not answer in time is asked again', async () => {
   await eventually(async () => (await tools.read())['curl'] === '7.88.1', { withinMs: 30_000 });
 });
 
-test('a check that hangs is given up, and a host that stood still is not mistaken for that', async () => {
+test('times out a check that hangs, but not one that was delayed by a blocked process', async () => {
   await expect(withinMs(50, new Promise(() => {}), 'disk')).rejects.toThrow(
     'no answer within 50 ms',
   );
-  // Asked, but nobody had the time to look yet.
+  // The check is queued, but does not start until the next event loop tick.
   const answer = new Promise<{ blocks: number }>((resolve) =>
     setImmediate(() => resolve(statfs(root))),
   );
   const asked = withinMs(200, answer, 'disk');
-  // Nothing of this process runs meanwhile, for longer than the limit.
+  // Block the whole process for longer than the timeout.
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 400);
   expect((await asked).blocks).toBeGreaterThan(0);
 });

@@ -15,11 +15,11 @@ const ample = {
   },
 } as unknown as InventoryFact;
 
-test('an ample host has no shortfall', () => {
+test('finds no shortfalls on a host with ample resources', () => {
   expect(shortfalls(ample)).toEqual([]);
 });
 
-test('every shortfall is listed at once', () => {
+test('lists all shortfalls at once', () => {
   const poor = {
     cpu: { count: 0 },
     memory: { totalBytes: 128 << 20 },
@@ -38,12 +38,12 @@ test('every shortfall is listed at once', () => {
   expect(shortfalls(poor)[2]?.text).toBe('disk: have 100 MiB free at /var, need at least 1024 MiB');
 });
 
-test.each(['absent', 'hung'] as const)('an engine that is %s is a shortfall', (state) => {
+test.each(['absent', 'hung'] as const)('treats an engine that is %s as a shortfall', (state) => {
   const fact = { ...ample, engine: { ...ample.engine, state, version: null } };
   expect(shortfalls(fact).map(({ what }) => what)).toEqual(['engine']);
 });
 
-test('exactly the minimum is enough', () => {
+test('accepts a host that exactly meets the minimums', () => {
   const edge = {
     ...ample,
     cpu: { ...ample.cpu, count: hostMinimums.cpuCount },
@@ -60,6 +60,6 @@ test.each([
   ['10.0', '9.9', false],
   ['20.9', '20.10', true],
   ['no version', '1.0', false],
-])('%s older than %s: %s', (version, minimum, older) =>
+])('version %s is older than %s: %s', (version, minimum, older) =>
   expect(isOlder(version, minimum)).toBe(older),
 );

@@ -26,11 +26,11 @@ const crash = {
   sinceMs: 60_950,
 };
 
-test('there is no finding where all is well', () => {
+test('has no findings in a healthy cluster', () => {
   expect(findings()).toEqual([]);
 });
 
-test('data that was set aside is one finding for its storage, with sizes and hosts, and no difference', () => {
+test('reports quarantined data as one finding per storage, with sizes and hosts, and keeps status ok', () => {
   const { storage } = world.node.envView();
   const id = storage.get('shopdata')?.id ?? '';
   const aside = { storage: id, path: '/srv/shop', atMs: 1_000, name: 'aside-copy-3-41' };
@@ -39,7 +39,7 @@ test('data that was set aside is one finding for its storage, with sizes and hos
     world.node.setFact('storage', host, { v: 1, storage: [row], asides });
   say('h2', { ...aside, bytes: 1_200_000_000 });
   say('h3', { ...aside, bytes: 1_300_000_000, atMs: 2_000 });
-  // This data is of the storage that had the path before: it goes by itself when there is a copy again.
+  // This data belongs to the previous storage at this path. It is deleted automatically once a replica exists again.
   say('h4', { ...aside, bytes: 9, name: 'aside-copy-abcdefgh-3-41' });
   say('h5', { ...aside, bytes: null, storage: 'gone', path: '/srv/old' });
   expect(findings()).toMatchObject([
@@ -61,7 +61,7 @@ test('data that was set aside is one finding for its storage, with sizes and hos
   expect([status.ok, status.alerts, status.setAside?.length]).toEqual([true, [], 2]);
 });
 
-test('a missing directory is one finding, the first, with the age of the copies and the switch before all else', async () => {
+test('ranks a missing storage directory first, as one finding with replica ages and `lease switch` as the first remedy', async () => {
   const id = world.node.envView().storage.get('shopdata')?.id;
   const row = { id, name: 'shopdata', epoch: 4, version: 9, bytes: 7, reason: null };
   const say = (host: string, changes: object): void =>
@@ -89,7 +89,7 @@ test('a missing directory is one finding, the first, with the age of the copies 
 });
 
 describe('a dead host', () => {
-  test('is one finding, with everything that ran there and the time since when it is silent', () => {
+  test('is one finding that lists its services and when it became unreachable', () => {
     const home = world.homeOf('site-0');
     world.node.kill(home);
     expect(ids()).toEqual([`daemon-down:${home}`]);
@@ -100,18 +100,18 @@ describe('a dead host', () => {
     expect(host?.text).toContain('taken over');
   });
 
-  test('is reported with where its work runs now, and with what stands still', () => {
+  test('is reported with the services that failed over and those that are down', () => {
     const home = world.homeOf('db-0');
     world.node.kill(home);
     expect(findings()[0]?.text).toContain('db');
-    // Nobody has taken it for as long as an alert waits.
+    // No host has taken over the service within the alert delay.
     world.alert('service-down', 'db', 10_000);
     expect(findings()[0]).toMatchObject({ severity: 'bad', rank: 1, subject: home });
     expect(findings()[0]?.text).toMatch(/db stands still/);
     expect(ids()).toEqual([`daemon-down:${home}`]);
   });
 
-  test('that voted is removed for good only after other hosts vote', () => {
+  test('that was a voter comes with advice to replace the voters before removing it', () => {
     const gone = world.node.host('h2');
     world.leases.chosen = chosenOf([gone.id]);
     for (const { name } of world.node.hostList)
@@ -122,7 +122,7 @@ describe('a dead host', () => {
     expect(finding('daemon-down:h2')?.todo).toContain(
       `If it is gone for good: first ${force}, then \`trellis host remove h2\``,
     );
-    // The operator has removed the host all the same.
+    // The operator removes the host without replacing the voters first.
     world.node.hostList.splice(1, 1);
     world.node.formerList.push({ id: gone.id, name: 'h2' });
     expect(finding('no-quorum:prod')?.todo).toBe(
@@ -130,7 +130,7 @@ describe('a dead host', () => {
     );
   });
 
-  test('may still run its work: where most hosts are not heard nobody calls that work down', () => {
+  test('does not have its services reported as down while most hosts are unreachable', () => {
     for (const name of ['h2', 'h3', 'h4', 'h5']) world.node.kill(name);
     for (const name of ['h2', 'h3']) world.leases.deaf.add(world.node.host(name).id);
     for (const name of ['db', 'shopdata', 'vault']) world.hold(name, null);
@@ -149,7 +149,7 @@ describe('a dead host', () => {
     expect(texts).not.toMatch(/stands? still|nobody runs|runs elsewhere/);
   });
 
-  test('explains a role that is short of hosts; without one that is a finding of its own', () => {
+  test('accounts for a role with too few hosts, which is otherwise a separate finding', () => {
     world.node.kill('h2');
     world.node.kill('h3');
     expect(names(finding('daemon-down:h2'), 'role')).toEqual(['web']);
@@ -158,12 +158,12 @@ describe('a dead host', () => {
     expect(ids()).toContain('role-short:web');
   });
 
-  test('keeps the time of its death from look to look, also when the daemon has started since', () => {
+  test('keeps the same time of death across polls and after a daemon restart', () => {
     world.node.kill('h4');
     const since = finding('daemon-down:h4')?.since;
     for (const ms of [1, 700, 59_000]) {
       world.node.pass(ms);
-      // The time that a look takes is in one of the two clocks only.
+      // Advance only the wall clock, to simulate the time that a poll takes.
       world.node.wallMs += 3;
       expect(finding('daemon-down:h4')?.since).toBe(since);
     }
@@ -177,8 +177,8 @@ describe('a dead host', () => {
   });
 });
 
-describe('services', () => {
-  test('that fail say how many run, why, and what to do', () => {
+describe('service findings', () => {
+  test('show the number of running instances, the cause and the next step', () => {
     world.say('site', { ...crash, state: 'exited' }, world.homeOf('site-1'));
     world.alert('service-down', 'site', 120_000);
     expect(findings()).toMatchObject([
@@ -194,7 +194,7 @@ describe('services', () => {
     ]);
   });
 
-  test('whose image no host has are one finding, with all that waits for them', async () => {
+  test('group a service whose image is unavailable with all services that depend on it', async () => {
     const text = `apiVersion: trellis/v1
 services:
   ghost: { role: web, image: nope:1, count: { perRole: 1 } }
@@ -211,7 +211,7 @@ services:
     expect(findings()[0]?.text).toMatch(/nope:1 is not to be had · front and proxy wait for it$/);
   });
 
-  test('fail since an unknown time before a host has raised an alert', () => {
+  test('have no start time until a host has raised an alert', () => {
     world.say('site', { ...crash, state: 'exited' });
     const before = findings();
     expect(before).toMatchObject([{ id: 'service-down:site', rank: 2, since: null }]);
@@ -219,7 +219,7 @@ services:
     expect(findings()).toEqual(before);
   });
 
-  test('on an engine that does not answer are one finding', () => {
+  test('are merged into one finding when the container engine is unresponsive', () => {
     const home = world.homeOf('site-0');
     for (const service of ['site', 'agent'])
       world.say(service, { state: 'unknown', reason: 'no answer within 10 s' }, home);
@@ -229,7 +229,7 @@ services:
     expect(names(first, 'service')).toEqual(['agent', 'site']);
   });
 
-  test('that are exclusive and run nowhere come first, by their lease, with what fails', () => {
+  test('rank an exclusive service that runs nowhere first, identified by its lease and with the cause', () => {
     world.conflict('service site', '/image');
     world.hold('shopdata', null);
     const reason = 'IMAGE_UNAVAILABLE: image demo/shop:1 is not to be had';
@@ -242,7 +242,7 @@ services:
     expect(ids()).toHaveLength(2);
   });
 
-  test('under a lease that an operator has frozen say how it is let go', async () => {
+  test('explain how to unfreeze a lease that an operator has frozen', async () => {
     await world.freeze('db');
     world.hold('db', null);
     world.say('db', { state: 'created' });
@@ -250,7 +250,7 @@ services:
     expect(findings()[0]?.todo).toContain('trellis lease unfreeze db');
   });
 
-  test('without a majority of voters are one finding, and not one for each lease', () => {
+  test('are merged into one finding for all leases when there is no quorum', () => {
     for (const name of ['h2', 'h3']) world.leases.deaf.add(world.node.host(name).id);
     for (const name of ['db', 'shopdata', 'vault']) world.hold(name, null);
     expect(ids()).toEqual(['no-quorum:prod']);
@@ -258,10 +258,10 @@ services:
   });
 });
 
-describe('a program that listens on no port of its file', () => {
+describe('a process that listens on none of its declared ports', () => {
   const idlePort = 'nothing listens on port 8081, only on port 80';
 
-  test('is a warning, and neither an alert nor a difference', () => {
+  test('causes a warning, but no alert and no difference in status', () => {
     world.say('site', { idlePort });
     const seen = world.look();
     expect(seen.alerts).toEqual([]);
@@ -274,13 +274,13 @@ describe('a program that listens on no port of its file', () => {
     ]);
   });
 
-  test('may stand by where another instance listens', () => {
+  test('is not reported if another instance of the service is listening', () => {
     world.say('site', { idlePort }, world.homeOf('site-1'));
     expect(findings()).toEqual([]);
   });
 });
 
-test('a service that crashes again and again counts as down also while it happens to run', () => {
+test('treats a crash-looping service as down even while it is briefly running', () => {
   world.say('site', { ...crash, state: 'exited' });
   const down = findings();
   expect(down[0]).toMatchObject({ rank: 2 });
@@ -289,13 +289,13 @@ test('a service that crashes again and again counts as down also while it happen
   expect(findings()).toEqual(down);
 });
 
-test('a program that ends every 20 s is one finding all the time, and over when it was recreated', () => {
+test('keeps one finding for a process that exits every 20 s, and clears it when the container is recreated', () => {
   const lastEnd = { atMs: 0, exitCode: 1, text: 'exit code 1', runsMs: [20_000, 20_000] };
   const seen = new Set<string>();
   for (let restarts = 5; restarts < 8; restarts++) {
     world.say('site', { state: 'failed', reason: 'CRASH_LOOP: exit code 1', restarts, lastEnd });
     seen.add(ids().join());
-    // The hosts speak at 61 s by their clocks.
+    // The hosts publish their status at 61 s on their own clocks.
     for (const ranMs of [1_000, 6_000, 19_000]) {
       world.say('site', { state: 'running', sinceMs: 61_000 - ranMs });
       seen.add(ids().join());
@@ -307,7 +307,7 @@ test('a program that ends every 20 s is one finding all the time, and over when 
   expect(ids()).toEqual([]);
 });
 
-test('changes under way are one finding, the last, and nobody has to acknowledge it', async () => {
+test('groups changes in progress into one lowest-ranked finding that needs no action', async () => {
   world.say('site', { health: 'starting' });
   world.node.setHostFact('h5', { isReady: false });
   await world.stop('wiki');
@@ -321,7 +321,7 @@ test('changes under way are one finding, the last, and nobody has to acknowledge
   ]);
 });
 
-test('edits that nobody has planned are a finding, with the steps that wait and the services that are in no plan', async () => {
+test('reports unplanned configuration changes, with the pending steps and the unplanned services', async () => {
   await world.edit(
     'apiVersion: trellis/v1\nservices: { mail: { role: web, image: demo/mail:1 } }\n',
   );
@@ -330,7 +330,7 @@ test('edits that nobody has planned are a finding, with the steps that wait and 
   expect(names(findings()[0], 'service')).toEqual(['mail']);
 });
 
-test('a conflict names its authors, and begins when the second of them made the edit', () => {
+test('reports a conflict with its authors, dated at the second edit', () => {
   world.conflict('service site', '/image');
   expect(findings()).toMatchObject([
     {
@@ -344,10 +344,10 @@ test('a conflict names its authors, and begins when the second of them made the 
   );
 });
 
-test('an alarm that many hosts raise is one finding; one about a lease goes with its service', () => {
+test('merges an alarm from many hosts into one finding, and attaches a lease alarm to its service', () => {
   for (const host of ['h1', 'h2', 'h3'])
     world.event({ kind: 'failover.brake', text: '9 of 20 other hosts vanished together' }, host);
-  // The cluster of this test is whole: others would call that alarm over.
+  // Use an alarm that stays active. All hosts in this test are online, so the failover alarms count as resolved.
   world.event({ kind: 'plugin.disabled', text: 'plugin names is off: no tool' }, 'h2');
   world.event({ kind: 'plugin.disabled', text: 'plugin names is off: no tool' }, 'h3');
   expect(findings()).toMatchObject([{ id: 'event:plugin.disabled', subject: 'h2 and h3' }]);
@@ -358,13 +358,13 @@ test('an alarm that many hosts raise is one finding; one about a lease goes with
   expect(names(findings()[0], 'event')).toHaveLength(1);
 });
 
-describe('work that only its host could run', () => {
+describe('a service that can run on only one host', () => {
   const text = (more: string) => `apiVersion: trellis/v1
 services: { home: { role: web, image: x, follows: home, hostPaths: { /run/dbus: /run/dbus, /photos: /mnt/photos } } }
 storage: { home: { role: web, driver: sync, exclusive: true, path: /srv/home${more} } }
 `;
 
-  test('is a finding where all others lack what it uses, and none where one gets ready', async () => {
+  test('is reported while all other hosts lack a path that it needs, but not once a standby has the path', async () => {
     world = await Trouble.make(text(''));
     const home = world.homeOf('home-0');
     const others = ['h2', 'h3', 'h4', 'h5'].filter((name) => name !== home);
@@ -382,7 +382,7 @@ storage: { home: { role: web, driver: sync, exclusive: true, path: /srv/home${mo
     expect(finding('bound:storage home')).toBeUndefined();
   });
 
-  test('is a finding also where it was pinned for what it uses there', async () => {
+  test('is also reported if it is pinned to a host whose paths it uses', async () => {
     world = await Trouble.make(text(', placement: { policy: pinned, hosts: [h3] }'));
     expect(finding('bound:storage home')?.text).toBe(
       'stays on h3, whose /mnt/photos it uses: nothing takes over when that host is gone',
@@ -390,7 +390,7 @@ storage: { home: { role: web, driver: sync, exclusive: true, path: /srv/home${mo
   });
 });
 
-test('status says why nobody takes over the work of a dead host, and ps says it of each instance', async () => {
+test('status and ps explain why no host takes over a service from a dead host', async () => {
   const work = (name: string) =>
     `${name}: { role: db, image: x, exclusive: true, ports: [{ name: https, container: 443, host: 443 }] }`;
   world = await Trouble.make(`apiVersion: trellis/v1
@@ -413,7 +413,7 @@ services: { ${work('caddy')}, ${work('traefik')} }
   expect(said.join()).toContain(why);
 });
 
-test('status says which service another one waits for', async () => {
+test('status names the dependency that a service is waiting for', async () => {
   world = await Trouble.make(`apiVersion: trellis/v1
 services:
   db: { role: db, image: x }
@@ -425,7 +425,7 @@ services:
   expect(differences).toContain('service shop: 0 of 1 instances run (shop waits for db)');
 });
 
-describe('an acknowledgement', () => {
+describe('an acknowledgment', () => {
   const ack = (given: object): Promise<unknown> =>
     runOperation(alertOperations, 'alert/ack', given, {
       node: world.node,
@@ -437,7 +437,7 @@ describe('an acknowledgement', () => {
       },
     });
 
-  test('is possible by the id of any finding, and holds until that is over and comes back', async () => {
+  test('accepts the ID of any finding, and lasts until the problem recurs', async () => {
     world.node.kill('h4');
     world.conflict('service site', '/image');
     await ack({ id: 'daemon-down:h4' });
@@ -451,7 +451,7 @@ describe('an acknowledgement', () => {
     expect(finding('daemon-down:h4')?.acknowledged).toBe(null);
   });
 
-  test('also covers alerts about the same trouble, and the other way round', async () => {
+  test('of a finding also covers the alerts for the same problem, and vice versa', async () => {
     world.alert('host-fault', 'disk on h2');
     await ack({ id: 'host-fault:disk on h2' });
     expect(finding('host-fault:disk on h2')?.acknowledged).not.toBe(null);
@@ -462,14 +462,14 @@ describe('an acknowledgement', () => {
       acknowledged: [`daemon-down:${home}`, 'service-down:db'],
     });
     expect(finding(`daemon-down:${home}`)?.acknowledged).not.toBe(null);
-    // The service stood still again after somebody had seen the finding.
+    // The service goes down again after the finding was acknowledged.
     world.node.pass(20_000);
     world.node.setFact('alerts', 'h1', { v: 1, alerts: [] });
     world.alert('service-down', 'db', 10_000);
     expect(finding(`daemon-down:${home}`)?.acknowledged).toBe(null);
   });
 
-  test('holds for as long as the text is the same when nobody knows since when the trouble lasts', async () => {
+  test("of a finding without a start time lasts until the finding's text changes", async () => {
     for (const name of ['h2', 'h3']) world.node.host(name).roles = ['db'];
     expect(finding('role-short:web')).toMatchObject({ since: null, acknowledged: null });
     await ack({ id: 'role-short:web' });
@@ -478,21 +478,21 @@ describe('an acknowledgement', () => {
     expect(finding('role-short:web')?.acknowledged).toBe(null);
   });
 
-  test('is refused for changes under way', async () => {
+  test('is rejected for changes in progress', async () => {
     world.say('site', { health: 'starting' });
     await expect(ack({ id: 'under-way:prod' })).rejects.toMatchObject({ code: 'NOT_FOUND' });
     expect(await ack({ all: true })).toMatchObject({ acknowledged: [] });
   });
 });
 
-test('a host that was removed reports that, and nothing of others', () => {
+test('a removed host reports only its own removal', () => {
   world.node.excluded = { how: 'removed', reason: 'sold' };
   world.node.kill('h4');
   expect(findings()).toMatchObject([{ subject: 'h1', severity: 'bad' }]);
   expect(findings()[0]?.text).toContain('sold');
 });
 
-test('a host whose daemon alone is silent keeps its finding when it counts as dead', () => {
+test('keeps the same finding when a host with an unreachable daemon is declared dead', () => {
   world.node.silentForMs.set('h4', 6_000);
   world.alert('daemon-down', 'h4', 1_000);
   const before = finding('daemon-down:h4');
