@@ -10,7 +10,7 @@ function capture(): { lines: Record<string, unknown>[]; write(text: string): voi
   return { lines, write: (text) => void lines.push(JSON.parse(text) as Record<string, unknown>) };
 }
 
-test('values whose key looks like a secret are never written', () => {
+test('redacts values whose keys look like secrets', () => {
   const out = capture();
   const log = createLog({ destination: out });
   log.info('trust.login', {
@@ -27,7 +27,7 @@ test('values whose key looks like a secret are never written', () => {
   });
 });
 
-test('long values are cut, errors keep code and cause, bytes are counted', () => {
+test('truncates long values, keeps the code and cause of errors, and logs byte arrays by length', () => {
   const out = capture();
   const log = taggedLog(createLog({ destination: out, level: 'debug' }), { plugin: 'docker' });
   const cause = Object.assign(new Error('inner'), { code: 'ENOSPC' });
@@ -45,7 +45,7 @@ test('long values are cut, errors keep code and cause, bytes are counted', () =>
   expect(JSON.stringify(line).length).toBeLessThan(9_000);
 });
 
-test('the journal gets one line per event, with its priority first and no secrets', () => {
+test('writes one journal line per event, with a priority prefix and without secrets', () => {
   const lines: string[] = [];
   const destination = { write: (line: string) => void lines.push(line) };
   const log = createLog({ destination, format: 'journal' });

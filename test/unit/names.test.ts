@@ -32,7 +32,7 @@ const jumps = jumpsOf(chains);
 const inputJump = `-A INPUT -j ${chains.input}\n`;
 const empty = parseTable('');
 
-it('printed tables are read rule by rule, and a missing table has none', () => {
+it('parses iptables-save output into rules, and treats a missing table as empty', () => {
   const mangle = '# Generated\n*mangle\n:FORWARD ACCEPT [0:0]\n-A FORWARD -j MARK\nCOMMIT\n';
   const nat = '*nat\n:PREROUTING ACCEPT [0:0]\n-A PREROUTING -j ONE\nCOMMIT\n# Completed\n';
   expect(parseTables(mangle + nat)).toEqual({
@@ -41,8 +41,8 @@ it('printed tables are read rule by rule, and a missing table has none', () => {
   });
 });
 
-describe('jumps into our rules', () => {
-  it("come first, or last of the operator's rules where the engine made a chain of its own", () => {
+describe('jumps to the Trellis chains', () => {
+  it("are inserted first, or after the operator's rules in DOCKER-USER", () => {
     const filter = parseTable(
       ':FORWARD DROP [0:0]\n:DOCKER-USER - [0:0]\n-A FORWARD -j DOCKER-USER\n-A DOCKER-USER -s 1.2.3.4/32 -j DROP\n-A DOCKER-USER -j RETURN\n',
     );
@@ -60,7 +60,7 @@ describe('jumps into our rules', () => {
     });
   });
 
-  it('are left alone when they are there, wherever, and doubled ones are taken out', () => {
+  it('are left in place if they exist, and duplicates are removed', () => {
     const nat = parseTable(
       `-A PREROUTING -j X\n-A PREROUTING -j ${chains.nat}\n-A OUTPUT -j ${chains.nat}\n-A OUTPUT -j ${chains.nat}\n-A POSTROUTING -j ${chains.post}\n`,
     );
@@ -73,7 +73,7 @@ describe('jumps into our rules', () => {
     });
   });
 
-  it('move ahead of the rules by which an engine separates its networks', () => {
+  it("are placed before Docker's network isolation rules", () => {
     const behind = `-A FORWARD -j DOCKER-ISOLATION-STAGE-1\n-A FORWARD -j ${chains.forward}\n-A FORWARD -j DOCKER-USER\n`;
     const edits = ['-D FORWARD -j DOCKER-USER', '-I FORWARD 1 -j DOCKER-USER'];
     const user = `:DOCKER-USER - [0:0]\n-A DOCKER-USER -j ${chains.forward}\n${inputJump}`;
@@ -84,7 +84,7 @@ describe('jumps into our rules', () => {
     expect(jumpEdits(jumps, { nat: empty, filter: parseTable(usual + user) }).filter).toEqual([]);
   });
 
-  it('stand behind what an operator wrote into the chain of the engine', () => {
+  it("are placed after the operator's rules in DOCKER-USER", () => {
     const ahead = `-A FORWARD -j ${chains.forward}\n-A FORWARD -j DOCKER-USER\n-A FORWARD -j DOCKER-FORWARD\n`;
     const user = `:DOCKER-USER - [0:0]\n-A DOCKER-USER -j ${chains.forward}\n${inputJump}`;
     expect(jumpEdits(jumps, { nat: empty, filter: parseTable(ahead + user) }).filter).toEqual([
@@ -100,7 +100,7 @@ describe('jumps into our rules', () => {
     ]);
   });
 
-  it("restore the end of an engine's chain that lost its return", () => {
+  it('are added to a DOCKER-USER chain that has lost its RETURN rule', () => {
     const filter = parseTable(
       `:DOCKER-USER - [0:0]\n-A FORWARD -j ${chains.forward}\n${inputJump}`,
     );
@@ -110,15 +110,18 @@ describe('jumps into our rules', () => {
   });
 });
 
-describe('rules of the engine', () => {
+describe("Docker's iptables rules", () => {
   const nat = parseTable('-A PREROUTING -m addrtype --dst-type LOCAL -j DOCKER\n');
   const user = '-A FORWARD -j DOCKER-USER\n';
-  it.each(['DOCKER-ISOLATION-STAGE-1', 'DOCKER-FORWARD'])('are there with %s', (chain) => {
-    const filter = parseTable(`${user}-A FORWARD -j ${chain}\n`);
-    expect(hasEngineRules({ nat, filter })).toBe(true);
-    expect(hasEngineRules({ nat: empty, filter })).toBe(false);
-  });
-  it('are gone when one table was flushed, whatever we have put there again', () => {
+  it.each(['DOCKER-ISOLATION-STAGE-1', 'DOCKER-FORWARD'])(
+    'are detected with the chain %s',
+    (chain) => {
+      const filter = parseTable(`${user}-A FORWARD -j ${chain}\n`);
+      expect(hasEngineRules({ nat, filter })).toBe(true);
+      expect(hasEngineRules({ nat: empty, filter })).toBe(false);
+    },
+  );
+  it('count as missing after one table was flushed, even if Trellis restored some rules', () => {
     expect(hasEngineRules({ nat, filter: parseTable(user) })).toBe(false);
   });
 });
@@ -133,7 +136,7 @@ describe('usable routes', () => {
     remote: [],
   };
 
-  it('give a number to one port only, and name the other', () => {
+  it('give a port number to only one service, and report the other as a conflict', () => {
     const routes = ['b', 'a'].map((service) => ({
       service,
       name: `${service}.p.internal`,
@@ -144,7 +147,7 @@ describe('usable routes', () => {
     expect(failures).toMatchObject([{ item: 'b/http', code: 'CONFLICT', isTransient: false }]);
   });
 
-  it('never lead to this host as if it were another', () => {
+  it('never list the local host as a remote target', () => {
     const routes = [
       {
         service: 'a',
@@ -158,7 +161,7 @@ describe('usable routes', () => {
   });
 
   it.each(['1.2.3', '1.2.3.256', '01.2.3.4', '1.2.3.4 ', '', '::1'])(
-    'refuse %j as address',
+    'reject %j as an address',
     (text) => {
       expect(isIpv4(text)).toBe(false);
       expect(isSubnet(`${text}/24`)).toBe(false);
@@ -167,7 +170,7 @@ describe('usable routes', () => {
 });
 
 describe('host network', () => {
-  it('finds listeners on the advertised and on all addresses, of both families', () => {
+  it('finds IPv4 and IPv6 listeners on the advertised and wildcard addresses', () => {
     const table = [
       '  sl  local_address rem_address   st',
       '   0: 00000000:4E21 00000000:0000 0A 0',
@@ -179,7 +182,7 @@ describe('host network', () => {
     expect(parseSockets(table, 'tcp', '10.44.0.1')).toEqual([20_001, 20_002, 20_005]);
   });
 
-  it('finds link-local addresses of its own in the table of the kernel', () => {
+  it("finds the host's link-local addresses in the kernel's routing table", () => {
     const table = [
       'Local:',
       '  +-- 169.254.0.0/16 2 0 2',
@@ -195,7 +198,7 @@ describe('host network', () => {
     expect([...linkLocalIn(table)]).toEqual(['169.254.33.7']);
   });
 
-  it('knows the bridges that hold containers', () => {
+  it('finds the bridges that containers are attached to', () => {
     const interfaces = [
       { name: 'lo', addresses: [{ address: '127.0.0.1', prefixLength: 8 }] },
       { name: 'eth0', addresses: [{ address: '10.0.0.1', prefixLength: 24 }] },
@@ -209,22 +212,22 @@ describe('host network', () => {
   });
 });
 
-it('probabilities are written as the kernel holds them', () => {
+it('formats probabilities with the same rounding as the kernel', () => {
   expect([2, 3, 7].map(probability)).toEqual(['0.50000000000', '0.33333333349', '0.14285714272']);
 });
 
-it('a configuration that names no program or file is refused', () => {
+it('rejects a configuration with an invalid program name or file path', () => {
   expect(parseNamesConfig(undefined)).toEqual({ iptables: 'iptables', hostsFile: '/etc/hosts' });
   expect(() => parseNamesConfig({ iptables: 'a; b' })).toThrow('iptables');
   expect(() => parseNamesConfig({ hostsFile: 'hosts' })).toThrow('hostsFile');
 });
 
-it('a damaged file of remembered addresses counts as none', () => {
+it('ignores a corrupt state file', () => {
   expect(parseState('{"v":1,"virtualAdd')).toBeNull();
   expect(parseState('{"v":2}')).toBeNull();
 });
 
-it('the client of a connection is the first source in a line of conntrack', () => {
+it('takes the client of a connection from the first source address in a conntrack line', () => {
   const line = (from: string, port: number) =>
     `tcp      6 431999 ESTABLISHED src=${from} dst=10.144.0.1 sport=${port} dport=20003 src=172.18.0.2 dst=${from} sport=5432 dport=${port} [ASSURED] mark=0 use=1`;
   const text = `${line('10.144.0.1', 40_001)}\n${line('172.18.0.9', 40_002)}\n`;
@@ -237,7 +240,7 @@ it('the client of a connection is the first source in a line of conntrack', () =
 });
 
 describe('hosts file', () => {
-  it('keeps every byte that is not ours, whatever its encoding', async () => {
+  it('preserves every byte outside the Trellis block, regardless of encoding', async () => {
     const dir = await mkdtemp(join(tmpdir(), 'names-'));
     onTestFinished(() => rm(dir, { recursive: true }));
     const path = join(dir, 'hosts');
@@ -267,7 +270,7 @@ describe('hosts file', () => {
 describe('name servers', () => {
   const look = (now: string[], bootId = 'b1') => ({ bootId, now });
 
-  it('are remembered for containers that were told of them, until the next boot', () => {
+  it('are remembered until the next boot, because existing containers still use the old ones', () => {
     const home = nextNameServers(null, look(['192.168.1.1']));
     expect(home.former).toEqual([]);
     expect(nextNameServers(home, look(['192.168.1.1']))).toBe(home);
@@ -275,19 +278,19 @@ describe('name servers', () => {
     expect(away.former).toEqual(['192.168.1.1']);
     expect(nextNameServers(away, look(['192.168.1.1'])).former).toEqual(['10.0.0.1', '10.0.0.2']);
     expect(nextNameServers(away, look(['10.0.0.1', '10.0.0.2'], 'b2')).former).toEqual([]);
-    // Without any name server an engine takes its own.
+    // If the host has no name servers, Docker falls back to its built-in defaults.
     const none = nextNameServers(null, look([]));
     expect(nextNameServers(none, look(['10.0.0.1'])).former).toContain('8.8.8.8');
   });
 
-  it('are read as an engine reads them', () => {
+  it('are parsed from resolv.conf the same way as in Docker', () => {
     const text =
       '# nameserver 1.1.1.1\nsearch lan\nnameserver 10.0.0.1\nnameserver fe80::1%eth0\n nameserver\t10.0.0.2 ';
     expect(serversIn(text)).toEqual(['10.0.0.1', '10.0.0.2']);
   });
 });
 
-test('networks without a way out stay closed, whatever leads to services', () => {
+test('keeps internal networks isolated despite the rules that route to services', () => {
   const drop = '! -d 10.214.0.0/24 -i br-1 -j DROP';
   const closed = closedNetworks([
     `-A DOCKER-ISOLATION-STAGE-1 ${drop}`,
@@ -308,14 +311,14 @@ test('networks without a way out stay closed, whatever leads to services', () =>
     open: [],
     nameServers: { now: [], former: [] },
   });
-  // Our rule stands before the one that lets all that we translated pass.
+  // The DROP rule comes before the rule that accepts all traffic translated by Trellis.
   expect(filter.slice(0, 2)).toEqual([
     `-A ${chains.forward} ${drop}`,
     expect.stringContaining('-j ACCEPT'),
   ]);
 });
 
-test('a program in the network of its host is reached at an address that this host has', () => {
+test('routes to a host-network service through an address that is assigned to the local host', () => {
   const port = { container: 80, local: ['10.213.0.2', '52.1.2.3'], inbound: ['52.1.2.3'] };
   const view = { advertise: '52.1.2.3', virtualAddress: '169.254.1.2' };
   const [route] = reachedHere([{ port } as never], view);
@@ -323,13 +326,13 @@ test('a program in the network of its host is reached at an address that this ho
     local: ['10.213.0.2', '169.254.1.2'],
     inbound: ['169.254.1.2'],
   });
-  // The host's own address makes no bridge of the interface that it is on.
+  // An interface is not treated as a bridge just because it has the host's own address.
   const wan = { name: 'eth0', addresses: ['10.0.0.1', '10.0.0.9'] };
   const addresses = wan.addresses.map((address) => ({ address, prefixLength: 24 }));
   expect(bridgesOf([{ ...wan, addresses }], ['10.0.0.1'])).toEqual([]);
 });
 
-test('the script for a boot does not hold up a program that reads its output', async () => {
+test('the boot script does not block a process that reads its output', async () => {
   const rules = { nat: [], filter: [], chains, more: [], jumps: [] };
   const script = restoreScript({
     rules,
@@ -337,7 +340,7 @@ test('the script for a boot does not hold up a program that reads its output', a
     virtualAddress: '169.254.7.7',
     loopbackBridges: ['tr-not-there'],
   });
-  // The part that waits for the engine, without what touches this machine.
+  // Extract only the function that waits for Docker, so that the test does not change this machine.
   const [, waiting = ''] = /^(loopback\(\) \{[\s\S]*?^\})/m.exec(script) ?? [];
   const call = script.split('\n').findLast((line) => line.includes('loopback tr-')) ?? '';
   const few = waiting.replace('tries=600', 'tries=20');
@@ -347,8 +350,11 @@ test('the script for a boot does not hold up a program that reads its output', a
   expect(performance.now() - startMs).toBeLessThan(10_000);
 });
 
-describe('a rule that somebody removes between reading and writing', () => {
-  /** Refuses the first edit, as iptables-restore does for a rule that has just gone. */
+describe('when a rule is removed between reading and writing', () => {
+  /**
+   * Creates a fake iptables-restore that fails its first `refusals` calls, as the real one does when a rule is already
+   * gone.
+   */
   const tool = async (
     refusals: number,
   ): Promise<{ program: string; writes: () => Promise<string[]> }> => {
@@ -378,20 +384,20 @@ describe('a rule that somebody removes between reading and writing', () => {
     });
   const removal = `-D PREROUTING -j ${chains.nat}`;
 
-  it('makes the plugin read and write once more', async () => {
+  it('reads and writes the rules a second time', async () => {
     const { program, writes } = await tool(1);
     expect(await apply(program)).toMatchObject({ hasChanged: true });
     const [first, second, ...more] = await writes();
     expect([first?.includes(removal), second?.includes(removal), more]).toEqual([true, false, []]);
   });
 
-  it('is an error when the second try is refused as well', async () => {
+  it('fails if the second attempt is also rejected', async () => {
     const { program, writes } = await tool(9);
     await expect(apply(program)).rejects.toThrow('Bad rule');
     expect(await writes()).toHaveLength(2);
   });
 
-  it('does not matter while all of our rules are taken away', async () => {
+  it('still succeeds in purging all Trellis rules', async () => {
     const { program, writes } = await tool(1);
     expect(await purgeRules(program, chains)).toBe(true);
     expect(await writes()).toHaveLength(2);

@@ -54,7 +54,7 @@ function siteOnTwoHosts(): FakeNode {
 const first = (messages: readonly LiveMessage[]) =>
   eventually(() => messages[0], { withinMs: 5_000, what: 'the first message' });
 
-test('a follower gets everything, and then only what changes', async () => {
+test('sends a subscriber a full snapshot, and then only changes', async () => {
   const node = siteOnTwoHosts();
   const live = follow(node);
   const whole = await first(live.messages);
@@ -72,7 +72,7 @@ test('a follower gets everything, and then only what changes', async () => {
   await live.end();
 });
 
-test('a display gets hosts and services, but not who changed what or what an instance says', async () => {
+test('sends a display the hosts and services, but not events or instance details', async () => {
   const display = { name: 'hall', gone: new AbortController().signal };
   const live = follow(
     siteOnTwoHosts(),
@@ -85,7 +85,7 @@ test('a display gets hosts and services, but not who changed what or what an ins
   await live.end();
 });
 
-test('a page is told where other hosts show their environments, its own environment first', async () => {
+test('sends the web UI the addresses of other hosts, listing its own environment first', async () => {
   const node = new FakeNode(['h1', 'h2', 'h3']);
   for (const name of ['h2', 'h3']) node.setHostFact(name, {});
   node.host('h2').env = 'staging';
@@ -98,7 +98,7 @@ test('a page is told where other hosts show their environments, its own environm
   await live.end();
 });
 
-test('a follower that comes back with its last mark gets what it missed', async () => {
+test('sends only the missed changes to a subscriber that reconnects with its last mark', async () => {
   const node = siteOnTwoHosts();
   const before = follow(node);
   const { mark } = await first(before.messages);
@@ -117,12 +117,12 @@ test('a follower that comes back with its last mark gets what it missed', async 
   await stranger.end();
 });
 
-test('a look that fails ends the streams with its reason, and nothing else', async () => {
+test('closes open streams with the error when a poll fails, and accepts new streams afterward', async () => {
   const node = siteOnTwoHosts();
   const live = follow(node);
   const failed = expect(live.done).rejects.toThrow('Invalid time value');
   await first(live.messages);
-  // Later than any date.
+  // This timestamp is beyond the range of a JavaScript Date.
   node.setInstances('h2', [{ instance: 'site-1', sinceMs: 9e15 }]);
   await failed;
   node.setInstances('h2', [{ instance: 'site-1' }]);
@@ -131,7 +131,7 @@ test('a look that fails ends the streams with its reason, and nothing else', asy
   await next.end();
 });
 
-test('streams are limited in number, and one that nobody reads frees its place when its call ends', async () => {
+test('limits the number of streams, and releases an unread stream when its call is aborted', async () => {
   const node = siteOnTwoHosts();
   const never = new Promise<void>(() => {});
   const unread = Array.from({ length: 64 }, () => follow(node, { topics: ['cluster'] }, never));
@@ -142,7 +142,7 @@ test('streams are limited in number, and one that nobody reads frees its place w
   await next.end();
 });
 
-test('instances are sent only for the service that is open', async () => {
+test('sends instances only for the selected service', async () => {
   const node = siteOnTwoHosts();
   const live = follow(node, { service: 'site', topics: ['cluster'] });
   const whole = await first(live.messages);
@@ -158,7 +158,7 @@ test('instances are sent only for the service that is open', async () => {
   await live.end();
 });
 
-test('findings are sent, with the steps that wait; changes under way are not', async () => {
+test('sends findings and pending plan steps, but not changes in progress', async () => {
   const world = await Trouble.make();
   world.node.kill('h4');
   world.say('site', { health: 'starting' });
@@ -173,7 +173,7 @@ test('findings are sent, with the steps that wait; changes under way are not', a
   await live.end();
 });
 
-test('a row that has not changed is the same object at the next look, and is not sent again', async () => {
+test('reuses the object of an unchanged row on the next poll, so that it is not sent again', async () => {
   const { node, leases } = await Trouble.make();
   const memory = new RowMemory();
   const look = () =>
@@ -186,7 +186,7 @@ test('a row that has not changed is the same object at the next look, and is not
   expect(same).not.toContain('agent');
 });
 
-test('a service and its instances agree, also where only a guard is heard', async () => {
+test("keeps service and instance rows consistent, even when only a host's guard is reachable", async () => {
   const world = await Trouble.make();
   const { node, leases } = world;
   const home = world.homeOf('db-0');
@@ -205,7 +205,7 @@ test('a service and its instances agree, also where only a guard is heard', asyn
   expect(states()).toEqual([0, [[home, 'unknown']]]);
 });
 
-test('work that a guard keeps running is remembered by its name, and not by how much there is', () => {
+test('caches instance rows by the names of the services that guards keep running, not by their count', () => {
   const node = new TroubledNode(['h1', 'h2']);
   node.setInstances('h1', [{ instance: 'site-0' }]);
   node.setInstances('h2', [{ instance: 'site-1' }]);
@@ -219,7 +219,7 @@ test('work that a guard keeps running is remembered by its name, and not by how 
   expect(seen('mail')).toEqual(['site-0']);
 });
 
-test('a drained host says what is left on it, and when its drain ends', async () => {
+test('shows the instances left on a drained host and when the drain ends', async () => {
   const node = siteOnTwoHosts();
   const drained = (): readonly unknown[] =>
     [...snapshotOf(node, situationOf(node, Date.now())).hosts.values()].map(({ drain }) => drain);

@@ -36,10 +36,12 @@ beforeEach(async () => {
   for (const host of standbys) say(host, {});
 });
 
-describe('no replica could take over', () => {
+describe('when no replica can take over', () => {
   const absent = { state: 'absent', epoch: 0, lagMs: null, isInSync: false };
   const behind = { lagMs: 10_100, isInSync: false };
-  /** Lets all standbys report `row` for some seconds. Returns whether `status` was fine throughout. */
+  /**
+   * Makes all standbys report `row` for `seconds`. Returns whether `status` showed no missing replica during that time.
+   */
   let isOkFor: (seconds: number, row: object) => boolean;
 
   beforeEach(() => {
@@ -60,17 +62,17 @@ describe('no replica could take over', () => {
     };
   });
 
-  test('is reported 2 s after the last replica has fallen 10 s behind', () => {
+  test('raises an alert 2 s after the last replica has fallen 10 s behind', () => {
     expect([isOkFor(2, behind), isOkFor(1, behind)]).toEqual([true, false]);
     expect(ofStorage()).toMatchObject([{ id: 'no-copy:shop' }]);
     expect(isOkFor(1, {})).toBe(true);
   });
 
-  test('is reported within 15 s if the initial copy fails', () => {
+  test('raises an alert within 15 s if the initial copy fails', () => {
     expect(isOkFor(14, { ...absent, state: 'failed', reason: 'DISK_FULL' })).toBe(false);
   });
 
-  test('reads as progress during an initial copy, however long that takes', () => {
+  test('shows progress instead of an alert for the whole duration of an initial copy', () => {
     const copying = { ...absent, progress: 'initial copy: 1 GB of about 9 GB' };
     expect([isOkFor(30, absent), isOkFor(200, copying)]).toEqual([true, true]);
     expect(statusIn(world.look()).replication?.join()).toContain(copying.progress);
@@ -93,7 +95,7 @@ describe('after a failover', () => {
     world.node.kill(primary);
   });
 
-  test('one finding reports the lost writes until their aside is gone', () => {
+  test('reports the lost writes in one finding until their quarantined data is deleted', () => {
     expect(ofStorage()).toMatchObject([
       {
         id: 'lost-writes:shop',
@@ -111,13 +113,13 @@ describe('after a failover', () => {
     expect(ofStorage()).toEqual([]);
   });
 
-  test('the finding ends when the previous primary is removed', () => {
+  test('clears the finding when the previous primary is removed', () => {
     world.node.host(primary).liveness = 'left';
     expect(ofStorage()).toEqual([]);
   });
 });
 
-test('a conversion leaves one calm finding, about the previous files of the primary', () => {
+test("reports only the primary's old files after a storage conversion", () => {
   say(primary, { state: 'active' }, 'aside-before-convert');
   for (const host of standbys) say(host, {}, 'aside-converted-4-8');
   expect(findings()).toMatchObject([
@@ -128,7 +130,7 @@ test('a conversion leaves one calm finding, about the previous files of the prim
   ]);
 });
 
-test('force-active is no longer advised once it has been run', () => {
+test('stops suggesting force-active once it has been run', () => {
   const [next = ''] = standbys;
   const advice = (): string => JSON.stringify([findings(), statusIn(world.look()).differences]);
   for (const host of standbys) say(host, { version: 2, lagMs: 60_000, isInSync: false });

@@ -1,4 +1,4 @@
-/** A small cluster with work of every kind, in which all is well until a test says otherwise; and what can go wrong in it. */
+/** A small fake cluster with every kind of workload. It starts healthy, and has methods for injecting failures. */
 import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import type { ConflictEntry, EventEntry } from '../../../daemon/node-api.ts';
@@ -27,14 +27,14 @@ storage:
   pages: { role: web, driver: local, path: /srv/pages }
 `;
 
-/** Time passes only when a test says so. */
+/** A fake node whose clock advances only when a test calls `pass`. */
 export class TroubledNode extends FakeNode {
   wallMs = 1_000_000_000;
-  /** By name of the host. */
+  /** How long each host has been unreachable, keyed by host name. */
   readonly silentForMs = new Map<string, number | null>();
   #view: { readonly heads: string; readonly view: EnvView } | null = null;
 
-  /** The same until the document changes, as that of a real node. */
+  /** Returns the same view object until the document changes, as a real node does. */
   override envView(): EnvView {
     const heads = this.doc.heads().join();
     if (this.#view?.heads !== heads) this.#view = { heads, view: super.envView() };
@@ -55,7 +55,7 @@ export class TroubledNode extends FakeNode {
     this.silentForMs.set(name, 14_000);
   }
 
-  /** Nothing happens meanwhile. */
+  /** Advances the clock without changing anything else. */
   pass(ms: number): void {
     this.wallMs += ms;
     for (const [name, forMs] of this.silentForMs)
@@ -67,18 +67,18 @@ export class Trouble {
   readonly node = new TroubledNode(hostNames);
   readonly leases = new FakeLeases(this.node, ['h1', 'h2', 'h3']);
 
-  /** With a file of its own, or the one above. */
+  /** Creates a cluster from the given configuration file, or from the default file above. */
   static async make(text = file): Promise<Trouble> {
     const world = new Trouble();
     const { node } = world;
-    // The host that is asked has no work: all others may die.
+    // The local host h1 runs no services, so tests can kill any host that does.
     for (const host of node.hostList) host.roles = host.name === 'h1' ? [] : ['db', 'web'];
     await runOperation(applyOperations, 'desired/apply', { text }, { node });
     world.settle();
     return world;
   }
 
-  /** Every lease is held where the plan prefers it, and everything runs. */
+  /** Gives every lease to the host that the plan prefers, and marks all instances as running. */
   settle(): void {
     const { node } = this;
     for (const { service, storage } of this.#leases()) {
@@ -115,7 +115,7 @@ export class Trouble {
       : `storage/prod/${found.id}`;
   }
 
-  /** Makes a host hold the lease; null: nobody does. */
+  /** Makes `host` the holder of the lease, or leaves the lease without a holder if `host` is null. */
   hold(name: string, host: string | null): void {
     const lease = this.leaseOf(name);
     for (const one of hostNames) {
@@ -129,7 +129,7 @@ export class Trouble {
     else this.node.holders.set(lease, { host: this.node.host(host).id, epoch: 4 });
   }
 
-  /** Changes what hosts say of the instances of a service. */
+  /** Changes the status that hosts report for the instances of a service. */
   say(service: string, changes: Partial<InstanceFact>, where?: string): void {
     for (const { name, node } of this.node.hostList) {
       if (where !== undefined && where !== name) continue;
@@ -198,7 +198,7 @@ export class Trouble {
     await runOperation(serviceOperations, 'service/stop', { service }, { node: this.node });
   }
 
-  /** Edits the desired state, and nobody plans. */
+  /** Edits the desired state without committing a plan. */
   async edit(text: string): Promise<void> {
     const given = { text, noPlan: true };
     await runOperation(applyOperations, 'desired/apply', given, { node: this.node });
@@ -209,7 +209,7 @@ export class Trouble {
     await runOperation(leaseOperations, 'lease/freeze', { name }, { node, leases });
   }
 
-  /** More instances than fit, and a service that follows a storage that is not there. */
+  /** Adds a service that fits on no host, and makes another service follow a storage that does not exist. */
   async grow(): Promise<void> {
     const { node } = this;
     const text =
@@ -223,7 +223,7 @@ export class Trouble {
     this.settle();
   }
 
-  /** Returns what puts back everything but the documents. */
+  /** Saves the cluster state and returns a function that restores it, except for the configuration documents. */
   keep(): () => void {
     const { node, leases } = this;
     const hosts = node.hostList.map((host) => ({ ...host }));

@@ -6,7 +6,7 @@ import type { EnvView } from '../../../crdt/model.ts';
 import { readDataDisks } from '../../../daemon/load/data-disks.ts';
 import { writtenPlaces } from '../../../daemon/plan/written-paths.ts';
 
-test('directories on one disk are listed as one disk, and missing ones are left to their storage', async () => {
+test('groups directories on the same disk, and skips missing directories', async () => {
   const root = mkdtempSync(join(tmpdir(), 'disks-'));
   try {
     const paths = ['b', 'a'].map((name) => join(root, name));
@@ -26,7 +26,7 @@ test('directories on one disk are listed as one disk, and missing ones are left 
   }
 });
 
-test('only directories that somebody writes to need room', () => {
+test('checks free space only for directories that are written to', () => {
   const storage = ['films', 'shop', 'elsewhere'].map((name) => {
     const driver = name === 'films' ? 'local' : 'sync';
     return [name, { name, path: `/srv/${name}`, driver }] as const;

@@ -1,4 +1,4 @@
-/** An hour of load: how much is kept, what the kernel's files say, and which hosts are asked. */
+/** Tests the one-hour load history: retention, parsing of kernel files, and which hosts are queried. */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -27,7 +27,7 @@ const id = 'ab'.repeat(32);
 const gib = 2 ** 30;
 const site: RunningInstance = { instance: 'site-0', service: 'site', containerId: id };
 
-/** A host with 4 processors; `next` is 30 s later. */
+/** Creates a fake host with 4 CPUs. Calling `next` advances its clock by 30 s. */
 function world() {
   const now = { busy: 0, running: [site], asleepMs: 0 };
   const usage = new Map<string, ContainerUsage>([[id, { cpuMs: 0, memoryBytes: 1_000 }]]);
@@ -49,7 +49,7 @@ function world() {
     }),
     containers: { read: async (one) => usage.get(one) ?? null },
   });
-  /** A look rests after each container, and sets the next timer when it is done. */
+  /** Waits for a sample to finish. Sampling yields after each container, and sets the next timer only at the end. */
   const rest = async (): Promise<void> => {
     for (let i = 0; i < 3; i++) await settled();
   };
@@ -66,8 +66,8 @@ const known = (series: readonly (number | null)[]): readonly (number | null)[] =
   return first < 0 ? [] : series.slice(first);
 };
 
-describe('the last hour', () => {
-  test('has means of processor time, and a recreated container goes on with the row of its instance', async () => {
+describe('load history', () => {
+  test("records average CPU usage, and continues an instance's series when its container is recreated", async () => {
     const { now, usage, history, next } = world();
     history.start();
     now.busy += 60_000;
@@ -87,7 +87,7 @@ describe('the last hour', () => {
     history.stop();
   });
 
-  test('is an hour and no more, and a service that has ended is forgotten after one', async () => {
+  test('keeps exactly one hour, and drops a stopped service after that hour', async () => {
     const { now, history, next } = world();
     history.start();
     await next();
@@ -95,7 +95,7 @@ describe('the last hour', () => {
     for (let i = 0; i < 119; i++) await next();
     expect(history.host().memory).toEqual(Array(120).fill(2 * gib));
     expect(history.service('site')).toHaveLength(1);
-    // The machine sleeps for a while.
+    // Simulate the machine being suspended for 20 minutes.
     now.asleepMs = 1_200_000;
     await next();
     expect(history.service('site')).toEqual([]);
@@ -105,8 +105,8 @@ describe('the last hour', () => {
   });
 });
 
-describe('the kernel', () => {
-  test('reports what this host itself has in use', () => {
+describe('kernel statistics', () => {
+  test('reads the CPU, memory and disk usage of the local host', () => {
     const { cores, memory, disk, ticks } = readHostUsage(tmpdir());
     for (const { usedBytes, totalBytes } of [memory, disk]) {
       expect(usedBytes).toBeGreaterThan(0);
@@ -120,7 +120,7 @@ describe('the kernel', () => {
     ['v1', 'cpuacct', 'memory', { 'cpuacct.usage': '5000000000\n' }, 'total_inactive_file'],
     ['v2', '', '', { 'cpu.stat': 'usage_usec 5000000\nuser_usec 1\n' }, 'inactive_file'],
   ])(
-    'has the use of containers in cgroups of %s, wherever the engine puts them',
+    'reads container usage from cgroup %s in each directory layout that engines use',
     async (version, cpu, memory, files, inactive) => {
       const root = mkdtempSync(join(tmpdir(), 'trellis-cgroups-'));
       const put = (dir: string, all: Readonly<Record<string, string>>): void => {
@@ -170,7 +170,7 @@ describe('host load and service load', () => {
     return (await runOperation(operations, name, given, options)) as T;
   }
 
-  test('show this host at once, as numbers for a plot and as bars', async () => {
+  test('show the local host immediately, as a data series and as bars', async () => {
     const data = await asked<HostLoadAnswer>('host/load', {});
     expect(data).toMatchObject({ host: 'h1', stepMs: 30_000, total: { cores: 4 } });
     expect(data.memoryBytes).toHaveLength(120);
@@ -178,7 +178,7 @@ describe('host load and service load', () => {
     expect(text).toMatch(/memory +·{59}▃ +25 % of 8\.0 GiB/);
   });
 
-  test('are refused in words by a host of an earlier release', async () => {
+  test('explain that a host with an older release has no load history', async () => {
     const remote = async (): Promise<never> => {
       throw new ClusterError('NOT_FOUND', { kind: 'operation', name: 'host load', list: 'help' });
     };
@@ -193,7 +193,7 @@ describe('host load and service load', () => {
     expect(views['serviceLoad']?.(data, { style, params: {} })).toContain('h2 has a release');
   });
 
-  test('ask only those hosts about a service that run it', async () => {
+  test('query only the hosts that run the service', async () => {
     const hosts: string[] = [];
     const remote = async (host: string): Promise<object> => {
       hosts.push(host);

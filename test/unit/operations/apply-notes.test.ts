@@ -1,4 +1,6 @@
-/** Notes of `apply`, `plan` and `diff` about services and files that a file has forgotten. */
+/**
+ * Tests the notes that `apply`, `plan` and `diff` give about services and data that are no longer in the applied file.
+ */
 import type { HostId } from '../../../crdt/ids.ts';
 import { beforeEach, expect, test } from 'vitest';
 import { firstLevel, knownLevel, levelPut } from '../../../crdt/levels.ts';
@@ -19,7 +21,9 @@ beforeEach(() => {
   node.host('h1').roles = ['web'];
 });
 
-/** `services`: mounts by name; null: all of the storage. */
+/**
+ * Builds a configuration file. `services` maps each service name to its mounts, or to null to mount the whole storage.
+ */
 const shop = (services: Record<string, Record<string, string> | null>, more: object = {}): string =>
   JSON.stringify({
     apiVersion: 'trellis/v1',
@@ -54,7 +58,7 @@ test.each([
   ['as all of the storage', shop({ database: null })],
   ['in another service that is there', shop({ web: data })],
 ])(
-  'files that a forgotten service writes are not given to another one: %s',
+  'refuses to share files that a service omitted from the file still writes: %s',
   async (_case, text) => {
     await apply(shop({ db: data, web: www }));
     const before = node.doc.heads();
@@ -68,7 +72,7 @@ test.each([
   },
 );
 
-test('files that nobody writes, that were shared before, or whose service is stopped are no obstacle', async () => {
+test('allows sharing files that are mounted read-only, were already shared, or belong to a stopped service', async () => {
   await apply(shop({ db: data, backup: data }));
   expect(await apply(shop({ db: data }))).toMatchObject({ absent: ['service backup'] });
   const reader = shop({ db: data, report: { '/data': 'volumes/data:ro' } });
@@ -77,14 +81,14 @@ test('files that nobody writes, that were shared before, or whose service is sto
   expect((await apply(shop({ db: data, copy: data }))).absent).toContain('service backup');
 });
 
-test('apply, plan and diff name what the file has no longer', async () => {
+test('apply, plan and diff list the objects that are no longer in the file', async () => {
   await apply(shop({ db: data, web: www }));
   for (const name of ['desired/apply', 'plan/show', 'desired/diff'])
     expect(await call(name, shop({ db: data }))).toMatchObject({ absent: ['service web'] });
   expect(await apply(shop({ db: data }), { prune: true })).toMatchObject({ absent: [] });
 });
 
-test('a port of a forgotten service is refused with a hint to --prune', async () => {
+test('rejects a port used by a service that is no longer in the file, and suggests --prune', async () => {
   const ports = { ports: [{ name: 'http', container: 80, host: 8080, reach: 'cluster' }] };
   await apply(shop({ web: www }, ports));
   const renamed = shop({ site: { '/www': 'volumes/site' } }, ports);
@@ -94,7 +98,7 @@ test('a port of a forgotten service is refused with a hint to --prune', async ()
   expect((await apply(renamed, { prune: true })).pruned).toEqual(['service web']);
 });
 
-test('a volume under another name leaves the old files behind, and a note says so', async () => {
+test('warns that renaming a volume leaves the old files behind', async () => {
   await apply(shop({ db: data }));
   const path = '/srv/shop/volumes/data';
   const instead = '/srv/shop/volumes/db_data';
@@ -107,7 +111,7 @@ test('a volume under another name leaves the old files behind, and a note says s
   });
 });
 
-test('services that share a network and may run on different hosts are named once, when one joins', async () => {
+test('warns once when services that share a network may run on different hosts', async () => {
   const service = { role: 'web', image: 'x', networks: { back: [] } };
   const text = (services: object) =>
     JSON.stringify({
@@ -124,7 +128,7 @@ test('services that share a network and may run on different hosts are named onc
   expect(await apply(text({ a: together, b: together }))).not.toHaveProperty('apart');
 });
 
-test('the place from which a project was last applied is kept, and told to whoever applies it next', async () => {
+test('records the host and directory from which a project was last applied, and returns them on the next apply', async () => {
   const text = shop({ db: data });
   const ground = () =>
     runOperation(projectOperations, 'project/ground', { project: 'shop' }, { node });
@@ -142,7 +146,7 @@ test('the place from which a project was last applied is kept, and told to whoev
   expect(await apply(text, { directory })).toMatchObject({ hash: null, changed: 0 });
 });
 
-test('profiles of a project are kept until others are named, and are no difference of its file', async () => {
+test("keeps a project's profiles until new ones are given, and does not count them as a file change", async () => {
   const text = shop({ 'shop-db': data });
   const ask = { project: 'shop' };
   const kept = async () =>
@@ -157,7 +161,7 @@ test('profiles of a project are kept until others are named, and are no differen
   expect(await kept()).toBeUndefined();
 });
 
-test('an operator who brings a new project is told which others came from this host', async () => {
+test('lists the other projects applied from this host when a project is new', async () => {
   const directory = '/sites/a/shop';
   const ground = (project: string) =>
     runOperation(projectOperations, 'project/ground', { project }, { node });
@@ -167,7 +171,7 @@ test('an operator who brings a new project is told which others came from this h
   expect(await ground('shop')).not.toHaveProperty('others');
 });
 
-test('volumes of others, and those that were taken along, are mentioned for a new project only', async () => {
+test('lists unmanaged and already imported volumes only for a new project', async () => {
   const volumes = [{ name: 'shop_data', directory: '/v', project: 'shop', volume: 'data' }];
   const looked: unknown[] = [];
   const options = {
@@ -186,7 +190,7 @@ test('volumes of others, and those that were taken along, are mentioned for a ne
   expect(await ground()).not.toHaveProperty('volumes');
 });
 
-test('a new project is told which ports each host has given away', async () => {
+test('lists the ports in use on each host for a new project', async () => {
   const ports = [
     { name: 'own', container: 80, host: 8123 },
     { name: 'all', container: 81, host: 81, reach: 'cluster' },
@@ -200,7 +204,7 @@ test('a new project is told which ports each host has given away', async () => {
   });
 });
 
-test('a port of exclusive work that runs elsewhere is free on hosts that are only ready to take over', async () => {
+test('treats the port of an exclusive service as free on its standby hosts', async () => {
   const ports = [{ container: 80, host: 8123 }];
   const services = { db: { role: 'web', image: 'x', follows: 'shop', ports } };
   const storage = { shop: { role: 'web', exclusive: true, path: '/srv/shop' } };
@@ -221,7 +225,7 @@ test('a port of exclusive work that runs elsewhere is free on hosts that are onl
   expect(await taken('f'.repeat(32))).toEqual([]);
 });
 
-test('the host of a project, and hosts that lack what it uses, are told to those who ask', async () => {
+test('returns the host that runs a project and, on request, the host paths that each host lacks', async () => {
   const storage = { shop: { role: 'web', driver: 'sync', exclusive: true, path: '/srv/shop' } };
   await apply(JSON.stringify({ apiVersion: 'trellis/v1', storage }));
   const lease = `storage/prod/${node.envView().storage.get('shop')?.id ?? ''}`;
@@ -240,14 +244,14 @@ test('the host of a project, and hosts that lack what it uses, are told to those
   expect(await ground({})).not.toHaveProperty('hosts.0.lacks');
 });
 
-test('a stopped service is named', async () => {
+test('lists stopped services in the result', async () => {
   await apply(shop({ db: data }));
   expect(await apply(shop({ db: data }))).toMatchObject({ stopped: [] });
   await runOperation(serviceOperations, 'service/stop', { service: 'db' }, { node });
   expect(await apply(shop({ db: data }))).toMatchObject({ hash: null, stopped: ['db'] });
 });
 
-test('another part of the same storage shows other files, and a note says so', async () => {
+test('warns when a mount changes to another directory of the same storage', async () => {
   await apply(shop({ db: { '/data': '.' } }));
   const [path, instead] = ['/srv/shop', '/srv/shop/data'];
   expect(await apply(shop({ db: { '/data': 'data' } }))).toMatchObject({
@@ -256,7 +260,7 @@ test('another part of the same storage shows other files, and a note says so', a
   expect(await apply(shop({ db: { '/data': 'data' } }))).toMatchObject({ unused: [] });
 });
 
-test('a service that wants to run on each host of a role without hosts is reported once', async () => {
+test('warns once about a per-host service whose role has no hosts', async () => {
   const text = JSON.stringify({
     apiVersion: 'trellis/v1',
     roles: { edge: {} },
@@ -270,7 +274,7 @@ test('a service that wants to run on each host of a role without hosts is report
   expect((await apply(shop({ web: www }), { source: 'other' })).plan?.warnings).toEqual([]);
 });
 
-test('a service in the network of its host that names no ports has those of its image', async () => {
+test("uses the image's exposed ports for a host-network service that declares none", async () => {
   const hub = (more = '') => `apiVersion: trellis/v1
 services: { hub: { role: web, image: 'hub:1', networkMode: host${more} } }
 `;
@@ -294,7 +298,7 @@ services: { hub: { role: web, image: 'hub:1', networkMode: host${more} } }
   ]);
 });
 
-test('naming a host for storage that is there already changes nothing, and a note says so', async () => {
+test('ignores the initial host for storage that already exists, and adds a note', async () => {
   node = new FakeNode(['h1', 'h2']);
   const file = (driver: string) =>
     JSON.stringify({
