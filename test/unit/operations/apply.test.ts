@@ -55,7 +55,7 @@ function heads(): string {
 }
 
 describe('apply', () => {
-  test('edits, plans and commits in one step, and has nothing to do a second time', async () => {
+  test('edits, plans and commits in one step, and changes nothing when repeated', async () => {
     const first = await apply(file());
     expect(first.hash).toMatch(/^[0-9a-f]{64}$/);
     expect(first.plan?.steps.map(({ kind, service }) => `${kind} ${service}`)).toEqual([
@@ -74,7 +74,7 @@ describe('apply', () => {
     ]);
   });
 
-  test('changes nothing in a dry run, and answers the same', async () => {
+  test('returns the plan and the changes in a dry run without applying them', async () => {
     const before = heads();
     const dry = await apply(file(), { dryRun: true }, { isLoggedOut: true });
     expect(heads()).toBe(before);
@@ -86,7 +86,7 @@ describe('apply', () => {
     });
   });
 
-  test('refuses a port that another service has on every host, and names that service', async () => {
+  test('rejects a port that another service publishes on every host, and names that service', async () => {
     const publishing = (name: string, role: string, port: string) => `
 apiVersion: trellis/v1
 services:
@@ -104,12 +104,12 @@ services:
         errors: [{ path: 'services.blog.ports', line: 4 }],
       },
     });
-    // The ways out that it names.
+    // Each alternative that the error suggests is accepted.
     for (const port of ['host: 8081, reach: cluster', 'host: 8080', 'host: 8080, reach: loopback'])
       await apply(publishing('blog', 'lb', port), { source: 'blog.yaml' });
   });
 
-  test('refuses a service that is there a port that another one has on the host of its data', async () => {
+  test('rejects a port for an existing service if another service uses it on the host that stores its data', async () => {
     node.host('h3').roles = ['db'];
     const project = (name: string, port: number, more = '', above = '') =>
       apply(
@@ -136,14 +136,14 @@ storage:
         ),
       },
     });
-    // A file in which no line is looked for is refused all the same.
+    // A file that is too large for line lookup is still rejected, without a line number.
     await expect(project('blog', 8080, '', `# ${'-'.repeat(70_000)}`)).rejects.toMatchObject({
       details: { reason: expect.stringMatching(/^services\.blog\.ports: port 8080 of h3 belongs/) },
     });
     await project('blog', 8080, ', reach: loopback');
   });
 
-  test('refuses more than one edit may hold before anything is planned with it', async () => {
+  test('rejects a file that exceeds the edit size limit before planning', async () => {
     const service = (i: number) =>
       `  s${i}: { role: web, image: x, env: { A: ${'a'.repeat(900)} } }\n`;
     const text = `apiVersion: trellis/v1\nservices:\n${Array.from({ length: 1_200 }, (_, i) => service(i)).join('')}`;
@@ -151,7 +151,7 @@ storage:
       await expect(run(call, { text })).rejects.toMatchObject({ code: 'EDIT_TOO_LARGE' });
   });
 
-  test('only edits with --no-plan', async () => {
+  test('edits without planning when --no-plan is given', async () => {
     const answer = await apply(file(), { noPlan: true });
     expect([answer.hash === null, answer.plan, node.committed]).toEqual([false, null, null]);
   });
@@ -168,7 +168,7 @@ storage:
     ['FILE_INVALID', 'services: { site: { rolle: web, image: x, role: web } }', 'rolle'],
     ['NOT_SUPPORTED', 'secrets: { data: {} }', 'line 3'],
     ['NOT_SUPPORTED', 'services: { db: { role: web, image: x, config: {} } }', 'config'],
-  ])('%s is refused by name and line, all or nothing', async (code, text, words) => {
+  ])('fails with %s, names the field or line, and changes nothing', async (code, text, words) => {
     const before = heads();
     const refused = apply(`# a file\napiVersion: trellis/v1\n${text}\n`);
     await expect(refused).rejects.toMatchObject({ code });
@@ -179,7 +179,7 @@ storage:
   const publishing = (port: number): string =>
     `apiVersion: trellis/v1\nservices:\n  git:\n    role: web\n    image: x\n    ports:\n      - { name: a, container: 80, host: ${port} }\n`;
 
-  test('accepts port 22 once every host has moved SSH', async () => {
+  test('accepts port 22 once SSH uses another port on every host', async () => {
     const withSsh = (onH3: readonly number[] | 'offline') => {
       const remote: RunOptions['remote'] = async (host) => {
         if (host !== node.host('h3').id) return { sshPorts: [2222] };
@@ -201,7 +201,7 @@ storage:
     ['health: { exec: [a], interval: 24h }'],
     ['env: { "Logging:Level": debug }'],
     [`ports: [${Array.from({ length: 256 }, (_, i) => `'${5_000 + i}:${5_000 + i}'`).join()}]`],
-  ])('accepts raised limit %# only from level 7 on', async (field) => {
+  ])('accepts raised limit %# only at feature level 7 or higher', async (field) => {
     const text = `apiVersion: trellis/v1\nservices: { a: { role: web, image: x, ${field} } }`;
     node.doc.edit(session.id, 'lower', [levelPut(6)]);
     await expect(apply(text)).rejects.toThrow('trellis env set level 7');
@@ -209,7 +209,7 @@ storage:
     expect((await apply(text)).hash).not.toBe(null);
   });
 
-  test('refuses ports of the hosts themselves, with their line', async () => {
+  test('rejects ports that Trellis itself uses, with the line number', async () => {
     const on = (port: number) => apply(publishing(port));
     await expect(on(8443)).rejects.toThrow(/port 8443 belongs to Trellis itself on h1.*--api /);
     node.setFact('lease', 'h2', { v: 1, leasePort: 7441 });
@@ -224,7 +224,7 @@ storage:
     );
   });
 
-  test('refuses a field as STALE that was changed elsewhere since, unless --overwrite', async () => {
+  test('fails with STALE if a field was changed elsewhere, unless --overwrite is given', async () => {
     await apply(file());
     const scale = { service: 'site', count: '3' };
     await runOperation(serviceOperations, 'service/scale', scale, { node });
@@ -237,14 +237,14 @@ storage:
     expect(node.envView().services.get('site')?.count.perRole).toEqual({ min: 2, max: 2 });
   });
 
-  test('is not made stale by a command that set what was so already', async () => {
+  test('does not fail with STALE after a command that set a field to its current value', async () => {
     const one = (image: string, more = '') =>
       `apiVersion: trellis/v1\nservices:\n  blog: { role: web, image: ${image} }\n${more}`;
     await apply(one('demo/blog:1', '  old: { role: web, image: x }\n'));
     const scale = (service: string, count: string) =>
       runOperation(serviceOperations, 'service/scale', { service, count }, { node });
     expect(await scale('blog', '1')).toMatchObject({ hash: null, changed: 0 });
-    // As a host of an earlier release writes it.
+    // Write the unchanged counts explicitly, as a host with an older release does.
     const written = ['blog', 'old'].flatMap((name) => {
       const object = node.envView().services.get(name)?.id ?? ('names' as const);
       return ['min', 'max'].map((end) => ({
@@ -260,7 +260,7 @@ storage:
     await expect(apply(one('demo/blog:3'))).rejects.toThrow(/perRole\/max \(now 2\), .*min/);
   });
 
-  test('lets no service of a project with data be scaled, and says so in the words of its Compose file', async () => {
+  test('refuses to scale a service of a Compose project with storage, and explains why in Compose terms', async () => {
     const project = (source: string) =>
       apply(
         `apiVersion: trellis/v1
@@ -281,7 +281,7 @@ storage: { ${source}: { role: web, path: /srv/trellis/${source}, driver: sync, e
     );
   });
 
-  test('lets no service that runs on each host be scaled to one number for all of them', async () => {
+  test('refuses to scale a per-host service to a total count', async () => {
     const agent = 'agent: { role: web, image: x, count: { perHost: { min: 1, max: 1 } } }';
     await apply(`apiVersion: trellis/v1\nservices: { ${agent} }\n`);
     const scale = (more: object) =>
@@ -298,7 +298,7 @@ storage: { ${source}: { role: web, path: /srv/trellis/${source}, driver: sync, e
     expect(node.envView().services.get('agent')?.count).toEqual({ perHost: { min: 2, max: 2 } });
   });
 
-  test('names objects that --prune would remove although they were changed by hand', async () => {
+  test('names manually changed objects that --prune would remove', async () => {
     const old = (image: string) => file('demo/site:1', `  old: { role: web, image: ${image} }\n`);
     await apply(old('demo/old:1'));
     await apply(old('demo/old:2'), { was: old('demo/old:1') });
@@ -309,7 +309,7 @@ storage: { ${source}: { role: web, path: /srv/trellis/${source}, driver: sync, e
     expect(heads()).toBe(before);
   });
 
-  test('removes objects that were only scaled since, as it was shown', async () => {
+  test('prunes objects that were only scaled, as shown in the dry run', async () => {
     await apply(file());
     const scale = { service: 'site', count: '3' };
     await runOperation(serviceOperations, 'service/scale', scale, { node });
@@ -335,13 +335,13 @@ storage: { ${source}: { role: web, path: /srv/trellis/${source}, driver: sync, e
     );
   });
 
-  describe('two files of one name', () => {
+  describe('two files with the same name', () => {
     const of = (name: string, more = '') =>
       `apiVersion: trellis/v1\nroles: { web: {} }\nservices:\n  ${name}: { role: web, image: x }\n${more}`;
     const as = (source: string, more: object = {}) => ({ source, fileName: 'app.yaml', ...more });
     const services = () => [...node.envView().services.keys()];
 
-    test('are two sources: neither prunes what the other made', async () => {
+    test("are separate sources that do not prune each other's objects", async () => {
       await apply(of('shop'), as('/srv/a/app.yaml'));
       const pruned = await apply(of('blog'), as('/srv/b/app.yaml', { prune: true }));
       expect([pruned.pruned, services()]).toEqual([[], ['blog', 'shop']]);
@@ -352,7 +352,7 @@ storage: { ${source}: { role: web, path: /srv/trellis/${source}, driver: sync, e
       expect(services()).toEqual(['shop', 'wiki']);
     });
 
-    test('that were one source before are told apart by what was made together', async () => {
+    test('that used to share a source are separated by which objects were created together', async () => {
       await apply(of('shop', '  cart: { role: web, image: x }\n'), as('app.yaml'));
       await apply(of('blog', '  feed: { role: web, image: x }\n'), as('app.yaml'));
       const answer = await apply(of('shop'), as('/srv/a/app.yaml', { prune: true }));
@@ -362,13 +362,13 @@ storage: { ${source}: { role: web, path: /srv/trellis/${source}, driver: sync, e
       expect([again.hash, again.pruned]).toEqual([null, []]);
     });
 
-    test("cannot be pruned without a source, which would be everybody's", async () => {
+    test('cannot be pruned without a source, because that would affect all files', async () => {
       const { text } = given(of('shop'));
       for (const name of ['desired/apply', 'desired/diff', 'plan/show'])
         await expect(run(name, { text, prune: true })).rejects.toMatchObject({ code: 'USAGE' });
     });
 
-    test('are exported by their path or its last part', async () => {
+    test('can be exported by full path or by file name', async () => {
       await apply(of('shop'), as('/srv/a/app.yaml'));
       for (const source of ['/srv/a/app.yaml', 'app.yaml']) {
         const answer = (await run('desired/export', { format: 'json', source })) as {
@@ -395,7 +395,7 @@ storage: { ${source}: { role: web, path: /srv/trellis/${source}, driver: sync, e
     expect(node.envView().services.get('site')?.resources).toEqual({});
   });
 
-  test('removes with --prune also what an earlier release took and this one cannot use', async () => {
+  test('prunes objects that an older release accepted but this release considers invalid', async () => {
     await apply(file('demo/site:1', '  old: { role: web, image: demo/old:1 }\n'));
     const { id } = node.envView().services.get('old') ?? { id: 'names' as const };
     const put = { object: id, pointer: '/image', value: 'https://hub.docker.com/_/nginx' };
@@ -405,7 +405,7 @@ storage: { ${source}: { role: web, path: /srv/trellis/${source}, driver: sync, e
     expect(node.envView().problems).toEqual([]);
   });
 
-  test('says once that work pinned to one host has nobody to take it over', async () => {
+  test('warns once that storage pinned to one host cannot fail over', async () => {
     const pinned = (host: string) => `apiVersion: trellis/v1
 services: { photos: { role: web, image: x, follows: photos } }
 storage:
@@ -429,7 +429,7 @@ storage:
     expect(await said(apply(pinned('h2'), { source }))).toEqual([words('h2')]);
   });
 
-  test('reports services that fit nowhere, and runs the rest', async () => {
+  test('reports services that fit on no host, and runs the rest', async () => {
     const answer = await apply(
       file(
         'demo/site:1',
@@ -440,13 +440,13 @@ storage:
     expect(node.committed?.plan.placements.length).toBe(2);
   });
 
-  test('commits no plan when the edit is refused', async () => {
+  test('commits no plan when the edit is rejected', async () => {
     node.refusal = new ClusterError('DISK_FULL', { dir: '/x', reason: 'no room' });
     await expect(apply(file())).rejects.toMatchObject({ code: 'DISK_FULL' });
     expect(node.committed).toBe(null);
   });
 
-  test('copies images that only this engine has, with the same edit', async () => {
+  test('pushes local-only images to the cluster as part of the same edit', async () => {
     const pushed: string[] = [];
     const runtime: RunOptions['runtime'] = {
       localImageId: (image) => Promise.resolve(image === 'demo/site:1' ? 'sha256:1' : null),
@@ -473,7 +473,7 @@ storage:
     expect(pushed).toEqual(['demo/site:1']);
   });
 
-  test('says beforehand which images are here, which nobody has seen, and what waits for them', async () => {
+  test('reports in a dry run which images are local, which are missing, and which services wait for them', async () => {
     const text = `apiVersion: trellis/v1
 services:
   db: { role: web, image: 'here:1' }
@@ -502,7 +502,7 @@ services:
     expect(lines).toContain(
       'image nowhere:1 is neither in the cluster nor on this host, and no registry was asked: cache starts once a host has it; job waits for cache; late waits for job\n',
     );
-    // Nobody puts anything there, and no plan may say so.
+    // With --no-push, the plan must not list any image as pushed.
     const { pushed, plan } = await apply(text, { dryRun: true, noPush: true }, { runtime });
     expect([pushed, plan?.steps.length]).toEqual([[], 4]);
     const blind = await apply(text, { dryRun: true });
@@ -512,7 +512,7 @@ services:
     ]);
   });
 
-  test('wakes the hosts that wait for an image that it has copied', async () => {
+  test('commits a new plan when a pushed image is used by a service', async () => {
     await apply(file());
     const before = node.committed?.pointerHash;
     const pushed = { manifest: 'ab'.repeat(32) as never, imageId: 'sha256:1', sizeBytes: 7 };
@@ -527,7 +527,7 @@ services:
     expect(node.committed?.inputs.images).toMatchObject([{ reference: 'demo/site:1' }]);
   });
 
-  test('fetches the image of a registry once for all hosts; one that cannot be had here is left to them', async () => {
+  test('pulls a registry image once for all hosts, and lets each host try if that pull fails', async () => {
     const asked: [string, unknown][] = [];
     const runtime: RunOptions['runtime'] = {
       localImageId: () => Promise.resolve(null),
@@ -560,10 +560,12 @@ services:
     ]);
   });
 
-  describe('images and where they come from', () => {
+  describe('image sources', () => {
     const digest = `sha256:${'c'.repeat(64)}`;
     const local = new Map<string, string>();
-    /** A runtime whose engine has `local`, and whose registry has every image that does not begin with 'none'. */
+    /**
+     * Creates a fake runtime whose engine has the images in `local`, and whose registry has all images except 'none*'.
+     */
     const runtimeWith = (more: RunOptions['runtime'] & object = {}, asked: string[] = []) => ({
       localImageId: (image: string) => Promise.resolve(local.get(image) ?? null),
       compareImage: () => Promise.resolve('older' as const),
@@ -585,7 +587,7 @@ services:
     };
     beforeEach(() => local.clear());
 
-    test('an image that was built for this apply counts, even when it is older than the running one', async () => {
+    test('uses an image built for this apply, even if it is older than the running one', async () => {
       const [asked, image] = [[] as string[], 'shop-web'];
       const runtime = runtimeWith({}, asked);
       local.set(image, 'sha256:1');
@@ -600,7 +602,7 @@ services:
       });
     });
 
-    test('a tag is looked up again when that is due, and what is there stays where no registry answers', async () => {
+    test('pulls a tag again when it is due, and keeps the existing image if the registry is unreachable', async () => {
       const asked: string[] = [];
       let sinceMs: number | null = null;
       const runtime = runtimeWith({ imageSinceMs: () => Promise.resolve(sinceMs) }, asked);
@@ -612,7 +614,7 @@ services:
       };
       expect(await looked('x:1')).toEqual(['x:1 true', 'x:1']);
       expect(await looked('x:1')).toEqual([]);
-      // The same as before: nothing is written.
+      // The pulled image is unchanged, so nothing is pushed.
       expect(await looked('x:1', 'always')).toEqual(['x:1 anew']);
       expect(await looked('x:1', 60_000)).toEqual(['x:1 anew']);
       sinceMs = Date.now() - 50_000;
@@ -624,7 +626,7 @@ services:
       expect(await looked('none:1', 'always')).toEqual(['none:1 anew']);
     });
 
-    test('an image that may not be fetched must be there', async () => {
+    test('requires an image to exist already if its pull policy is never', async () => {
       const looks = { 'x:1': 'never' };
       const before = heads();
       const refused = apply(file('x:1'), { looks }, { runtime: runtimeWith() });
@@ -636,7 +638,7 @@ services:
       ]);
     });
 
-    test('an image that this host cannot get is fetched for all by one that can', async () => {
+    test('has another host pull an image that this host cannot get', async () => {
       const asked: unknown[] = [];
       const row = { reference: 'none:1', manifest: 'ef'.repeat(32), imageId: 'sha256:2' };
       const remote: RunOptions['remote'] = (host, { command, params }) => {
@@ -654,7 +656,7 @@ services:
       expect(node.envView().images.get('none:1')?.manifest).toBe(row.manifest);
     });
 
-    test('hosts of several kinds of processors each fetch their own, of one version for all', async () => {
+    test('pins one image digest and lets each host pull it when CPU architectures differ', async () => {
       node.doc.edit(session.id, 'raise', [levelPut(knownLevel)]);
       kinds('x64', 'arm64');
       const asked: string[] = [];
@@ -667,14 +669,15 @@ services:
       expect((await apply(file('r.test/x:1'), {}, { runtime })).pushed).toEqual([]);
       const service = () => node.envView().services.get('site');
       expect(service()?.imageVersion).toBe(`r.test/x:1@${digest}`);
-      // A file that says nothing of it goes on with it.
+      // Applying a file without a digest keeps the pinned digest.
       expect(await apply(file('r.test/x:1'), {}, { runtime })).toMatchObject({ hash: null });
       expect(asked).toEqual(['r.test/x:1']);
       platforms = ['linux/amd64'];
       await apply(file('r.test/x:2'), {}, { runtime });
       expect(asked.slice(1)).toEqual(['r.test/x:2', 'r.test/x:2 true']);
       expect(service()).not.toHaveProperty('imageVersion');
-      // The registry has an image for each platform by now, which takes the place of the one that was carried to all.
+      // The registry now has the image for every platform, which replaces the single-platform image stored in the
+      // cluster.
       platforms.push('linux/arm64');
       expect(node.envView().images.has('r.test/x:2')).toBe(true);
       await apply(file('r.test/x:2'), { looks: { 'r.test/x:2': 'always' } }, { runtime });
@@ -682,7 +685,7 @@ services:
       expect(service()?.imageVersion).toBe(`r.test/x:2@${digest}`);
     });
 
-    test('a host with another processor that joins later is named, with the way to get an image for it', async () => {
+    test('warns when a host with another CPU architecture joins, and explains how to get an image for it', async () => {
       node.doc.edit(session.id, 'raise', [levelPut(knownLevel)]);
       kinds('x64', 'x64');
       const said: string[] = [];
@@ -719,7 +722,7 @@ services:
       expect(said).toEqual([]);
     });
 
-    test('an image that no host can run is refused before anything starts, with the processors of all hosts', async () => {
+    test("rejects an image that no host can run before changing anything, and lists the hosts' architectures", async () => {
       kinds('x64', 'x64', 'arm64');
       local.set('x:1', 'sha256:1');
       const runtime = runtimeWith({ imagePlatform: () => Promise.resolve('linux/arm64/v8') });
@@ -729,7 +732,7 @@ services:
           'site is for arm64; h1, h2 are amd64; build the image for them, name one that is, or have its registry asked anew',
         );
       expect(heads()).toBe(before);
-      // The image that has this name now is about to be built anew.
+      // The image with this name is about to be rebuilt, so its current platform is ignored.
       const looks = { 'x:1': 'later' };
       expect((await apply(file('x:1'), { dryRun: true, looks }, { runtime })).pushed).toEqual([]);
       node.host('h3').roles = ['web'];
@@ -737,7 +740,7 @@ services:
     });
   });
 
-  test('copies an image again that was built anew under its name, and names both ids', async () => {
+  test('pushes an image again after it was rebuilt under the same name, and reports both IDs', async () => {
     let id = 'sha256:1';
     let how: 'older' | 'newer' | 'other' = 'other';
     const runtime: RunOptions['runtime'] = {
@@ -756,7 +759,7 @@ services:
     id = 'sha256:2';
     const said: string[] = [];
     const options = { runtime, onProgress: (text: string) => said.push(text) };
-    // Services of another file that run this image are made anew as well, and the plan says so before anything is done.
+    // Services from other files that use this image are also recreated, and the plan shows this in advance.
     const other =
       'apiVersion: trellis/v1\nservices: { other: { role: web, image: "demo/site:1" } }\n';
     const steps = ({ plan }: ApplyAnswer) =>
@@ -777,17 +780,17 @@ services:
     expect(said.join()).toContain('demo/site:1 was built anew: 1 becomes 2');
     expect(node.envView().images.get('demo/site:1')?.imageId).toBe('sha256:2');
     expect((await apply(file(), {}, options)).pushed).toEqual([]);
-    // Another host has the image of last month: applying there does not set back what runs.
+    // Applying from a host that has an older image does not downgrade the running services.
     [id, how] = ['sha256:3', 'older'];
     expect((await apply(other, { source: 'other' }, options)).pushed).toEqual([]);
     expect(said.at(-1)).toContain('is older than the cluster');
-    // The cluster went from this host's image to an older one.
+    // The cluster was rolled back from this host's image to an older one.
     [id, how] = ['sha256:1', 'newer'];
     expect((await apply(file(), {}, options)).pushed).toEqual([]);
     expect(said.at(-1)).toContain('is the one that was rolled back');
   });
 
-  test('--wait returns when all members have the edit and everything in it runs healthily', async () => {
+  test('--wait returns once all hosts have the edit and all of its services are healthy', async () => {
     const said: string[] = [];
     node.missing = [node.host('h3').id];
     const waiting = apply(
@@ -809,7 +812,7 @@ services:
     expect((await waiting).seenBy).toEqual(['h1', 'h2', 'h3']);
   });
 
-  test('--wait ends with the reports of hosts about a port that all of them answer', async () => {
+  test('--wait waits for every host to report on a cluster-wide port, and returns their warnings', async () => {
     const text = `apiVersion: trellis/v1
 services: { site: { role: web, image: x, count: { perRole: 1 }, ports: ['8091:80'] } }
 `;
@@ -832,7 +835,7 @@ services: { site: { role: web, image: x, count: { perRole: 1 }, ports: ['8091:80
     expect((await waiting).plan?.warnings).toContain(`h2: ${message}`);
   });
 
-  test('--wait asks no host about a port that a program has in a network of its own', async () => {
+  test('--wait does not wait for hosts to report on the port of a host-network service', async () => {
     const text = `apiVersion: trellis/v1
 services:
   dns: { role: web, image: x, count: { perRole: 1 }, networkMode: host, ports: ['5353:5353'] }
@@ -844,7 +847,7 @@ services:
     expect((await waiting).plan?.warnings.join()).not.toContain('has not said');
   });
 
-  test('says on a host that hears no other that nobody else has the edit yet', async () => {
+  test('warns that no other host has the edit yet when this host is isolated', async () => {
     const said: string[] = [];
     const onProgress = (words: string): void => void said.push(words);
     await apply(file(), {}, { onProgress });
@@ -854,7 +857,7 @@ services:
     expect(said.join()).toContain('no other host has this change yet: none answers here');
   });
 
-  describe('--wait and a service that does not run', () => {
+  describe('--wait with a service that is not running', () => {
     const only = 'apiVersion: trellis/v1\nservices: { crash: { role: web, image: x } }\n';
     const lastEnd = { atMs: 1_000, exitCode: 1, text: 'exit code 1' };
     const wait = (options: RunOptions = {}) =>
@@ -871,7 +874,7 @@ services:
       node.setHostFact('h3', {});
     };
 
-    test('shows no output of the old container that runs on in the place of a new one', async () => {
+    test('omits the output of the old container that keeps running when its replacement fails', async () => {
       const asked: unknown[] = [];
       const waiting = wait({ remote: (_, call) => Promise.resolve(asked.push(call)) });
       const failed = expect(waiting).rejects.toMatchObject({ details: { output: [] } });
@@ -880,7 +883,7 @@ services:
       expect(asked).toEqual([]);
     });
 
-    test('fails as soon as the failure is certain, with the last lines of output and what to do', async () => {
+    test('fails as soon as the failure is certain, with the last lines of output and a next step', async () => {
       const output = ['started', 'no rights for /srv/pg'].map((line) => `${line}\n`).join('');
       const bytes = Buffer.from(output).toString('base64');
       const asked: unknown[] = [];
@@ -906,7 +909,7 @@ services:
       expect(asked).toMatchObject([{ command: 'logs', params: { instance: 'crash-0', tail: 10 } }]);
     });
 
-    test('names all services that fail, also those that are tried once more, with what to do for each', async () => {
+    test('names all failing services, including those still being retried, with a next step for each', async () => {
       const names = ['crash', 'lost', 'slow', 'four', 'five'];
       const services = names.map((name) => `  ${name}: { role: web, image: x }\n`).join('');
       const text = `apiVersion: trellis/v1\nservices:\n${services}`;
@@ -933,7 +936,7 @@ services:
       expect(details['services']).toEqual(['crash', 'five', 'four', 'lost', 'slow']);
     });
 
-    test('names the services that wait for it, and no others', async () => {
+    test('names only the services that depend on the failing one', async () => {
       const more = `crash: { role: web, image: x }, free: { role: web, image: x },
         job: { role: web, image: x, waitFor: { crash: started } } }`;
       const text = only.replace('crash: { role: web, image: x } }', more);
@@ -945,7 +948,7 @@ services:
       await failed;
     });
 
-    test('ignores failures that a host reported before it had the plan', async () => {
+    test('ignores failures that a host reported before it received the plan', async () => {
       const times = { nowMs: 0 };
       const said: string[] = [];
       const waiting = wait({
@@ -971,7 +974,7 @@ services:
       await waiting;
     });
 
-    test('does not take a moment between two starts for success', async () => {
+    test('does not treat a brief run between two crashes as success', async () => {
       const waiting = wait();
       const failed = expect(waiting).rejects.toMatchObject({ code: 'SERVICE_FAILED' });
       await say({ lastEnd, restarts: 1, sinceMs: 60_900 });
@@ -979,7 +982,7 @@ services:
       await failed;
     });
 
-    test('does not succeed while the host has yet to publish that the program has ended', async () => {
+    test('does not succeed while the host has not yet published that the process exited', async () => {
       const asked: unknown[] = [];
       const endedAt = new Date(5_000).toISOString();
       const waiting = wait({
@@ -995,7 +998,7 @@ services:
         },
       });
       const failed = expect(waiting).rejects.toMatchObject({ code: 'SERVICE_FAILED' });
-      // The host still reports the state from before the end, for longer than the program is watched.
+      // The host keeps reporting the state from before the exit for longer than the watch period.
       await say({ sinceMs: 1_000 });
       await eventually(() => asked.length > 0, { withinMs: 5_000 });
       expect(asked[0]).toMatchObject(['instance', { fromMs: 1_000 }]);
@@ -1003,7 +1006,7 @@ services:
       await failed;
     });
 
-    test('does not take a start from before the last end for a program that runs on', async () => {
+    test('does not treat a process as running if its start time is before its last exit', async () => {
       const waiting = wait();
       const failed = expect(waiting).rejects.toMatchObject({ code: 'SERVICE_FAILED' });
       const late = { ...lastEnd, atMs: 60_900 };
@@ -1013,7 +1016,7 @@ services:
       await failed;
     });
 
-    test('names the reason when a service runs nowhere, also when it wants an instance on each host', async () => {
+    test('gives the reason when a service fits on no host, including a per-host service', async () => {
       const each = only.replace('image: x', 'image: x, count: { perHost: 1 }');
       const nowhere = (words: string) =>
         expect(apply(each, { wait: true, timeoutMs: 10_000 })).rejects.toMatchObject({
@@ -1033,7 +1036,7 @@ services:
       );
     });
 
-    test('does not repeat a line that comes back', async () => {
+    test('does not repeat a progress line', async () => {
       const said: string[] = [];
       const waiting = wait({ onProgress: (text) => said.push(text) });
       for (let round = 0; round < 3; round++) {
@@ -1047,7 +1050,7 @@ services:
       expect(new Set(said).size).toBe(said.length);
     });
 
-    test('succeeds when a program that came up at its fourth try has run for as long as it is watched', async () => {
+    test('succeeds when a process that started on its fourth attempt stays up for the watch period', async () => {
       const waiting = wait();
       const end = { ...lastEnd, runsMs: [10_000, 10_000, 10_000] };
       await say({ lastEnd: end, restarts: 3, sinceMs: 55_000 });
@@ -1055,11 +1058,11 @@ services:
       await waiting;
     });
 
-    test('never takes a job that has ended well for a failure, whatever its host has said of it so far', async () => {
+    test('never treats a successful job as failed, whatever state its host has reported so far', async () => {
       const job = only.replace('image: x', 'image: x, restart: never');
       const waiting = apply(job, { wait: true, timeoutMs: 10_000, watchMs: 60_000 });
       const well = { atMs: 60_950, exitCode: 0, text: 'exit code 0' };
-      // The engine tells of the end before it lists the container as ended.
+      // The engine sends the exit event before it lists the container as exited.
       await say({ lastEnd: well, restarts: 1, sinceMs: 60_900 });
       const states = () => serviceStandings(node).map(({ row }) => row.condition);
       expect(states()).toEqual(['running']);
@@ -1068,7 +1071,7 @@ services:
       await waiting;
     });
 
-    test('succeeds when a program has run for as long as it is watched', async () => {
+    test('succeeds when a process stays up for the watch period', async () => {
       const waiting = wait();
       let isDone = false;
       const settled = waiting.then(() => (isDone = true));
@@ -1079,7 +1082,7 @@ services:
       await settled;
     });
 
-    test('tries an image that no host has once more, and then gives up', async () => {
+    test('retries an unavailable image once and then fails', async () => {
       const times = { nowMs: 0 };
       const clock: RunOptions['clock'] = {
         monotonicMs: () => times.nowMs,
@@ -1095,7 +1098,7 @@ services:
       const failed = expect(waiting).rejects.toThrow('image x is not to be had: no such host');
       const reason = 'IMAGE_UNAVAILABLE: image x is not to be had: no such host';
       await say({ state: 'failed', containerId: '', reason });
-      // Time counts from the first look.
+      // The retry period starts at the first poll, so wait for that poll before advancing the clock.
       await eventually(() => said.some((text) => text.startsWith('waiting for crash')), {
         withinMs: 5_000,
       });
@@ -1106,7 +1109,7 @@ services:
       await failed;
     });
 
-    test('does not take an instance for gone that was scaled down and still runs', async () => {
+    test('waits for a scaled-down instance to stop', async () => {
       await apply(file());
       node.runEverything();
       const before = node.committed?.plan.placements ?? [];
@@ -1119,7 +1122,7 @@ services:
       await apply(one, { wait: true, timeoutMs: 5_000 });
     });
 
-    test('is not held up by a host that goes on trying something else', async () => {
+    test('is not blocked by a host that keeps retrying an unrelated service', async () => {
       await apply('apiVersion: trellis/v1\nservices: { bad: { role: web, image: y } }\n', {
         source: 'other',
       });
@@ -1139,7 +1142,7 @@ services:
       await waiting;
     });
 
-    test('is not held up by a host that makes ready what another one is to run', async () => {
+    test('is not blocked by a standby that is preparing a service for failover', async () => {
       await apply(`apiVersion: trellis/v1
 services: { app: { role: web, image: x, follows: shop }, bad: { role: web, image: y, follows: shop } }
 storage: { shop: { role: web, driver: sync, exclusive: true, path: /srv/shop } }
@@ -1162,7 +1165,7 @@ storage: { shop: { role: web, driver: sync, exclusive: true, path: /srv/shop } }
       await stopping;
     });
 
-    test('is not held up by a host that cannot make ready what runs well elsewhere', async () => {
+    test('is not blocked by a standby that cannot prepare a service that is healthy elsewhere', async () => {
       const photos = `apiVersion: trellis/v1
 services: { photos: { role: web, image: x, follows: photos } }
 storage: { photos: { role: web, driver: sync, exclusive: true, path: /srv/photos } }
@@ -1187,7 +1190,7 @@ storage: { photos: { role: web, driver: sync, exclusive: true, path: /srv/photos
       }
     });
 
-    test('ends as soon as all hosts have said that they lack a directory', async () => {
+    test('fails as soon as all hosts have reported that a required directory is missing', async () => {
       const waiting = apply(
         `apiVersion: trellis/v1
 services: { home: { role: web, image: x, exclusive: true, hostPaths: { /run/dbus: /run/dbus } } }
@@ -1208,7 +1211,7 @@ services: { home: { role: web, image: x, exclusive: true, hostPaths: { /run/dbus
       await failed;
     }, 20_000);
 
-    test('is not held up by work that a host only makes ready and cannot', async () => {
+    test('blames a host problem only if that host holds the lease, not if it is a standby', async () => {
       const photos = `apiVersion: trellis/v1
 services: { photos: { role: web, image: x, follows: photos } }
 storage: { photos: { role: web, driver: sync, exclusive: true, path: /srv/photos } }
@@ -1231,7 +1234,7 @@ storage: { photos: { role: web, driver: sync, exclusive: true, path: /srv/photos
       await expect(wait()).rejects.toThrow(`waits for this: ${text}; give it to that host`);
     });
 
-    test('waits for a host that gets ready to take over, unless it is enough that all is well', async () => {
+    test('waits for a standby to get ready, unless the watch period is zero', async () => {
       const photos = `apiVersion: trellis/v1
 services: { photos: { role: web, image: x, follows: photos } }
 storage: { photos: { role: web, driver: sync, exclusive: true, path: /srv/photos } }
@@ -1249,7 +1252,7 @@ storage: { photos: { role: web, driver: sync, exclusive: true, path: /srv/photos
     });
   });
 
-  test('--wait says that nothing had to change when everything was as it should be', async () => {
+  test('--wait reports that nothing had to change when the state already matches', async () => {
     await apply(file());
     node.runEverything();
     const said: string[] = [];
@@ -1258,13 +1261,13 @@ storage: { photos: { role: web, driver: sync, exclusive: true, path: /srv/photos
     expect(said[0]).toBe('nothing had to change; waiting until it is so');
   });
 
-  test('--wait gives up with words about what is missing', async () => {
+  test('--wait times out with a message about what is still pending', async () => {
     const waiting = apply(file(), { wait: true, timeoutMs: 30 });
     await expect(waiting).rejects.toMatchObject({ code: 'TIMED_OUT' });
     await expect(waiting).rejects.toThrow('site (0/2 healthy)');
   });
 
-  test('--wait that gives up names the fault of a host that somebody has to mend', async () => {
+  test('--wait names a host problem that needs manual repair when it times out', async () => {
     const alert = {
       id: 'host-fault:engine on h1',
       kind: 'host-fault',
@@ -1287,7 +1290,7 @@ storage: { photos: { role: web, driver: sync, exclusive: true, path: /srv/photos
     );
   });
 
-  test('--wait says why no host takes the work, and goes on waiting', async () => {
+  test('--wait keeps waiting when no host acquires the lease, and gives the reason when it times out', async () => {
     const alert = {
       id: 'all-failed:service site',
       kind: 'all-failed',
@@ -1307,7 +1310,7 @@ storage: { photos: { role: web, driver: sync, exclusive: true, path: /srv/photos
     );
   });
 
-  test('--wait that gives up does not blame what another project lacks', async () => {
+  test("--wait does not blame another project's problem when it times out", async () => {
     await apply(file().replace('site:', 'photos:'), { source: 'photos' });
     const subject = 'photos-0 on h1';
     const alert = {
@@ -1329,7 +1332,7 @@ storage: { photos: { role: web, driver: sync, exclusive: true, path: /srv/photos
     ).rejects.toThrow('waits for this: h1: h1 has no /mnt/photos');
   });
 
-  test('--wait waits for a host that is late to answer, and may still run the former version', async () => {
+  test('--wait waits for a suspect host that may still run the previous version', async () => {
     await apply(file());
     node.runEverything();
     node.host('h2').liveness = 'suspect';
@@ -1343,7 +1346,7 @@ storage: { photos: { role: web, driver: sync, exclusive: true, path: /srv/photos
 });
 
 describe('plan, diff and export', () => {
-  test('plan -f touches nothing; plan apply commits exactly what was shown', async () => {
+  test('plan -f changes nothing, and plan apply commits exactly the plan that was shown', async () => {
     await apply(file(), { noPlan: true });
     const before = heads();
     const shown = (await run('plan/show', {})) as PlanAnswer;
@@ -1359,7 +1362,7 @@ describe('plan, diff and export', () => {
     expect(node.committed?.plan.inputHash).toBe(shown.inputHash);
   });
 
-  test('a plan whose inputs changed is STALE', async () => {
+  test('rejects a plan as STALE if its inputs have changed', async () => {
     await apply(file(), { noPlan: true });
     const shown = (await run('plan/show', {})) as PlanAnswer;
     await apply(file('demo/site:2'), { noPlan: true });
@@ -1368,7 +1371,7 @@ describe('plan, diff and export', () => {
     expect(node.committed).toBe(null);
   });
 
-  test('diff lists fields; of an applied file there are none', async () => {
+  test('diff lists changed fields, and none for a file that is already applied', async () => {
     await apply(file());
     expect(await run('desired/diff', given(file()))).toMatchObject({ changes: [] });
     expect(await run('desired/diff', given(file('demo/site:2')))).toMatchObject({
@@ -1376,7 +1379,7 @@ describe('plan, diff and export', () => {
     });
   });
 
-  test('an exported file can be applied and changes nothing', async () => {
+  test('applying an exported file changes nothing', async () => {
     await apply(file());
     const { text } = (await run('desired/export', {})) as { text: string };
     const answer = await apply(text);
@@ -1386,7 +1389,7 @@ describe('plan, diff and export', () => {
   });
 });
 
-test('a registry is assumed only where the name of the image says so', () => {
+test('assumes a registry only if the image name includes a registry host or digest', () => {
   expect(['demo/site:1', 'site', 'a/b/c:2'].map(hasRegistry)).toEqual([false, false, false]);
   expect(['r.example/site:1', 'localhost/x', 'h:5000/x', 'x@sha256:00'].map(hasRegistry)).toEqual([
     true,
@@ -1396,10 +1399,10 @@ test('a registry is assumed only where the name of the image says so', () => {
   ]);
 });
 
-describe('an exported text that was changed by hand', () => {
+describe('applying a manually edited export', () => {
   const exported = async (): Promise<string> =>
     ((await run('desired/export', {})) as { text: string }).text;
-  /** Of a text that somebody reads now. */
+  /** Exports the current configuration, replaces `from` with `to`, and applies the result. */
   const change = async (from: string, to: string, more: object = {}): Promise<ApplyAnswer> => {
     const was = await exported();
     expect(was).toContain(from);
@@ -1411,7 +1414,7 @@ describe('an exported text that was changed by hand', () => {
   };
   const site = () => node.envView().services.get('site');
 
-  test('changes only the edited fields, and the object stays with its file', async () => {
+  test("changes only the edited fields, and keeps the object's source file", async () => {
     await apply(file());
     const answer = await change('demo/site:1', 'demo/site:2');
     expect(answer.changes).toEqual([
@@ -1421,7 +1424,7 @@ describe('an exported text that was changed by hand', () => {
     expect([site()?.image, site()?.source]).toEqual(['demo/site:2', 'site.yaml']);
   });
 
-  test('makes the next apply of the original file stale, with the changed field', async () => {
+  test('makes the next apply of the original file fail with STALE and name the changed field', async () => {
     await apply(file());
     await change('demo/site:1', 'demo/site:2');
     await expect(apply(file())).rejects.toMatchObject({
@@ -1431,7 +1434,7 @@ describe('an exported text that was changed by hand', () => {
     expect((await apply(file('demo/site:2'))).changed).toBe(0);
   });
 
-  test('sets a field back to its default that was taken out', async () => {
+  test('resets a deleted field to its default', async () => {
     await apply(file());
     const was = await exported();
     const text = was.replace(/ {4}ports:\n( {6}.*\n)+/, '');
@@ -1440,7 +1443,7 @@ describe('an exported text that was changed by hand', () => {
     expect([site()?.ports, node.envView().numbers.size]).toEqual([[], 0]);
   });
 
-  test('keeps what others have changed meanwhile, unless it is the same field', async () => {
+  test('keeps concurrent changes to other fields, and rejects a concurrent change to the same field', async () => {
     await apply(file());
     const was = await exported();
     await runOperation(serviceOperations, 'service/scale', { service: 'site', count: 1 }, { node });
@@ -1455,7 +1458,7 @@ describe('an exported text that was changed by hand', () => {
     expect(site()?.count.perRole).toEqual({ min: 1, max: 3 });
   });
 
-  test('removes an object that was taken out, and no other', async () => {
+  test('removes only the object that was deleted from the text', async () => {
     await apply(file('demo/site:1', '  other: { role: web, image: x }'));
     const was = 'apiVersion: trellis/v1\nservices: { other: { role: web, image: x } }';
     const text = 'apiVersion: trellis/v1';
@@ -1466,13 +1469,13 @@ describe('an exported text that was changed by hand', () => {
     ]);
     await run('desired/apply', { text, was });
     expect([...node.envView().services.keys()]).toEqual(['site']);
-    // Removed twice it is gone all the same.
+    // Removing the object a second time succeeds and changes nothing.
     expect((await run('desired/apply', { text, was })) as ApplyAnswer).toMatchObject({
       changed: 0,
     });
   });
 
-  test('adds objects that belong to no file, and must be new', async () => {
+  test('adds objects without a source file, and rejects ones that already exist', async () => {
     const was = 'apiVersion: trellis/v1';
     const text = `${was}\nservices: { site: { role: web, image: x } }`;
     await run('desired/apply', { text, was });
@@ -1481,7 +1484,7 @@ describe('an exported text that was changed by hand', () => {
   });
 });
 
-test('a service without a container is started, and not recreated', async () => {
+test('plans a start instead of a recreation for a service without a container', async () => {
   await apply(file('missing:1'));
   const effects = async () => {
     const { steps } = (await run('plan/show', given(file('demo/site:1')))) as PlanAnswer;
@@ -1497,7 +1500,7 @@ test('a service without a container is started, and not recreated', async () => 
   expect(await effects()).toEqual(['start']);
 });
 
-test('a service without a place is reported to those who apply it, and not again to others', async () => {
+test('reports an unplaceable service only when its own file is applied', async () => {
   const text = (name: string, cpu: number) =>
     `apiVersion: trellis/v1\nservices: { ${name}: { role: web, image: x, resources: { cpu: ${cpu} } } }`;
   const places = ({ plan }: ApplyAnswer) => plan?.unplaceable.map(({ service }) => service);
@@ -1507,7 +1510,7 @@ test('a service without a place is reported to those who apply it, and not again
   expect(places(await apply(large, { source: 'large' }))).toEqual(['large']);
 });
 
-test('power over hosts is named first, in the plan and by apply, and once', async () => {
+test('lists new host privileges first in plan and apply, and only once', async () => {
   const text = file('demo/site:1', '    privileged: true');
   const powers = ['site has all rights over its host'];
   const shown = (await run('plan/show', given(text))) as PlanAnswer;
@@ -1520,7 +1523,7 @@ test('power over hosts is named first, in the plan and by apply, and once', asyn
   expect((await apply(text)).plan?.powers).toBeUndefined();
 });
 
-test('power over hosts, and what binds work to one, are named before anything is changed, also where the rest fails', async () => {
+test('warns about host privileges and single-host dependencies before making changes, even if apply later fails', async () => {
   const text = `apiVersion: trellis/v1
 services:
   home: { role: web, image: x, privileged: true, follows: home, hostPaths: { /run/dbus: /run/dbus } }
@@ -1557,7 +1560,7 @@ storage: { home: { role: web, driver: sync, exclusive: true, path: /srv/home } }
   expect((await apply(text, {}, { remote })).plan?.warnings.join()).not.toContain('/run/dbus');
 });
 
-test('power over hosts is reported to those who give it, also when two operators apply at the same moment', async () => {
+test("reports each apply's own host privileges when two operators apply concurrently", async () => {
   const names = ['hub', 'site'];
   const answers = await Promise.all(
     names.map((name) => {
