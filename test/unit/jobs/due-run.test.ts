@@ -1,4 +1,4 @@
-/** Runs that are due, late, or missed. */
+/** Tests which job runs are due, late or missed. */
 import { expect, test } from 'vitest';
 import type { HostId } from '../../../crdt/ids.ts';
 import { dueRun } from '../../../daemon/jobs/due-run.ts';
@@ -18,7 +18,7 @@ function dueAt(job: Parameters<typeof dueRun>[0], at: string, runs: RunRecord[] 
   return dueRun(job, runs, msOf(at), () => 0).number;
 }
 
-test('a run begins at its time, up to an hour late, and once', () => {
+test('a run starts once, at its scheduled time or up to an hour late', () => {
   expect(dueAt(nightly, '02:59:59')).toBeNull();
   expect(dueAt(nightly, '03:00')).toBe(numberAt('03:00'));
   expect(dueAt(nightly, '04:00')).toBe(numberAt('03:00'));
@@ -26,17 +26,17 @@ test('a run begins at its time, up to an hour late, and once', () => {
   expect(dueAt(nightly, '03:30', [run(numberAt('03:00'), 'lost')])).toBeNull();
 });
 
-test('of several missed runs the newest is made up for, half an interval late at most', () => {
+test('only the latest missed run is made up, and at most half an interval late', () => {
   const often = { run: '*/10 * * * *', runSince: 0 };
   expect(dueAt(often, '05:24', [run(numberAt('04:40'))])).toBe(numberAt('05:20'));
   expect(dueAt(often, '05:26', [run(numberAt('04:40'))])).toBeNull();
 });
 
-test('a schedule that was set a moment ago does not make up for what was before', () => {
+test('a new schedule does not make up runs from before it was set', () => {
   expect(dueAt({ ...nightly, runSince: msOf('03:01') / 1_000 }, '03:02')).toBeNull();
 });
 
-test('a job that runs once does so for each change, however late', () => {
+test('a one-time job runs once per configuration change, however late', () => {
   const once = { run: 'once', runSince: 1_000 };
   expect(dueAt(once, '03:00')).toBe(runNumber(1_000, false));
   expect(dueAt(once, '03:00', [run(runNumber(1_000, false))])).toBeNull();
@@ -45,7 +45,7 @@ test('a job that runs once does so for each change, however late', () => {
   );
 });
 
-test('a run that an operator asks for comes beside those of the schedule', () => {
+test('a manual run does not replace the scheduled run', () => {
   const asked = { ...nightly, runAsked: msOf('02:59') / 1_000 };
   const number = runNumber(asked.runAsked, true);
   expect(dueAt(asked, '03:00')).toBe(number);
@@ -53,11 +53,11 @@ test('a run that an operator asks for comes beside those of the schedule', () =>
   expect(dueAt(asked, '05:00')).toBeNull();
 });
 
-test('a host whose clock is far ahead does not end a schedule', () => {
+test('a record from a host whose clock is far ahead does not block the schedule', () => {
   expect(dueAt(nightly, '03:00', [run(numberAt('03:00') + 10_000_000)])).toBe(numberAt('03:00'));
 });
 
-test('the word of the host that ran it counts, and ten results are kept', () => {
+test('the result from the host that ran the job takes precedence, and ten results are kept', () => {
   const many = Array.from({ length: 15 }, (_, index) => run(index + 1));
   expect(merged(many)).toHaveLength(runsMax);
   expect(merged([run(7, 'lost')], [run(7, 'done')], [run(7, 'running')])).toEqual([run(7, 'done')]);

@@ -1,4 +1,4 @@
-/** Words of `ps`, `logs`, alerts and `job run` for a job. */
+/** Tests what `ps`, `logs`, alerts and `job run` report for a job. */
 import { beforeEach, expect, test } from 'vitest';
 import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
 import { AlertBook } from '../../../daemon/alerts/alert-book.ts';
@@ -38,13 +38,13 @@ function tell(
 const conditions = (): readonly string[] =>
   instanceRows(node, {}).map(({ condition }) => condition);
 
-test('a container that is only made ready stands by, and is done only where it has run and holds the lease', () => {
+test('a job container is on standby unless it has run and its host holds the lease', () => {
   expect(conditions()).toEqual(['standby', 'standby']);
   for (const host of ['h1', 'h2']) container(host, { state: 'exited', isDone: true, run: 2 });
   expect(conditions()).toEqual(['done', 'standby']);
 });
 
-test('a job that is changed during a run is running', () => {
+test('a job that is reconfigured during a run is still reported as running', () => {
   container('h1', { run: 2, isDue: true });
   expect(instanceRows(node, {})[0]).toMatchObject({
     condition: 'running',
@@ -52,7 +52,7 @@ test('a job that is changed during a run is running', () => {
   });
 });
 
-test('output that went with a drained host is said to be gone, and the kept lines are given', async () => {
+test("logs report that a drained host's output is gone, and return the saved last lines", async () => {
   const line = { at: '2026-12-22T03:00:01.000000000Z', stream: 'stderr', text: 'no' } as const;
   tell({ number: 2, state: 'failed', host: node.host('h3').id, output: [line] });
   const given = { service: 'tick', text: true };
@@ -62,7 +62,7 @@ test('output that went with a drained host is said to be gone, and the kept line
   });
 });
 
-test('an earlier run is asked of its own host alone, by its number there', async () => {
+test("logs of an earlier run are requested only from its host, using that host's attempt number", async () => {
   const h2 = node.host('h2').id;
   tell({ number: 4, state: 'done' }, { number: 2, state: 'done', host: h2 });
   container('h2', { state: 'exited', run: 2 });
@@ -80,14 +80,14 @@ test('an earlier run is asked of its own host alone, by its number there', async
   expect(answer).toMatchObject({ failed: [] });
 });
 
-test('a second run says that it waits behind the first', () => {
+test('a second run reports that it is waiting for the first', () => {
   tell({ number: 3, state: 'running' });
   const [job] = jobsOf(node, 0);
   expect(waitingWords(job!, 5)).toContain('waits until that one has ended');
   expect(waitingWords(job!, 3)).toBe('waiting for a host to begin tick');
 });
 
-test('an alert is as old as the failure, whichever host raises it when', () => {
+test('an alert is dated from the failure, regardless of which host raises it and when', () => {
   tell({ number: 4, state: 'failed', endedMs: 900 }, { number: 2, state: 'failed', endedMs: 700 });
   const alert = datedByRuns(
     {

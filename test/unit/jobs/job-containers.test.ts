@@ -1,4 +1,7 @@
-/** Containers of jobs: one for each run, and none that an earlier release would take for an instance of its own. */
+/**
+ * Tests that each job run gets its own container, and that older releases do not treat these containers as regular
+ * instances.
+ */
 import { expect, test } from 'vitest';
 import type { ClusterId } from '../../../crdt/ids.ts';
 import { renderView } from '../../../daemon/plan/render.ts';
@@ -39,7 +42,7 @@ function instanceFor(turn?: JobTurn): DesiredInstance {
   return view(jobTurns).instances[0]!;
 }
 
-test('a job is made ready, and has a container of its own for each run', () => {
+test('a job has a standby container, and a separate container for each run', () => {
   const ready = instanceFor();
   expect(ready).toMatchObject({ run: { number: 0, mayStart: false }, whenEnded: 'never' });
   expect(ready.exclusive).toBeDefined();
@@ -49,12 +52,12 @@ test('a job is made ready, and has a container of its own for each run', () => {
   expect(instanceFor({ number: 4, mayStart: true }).spec).not.toBe(first.spec);
 });
 
-test('a run that is under way ends as it began', () => {
+test('the container of a run in progress is not replaced', () => {
   expect(instanceFor({ number: 2, mayStart: true }).replacement?.mayBegin).toBe(false);
   expect(instanceFor({ number: 2, mayStart: false }).replacement).toBeUndefined();
 });
 
-test('a release that does not know jobs leaves their containers alone', () => {
+test('a release without job support leaves job containers alone', () => {
   const { instances, keep } = view({
     level: 4,
     inputs: inputsOf([{ ...job, needs: 5 }], [hostOf(0)]),

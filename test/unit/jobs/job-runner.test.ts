@@ -1,4 +1,6 @@
-/** Hosts that share voters and run one job: each run begins once, whatever they hear of each other. */
+/**
+ * Tests that hosts that share voters start each run of a job only once, regardless of what they know about each other.
+ */
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -20,7 +22,7 @@ import { hostOf, inputsOf, serviceOf } from '../../property/plan/plan-arbitrarie
 const startMs = Date.parse('2026-12-22T02:59:50Z');
 let dir = '';
 let wallMs = startMs;
-/** Highest epochs that a majority has granted. */
+/** The highest epoch that the voters have granted for each lease. */
 let granted = new Map<string, number>();
 let job: Service;
 const lastLine = {
@@ -89,7 +91,7 @@ class Host {
     this.hear(other, runsTopic, other.heard.get(`${runsTopic} ${other.node}`)?.value);
   }
 
-  /** The engine here says so of the container of the job. */
+  /** Sets what this host's container engine reports about the job's container. */
   container(fact: Partial<InstanceFact>): void {
     const instance = { service: job.name, serviceId: job.id, slot: '0', instance: `${job.name}-0` };
     const rest = { health: 'none', restarts: 0, ports: [], spec: '', image: '', sinceMs: wallMs };
@@ -118,7 +120,7 @@ class Host {
   }
 }
 
-test('a run begins at its time on the holder, and ends with its container', async () => {
+test('a run starts on time on the lease holder, and finishes when its container exits', async () => {
   const host = new Host('a');
   host.isHolder = true;
   await host.look();
@@ -140,7 +142,7 @@ test('a run begins at its time on the holder, and ends with its container', asyn
   expect(host.events).toEqual([`job ${job.name} has failed: exit code 7`]);
 });
 
-test('a new holder that has heard nothing does not begin the same run again', async () => {
+test('a new lease holder without the run history does not start the same run again', async () => {
   const [first, second] = [new Host('a'), new Host('b')];
   first.isHolder = true;
   wallMs += 10_000;
@@ -155,7 +157,7 @@ test('a new holder that has heard nothing does not begin the same run again', as
   expect(second.runs()[0]).toMatchObject({ state: 'running', host: second.id });
 });
 
-test('the history goes with the job, and a run whose host is gone is not under way for ever', async () => {
+test('the history moves with the job, and a run on a failed host is marked as lost', async () => {
   const [first, second] = [new Host('a'), new Host('b')];
   first.isHolder = true;
   wallMs += 10_000;
@@ -171,7 +173,7 @@ test('the history goes with the job, and a run whose host is gone is not under w
   ]);
 });
 
-test('without a majority nothing begins, and a missed run is made up for', async () => {
+test('no run starts without a quorum, and the missed run is made up afterward', async () => {
   const host = new Host('a');
   host.isHolder = true;
   host.hasMajority = false;
@@ -187,7 +189,7 @@ test('without a majority nothing begins, and a missed run is made up for', async
 const leaseOfJob = (): string =>
   leaseNameOfService(job.id, inputsOf([job], [hostOf(0)], { env: 'prod' })) ?? '';
 
-/** A holder whose container runs the first run of a job that has no further one. */
+/** Creates a lease holder that is executing the only run of a one-time job. */
 async function running(): Promise<{ readonly host: Host; readonly run: number }> {
   job = { ...job, run: 'once' };
   const host = new Host('a');
@@ -198,7 +200,7 @@ async function running(): Promise<{ readonly host: Host; readonly run: number }>
   return { host, run };
 }
 
-test('a run that Trellis ends has failed at once, keeps its last lines, and is not done by exit code 0', async () => {
+test('a run that Trellis stops fails immediately and keeps its last lines, even if it exits with code 0', async () => {
   const { host, run } = await running();
   expect(host.runner.isBusy(leaseOfJob())).toBe(true);
   host.runner.endRuns(leaseOfJob(), 'its host was drained with --now');
@@ -210,7 +212,7 @@ test('a run that Trellis ends has failed at once, keeps its last lines, and is n
   expect(host.runner.isBusy(leaseOfJob())).toBe(false);
 });
 
-test('no run begins under a lease that is being handed over', async () => {
+test('no run starts while the lease is being handed over', async () => {
   const host = new Host('a');
   [host.isHolder, host.isLeaving] = [true, true];
   wallMs += 10_000;
@@ -218,7 +220,7 @@ test('no run begins under a lease that is being handed over', async () => {
   expect(host.runs()).toEqual([]);
 });
 
-test('a new holder gives a run up though no other is due, and its host does not start it again', async () => {
+test('a new holder marks an unfinished run as lost even if none is due, and the old host does not restart it', async () => {
   const { host: first } = await running();
   const second = new Host('b');
   second.hearRunsOf(first);
@@ -235,14 +237,14 @@ test('a new holder gives a run up though no other is due, and its host does not 
   expect(first.runner.turns().get(job.id)?.mayStart).not.toBe(true);
 });
 
-test('a run of a service that an operator stops is no failure', async () => {
+test('a run that an operator stops does not count as a failure', async () => {
   const { host } = await running();
   job = { ...job, isEnabled: false };
   await host.look();
   expect([host.runs()[0]?.state, host.events]).toEqual(['stopped', []]);
 });
 
-test('runs that a hanging run blocks are counted, across a restart of the daemon and after its end', async () => {
+test('runs skipped because of a hung run are counted, and the count survives a daemon restart and the end of the run', async () => {
   const host = new Host('a');
   host.isHolder = true;
   wallMs += 10_000;

@@ -1,4 +1,4 @@
-/** Jobs in the eyes of `status`, alerts and commands that wait. */
+/** Tests the job status that `status`, alerts and waiting commands use. */
 import { expect, test } from 'vitest';
 import type { HostId } from '../../../crdt/ids.ts';
 import { runNumber } from '../../../daemon/jobs/runs.ts';
@@ -28,7 +28,7 @@ function run(tick: number, state: RunRecord['state'], why?: string): RunRecord {
 const nightly = { name: 'backup', run: '@daily', runSince: 1 };
 const once = { name: 'backup', run: 'once', runSince: 5 };
 
-test('a failure is told of until the next success, also after a change of hosts', () => {
+test('a failure is reported until the next success, even after the job moves to another host', () => {
   const failed = [run(9, 'failed', 'exit code 3'), run(8, 'done')];
   const seen = jobStanding(nightly, standing('done'), { runs: failed, hosts });
   expect(seen.row.condition).toBe('failing');
@@ -44,7 +44,7 @@ test('a failure is told of until the next success, also after a change of hosts'
   });
 });
 
-test('a change of a schedule is not held up by a run before it, and that of a job that runs once is', () => {
+test('an earlier failed run blocks the rollout of a one-time job, but not of a scheduled job', () => {
   const runs = [run(5, 'failed', 'exit code 3')];
   const ofSchedule = jobStanding(nightly, standing('failing'), { runs, hosts });
   expect(withoutPastRuns(ofSchedule).row.condition).toBe('done');
@@ -52,7 +52,7 @@ test('a change of a schedule is not held up by a run before it, and that of a jo
   expect(withoutPastRuns(ofOnce).row.condition).toBe('failing');
 });
 
-test('a job that runs once is waited for until it has ended', () => {
+test('a one-time job counts as starting until its run has finished', () => {
   for (const [runs, condition] of [
     [[], 'starting'],
     [[run(4, 'done')], 'starting'],
@@ -62,13 +62,13 @@ test('a job that runs once is waited for until it has ended', () => {
     expect(jobStanding(once, standing('done'), { runs, hosts }).row.condition).toBe(condition);
 });
 
-test('a container that cannot be made is told of before a run needs it', () => {
+test('a container that cannot be created is reported before the next run is due', () => {
   const cause = 'backup-0 on h2 cannot start: there is no such image';
   const seen = jobStanding(nightly, standing('failing', cause), { runs: [run(9, 'done')], hosts });
   expect(seen.row.cause).toBe(cause);
 });
 
-test('a job is running during a run, and says so where it has no result', () => {
+test('a job is shown as running during a run, and reports when it has not run yet', () => {
   const rowOf = (runs: readonly RunRecord[]) =>
     jobStanding(nightly, standing('done'), { runs, hosts }).row;
   expect(rowOf([run(9, 'running')])).toMatchObject({ condition: 'running', running: 1 });
@@ -77,7 +77,7 @@ test('a job is running during a run, and says so where it has no result', () => 
   expect(rowOf([run(9, 'stopped'), run(8, 'failed')]).condition).toBe('failing');
 });
 
-test('a job that has failed has no healthy instance, whatever stands by for it', () => {
+test('a failed job has no healthy instance, even if a standby container exists', () => {
   const idle = standing('done');
   const ready = { ...idle, row: { ...idle.row, running: 1, healthy: 1 } };
   const { row } = jobStanding(nightly, ready, { runs: [run(9, 'failed')], hosts });

@@ -1,4 +1,4 @@
-/** Ends of runs, by what the engine says. */
+/** Tests how the outcome of a run is derived from the container's state. */
 import { expect, test } from 'vitest';
 import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
 import type { HostId } from '../../../crdt/ids.ts';
@@ -23,7 +23,7 @@ function whyAfter(
   return end === null ? null : end.state === 'done' ? 'done' : end.why;
 }
 
-test('a run lasts as long as its container runs', () => {
+test('a run stays in progress until its container exits', () => {
   expect(whyAfter(999 * minuteMs, { state: 'running' })).toBeNull();
   expect(whyAfter(minuteMs, { state: 'created' })).toBeNull();
   expect(whyAfter(minuteMs, { state: 'exited', run: 6 })).toBeNull();
@@ -31,7 +31,7 @@ test('a run lasts as long as its container runs', () => {
   expect(whyAfter(minuteMs, { state: 'exited', lastEnd })).toBe('done');
 });
 
-test('a container that cannot be made or started fails the run, with the reason', () => {
+test('a container that cannot be created or started fails the run, with the reason', () => {
   const reason = 'START_FAILED: program not found: there is no /x in the image';
   expect(whyAfter(1, { state: 'failed', reason })).toMatch(/^program not found/);
   const unpulled = { state: 'failed', run: 6, reason: 'IMAGE_UNAVAILABLE: no such image' } as const;
@@ -39,7 +39,7 @@ test('a container that cannot be made or started fails the run, with the reason'
   expect(whyAfter(16 * minuteMs, unpulled)).toBe('no such image');
 });
 
-test('a run that was ended from outside says by what', () => {
+test('an interrupted run reports what interrupted it', () => {
   const stopped = { state: 'exited' } as const;
   expect(whyAfter(minuteMs, stopped)).toBe('it was stopped before it had ended');
   expect(whyAfter(minuteMs, stopped, { isHeld: false })).toBe('its host has lost the lease');

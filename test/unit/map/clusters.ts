@@ -1,4 +1,4 @@
-/** Clusters of any size to draw, the same at every call. */
+/** Deterministic sample clusters of any size for the map tests. */
 import type { Known, KnownHost, KnownService } from '../../../daemon/map/known.ts';
 
 export const madeAt = '2026-12-20T14:02:03.456Z';
@@ -51,7 +51,7 @@ export function dead(host: KnownHost): KnownHost {
 
 const roles = ['web', 'database', 'mail'];
 
-/** A third of the hosts has each role; every thirteenth is dead, every seventeenth is drained. */
+/** Builds a cluster in which each role has a third of the hosts. Every 13th host is dead and every 17th is drained. */
 export function clusterOf(count: number): Known {
   const hosts = Array.from({ length: count }, (_, i): KnownHost => {
     const role = roles[i % 3] ?? '';
@@ -106,7 +106,10 @@ export function clusterOf(count: number): Known {
   return knownOf({ hosts, services, storage: [dbdata] });
 }
 
-/** Letters that end markup, turn the direction, look like nothing, or are in no font; and names as long as they may be. */
+/**
+ * Awkward names: they contain markup, bidirectional marks, invisible characters or characters missing from the font, or
+ * have the maximum length.
+ */
 export const oddNames = [
   'a</text><script>alert(1)</script>',
   'quote"\'&amp;<!--]]>',

@@ -8,7 +8,7 @@ function paperOf(known: Known, paper: 'a4' | 'a3' = 'a4'): string {
   return pdfOf(mapPages(known, {}, formats[paper]), formats[paper]);
 }
 
-/** As a reader finds them: by the table at the end. */
+/** Extracts the objects of a PDF through its cross-reference table, as a viewer would. */
 function objectsOf(pdf: string): string[] {
   const table = Number(/startxref\n(\d+)\n%%EOF\n$/.exec(pdf)?.[1]);
   const [, , ...entries] = pdf.slice(table).split('\n');
@@ -22,7 +22,7 @@ function objectsOf(pdf: string): string[] {
   });
 }
 
-/** The text as shown, piece by piece. */
+/** Extracts the visible text strings from a PDF. */
 function shownIn(pdf: string): string[] {
   return [...pdf.matchAll(/\((.*?)\) Tj/g)].map(([, text = '']) =>
     text
@@ -35,7 +35,7 @@ function wide(text: string): string {
   return Buffer.from(`\ufeff${text}`, 'utf16le').swap16().toString('hex');
 }
 
-test('a PDF has its objects where its table says, and is all ASCII', () => {
+test('a PDF has a correct cross-reference table and contains only ASCII', () => {
   const pdf = paperOf(clusterOf(60));
   expect(pdf).toMatch(/^[\n -~]*$/);
   const objects = objectsOf(pdf);
@@ -47,7 +47,7 @@ test('a PDF has its objects where its table says, and is all ASCII', () => {
   }
 });
 
-test('every host, its address, its state and the time can be searched', () => {
+test("the timestamp and every host's name, address and state are searchable", () => {
   const known = clusterOf(300);
   const pdf = paperOf(known, 'a3');
   const shown = new Set(shownIn(pdf));
@@ -60,14 +60,14 @@ test('every host, its address, its state and the time can be searched', () => {
   expect(shown).toContain(`as h1 saw it on 2026-12-20 at 14:02:03 UTC, page 2 of ${pages}`);
 });
 
-test('a name on several lines is found in one piece', () => {
+test('a name that wraps over several lines is searchable as a whole', () => {
   const name = `${'long-'.repeat(12)}one`;
   const pdf = paperOf(knownOf({ hosts: [hostOf(name)] }));
   expect(shownIn(pdf)).not.toContain(name);
   expect(pdf).toContain(`/ActualText <${wide(name)}>`);
 });
 
-test('letters that the font lacks are written by number, and can be searched all the same', () => {
+test('characters missing from the font are shown as code points and stay searchable', () => {
   const pdf = paperOf(oddCluster());
   const shown = shownIn(pdf).join('\n');
   expect(shown).toContain('dc=Zürich "1" & <2>');

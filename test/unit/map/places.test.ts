@@ -27,7 +27,7 @@ test.each([
   expect(networkOf(address)).toBe(network);
 });
 
-describe('lanes of hosts', () => {
+describe('host lanes', () => {
   const hosts = [
     hostOf('h10', { address: '10.0.2.1', meta: { dc: 'east', rack: 'r1' } }),
     hostOf('h2', { address: '10.0.2.2', meta: { dc: 'east' } }),
@@ -35,13 +35,13 @@ describe('lanes of hosts', () => {
     hostOf('h4', { address: null }),
   ];
 
-  test('are their networks, in the order in which people count', () => {
+  test('groups hosts by network, in natural order', () => {
     const map = mapOf(knownOf({ hosts }));
     expect(laneNames(map)).toEqual(['10.0.2.0/24', '10.0.10.0/24', 'address not known']);
     expect(boxNames(map, '10.0.2.0/24')).toEqual(['h2', 'h10']);
   });
 
-  test('are their places once most of them say where they stand', () => {
+  test('groups hosts by location once most of them have location metadata', () => {
     const said = [...hosts.slice(0, 3), hostOf('h5', { meta: { dc: 'west' } })];
     const map = mapOf(knownOf({ hosts: said }));
     expect(laneNames(map)).toEqual(['dc=east', 'dc=west', 'without dc']);
@@ -52,7 +52,7 @@ describe('lanes of hosts', () => {
     ]);
   });
 
-  test('are few, even where every host has a network of its own', () => {
+  test('merges small lanes when every host is in its own network', () => {
     const apart = Array.from({ length: 40 }, (_, i) => hostOf(`h${i}`, { address: `10.0.${i}.1` }));
     const pair = ['a', 'b'].map((name) => hostOf(name, { address: '10.1.0.1' }));
     const map = mapOf(knownOf({ hosts: [...apart, ...pair] }));
@@ -61,10 +61,10 @@ describe('lanes of hosts', () => {
   });
 });
 
-describe('above 60 hosts', () => {
+describe('with more than 60 hosts', () => {
   const known = clusterOf(300);
 
-  test('lanes become numbers, with the names of hosts that need a look', () => {
+  test('collapses lanes into counts and the names of hosts that need attention', () => {
     const map = mapOf(known);
     const folded = map.boxes.filter(({ kind }) => kind === 'hosts');
     expect(folded.map(({ name, count }) => [name, count])).toEqual([
@@ -77,7 +77,7 @@ describe('above 60 hosts', () => {
       'not ready: database-11, database-24, mail-2',
     );
     expect(map.boxes.some(({ kind }) => kind === 'host')).toBe(false);
-    // A service on a hundred hosts runs in three lanes.
+    // Links to the individual hosts are merged into one link per lane.
     expect(map.links.filter(({ from }) => from === 'service/site')).toContainEqual({
       from: 'service/site',
       to: 'lane/10.0.1.0/24',
@@ -85,7 +85,7 @@ describe('above 60 hosts', () => {
     });
   });
 
-  test('one lane is opened by its name, by a host in it, or all at once', () => {
+  test('expands a lane by its name or by a selected host, or expands all lanes', () => {
     const opened = mapOf(known, { lane: '10.0.2.0/24' });
     expect(boxNames(opened, '10.0.2.0/24')).toHaveLength(100);
     expect(boxNames(opened, 'hosts')).toEqual(['10.0.1.0/24', '10.0.3.0/24']);
@@ -97,7 +97,7 @@ describe('above 60 hosts', () => {
   });
 });
 
-test('names are never cut, however long: two that differ only at their end still do', () => {
+test('long names are not truncated, so names that differ only at the end stay distinct', () => {
   const hosts = oddNames.map((name) => hostOf(name));
   const titles = mapOf(knownOf({ hosts })).boxes.map(({ title }) => title.join(''));
   expect(new Set(titles).size).toBe(oddNames.length);
@@ -107,7 +107,7 @@ test('names are never cut, however long: two that differ only at their end still
   expect(titles).toContain('nothing\\u{200b}here');
 });
 
-test('a box says what its host is for, and since when it is silent', () => {
+test("a host's box shows its roles and services, and when it was last seen", () => {
   const lost = dead(hostOf('h2', { roles: ['web', 'mail'] }));
   const longAgo = { ...lost, name: 'h3', silentSince: '2026-12-01T08:00:00.000Z' };
   const services = [serviceOf('site', { on: ['h1'] })];
@@ -122,14 +122,14 @@ test('a box says what its host is for, and since when it is silent', () => {
   expect(map).toMatchObject({ hosts: '3 hosts: 1 ready, 2 dead', services: '1 service: 1 right' });
 });
 
-test('hosts of another environment are shown, and may have the same names', () => {
+test('hosts of other environments are shown, even if their names are the same', () => {
   const hosts = [hostOf('h1'), hostOf('h1', { env: 'staging' })];
   const map = mapOf(knownOf({ hosts, services: [serviceOf('site', { on: ['h1'] })] }));
   expect(map.boxes.map(({ id }) => id)).toEqual(['host/h1', 'host/staging/h1', 'service/site']);
   expect(map.boxes[1]?.facts.at(-1)).toEqual(['environment staging']);
 });
 
-test('links show who runs, holds, keeps and needs what', () => {
+test('links show instances, lease holders, failover hosts, storage and dependencies', () => {
   const { links, moreLinks } = mapOf(clusterOf(12));
   const ofDb = links
     .filter(({ from }) => from === 'service/db')
@@ -150,7 +150,7 @@ test('links show who runs, holds, keeps and needs what', () => {
   expect(moreLinks).toBe(0);
 });
 
-test('on paper every host is there, and no page is fuller than it may be', () => {
+test('a printed map contains every host, and no page overflows', () => {
   for (const known of [clusterOf(300), oddCluster()]) {
     const pages = mapPages(known, {}, formats.a4);
     const boxes = pages.flatMap((page) => page.boxes);

@@ -6,7 +6,7 @@ import { palettes } from '../../../daemon/map/palette.ts';
 import { svgOf } from '../../../daemon/map/svg.ts';
 import { clusterOf, oddCluster } from './clusters.ts';
 
-/** Texts between the tags; throws where the text is no XML. */
+/** Extracts the text nodes from an XML document. Throws if it is not well-formed. */
 function textsOf(xml: string): string[] {
   const open: string[] = [];
   const texts: string[] = [];
@@ -27,7 +27,7 @@ function textsOf(xml: string): string[] {
   return texts;
 }
 
-test('a picture is valid XML, whatever things are called, and all of it is text', () => {
+test('the SVG is valid XML for any names, and names are escaped as text', () => {
   const svg = svgOf(mapOf(oddCluster()));
   const texts = textsOf(svg);
   expect(texts).toContain('quote&quot;&#39;&amp;amp;&lt;!--]]&gt;');
@@ -36,7 +36,7 @@ test('a picture is valid XML, whatever things are called, and all of it is text'
   expect(svg).not.toMatch(/[\u0000-\u0008\u000b-\u001f\ufffe\uffff]|\p{Surrogate}/u);
 });
 
-test('a picture says what it shows, when it was made and by whom', () => {
+test("the SVG shows the cluster's status, and when and by which host it was generated", () => {
   const texts = textsOf(svgOf(mapOf(clusterOf(12))));
   expect(texts).toContain('shop / prod');
   expect(texts).toContain('as h1 saw it on 2026-12-20 at 14:02:03 UTC');
@@ -50,7 +50,7 @@ test('a picture says what it shows, when it was made and by whom', () => {
     expect(texts).toContain(state);
 });
 
-test('both themes need nothing but their own colours, and no styles', () => {
+test('each theme uses only its own palette and no styles or external resources', () => {
   for (const theme of ['light', 'dark'] as const) {
     const svg = svgOf(mapOf(clusterOf(60)), { theme });
     const used = new Set(svg.match(/#[0-9a-f]{6}/g));
@@ -61,7 +61,7 @@ test('both themes need nothing but their own colours, and no styles', () => {
   }
 });
 
-test('a picture has the colours of the web page', () => {
+test("the map's colors match those of the web UI", () => {
   const sheet = new URL('../../../daemon/ui/style/tokens.css', import.meta.url);
   const [, light = '', dark = ''] = readFileSync(sheet, 'utf8').split(/^:root.*\{$/m);
   for (const [theme, text] of Object.entries({ light, dark }))
@@ -69,7 +69,7 @@ test('a picture has the colours of the web page', () => {
       expect(text, theme).toContain(`  --${name}: ${colour};`);
 });
 
-test('boxes tied to the selected one are marked with a word, and the rest steps back', () => {
+test('boxes linked to the selected one are labeled, and the rest are dimmed', () => {
   const map = mapOf(clusterOf(12), { selected: 'service/db' });
   const svg = svgOf(map, { selected: 'service/db' });
   const texts = textsOf(svg);
@@ -78,11 +78,11 @@ test('boxes tied to the selected one are marked with a word, and the rest steps 
   expect(texts).toContain('needs it');
   expect(svg).toContain('<g data-id="host/web-1" opacity="0.4">');
   expect(svg).toContain('<g data-id="host/database-1">');
-  // Without a selection no link is drawn.
+  // No links are drawn without a selection.
   expect(textsOf(svgOf(map)).join()).not.toContain('may take it');
 });
 
-test('the drawing code works in a browser', async () => {
+test('the SVG renderer can be bundled for the browser', async () => {
   const entryPoints = [new URL('../../../daemon/map/svg.ts', import.meta.url).pathname];
   const built = await build({
     entryPoints,

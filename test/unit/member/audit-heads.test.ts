@@ -14,14 +14,14 @@ let stateDir: string;
 beforeAll(() => (stateDir = mkdtempSync(join(tmpdir(), 'trellis-heads-'))));
 afterAll(() => rmSync(stateDir, { recursive: true }));
 
-test('the audit log of every host is watched by a few others, in a cluster of any size', () => {
+test("each host's audit log is watched by a few other hosts, regardless of cluster size", () => {
   const members = Array.from({ length: 20 }, (_, n) => node(n));
   expect(watchedBy(node(3), members.slice(0, 3).concat(node(3)))).toEqual(members.slice(0, 3));
   for (const one of members)
     expect(members.filter((other) => watchedBy(other, members).includes(one))).toHaveLength(8);
 });
 
-test('notes about the log of one host go far back, are dense for the last day, and bounded', () => {
+test('the history of audit log heads is bounded, reaches far back and is dense for the last day', () => {
   let seen: readonly SeenHead[] = [];
   let atWallMs = 0;
   const weeks = 10;
@@ -36,7 +36,7 @@ test('notes about the log of one host go far back, are dense for the last day, a
   expect(ages.filter((age) => age <= 24).length).toBeGreaterThan(5);
 });
 
-test('a log that goes back or is rewritten does not push out what was seen of it before, also after a restart', () => {
+test('a truncated or rewritten audit log does not replace the recorded heads, even after a restart', () => {
   let head = { seq: 9, hash: 'nine' };
   const open = (): AuditHeads =>
     new AuditHeads({

@@ -1,4 +1,4 @@
-/** Which hosts keep what services need, and that they fetch it. */
+/** Tests which hosts keep replicas of the blobs that services need, and that they fetch them. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -17,7 +17,7 @@ const host = (id: string, liveness: Liveness = 'alive') => ({
   env: 'prod',
 });
 
-test('two hosts keep a blob, others only when one of them dies, and all hosts agree which', () => {
+test('all hosts pick the same two replica hosts for a blob, and replace one only when it dies', () => {
   const hosts = ['a', 'b', 'c', 'd', 'e'].map((id) => host(id));
   for (const one of ['1', '2', '3'].map(blob)) {
     const keepers = keepersOf(one, hosts, 'prod');
@@ -33,7 +33,7 @@ test('two hosts keep a blob, others only when one of them dies, and all hosts ag
   expect(keepersOf(blob('1'), [host('a'), host('b', 'suspect')], 'prod')).toEqual(['a']);
 });
 
-test('images and files of former versions are kept for a way back', () => {
+test('images and files of previous versions are kept for rollbacks', () => {
   const entry = (digit: string) => ({
     reference: 'i:1',
     manifest: blob(digit),
@@ -54,7 +54,7 @@ beforeAll(() => {
 });
 afterAll(() => rmSync(dir, { recursive: true, force: true }));
 
-test('a host that is to keep an image fetches its manifest and all that this names, once', async () => {
+test("a replica host fetches an image's manifest and all its referenced blobs exactly once", async () => {
   const here = new Set<Hash>();
   const fetched: Hash[] = [];
   const [manifest, config, layer] = [blob('a'), blob('b'), blob('c')];
@@ -98,7 +98,7 @@ test('a host that is to keep an image fetches its manifest and all that this nam
   expect(fetched).toEqual([manifest, config, layer]);
 });
 
-test('hosts look for missing copies soon after each new plan, and seldom while nothing changes', async () => {
+test('hosts scan for missing replicas soon after each new plan, and rarely otherwise', async () => {
   let nowMs = 0;
   let plan = 'first';
   let looks = 0;

@@ -1,4 +1,4 @@
-/** A host that was put out, and the others that hear of it again. */
+/** Tests how a removed host behaves, and how the other hosts track its contact attempts. */
 import { expect, test } from 'vitest';
 import { hex } from '../../../crdt/ids.ts';
 import { seal } from '../../../crdt/records.ts';
@@ -41,14 +41,14 @@ test('a removed host reports its removal once, with the reason', () => {
   expect(events).toEqual([expect.stringMatching(/^host.removed: .*it burnt.*storage stays$/)]);
 });
 
-test('a host that leaves by itself knows it', () => {
+test('a host that leaves voluntarily knows that it has left and raises no alarm', () => {
   const { roster, events, exclusions } = world();
   roster.accept(removal('self', two.keys));
   exclusions.tell();
   expect([exclusions.ofSelf()?.how, exclusions.isOut(), events]).toEqual(['left', true, []]);
 });
 
-test('a removed host that tries to connect is known for a while', () => {
+test('a removed host that tries to connect is listed for a limited time', () => {
   const { roster, time, exclusions } = world(one.node);
   roster.accept(removal(login.session.id, login.keys));
   expect(exclusions.returned()).toEqual([]);
@@ -59,7 +59,7 @@ test('a removed host that tries to connect is known for a while', () => {
   expect(exclusions.returned()).toEqual([]);
 });
 
-test('a removed host that has joined again is forgotten, until its old key tries to connect once more', () => {
+test('a removed host that has rejoined is no longer listed, until its old key tries to connect again', () => {
   const { roster, exclusions } = world(one.node);
   roster.accept(removal(login.session.id, login.keys));
   exclusions.noteKnock(two.node);
@@ -72,7 +72,7 @@ test('a removed host that has joined again is forgotten, until its old key tries
   expect(exclusions.returned()).toEqual(['h2']);
 });
 
-test('a host that left by itself is not reported as returned, though it knocks while it goes', () => {
+test('a host that left voluntarily is not listed, even if it connects while shutting down', () => {
   const { roster, exclusions } = world(one.node);
   roster.accept(removal('self', two.keys));
   exclusions.noteKnock(two.node);

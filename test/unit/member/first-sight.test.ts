@@ -38,7 +38,7 @@ function world() {
   return { clock, facts, state, member, sight };
 }
 
-test('the first sight is over once every member has said what it runs', async () => {
+test('the startup wait is over once every member has reported its instances', async () => {
   const { clock, facts, state, member, sight } = world();
   state.members.push(member('other'), member('gone', { liveness: 'left' }));
   facts.set('own', {});
@@ -51,7 +51,7 @@ test('the first sight is over once every member has said what it runs', async ()
   expect(sight.isOver()).toBe(true);
 });
 
-test('a member that says nothing is waited for a few seconds, and this host a little longer', async () => {
+test('an unresponsive member is awaited for a few seconds, and the local host for slightly longer', async () => {
   const { clock, facts, state, member, sight } = world();
   state.members.push(member('mute'));
   await clock.advance(6_000);
@@ -60,7 +60,7 @@ test('a member that says nothing is waited for a few seconds, and this host a li
   expect(sight.isOver()).toBe(true);
 });
 
-test('the guard is waited for where something runs under a lease', async () => {
+test('the startup wait includes the guard process if an instance runs under a lease', async () => {
   const { clock, facts, state, sight } = world();
   state.isGuardKnown = false;
   facts.set('own', { instances: [{ lease: { name: 'service/a' }, state: 'running' }] });

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { makeHostTools } from '../../../daemon/member/host-tools.ts';
 import type { MemberLife } from '../../../daemon/member/life.ts';
 
-test('while the plugins of a daemon start, it says that it is starting, not that they have failed', async () => {
+test('while plugins are starting, the daemon reports that it is starting rather than a plugin failure', async () => {
   const life = { workload: { isStarted: false } } as unknown as MemberLife;
   const audit = () => {
     throw new Error('nobody asks for it');

@@ -32,7 +32,7 @@ test('a host finds its own last address among the facts of all members', () => {
   expect(lastAddressOf(second.node, [fact(second, null)])).toBe(null);
 });
 
-test('the address in use stays while the host has it, whatever others it gets', () => {
+test('the advertised address is kept as long as the host has it, even if others are added', () => {
   const ip4 = (name: string, address: string) => ({
     interface: name,
     address,

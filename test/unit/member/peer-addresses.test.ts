@@ -10,7 +10,7 @@ function addresses(fact: Partial<HostFact> | undefined) {
   return new PeerAddresses([{ node, addresses: [hint] }], () => fact as HostFact | undefined);
 }
 
-test('a member is found by the join answer until it speaks for itself', () => {
+test("a member's address comes from the join response until the member publishes its own", () => {
   const unheard = addresses(undefined);
   expect([unheard.of(node), unheard.apiOf(node)]).toEqual([[hint], null]);
   const fact = { advertise: '10.0.0.1', addresses: ['fd00::1', '10.0.0.1'] };
@@ -19,7 +19,7 @@ test('a member is found by the join answer until it speaks for itself', () => {
   expect(heard.apiOf(node)).toBe('10.0.0.1:8443');
 });
 
-test('an IPv6 address of an API stands in brackets, and a closed API has none', () => {
+test('an IPv6 API address is bracketed, and an API that is not listening has no address', () => {
   const fact = { advertise: 'fd00::1', addresses: [], peerPort: 0 };
   expect(addresses({ ...fact, apiPort: 8443 }).apiOf(node)).toBe('[fd00::1]:8443');
   expect(addresses({ ...fact, apiPort: 0 }).apiOf(node)).toBe(null);

@@ -21,7 +21,7 @@ function open(): { readonly path: string; readonly state: StateDir } {
   };
 }
 
-test('records that were kept are read back after the state directory was opened again', async () => {
+test('stored records can be read after the state directory is reopened', async () => {
   const { state } = open();
   const record = new Uint8Array([1, 2, 3]);
   await state.keepRecords([record]);
@@ -32,7 +32,7 @@ test('records that were kept are read back after the state directory was opened 
   await state.close();
 });
 
-test('a host that leaves gets another identity, and one whose join failed keeps its own', async () => {
+test('a host gets a new identity after leaving, but keeps it after a failed join', async () => {
   const { path, state } = open();
   const { hostId } = state.store.identity;
   for (const name of ['cluster.json', 'issuing.key', 'api.pem'])

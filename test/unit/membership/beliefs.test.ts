@@ -24,7 +24,7 @@ function afterTwoReports(): Beliefs {
   return beliefs;
 }
 
-test('a death that a returning host tells twice kills nobody who denies it', () => {
+test('a member stays alive if it refutes a repeated death report from a returning host', () => {
   const beliefs = afterTwoReports();
   expect(beliefs.get(well)?.status).toBe('suspect');
   beliefs.onRumour({ node: well, status: 'alive', incarnation: 1, from: null }, well, 1_400);
@@ -32,7 +32,7 @@ test('a death that a returning host tells twice kills nobody who denies it', () 
   expect(beliefs.get(well)?.status).toBe('alive');
 });
 
-test('one that nobody denies holds after the shortest time', () => {
+test('a repeated death report that is not refuted takes effect after the minimum timeout', () => {
   const beliefs = afterTwoReports();
   beliefs.judgeSuspects(1_000 + defaultConfig.suspicionTimeoutMsMin);
   expect(beliefs.get(well)?.status).toBe('dead');

@@ -27,19 +27,19 @@ const messages: Message[] = [
 ];
 
 test.each(messages.map((message) => [message.k, message] as const))(
-  '%s survives the wire',
+  '%s survives encoding and decoding',
   (_, message) => {
     expect(parseBody(decode(encode({ t: 'swim', ...toBody(message) })))).toEqual(message);
   },
 );
 
-test('a probe of an idle cluster is a few bytes', () => {
+test('a probe in an idle cluster takes only a few bytes', () => {
   expect(
     encode({ t: 'swim', ...toBody({ k: 'ping', q: 70_000, i: 12, r: [] }) }).length,
   ).toBeLessThan(32);
 });
 
-test('unknown keys and kinds of rumours of a newer version are passed over', () => {
+test('unknown keys and rumor kinds from a newer version are ignored', () => {
   const body = {
     ...toBody({ k: 'gossip', r }),
     x: 1,
@@ -66,6 +66,6 @@ test.each([
       r: Array.from({ length: rumoursPerMessageMax + 1 }, () => [new Uint8Array(32), 0, 1]),
     },
   ],
-])('%s is refused, not thrown', (_, body) => {
+])('rejects %s without throwing', (_, body) => {
   expect(parseBody(body)).toBeNull();
 });

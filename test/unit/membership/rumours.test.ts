@@ -12,7 +12,7 @@ const rumour = (node: string, incarnation = 1): Rumour => ({
 const nobody = 'nobody' as NodeId;
 const names = (rumours: readonly Rumour[]): string => rumours.map(({ node }) => node).join('');
 
-test('each rumour goes out a bounded number of times, the least sent first', () => {
+test('each rumor is sent a limited number of times, least-sent first', () => {
   const queue = new RumourQueue();
   queue.add(rumour('a'));
   expect(names(queue.take({ max: 2, except: nobody, sendsMax: 3 }))).toBe('a');
@@ -23,7 +23,7 @@ test('each rumour goes out a bounded number of times, the least sent first', () 
   expect(queue.isEmpty).toBe(true);
 });
 
-test('a newer claim replaces the older one and is spread anew', () => {
+test('a newer rumor replaces the older one and resets its send count', () => {
   const queue = new RumourQueue();
   queue.add(rumour('a', 1));
   queue.take({ max: 6, except: nobody, sendsMax: 2 });
@@ -34,12 +34,12 @@ test('a newer claim replaces the older one and is spread anew', () => {
   expect(queue.isEmpty).toBe(false);
 });
 
-test('nobody is sent gossip about itself', () => {
+test('a node is not sent gossip about itself', () => {
   const queue = new RumourQueue();
   queue.add(rumour('a'));
   expect(queue.take({ max: 6, except: 'a' as NodeId, sendsMax: 9 })).toEqual([]);
 });
 
-test('rumours are sent more often in larger clusters, by the logarithm of their size', () => {
+test('the number of times a rumor is sent grows logarithmically with cluster size', () => {
   expect([1, 3, 10, 50, 1_000].map(rumourSendsMax)).toEqual([4, 5, 7, 9, 13]);
 });

@@ -26,7 +26,7 @@ test.each([
   [1, 1, 2_000],
   [0, 0, 2_000],
 ])(
-  '%i confirmations of %i wanted leave %i ms to refute',
+  'with %i of %i confirmations, a suspect has %i ms to refute',
   (confirmations, confirmationsWanted, expected) => {
     expect(
       suspicionTimeoutMs({ confirmations, confirmationsWanted, minMs: 2_000, maxMs: 8_000 }),
@@ -34,7 +34,7 @@ test.each([
   },
 );
 
-test('only independent confirmations count, each once, and no more than wanted', () => {
+test('only independent confirmations count, each once and up to the required number', () => {
   expect(confirmed(suspicion, id('a'))).toBeNull();
   const one = confirmed(suspicion, id('b'));
   expect(one && deadlineMs(one)).toBe(5_214);
@@ -44,6 +44,6 @@ test('only independent confirmations count, each once, and no more than wanted',
   expect(two && confirmed(two, id('d'))).toBeNull();
 });
 
-test('suspicions last longer in larger clusters, from ten members on', () => {
+test('suspicion timeouts grow with cluster size above ten members', () => {
   expect([1, 3, 10, 50, 1_000].map(suspicionScale)).toEqual([1, 1, 1, 1.7, 3]);
 });

@@ -26,7 +26,7 @@ interface BlobNode extends TestNode {
   readonly store: BlobStore;
 }
 
-/** Sources are tried in the order in which they connected. */
+/** A fixed random source, so that sources are tried in the order in which they connected. */
 const inOrder = { next: () => 0.5, bytes: () => new Uint8Array(0) };
 let cluster: TestCluster;
 let base: string;
@@ -75,7 +75,7 @@ const hashOf = (content: Uint8Array): Hash =>
   createHash('sha256').update(content).digest('hex') as Hash;
 const slow = { blobBytesPerSecondMax: 4 << 20 };
 
-/** Damages the blob that `node` serves under `hash`. */
+/** Corrupts the blob that `node` serves under `hash`. */
 function corrupt(node: BlobNode, hash: Hash): void {
   const path = node.store.path(hash) ?? '';
   const content = readFileSync(path);
@@ -83,7 +83,7 @@ function corrupt(node: BlobNode, hash: Hash): void {
   writeFileSync(path, content);
 }
 
-test('a blob is fetched once for everybody who asks, verified, with progress, and served to others', async () => {
+test('concurrent fetches share one verified transfer that reports progress, and the blob is then served to others', async () => {
   const [a, b, c] = [await start(), await start(), await start()];
   await meshed([a, b, c]);
   const content = randomBytes(3_000_000);
@@ -104,7 +104,7 @@ test('a blob is fetched once for everybody who asks, verified, with progress, an
   expect(await c.blobs.fetch(hash)).toBe(c.blobs.path(hash));
 });
 
-test('a host of another environment neither finds nor reads a blob', async () => {
+test('a host in another environment can neither find nor read a blob', async () => {
   const [a, b] = [await start({ mayRead: () => false }), await start()];
   await meshed([a, b]);
   const { hash } = await a.blobs.put(new Uint8Array(100));
@@ -123,7 +123,7 @@ test('an empty blob can be fetched', async () => {
   expect(readFileSync(await b.blobs.fetch(hash)).length).toBe(0);
 });
 
-test('a blob that nobody has is BLOB_UNAVAILABLE', async () => {
+test('fetching a blob that no host has fails with BLOB_UNAVAILABLE', async () => {
   const [a, b] = [await start(), await start()];
   await meshed([a, b]);
   await expect(b.blobs.fetch('0'.repeat(64) as Hash)).rejects.toMatchObject({
@@ -132,7 +132,7 @@ test('a blob that nobody has is BLOB_UNAVAILABLE', async () => {
   expect(readdirSync(join(b.dir, 'parts'))).toEqual([]);
 });
 
-test('when a source dies in the middle, another one goes on where it stopped', async () => {
+test('when a source fails during a transfer, another one resumes where it stopped', async () => {
   const [a, b, c] = [await start({ limits: slow }), await start({ limits: slow }), await start()];
   await meshed([a, b, c]);
   const content = randomBytes(4 << 20);
@@ -146,11 +146,11 @@ test('when a source dies in the middle, another one goes on where it stopped', a
   await started.promise;
   await cluster.stop(first);
   expect(hashOf(readFileSync(await fetched))).toBe(hash);
-  // Bytes in flight at the cut may come twice; the whole blob must not.
+  // Bytes that were in flight may be fetched twice, but the whole blob must not be.
   expect(c.blobs.fetchedBytes).toBeLessThan(content.length + (1 << 20));
 });
 
-test('after kill -9 a transfer goes on from the part that is on the disk', async () => {
+test('after kill -9, a transfer resumes from the partial file on disk', async () => {
   const content = randomBytes(2_000_000);
   const hash = hashOf(content);
   const a = await start();
@@ -161,7 +161,7 @@ test('after kill -9 a transfer goes on from the part that is on the disk', async
   expect(b.blobs.fetchedBytes).toBe(500_000);
 });
 
-test('a part that a crash has damaged is noticed at the end, and the blob is fetched again whole', async () => {
+test('a partial file corrupted by a crash is detected, and the whole blob is fetched again', async () => {
   const content = randomBytes(1_000_000);
   const hash = hashOf(content);
   const a = await start();
@@ -171,7 +171,7 @@ test('a part that a crash has damaged is noticed at the end, and the blob is fet
   expect(hashOf(readFileSync(await b.blobs.fetch(hash)))).toBe(hash);
 });
 
-test('corrupt bytes are discarded, their source is avoided and the good one serves', async () => {
+test('corrupt data is discarded and fetched from another source, and the bad source is avoided', async () => {
   const [a, b, c] = [await start(), await start(), await start()];
   await meshed([a, b, c]);
   const content = randomBytes(1_000_000);
@@ -187,7 +187,7 @@ test('corrupt bytes are discarded, their source is avoided and the good one serv
   expect(c.blobs.has(hash)).toBe(false);
 });
 
-test('a caller that gives up does not stop the others; the last one stops the transfer, and the part is kept', async () => {
+test('a transfer stops only when its last caller cancels, and the partial file is kept', async () => {
   const [a, b] = [await start({ limits: slow }), await start()];
   await meshed([a, b]);
   const content = randomBytes(4 << 20);
@@ -195,7 +195,7 @@ test('a caller that gives up does not stop the others; the last one stops the tr
   const first = new AbortController();
   const second = new AbortController();
   const one = b.blobs.fetch(hash, { signal: first.signal });
-  // Leave at that very moment: a caller that looks now and then may find the transfer done.
+  // Cancel from the progress callback, because with polling the transfer might already be finished.
   const leave = (done: number): void => {
     if (first.signal.aborted && done > 500_000) second.abort(new Error('second leaves'));
   };
@@ -210,7 +210,7 @@ test('a caller that gives up does not stop the others; the last one stops the tr
   expect(b.blobs.fetchedBytes).toBeLessThan(content.length + kept);
 });
 
-test('a fetch that would break the disk floor is refused with DISK_FULL before a byte is asked for', async () => {
+test('a fetch that would leave too little free disk space fails with DISK_FULL before downloading', async () => {
   const [a, b] = [await start(), await start({ diskFloorBytes: 2 ** 52 })];
   await meshed([a, b]);
   const { hash } = await a.blobs.put(randomBytes(1_000));
@@ -218,7 +218,7 @@ test('a fetch that would break the disk floor is refused with DISK_FULL before a
   expect(b.blobs.fetchedBytes).toBe(0);
 });
 
-test('a source that names a size for which there is no room does not keep others from being asked', async () => {
+test('a source that reports an impossibly large size does not prevent fetching from others', async () => {
   const [a, b, c] = [await start(), await start(), await start()];
   await meshed([a, b, c]);
   const content = randomBytes(100_000);
@@ -229,7 +229,7 @@ test('a source that names a size for which there is no room does not keep others
   expect(hashOf(readFileSync(await c.blobs.fetch(hash)))).toBe(hash);
 });
 
-test('frames flow while a blob is transferred', async () => {
+test('frames are still delivered during a blob transfer', async () => {
   const [a, b] = [await start({ limits: slow }), await start()];
   await meshed([a, b]);
   const { hash } = await a.blobs.put(randomBytes(6 << 20));

@@ -1,4 +1,4 @@
-/** Real nodes on loopback for the tests of daemon/net. */
+/** Runs real network nodes on loopback for the tests of daemon/net. */
 import { hex } from '../../../crdt/ids.ts';
 import type { ClusterId, NodeId } from '../../../crdt/ids.ts';
 import { defaultConfig } from '../../../daemon/config.ts';
@@ -27,19 +27,22 @@ export interface NodeOptions {
   readonly limits?: Partial<NetworkLimits>;
   readonly config?: Config;
   readonly port?: number;
-  /** An address of its own, for a port that is used again later: no outgoing connection takes it meanwhile, not even one to itself. */
+  /**
+   * A dedicated address for a port that is reused later, so that no outgoing connection, not even a self-connection,
+   * takes the port in between.
+   */
   readonly address?: string;
-  /** Sets handlers before the start, instead of recording frames and peers. */
+  /** Sets custom handlers before the start, replacing those that record frames and peer events. */
   readonly prepare?: (network: PeerNetwork) => void;
 }
 
-/** Members know each other's keys and addresses; `addresses` and `roster` may be changed by a test. */
+/** A test cluster whose members know each other's keys and addresses. Tests may modify `addresses` and `roster`. */
 export class TestCluster {
   readonly addresses = new Map<NodeId, string>();
   readonly roster = new Set<NodeId>();
   readonly #nodes: TestNode[] = [];
 
-  /** Starts a node; a member unless `isStranger`. */
+  /** Starts a node and adds it to the roster, unless `isStranger` is set. */
   async start(options: NodeOptions & { readonly isStranger?: boolean } = {}): Promise<TestNode> {
     const seed = options.seed ?? systemRandom.bytes(32);
     const id = hex(keyPairFromSeed(seed).publicKey) as NodeId;
@@ -70,7 +73,7 @@ export class TestCluster {
     return node;
   }
 
-  /** Tells everybody that roster or addresses changed. */
+  /** Notifies all nodes that the roster or the addresses have changed. */
   changed(): void {
     for (const { network } of this.#nodes) network.rosterChanged();
   }

@@ -3,7 +3,7 @@ import type { AddressInfo } from 'node:net';
 import { expect, test } from 'vitest';
 import { assertPortFree } from '../../../daemon/net/free-port.ts';
 
-test('a taken port is refused by number before an invitation is used; the check itself takes no port', async () => {
+test('a port in use is reported with its number, and the check does not keep the port', async () => {
   const server = createServer();
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const { port } = server.address() as AddressInfo;

@@ -7,13 +7,13 @@ import { clusterA, clusterB } from './cluster.ts';
 
 const hello: Hello = { clusterId: clusterA, min: 2, max: 4, run: 'r1' };
 
-test('a hello is read as it was written, also with fields of a newer version', () => {
+test('a hello frame survives encoding and decoding, even with fields from a newer version', () => {
   expect(decodeHello(encodeHello(hello))).toEqual(hello);
   const newer = encode({ kind: 'hello', ...hello, max: 9, features: ['x'] });
   expect(decodeHello(newer)).toEqual({ ...hello, max: 9 });
 });
 
-test('any other bytes are no hello, and never throw', () => {
+test('arbitrary bytes are rejected as a hello frame without throwing', () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), (junk) => {
       expect(decodeHello(junk)).toBeNull();
@@ -25,7 +25,7 @@ test('any other bytes are no hello, and never throw', () => {
   expect(decodeHello(encode({ kind: 'hello', ...hello, run: 'r'.repeat(65) }))).toBeNull();
 });
 
-test('versions must overlap and the cluster must be the same; the reason says which', () => {
+test('peers need overlapping versions and the same cluster, and a mismatch is explained', () => {
   const with_ = (changes: Partial<Hello>): string | null =>
     incompatibility(hello, { ...hello, ...changes });
   expect(with_({})).toBeNull();

@@ -1,4 +1,4 @@
-/** Junk on the peer port: refused, counted, bounded, and members do not notice. */
+/** Tests that junk traffic on the peer port is rejected, counted and limited without affecting members. */
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import type { Socket } from 'node:net';
@@ -20,16 +20,16 @@ afterEach(async () => {
   await cluster.close();
 });
 
-/** A connection that may be refused at any time. */
+/** Opens a raw TCP connection that the node may close at any time. */
 function raw(node: TestNode): Socket {
   const socket = connect(node.network.port(), '127.0.0.1');
-  // Being thrown out is what the test expects.
+  // The tests expect the node to close this connection.
   socket.on('error', () => socket.destroy());
   sockets.push(socket);
   return socket;
 }
 
-test('of a thousand silent connections few are kept, for a short time, and members talk on', async () => {
+test('of a thousand idle connections only a few are kept, briefly, and members can still communicate', async () => {
   const limits = { handshakeMsMax: 1_500, knownConnectionsPerSecondMax: 300, unprovenMax: 64 };
   const [a, b] = [await cluster.start({ limits }), await cluster.start()];
   await meshed([a, b]);
@@ -53,7 +53,7 @@ test('of a thousand silent connections few are kept, for a short time, and membe
   await meshed([a, b, c]);
 });
 
-test('garbage bytes, before and in place of noise, end the connection and are counted', async () => {
+test('garbage sent before or during the Noise handshake closes the connection and is counted', async () => {
   const limits = { handshakeMsMax: 1_000 };
   const [a, b] = [await cluster.start({ limits }), await cluster.start()];
   await meshed([a, b]);
@@ -80,9 +80,9 @@ test('garbage bytes, before and in place of noise, end the connection and are co
   expect(a.network.connected()).toEqual([b.id]);
 });
 
-test('unknown addresses get few connections a second', async () => {
+test('connections from unknown addresses are limited to a few per second', async () => {
   const a = await cluster.start();
-  // Without a second member nobody is known at 127.0.0.1.
+  // Clear the member addresses so that 127.0.0.1 counts as unknown.
   cluster.addresses.clear();
   cluster.changed();
   let closed = 0;
@@ -91,7 +91,7 @@ test('unknown addresses get few connections a second', async () => {
   expect(a.network.counters().connectionsLimited).toBeGreaterThanOrEqual(30);
 });
 
-test('a member that sends an oversized frame loses its session, is counted, and may come back', async () => {
+test('a member that sends an oversized frame is disconnected and counted, and can reconnect', async () => {
   const small = makeConfig({
     frameBytesMax: 300_000,
     editBytesMax: 200_000,
@@ -108,11 +108,11 @@ test('a member that sends an oversized frame loses its session, is counted, and 
   await eventually(() => a.frames.length === 1, { withinMs: 5_000 });
 });
 
-test('a peer that reads nothing has a limited queue: the oldest frames go, and others are served', async () => {
+test('a full send queue drops its oldest frames without affecting other peers', async () => {
   const limits = { queuedBytesPerPeerMax: 1 << 20 };
   const [a, b, c] = [await cluster.start({ limits }), await cluster.start(), await cluster.start()];
   await meshed([a, b, c]);
-  // All in one turn: nothing can drain meanwhile.
+  // Send everything in one tick, so that the queue cannot drain in between.
   for (let i = 0; i < 100; i++) a.network.send(b.id, new Uint8Array(100_000).fill(i));
   a.network.send(c.id, bytes('c'));
   await eventually(() => c.frames.length === 1, { withinMs: 5_000 });
