@@ -1,11 +1,11 @@
-/** Chromium before a simulated cluster, with somebody logged in. */
+/** Opens the web UI of a simulated cluster in Chromium, with an operator logged in. */
 import { chromium } from 'playwright-core';
 import type { Browser, BrowserContextOptions } from 'playwright-core';
 import { chromiumPath, openPage, quiet } from '../testbed/browser.ts';
 import type { WatchedPage } from '../testbed/browser.ts';
 import type { Actor, PageWorld } from './world.ts';
 
-/** Words of a view that waits for an answer. */
+/** Matches the placeholder texts that a view shows while it waits for a response. */
 const waiting =
   /Connecting|Waiting for (?:the first )?news|Reading…|Reading the plan|Looking what|Drawing…|Loading…|Asking all/;
 
@@ -14,11 +14,11 @@ export function launch(): Promise<Browser> {
 }
 
 export interface LoggedInPage extends WatchedPage {
-  /** By its address below /ui/; resolves when it shows what it is for. */
+  /** Navigates to a path under /ui/, and resolves when the view has finished loading. */
   readonly go: (path: string) => Promise<void>;
 }
 
-/** `actor` null: a stranger. */
+/** Opens a browser page that is logged in as `actor`, or not logged in if `actor` is null. */
 export async function pageOf(
   browser: Browser,
   { world, base }: { readonly world: PageWorld; readonly base: string },
@@ -30,7 +30,7 @@ export async function pageOf(
   if (actor !== null)
     await page.addInitScript(
       (login) => {
-        // Logs in once: a page that logs out stays out.
+        // Store the session only on the first load, so that a page that logs out stays logged out.
         if (localStorage.getItem('logged in') === null)
           sessionStorage.setItem('trellis.session', login);
         localStorage.setItem('logged in', 'yes');
@@ -46,7 +46,7 @@ export async function pageOf(
   };
 }
 
-/** Resolves when nothing on the page waits for an answer any more. */
+/** Resolves when the page no longer shows a loading placeholder. */
 export async function settled({ page }: Pick<WatchedPage, 'page'>): Promise<void> {
   const body = page.locator('body', { has: page.locator('main, .kiosk, .login') });
   await body.filter({ hasNotText: waiting }).waitFor();

@@ -1,4 +1,4 @@
-/** Changes of services on the page, as they go on: what people read of them, and the ways out of them. */
+/** Tests how the web UI shows rollouts, drains and jobs in progress, and the actions that it offers for them. */
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import type { ServiceRow } from '../../daemon/operations/services/service-answers.ts';
@@ -34,7 +34,7 @@ const imageOf = async (service: string): Promise<string | undefined> =>
   (await world.call<readonly ServiceRow[]>('service/ls')).find(({ name }) => name === service)
     ?.image;
 
-/** The deed is asked once, with its plan, and can be taken back. */
+/** Runs an action through its confirmation dialog, and waits for the Undo button. */
 async function agree(page: Page, word: string): Promise<void> {
   await page.locator('main').getByRole('button', { name: word }).click();
   const dialog = page.getByRole('dialog');
@@ -44,7 +44,7 @@ async function agree(page: Page, word: string): Promise<void> {
   await page.getByRole('status').getByRole('button', { name: 'Undo' }).waitFor();
 }
 
-test('a change is followed place by place until its end, and taken back after it', async () => {
+test('shows a rollout instance by instance, and rolls it back after it completes', async () => {
   const page = await at('services/site');
   const change = page.getByRole('region', { name: 'Changes from :1 to :2' });
   await change.getByText('runs :1, and is replaced now').waitFor();
@@ -52,14 +52,14 @@ test('a change is followed place by place until its end, and taken back after it
   world.fates.delete('site-1');
   await page.getByText('All 3 instances run :2.').waitFor({ timeout: 30_000 });
   expect(await change.count()).toBe(0);
-  // A version counts as one to come back from once its watch is over.
+  // A version becomes a rollback target only after its monitoring period has ended.
   world.pass(60_000);
   await agree(page, 'Go back to :1');
   await page.getByText('All 3 instances run :1.').waitFor({ timeout: 30_000 });
   expect(await imageOf('site')).toBe('demo/site:1');
 });
 
-test('a change that stands still says where and why, and is taken back', async () => {
+test('shows where and why a rollout is stalled, and rolls it back', async () => {
   const page = await at('services/shop');
   const change = page.getByRole('region', { name: 'Stands still between :4 and :5' });
   await change.getByText(/^shop-\d on h\d runs :4; :5 did not serve: its program ended/).waitFor();
@@ -68,7 +68,7 @@ test('a change that stands still says where and why, and is taken back', async (
   expect(await imageOf('shop')).toBe('demo/shop:4');
 });
 
-test('a service that went back by itself is kept as it was', async () => {
+test('keeps the previous version after an automatic rollback', async () => {
   const page = await at('services');
   await page.getByText(/api is back on :1: :2 did not serve on h\d/).waitFor();
   await page.getByRole('link', { name: 'api', exact: true }).click();
@@ -79,7 +79,7 @@ test('a service that went back by itself is kept as it was', async () => {
   expect(await imageOf('api')).toBe('demo/api:1');
 });
 
-test('careful work leaves a drained host at once, where somebody says so', async () => {
+test('moves a service off a drained host without waiting for its maintenance window', async () => {
   const page = await at('hosts/h4');
   const drained = page.getByRole('region', { name: 'Drained' });
   await drained.getByText('until it has started again').waitFor();
@@ -88,7 +88,7 @@ test('careful work leaves a drained host at once, where somebody says so', async
   await page.getByText('Nothing.').waitFor({ timeout: 30_000 });
 });
 
-test('a job says how it went, and runs once more when it is asked to', async () => {
+test('shows the run history of a job, and runs it on request', async () => {
   const page = await at('services/backup');
   const runs = page.getByRole('region', { name: 'Runs' });
   await runs.getByText('exit code 3').waitFor();
@@ -109,7 +109,7 @@ const apply = (services: object): Promise<unknown> =>
     noPush: true,
   });
 
-test('a change that is not to wait for its window says that the service will be away', async () => {
+test('warns about downtime before updating a service outside its maintenance window', async () => {
   const window = farWindow(Date.now());
   await apply({
     vault: { role: 'web', image: 'demo/db:7', window, update: { order: 'stop-first' } },
@@ -124,7 +124,7 @@ test('a change that is not to wait for its window says that the service will be 
   expect(await plan.innerText()).not.toContain('Nothing starts');
 });
 
-test('the way back is named anew when the service changes under its dialog', async () => {
+test('updates the rollback target if the service changes while the dialog is open', async () => {
   const page = await at('services/wiki');
   const update = async (tag: string): Promise<void> => {
     await apply({ wiki: { role: 'web', image: `demo/wiki${tag}` } });
@@ -141,14 +141,14 @@ test('the way back is named anew when the service changes under its dialog', asy
   await dialog.getByText('Take wiki back to :6').waitFor();
 });
 
-test('a job that has not run yet stands by', async () => {
+test('shows a job that has not run yet as on standby', async () => {
   await apply({ yearly: { role: 'web', image: 'demo/backup:1', run: '@yearly' } });
   world.pass(20_000);
   const page = await at('services');
   await page.getByText('stands by · yearly has not run yet').waitFor();
 });
 
-test('a recommendation that was applied is shown no more', async () => {
+test('removes a recommendation from the list after it is applied', async () => {
   await apply({ wide: { role: 'web', image: 'demo/site:1', count: { perRole: 3 } } });
   for (const command of ['host/drain', 'host/undrain']) {
     await world.call(command, { host: 'h3' });

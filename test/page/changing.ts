@@ -1,6 +1,6 @@
 /**
- * A cluster in which services change: one is half-way, one has gone back by itself, and others wait, each for another reason. What the page
- * says of changes is about time, so that `small.ts`, whose services stand still, would not do.
+ * A simulated cluster with rollouts in different states: in progress, automatically rolled back and stalled. It
+ * complements `small.ts`, whose services do not change over time.
  */
 import { runNumber, runsFact, runsTopic, tickOf } from '../../daemon/jobs/runs.ts';
 import type { RunRecord } from '../../daemon/jobs/runs.ts';
@@ -27,7 +27,7 @@ services:
   ledger: { role: vault, image: demo/ledger:2, relocatable: careful, window: '${farWindow(nowMs)}' }
 `;
 
-/** A maintenance window that opens in three days. */
+/** Returns a maintenance window that opens in three days. */
 export function farWindow(nowMs: number): string {
   const day = new Date(nowMs + 3 * dayMs).toLocaleDateString('en', {
     weekday: 'short',
@@ -70,7 +70,7 @@ export async function changingWorld(): Promise<PageWorld> {
   return world;
 }
 
-/** A simulated host runs no jobs: it only tells of the runs that a scene has. */
+/** Publishes a run history for a job. Simulated hosts do not actually run jobs. */
 export function tellRuns(
   world: PageWorld,
   job: string,

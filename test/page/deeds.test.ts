@@ -1,4 +1,4 @@
-/** The tasks for which people come to the page, done with nothing but the keyboard. */
+/** Tests that the common tasks in the web UI can be completed with the keyboard alone. */
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import type { HostRow } from '../../daemon/operations/hosts/host-answers.ts';
@@ -12,7 +12,10 @@ import { squeezed } from './squeezed.ts';
 import type { PageWorld } from './world.ts';
 
 const tabsMax = 120;
-/** The name that a screen reader would give to the element in focus. A dialog that scrolls takes the focus, too, and does nothing. */
+/**
+ * A script that returns the accessible name of the focused element. A scrollable dialog can also take the focus, and is
+ * ignored.
+ */
 const focusedName = `(() => {
   const { activeElement: it } = document;
   if (it?.matches('dialog')) return '';
@@ -34,7 +37,7 @@ class Keyboard {
     return this.page.keyboard.type(text);
   }
 
-  /** Presses Tab until the element of that name is in focus. */
+  /** Presses Tab until an element with a matching name has the focus. */
   async reach(name: RegExp): Promise<void> {
     const met: string[] = [];
     for (let tab = 0; tab < tabsMax; tab++) {
@@ -51,7 +54,7 @@ class Keyboard {
     await this.press('Enter');
   }
 
-  /** Agrees in a dialog that shows first what it would do. */
+  /** Waits for a confirmation dialog to load its plan, and then confirms it. */
   async agree(name: RegExp): Promise<void> {
     await this.page.getByRole('dialog').getByRole('button', { name, disabled: false }).waitFor();
     await this.use(name);
@@ -79,7 +82,7 @@ describe.each([
     await world?.stop();
   });
 
-  // A host takes only so many connections from one address.
+  // Close the pages, because a host limits the number of connections from one address.
   afterEach(async () => {
     for (const context of browser.contexts()) await context.close();
   });
@@ -91,7 +94,7 @@ describe.each([
     return new Keyboard(page);
   }
 
-  test('a service in trouble leads to the log line that says why', async () => {
+  test('opens the log of a failing service from the overview', async () => {
     const keyboard = await sit();
     await keyboard.reach(/^Open: mail$/);
     await keyboard.press('Shift+Tab', 'Enter');
@@ -99,7 +102,7 @@ describe.each([
     await log.getByText('smtp: cannot bind 0.0.0.0:25').first().waitFor();
   });
 
-  test('a lease is handed over', async () => {
+  test('hands over a lease', async () => {
     const keyboard = await sit();
     await keyboard.press('g', 'l');
     await keyboard.use(/^Hand over service db$/);
@@ -110,7 +113,7 @@ describe.each([
     expect(leases.find(({ title }) => title === 'service db')?.holder).toBe('h3');
   });
 
-  test('a plan is approved, and a conflict is ended', async () => {
+  test('applies a pending plan and resolves a conflict', async () => {
     const keyboard = await sit();
     await keyboard.press('g', 'c');
     await keyboard.use(/^Apply \d+ steps?$/);
@@ -124,7 +127,7 @@ describe.each([
     expect(conflicts.map(({ subject }) => subject)).toEqual(['service site']);
   });
 
-  test('a service is added', async () => {
+  test('adds a service', async () => {
     const keyboard = await sit();
     await keyboard.press('Control+k');
     await keyboard.type('add service');
@@ -141,7 +144,7 @@ describe.each([
     await keyboard.page.getByRole('heading', { name: /shelf/ }).waitFor();
   });
 
-  test('the new address of an offline host is entered', async () => {
+  test('reconnects to an offline host at a new address', async () => {
     const keyboard = await sit();
     await keyboard.press('g', 'h');
     await keyboard.use(/^h4 dead/);
@@ -153,7 +156,7 @@ describe.each([
     await keyboard.page.getByText('connect to h4 at 192.0.2.4', { exact: true }).waitFor();
   });
 
-  test('a host gets a role, is drained, and another one removed', async () => {
+  test('adds a role to a host, drains it and removes another host', async () => {
     const keyboard = await sit();
     await keyboard.press('g', 'h');
     await keyboard.use(/^h2 ready/);
@@ -179,7 +182,7 @@ describe.each([
     expect(hosts[1]).toMatchObject({ roles: ['cellar', 'database', 'web'], state: 'draining' });
   });
 
-  test('a host is invited, and the page says why it was refused', async () => {
+  test('invites a host and shows why it was rejected', async () => {
     const keyboard = await sit();
     await keyboard.press('Control+k');
     await keyboard.type('invite');
@@ -202,7 +205,7 @@ describe.each([
     expect(rows.map(({ state }) => state)).toEqual(['revoked']);
   });
 
-  test('an action that fails after its dialog was closed says so, and leaves another dialog open', async () => {
+  test('reports an action that fails after its dialog was closed, without closing another dialog', async () => {
     const { page } = await sit('services/site');
     const held = Promise.withResolvers<void>();
     await page.route('**/api/v1/service/restart', async (route) => {
@@ -224,7 +227,7 @@ describe.each([
     expect(await dialog.count()).toBe(1);
   });
 
-  test('a project is stopped as a whole, and removed', async () => {
+  test('stops and removes a whole project', async () => {
     const keyboard = await sit('services');
     await keyboard.use(/^All of tools.yaml$/);
     await keyboard.use(/^Stop all$/);
@@ -246,14 +249,14 @@ describe.each([
     expect(services.map(({ name }) => name)).toContain('site');
   });
 
-  test('data that was set aside beside a storage is shown before it is deleted', async () => {
+  test('warns before deleting quarantined data', async () => {
     const keyboard = await sit();
     await keyboard.press('g', 'd');
     await keyboard.use(/^Delete/);
     await keyboard.page.getByRole('dialog').getByText('what may be nowhere else').waitFor();
   });
 
-  test('actions can be started from the search, which leaves the focus where work continues', async () => {
+  test('starts actions from the command palette and restores the focus afterwards', async () => {
     const keyboard = await sit('hosts');
     const isAt = (name: string): Promise<unknown> =>
       eventually(async () => (await keyboard.page.evaluate(focusedName)) === name, {
@@ -278,7 +281,7 @@ describe.each([
     await keyboard.page.getByRole('dialog', { name: 'Scale site' }).waitFor();
   });
 
-  test('the search finds a service by its name, and makes the page dark', async () => {
+  test('finds a service by name and switches to the dark theme', async () => {
     const keyboard = await sit();
     await keyboard.press('/');
     await keyboard.type('mai');

@@ -1,6 +1,7 @@
 /**
- * A host of which others only hear: it is probed, says what it is and runs, and passes on what it is told, but keeps no document and makes
- * no plan. A hundred whole nodes in one process are no cluster in real time; three whole ones among ninety-seven of these are.
+ * A lightweight simulated host. It responds to probes, publishes status facts and forwards gossip, but stores no
+ * documents and computes no plans. One process cannot run 100 full nodes in real time, but it can run 3 full nodes and
+ * 97 of these.
  */
 import { hex } from '../../crdt/ids.ts';
 import type { ClusterId, NodeId } from '../../crdt/ids.ts';
@@ -26,12 +27,14 @@ export interface DistantHostOptions {
   readonly host: KitHost;
   readonly index: number;
   readonly members: readonly NodeId[];
-  /** Nodes that are whole: they alone are told anything. */
+  /** The full nodes, which are the only ones that receive status facts. */
   readonly whole: ReadonlySet<NodeId>;
   readonly guards: PageGuards;
 }
 
-/** Messages that one of them has passed on: the others keep them to themselves. */
+/**
+ * The hashes of messages that a lightweight host has already forwarded, so that the others do not forward them again.
+ */
 const passedOn = new Set<string>();
 const passedOnMax = 1_000;
 
@@ -122,7 +125,7 @@ export class DistantHost implements SimNode {
       return;
     }
     this.#membership.heard(from, this.#nowMs());
-    // A host that agrees with everything needs to keep nothing.
+    // Echo the peer's own state during anti-entropy, so that this host needs no state of its own.
     if (message.t === 'sum') this.#send(from, { ...message, ask: false });
     if (message.t === 'det' && !message.back) this.#send(from, { ...message, back: true });
     if (message.t === 'push' && isNew(frame))

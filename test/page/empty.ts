@@ -1,9 +1,9 @@
-/** One host, and nothing on it: what the page looks like on the first day. */
+/** A simulated cluster with one host and no services, as it is right after installation. */
 import { PageWorld } from './world.ts';
 
 export async function emptyWorld(): Promise<PageWorld> {
   const world = await PageWorld.make('shop', { hostCount: 1, startWallMs: Date.now() - 60_000 });
-  // A simulated host hears who belongs to the cluster only once it runs, and has complained of that.
+  // Restart the host to clear the warning that it raised on first boot, before it had received the roster.
   world.sim.restart(0);
   world.pass(2_000);
   return world;

@@ -1,29 +1,32 @@
 /**
- * The container engine of one simulated host, as its daemon tells of it: what is wanted runs after a moment, unless the scene says how a
- * service fares. It outlives the daemon, as engines do.
+ * The simulated container engine of one host. It starts the desired containers after a short delay, unless the scenario
+ * overrides a service's behavior. Like a real engine, it keeps running when the daemon restarts.
  */
 import type { InstanceFact, InstancesFact } from '../../crdt/facts/instances-fact.ts';
 import type { DesiredInstance } from '../../plugins/api.ts';
 import type { Engine, EngineOptions } from '../sim/sim-engine.ts';
 import type { Program } from './output.ts';
 
-/** How a service fares once its program is started. */
+/** Overrides how a service behaves after its container starts. */
 export interface Fate {
-  /** The host tells this instead of 'running'. `forMs`: since its container was made. */
+  /** Returns the status to report instead of 'running'. `forMs` is the age of the container. */
   say?(container: { readonly sinceMs: number; readonly forMs: number }): Partial<InstanceFact>;
-  /** Exit code of exclusive work that was tried here and has ended so. */
+  /** The exit code to report for an exclusive service that failed to start on this host. */
   readonly exitCode?: number;
-  /** The program does not end when it is told to. */
+  /** Set if the container does not stop when asked to. */
   readonly isStubborn?: true;
-  /** Lines that it writes. */
+  /** The lines that the container writes to its log. */
   readonly log?: readonly string[];
-  /** The program ends again and again. */
+  /** Set if the container is in a crash loop. */
   readonly again?: NonNullable<Program['again']>;
-  /** The instance's successor, once the service has changed, never serves: 'slow' for as long as anybody looks, else why it was given up. */
+  /**
+   * Makes the instance's replacement never become ready during a rollout. 'slow' keeps it starting forever, and
+   * `refuses` makes it fail with that reason.
+   */
   readonly successor?: 'slow' | { readonly refuses: string };
 }
 
-/** By instance, else by service. */
+/** Behavior overrides, keyed by instance name or by service name. The instance name takes precedence. */
 export type Fates = ReadonlyMap<string, Fate>;
 
 interface Container {
@@ -32,7 +35,7 @@ interface Container {
   wanted: DesiredInstance;
   state: 'created' | 'running' | 'exited';
   sinceMs: number;
-  /** The spec that is to take its place; null: none is. */
+  /** The spec that will replace this container, or null if no replacement is pending. */
   next: { readonly spec: string; isBegun: boolean } | null;
   refused?: NonNullable<InstanceFact['refused']>;
 }
@@ -40,7 +43,7 @@ interface Container {
 export class PageEngine implements Engine {
   readonly #options: EngineOptions;
   readonly #fates: Fates;
-  /** Time of day on this host, for people. */
+  /** Returns this host's wall-clock time. */
   readonly #wallMs: () => number;
   readonly #containers = new Map<string, Container>();
   listener: (() => void) | null = null;
@@ -93,12 +96,12 @@ export class PageEngine implements Engine {
     this.#isOn = true;
   }
 
-  /** '': it has none here. */
+  /** Returns the container ID of an instance, or '' if it has no container on this host. */
   containerOf(instance: string): string {
     return this.#containers.get(instance)?.id ?? '';
   }
 
-  /** Null: there is no such container. */
+  /** Returns the simulated process of a container, or null if the container does not exist. */
   programOf(containerId: string): Program | null {
     const found = [...this.#containers.values()].find(({ id }) => id === containerId);
     if (found === undefined) return null;
@@ -169,7 +172,10 @@ export class PageEngine implements Engine {
     return made;
   }
 
-  /** The old container runs until the new one serves; whether two could stand beside each other matters to nobody here. */
+  /**
+   * Replaces a container. The old one keeps running until the new one is ready, regardless of the service's update
+   * order.
+   */
   #replace(name: string, old: Container, wanted: DesiredInstance): void {
     const { successor } = this.#fateOf(old);
     if (old.next?.spec !== wanted.spec) old.next = { spec: wanted.spec, isBegun: false };
@@ -210,7 +216,7 @@ export class PageEngine implements Engine {
   }
 }
 
-/** Exclusive work runs where its lease is held, and only there. */
+/** Whether an instance may run on this host. An exclusive service runs only on the host that holds its lease. */
 function mayRun({ isEnabled, exclusive }: DesiredInstance): boolean {
   return isEnabled && (exclusive === undefined || exclusive.epoch !== null);
 }

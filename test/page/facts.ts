@@ -1,11 +1,11 @@
-/** Facts of simulated hosts about themselves, as real ones would have them. */
+/** Builds realistic status facts for simulated hosts. */
 import { knownLevel } from '../../crdt/levels.ts';
 import type { HostFact } from '../../crdt/facts/host-fact.ts';
 
 export const version = '0.1.0';
 export const guardPort = 7441;
 
-/** An address on this machine, so that a click leads nowhere else. */
+/** Returns a loopback address for a simulated host, so that links in the web UI never leave this machine. */
 export function addressOf(index: number): string {
   return `127.0.${index >> 7}.${(index & 127) + 1}`;
 }

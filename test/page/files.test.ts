@@ -1,4 +1,4 @@
-/** Values and files on the page: read, filled in for a host, and set with a look at the plan. */
+/** Tests viewing values and files in the web UI, rendering a file for a host, and setting a value. */
 import type { Browser } from 'playwright-core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { launch, pageOf } from './browser.ts';
@@ -28,7 +28,7 @@ afterAll(async () => {
   await world?.stop();
 });
 
-test('a value is text, is set after its plan was shown, and the file follows', async () => {
+test('shows a value as plain text, sets it after showing the plan, and updates the rendered file', async () => {
   const { page, go, errors } = await pageOf(browser, { world, base });
   await page.setViewportSize({ width: 360, height: 800 });
   await go('files');

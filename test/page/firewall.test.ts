@@ -1,4 +1,7 @@
-/** The view of the firewall. Simulated hosts have no kernel, so the report is given; all that the view writes goes to the real API. */
+/**
+ * Tests the firewall view. Simulated hosts have no kernel firewall, so the report is mocked, but all changes go through
+ * the real API.
+ */
 import type { Browser } from 'playwright-core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { FirewallAnswer } from '../../daemon/operations/firewall/firewall-answers.ts';
@@ -55,7 +58,7 @@ afterAll(async () => {
   await world?.stop();
 });
 
-test('ports are listed with their counts and fit a telephone; one is struck out, and the policy changed', async () => {
+test('lists ports with their counters on a phone screen, closes a port and changes the policy', async () => {
   const { page, go, errors } = await pageOf(
     browser,
     { world, base },

@@ -1,4 +1,4 @@
-/** The first day: a service is added on a new cluster, and all that can be done with it can be done at once. */
+/** Tests adding the first service to a new cluster and managing it right away. */
 import type { Browser } from 'playwright-core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { eventually } from '../await.ts';
@@ -19,7 +19,7 @@ afterAll(async () => {
   await world?.stop();
 });
 
-test('text that is pasted into the form fills its fields', async () => {
+test('fills in the form from pasted text', async () => {
   const { page, go } = await pageOf(browser, { world, base });
   await go('services/new');
   const paste = async (label: string, text: string): Promise<void> => {
@@ -43,7 +43,7 @@ test('text that is pasted into the form fills its fields', async () => {
   });
 });
 
-test('a Compose file without a project name asks for one, where it can be typed', async () => {
+test('focuses the Project field when a Compose file has no project name', async () => {
   const { page, go } = await pageOf(browser, { world, base });
   await go('services/new?by=file');
   await page.getByLabel('File', { exact: true }).fill('services:\n  app: { image: demo/app:1 }\n');
@@ -59,7 +59,7 @@ test('a Compose file without a project name asks for one, where it can be typed'
   expect(await focused.getAttribute('data-field')).toBe('Project');
 });
 
-test('the first service can be scaled, even when its host could not report it at once', async () => {
+test('allows scaling the first service even if the first request for its details fails', async () => {
   const { page, go } = await pageOf(browser, { world, base });
   let asked = 0;
   await page.route('**/api/v1/service/show', (route) =>
@@ -75,7 +75,7 @@ test('the first service can be scaled, even when its host could not report it at
   expect(asked).toBeGreaterThan(1);
 });
 
-test('a project is changed in the text of its Compose file, and nothing else changes', async () => {
+test('edits a project as a Compose file and changes only the edited field', async () => {
   const { page, go } = await pageOf(browser, { world, base });
   await go('services/new?by=file');
   const file =

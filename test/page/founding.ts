@@ -1,4 +1,7 @@
-/** A cluster founded as `init` does it, with a passphrase that a browser can log in with, and the keys that the simulator signs with. */
+/**
+ * Creates a cluster in the same way as `trellis init`, with a passphrase for browser logins and signing keys for the
+ * simulator.
+ */
 import type { HostId } from '../../crdt/ids.ts';
 import { openAs } from '../../crdt/records.ts';
 import type { SignedBytes } from '../../crdt/records.ts';
@@ -15,7 +18,7 @@ export interface FoundedCluster {
   readonly kit: ClusterKit;
   readonly certificates: CertificateAuthority;
   readonly caPem: string;
-  /** Name of the first operator. */
+  /** The name of the first operator. */
   readonly operator: string;
 }
 
@@ -29,7 +32,7 @@ export async function foundPageCluster(
     env: 'prod',
     operator,
     passphrase,
-    // The simulated hosts have keys and records of their own.
+    // Placeholder values, because the simulated hosts have their own keys and records.
     hostKeySeed: new Uint8Array(32),
     hostId: '0'.repeat(32) as HostId,
     hostName: 'founder',

@@ -1,6 +1,7 @@
 /**
- * The guards of all simulated hosts, without their protocol, which has a simulator of its own: the first of the candidates that
- * a majority of voters reaches holds a lease, and keeps it. Statuses, facts and commands are those of real guards.
+ * Simulates the guard processes of all hosts without the lease protocol, which has its own simulator. The first
+ * candidate that reaches a quorum acquires a lease and keeps it. Statuses, facts and commands have the same format as
+ * those of real guards.
  */
 import type { HostId } from '../../crdt/ids.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
@@ -21,10 +22,10 @@ import type { Scheduler } from '../sim/scheduler.ts';
 import { chosenOf } from '../unit/operations/fake-leases.ts';
 
 const lookEveryMs = 1_000;
-/** A holder that is not reached is succeeded after so long. */
+/** How long a holder must be unreachable before another host takes over. */
 const exclusionMs = 1_600;
 const handoverMs = 600;
-/** A host that has released a lease does not take it again before. */
+/** How long a host that released a lease must wait before acquiring it again. */
 const restMs = 15_000;
 const historyMax = 32;
 const remainMs = 1_200;
@@ -35,13 +36,13 @@ export interface GuardsOptions {
   readonly voters: readonly HostId[];
   readonly scheduler: Scheduler;
   readonly wallMs: () => number;
-  /** Is it up, and do the two reach each other? */
+  /** Whether both hosts are up and can reach each other. */
   readonly isReached: (from: HostId, to: HostId) => boolean;
-  /** Inputs of the plan that is committed now; null: there is none. */
+  /** Returns the inputs of the committed plan, or null if there is none. */
   readonly inputs: () => PlanInputs | null;
-  /** All hosts of the environment. */
+  /** Returns all hosts of the environment. */
   readonly hosts: () => readonly HostId[];
-  /** Statuses have changed. */
+  /** Called when the status of any guard has changed. */
   readonly changed: () => void;
 }
 
@@ -49,9 +50,9 @@ interface Held {
   host: HostId | null;
   epoch: Epoch;
   isMoving: boolean;
-  /** Time since which the holder is not reached. */
+  /** When the holder became unreachable, or null if it is reachable. */
   lostAtMs: number | null;
-  /** A host that may not take it before. */
+  /** The host that released the lease, and the time until which it may not acquire it again. */
   rest: { readonly host: HostId; readonly untilMs: number } | null;
   readonly history: LeaseHistory[];
 }
@@ -63,7 +64,7 @@ interface Known {
 }
 
 export class PageGuards {
-  /** By name of the service: why no host takes its lease. */
+  /** Reasons why no host can acquire a service's lease, keyed by service name. */
   readonly refusals = new Map<string, string>();
   readonly #options: GuardsOptions;
   readonly #chosen: ChosenConfig;
@@ -76,7 +77,7 @@ export class PageGuards {
     this.#lookAgain();
   }
 
-  /** Leases that this host holds now, with the gate open. */
+  /** Returns the leases that a host currently holds with its cgroup gate open. */
   heldBy(host: HostId): ReadonlyMap<LeaseName, Epoch> {
     return new Map(
       [...this.#held].flatMap(([name, held]) =>
@@ -85,7 +86,7 @@ export class PageGuards {
     );
   }
 
-  /** As the guard of this host tells it. */
+  /** Returns the status that this host's guard would report. */
   status(self: HostId): GuardStatus {
     const { env, version, isReached } = this.#options;
     const voters = this.#chosen.config.voters.map((host) => {
@@ -127,7 +128,7 @@ export class PageGuards {
     return { isOk: true };
   }
 
-  /** Looks at once at what has changed. */
+  /** Re-evaluates all leases immediately. */
   look(): void {
     const before = JSON.stringify([...this.#held]);
     this.#known = this.#subjects();
@@ -166,7 +167,7 @@ export class PageGuards {
     if (held.isMoving) return;
     if (held.host !== null && this.#hasMajority(held.host) && isWanted(subject)) {
       held.lostAtMs = null;
-      // The last of the list that is not the only one is there only until another has taken over.
+      // If the holder is drained or has lost its role, hand the lease over as soon as there is another candidate.
       const [first] = candidates;
       const isLeaving = subject !== null && candidates.length > 1 && !this.#stays(subject, held);
       if (isLeaving && first !== undefined) this.#take(held, first, 'handed-over');
@@ -279,7 +280,10 @@ export class PageGuards {
   }
 }
 
-/** Nobody holds what an operator has stopped; storage is held also where nothing runs on it. */
+/**
+ * Whether a lease should have a holder. A stopped service needs none, but a storage lease is held even if no service
+ * uses it.
+ */
 function isWanted(subject: LeaseSubject | null): boolean {
   if (subject === null || subject.storage !== null) return true;
   return subject.services.some(({ isEnabled }) => isEnabled);

@@ -1,6 +1,6 @@
 /**
- * A simulated node gets here what `daemon/daemon.ts` has around a real one: logins, operations, calls of other hosts, and facts of the
- * host about itself.
+ * Adds to a simulated node what `daemon/daemon.ts` adds to a real one: logins, API operations, calls from other hosts
+ * and status facts.
  */
 import { mkdirSync } from 'node:fs';
 import { pinnedScript, renderInvitation } from '../../bootstrap/join-script.ts';
@@ -47,15 +47,15 @@ import { simulatedLoad } from './load.ts';
 import { pageRuntime } from './runtime.ts';
 import type { PageStreams } from './streams.ts';
 
-/** Shared by all hosts of a page's world. */
+/** The state that all hosts of a simulated cluster share. */
 export interface Shared {
   readonly dir: string;
   readonly caPem: string;
-  /** Clock of the people before the page: real time, as far as nobody makes it pass faster. */
+  /** The clock that users of the web UI see. It follows real time unless a test advances it. */
   readonly clock: Clock;
   readonly guards: PageGuards;
   readonly streams: PageStreams;
-  /** Address and port of the API of the first host; others have none that is open. */
+  /** Returns a host's API port. Only the first host actually listens on its port. */
   apiPort(index: number): number;
 }
 
@@ -64,7 +64,7 @@ export interface PageHostOptions {
   readonly host: KitHost;
   readonly index: number;
   readonly engine: PageEngine;
-  /** Clock of the simulated host, in this life. */
+  /** The simulated host's clock since its last start. */
   readonly clock: Clock;
 }
 
@@ -74,10 +74,12 @@ export class PageHost implements Around {
   readonly tokens: TokenTable;
   readonly leaseApi: LeaseApi;
   readonly #options: PageHostOptions;
-  /** Data that was set aside beside storage of this host. */
+  /** The quarantined storage data on this host. */
   asides: NonNullable<StorageFact['asides']> = [];
   readonly #leaseListeners = new Set<() => void>();
-  /** Made when somebody needs it: a hundred hosts that nobody asks have no operations. */
+  /**
+   * Created on first use, so that a large cluster does not build API operations for hosts that never receive a request.
+   */
   #daemon: Daemon | null = null;
   #node: TrellisNode | null = null;
 
@@ -149,7 +151,7 @@ export class PageHost implements Around {
     });
   }
 
-  /** The guards have decided something. */
+  /** Notifies the node that the guards have changed a lease. */
   leasesChanged(): void {
     if (this.#node === null) return;
     this.publish();
@@ -157,7 +159,7 @@ export class PageHost implements Around {
     for (const listener of this.#leaseListeners) listener();
   }
 
-  /** Tells the others of this host. Equal facts cost nothing. */
+  /** Publishes this host's status facts. Unchanged facts are not sent again. */
   publish(): void {
     const { node } = this;
     const { shared, host, index } = this.#options;
@@ -174,7 +176,7 @@ export class PageHost implements Around {
     if (node.envView().storage.size > 0) node.publishFact('storage', this.#storageFact());
   }
 
-  /** Every copy is in sync: what storage does when it is not, others simulate. */
+  /** Reports every replica as in sync. Other tests cover replication lag. */
   #storageFact(): StorageFact {
     const view = this.node.desiredView('');
     return {
@@ -197,7 +199,7 @@ export class PageHost implements Around {
   }
 }
 
-/** The part that answers people. */
+/** The part of a simulated host that handles logins and API requests. */
 class Daemon {
   readonly bus: Bus;
   readonly logins: Logins;

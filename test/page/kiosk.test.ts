@@ -1,4 +1,4 @@
-/** A display on a wall, which nobody can touch. */
+/** Tests the wall display view, which has no interactive controls. */
 import type { Browser } from 'playwright-core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { launch, pageOf } from './browser.ts';
@@ -31,7 +31,7 @@ afterAll(async () => {
   await world?.stop();
 });
 
-test('the display shows hosts and services side by side, and no buttons when its host has died', async () => {
+test('shows hosts and services in columns, and no buttons when the host stops responding', async () => {
   const { page, go } = await pageOf(browser, { world, base });
   await go('kiosk');
   const rows = (name: string) => page.getByRole('region', { name }).getByRole('listitem');

@@ -1,4 +1,6 @@
-/** A hundred hosts and a thousand services, in which so many instances a second change as one says. */
+/**
+ * A simulated cluster with 100 hosts and 1,000 services, in which instances change their status at a configurable rate.
+ */
 import type { InstanceFact } from '../../crdt/facts/instances-fact.ts';
 import type { Placement } from '../../crdt/plan.ts';
 import type { DistantHost } from './distant-host.ts';
@@ -51,7 +53,7 @@ function fileOf(count: number): string {
   return JSON.stringify({ apiVersion: 'trellis/v1', roles: { web: {} }, services });
 }
 
-/** Instances of distant hosts: all that the plan gives them. */
+/** Simulates the instances that the plan places on the lightweight hosts. */
 export class Fleet {
   readonly #world: PageWorld;
   readonly #ill = new Set<string>();
@@ -63,7 +65,7 @@ export class Fleet {
     this.#follow();
   }
 
-  /** So many instances begin or cease to pass their check, each second. */
+  /** Toggles the health of this many instances per second. */
   change(perSecond: number): void {
     if (perSecond === 0) return;
     this.#world.sim.scheduler.after(1_000 / perSecond, () => {
@@ -72,7 +74,7 @@ export class Fleet {
     });
   }
 
-  /** Returns the name of its service. */
+  /** Toggles the health of a random instance and returns the name of its service. */
   changeOne(): string {
     const placed = this.#placements.filter(({ host }) => this.#hostOf(host) !== undefined);
     const one = placed[this.#world.sim.random.index(placed.length)];

@@ -1,4 +1,4 @@
-/** The last hour of a simulated host, in the real history of load with readings that are made up: an hour passes at its start. */
+/** Fills the real usage history of a simulated host with synthetic samples. The first hour is generated at startup. */
 import { hash32 } from '../../crdt/hash32.ts';
 import { LoadHistory } from '../../daemon/load/load-history.ts';
 import type { RunningInstance } from '../../daemon/load/load-history.ts';
@@ -55,13 +55,13 @@ export function simulatedLoad(host: LoadedHost, clock: Clock): LoadHistory {
   return history;
 }
 
-/** Goes up and down, each name in its own way. */
+/** Returns a usage fraction that oscillates over time, with a different phase for each name. */
 function shareOf(name: string, atMs: number): number {
   const phase = hash32(name) % 1_000;
   return 0.45 + 0.2 * Math.cos(phase + atMs / slowMs) + 0.1 * Math.cos(phase + atMs / quickMs);
 }
 
-/** Adds up `shareOf`. */
+/** Returns the integral of `shareOf`, which serves as the CPU time used. */
 function usedMs(name: string, atMs: number): number {
   const phase = hash32(name) % 1_000;
   const slow = 0.2 * slowMs * Math.sin(phase + atMs / slowMs);

@@ -1,4 +1,4 @@
-/** A long log, read by somebody who looks for how it began. */
+/** Tests searching a long log back to its first line. */
 import type { Browser } from 'playwright-core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { eventually } from '../await.ts';
@@ -34,7 +34,7 @@ afterAll(async () => {
   await world?.stop();
 });
 
-test('a search finds the first of 20,000 log lines, and shows it', async () => {
+test('finds and shows the first of 20,000 log lines', async () => {
   const { page, go, errors } = await pageOf(browser, { world, base });
   await go('services/site');
   const found = page.locator('.log-line.current');

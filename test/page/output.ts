@@ -1,4 +1,7 @@
-/** Output of simulated programs: the lines of their fate, one a second, again and again; from the beginning at each try. */
+/**
+ * Generates the log output of simulated containers. The configured lines repeat at one per second, and start over after
+ * each restart.
+ */
 import { exactMomentOf } from '../../plugins/shared/moments.ts';
 import type { InstanceRun, OutputLine } from '../../plugins/api.ts';
 
@@ -6,14 +9,14 @@ const lineEveryMs = 1_000;
 const runsMax = 20;
 
 export interface Program {
-  /** Since when its container is there. */
+  /** When the container was created. */
   readonly sinceMs: number;
   readonly lines: readonly string[];
-  /** The program ends after its last line, and is started again so often. Absent: it runs on. */
+  /** If set, the process exits after its last line and is restarted at this interval. Otherwise it keeps running. */
   readonly again?: { readonly everyMs: number; readonly exitCode: number };
 }
 
-/** In a span of time, oldest first; of more than `tail` the newest. */
+/** Returns the last `tail` lines in a time span, oldest first. */
 export function linesOf(
   program: Program,
   { fromMs, toMs, tail }: { readonly fromMs: number; readonly toMs: number; readonly tail: number },

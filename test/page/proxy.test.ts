@@ -1,4 +1,4 @@
-/** The page behind a proxy that ends TLS and shows the cluster below a path of its own. */
+/** Tests the web UI behind a reverse proxy that terminates TLS and adds a path prefix. */
 import { createServer } from 'node:http';
 import type { Server } from 'node:http';
 import { request } from 'node:https';
@@ -42,7 +42,7 @@ afterAll(async () => {
   await world?.stop();
 });
 
-test('behind a proxy login, addresses of views, live news and changes work', async () => {
+test('supports login, navigation, live updates and actions behind a proxy', async () => {
   const watched = await pageOf(browser, { world, base }, null);
   const { page, errors } = watched;
   await page.goto(`${base}/`);
@@ -67,7 +67,7 @@ test('behind a proxy login, addresses of views, live news and changes work', asy
   expect(errors).toEqual([]);
 });
 
-test('the address for a display can be copied even where the browser offers no clipboard, as over plain HTTP', async () => {
+test('copies a wall display link without the Clipboard API, as over plain HTTP', async () => {
   const { page, go } = await pageOf(browser, { world, base });
   await page.addInitScript(
     `Object.defineProperty(Navigator.prototype, 'clipboard', { value: undefined })`,
