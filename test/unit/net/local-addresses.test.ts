@@ -13,7 +13,7 @@ test('a changed address is reported once', async () => {
   stop();
 });
 
-test('loopback and link-local addresses are no addresses for peers', () => {
+test('loopback and link-local addresses are not offered to peers', () => {
   for (const { address } of localAddresses())
     expect(address).not.toMatch(/^(127\.|::1$|169\.254\.|fe80:)/);
 });

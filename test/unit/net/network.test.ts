@@ -27,7 +27,7 @@ test('three members connect and exchange frames, in order per sender', async () 
   expect(texts(b.id)).toEqual(Array.from({ length: 200 }, (_, i) => `b${i}`));
 });
 
-test('empty and largest frames arrive, a larger one is dropped and counted', async () => {
+test('empty and maximum-size frames are delivered, and a larger one is dropped and counted', async () => {
   const config = makeConfig({});
   const [a, b] = [await cluster.start({ config }), await cluster.start({ config })];
   await meshed([a, b]);
@@ -40,7 +40,7 @@ test('empty and largest frames arrive, a larger one is dropped and counted', asy
   expect(a.network.counters().framesDroppedTooLarge).toBe(1);
 });
 
-test('two hosts that connect to each other at once keep one session, and lose no connection', async () => {
+test('two hosts that dial each other simultaneously keep one session and stay connected', async () => {
   for (let round = 0; round < 5; round++) {
     const [a, b] = await Promise.all([cluster.start(), cluster.start()]);
     cluster.changed();
@@ -64,7 +64,7 @@ test('frames to a member that is not connected are dropped and counted', async (
   expect(a.network.counters().framesDroppedUnconnected).toBe(1);
 });
 
-test('a stranger is refused, counted, and connects once it is a member', async () => {
+test('a non-member is rejected and counted, and can connect once it becomes a member', async () => {
   const a = await cluster.start();
   const stranger = await cluster.start({ isStranger: true, limits: { redialMsMax: 300 } });
   await eventually(() => a.network.counters().strangersRefused >= 2, { withinMs: 5_000 });
@@ -77,7 +77,7 @@ test('a stranger is refused, counted, and connects once it is a member', async (
   await meshed([a, stranger]);
 });
 
-test('a member that is removed loses its connections at once', async () => {
+test('a removed member is disconnected immediately', async () => {
   const [a, b] = [await cluster.start(), await cluster.start()];
   await meshed([a, b]);
   cluster.roster.delete(b.id);
@@ -86,7 +86,7 @@ test('a member that is removed loses its connections at once', async () => {
   await eventually(() => b.network.connected().length === 0, { withinMs: 5_000 });
 });
 
-test('members of another cluster never mix, even with keys in the roster', async () => {
+test('nodes of different clusters never connect, even if their keys are in the roster', async () => {
   const a = await cluster.start({ limits: { redialMsMax: 300 } });
   const other = await cluster.start({ clusterId: clusterB, limits: { redialMsMax: 300 } });
   await eventually(
@@ -98,7 +98,7 @@ test('members of another cluster never mix, even with keys in the roster', async
   expect(other.peerEvents).toEqual([]);
 });
 
-test('a member that restarts on another port is found again through its new address', async () => {
+test('a member that restarts on another port is reconnected at its new address', async () => {
   const [a, b] = [await cluster.start(), await cluster.start()];
   await meshed([a, b]);
   await cluster.stop(b);
@@ -110,7 +110,7 @@ test('a member that restarts on another port is found again through its new addr
   expect(a.peerEvents.map((event) => event.isConnected)).toEqual([true, false, true]);
 });
 
-test('a dead member is tried for ever, and found when it is back at its old address', async () => {
+test('a dead member is redialed indefinitely, and reconnected when it returns at its old address', async () => {
   const a = await cluster.start({ limits: { redialMsMin: 20, redialMsMax: 200 } });
   const address = '127.0.0.2';
   const b = await cluster.start({ address });
@@ -119,7 +119,7 @@ test('a dead member is tried for ever, and found when it is back at its old addr
   await cluster.stop(b);
   const { dials } = a.network.counters();
   await eventually(() => a.network.counters().dials >= dials + 12, { withinMs: 10_000 });
-  // Without addresses of its own it cannot dial: `a` must come to it.
+  // The restarted node returns at the same address and port, where `a` keeps dialing it.
   const again = await cluster.start({ seed: b.seed, address, port });
   await meshed([a, again]);
 });
@@ -133,7 +133,7 @@ test('disconnect drops the peer and dials it again', async () => {
   expect(a.peerEvents[1]).toEqual({ peer: b.id, isConnected: false });
 });
 
-test('a taken port is refused with PORT_TAKEN', async () => {
+test('starting on a port that is in use fails with PORT_TAKEN', async () => {
   const a = await cluster.start();
   await expect(cluster.start({ port: a.network.port() })).rejects.toMatchObject({
     code: 'PORT_TAKEN',

@@ -23,7 +23,7 @@ afterEach(async () => {
 
 const text = (message: Uint8Array): string => new TextDecoder().decode(message);
 
-test('a call gets its reply; many at once get their own', async () => {
+test('concurrent calls each receive their own reply', async () => {
   b.network.onCall(async (from, request) => bytes(`${from === a.id ? 'a' : '?'}:${text(request)}`));
   const replies = await Promise.all(
     Array.from({ length: 40 }, (_, i) => a.network.call(b.id, bytes(`${i}`))),
@@ -31,7 +31,7 @@ test('a call gets its reply; many at once get their own', async () => {
   expect(replies.map(text)).toEqual(Array.from({ length: 40 }, (_, i) => `a:${i}`));
 });
 
-test('an error of the other host arrives with its code and details', async () => {
+test('an error from the remote host arrives with its code and details', async () => {
   b.network.onCall(async () => {
     throw new ClusterError('NOT_FOUND', { kind: 'service', name: 'site', list: 'trellis ps' });
   });
@@ -42,7 +42,7 @@ test('an error of the other host arrives with its code and details', async () =>
   });
 });
 
-test('calls of a host that is not connected, too slow, or lost within the call fail with a code', async () => {
+test('a call fails with an error code if the host is disconnected, too slow or lost during the call', async () => {
   await expect(a.network.call('00'.repeat(32) as never, bytes('x'))).rejects.toMatchObject({
     code: 'HOST_UNREACHABLE',
   });
@@ -55,7 +55,7 @@ test('calls of a host that is not connected, too slow, or lost within the call f
   stop.abort(new Error('user left'));
   await expect(cancelled).rejects.toThrow('user left');
   const lost = a.network.call(b.id, bytes('x'));
-  // People know hosts by their names.
+  // The error must identify the host by its name.
   const seen = expect(lost).rejects.toMatchObject({
     code: 'HOST_UNREACHABLE',
     message: expect.stringMatching(/^host h\d does not answer/),
@@ -64,7 +64,7 @@ test('calls of a host that is not connected, too slow, or lost within the call f
   await seen;
 });
 
-test('messages flow in both directions and end with close', async () => {
+test('a stream carries messages in both directions until it is closed', async () => {
   b.network.onStream(async (from, stream) => {
     for await (const message of stream.messages) await stream.send(bytes(`${text(message)}!`));
   });
@@ -76,7 +76,7 @@ test('messages flow in both directions and end with close', async () => {
   expect(got).toEqual(['one!', 'two!', 'three!']);
 });
 
-test('copies of storage have streams of their own, apart from those of calls', async () => {
+test('storage replication and calls use separate stream handlers', async () => {
   b.network.onStream((from, stream) => stream.send(bytes('calls')));
   b.network.onStream((from, stream) => stream.send(bytes('copies')), 'copies');
   for (const purpose of ['copies', 'calls'] as const) {
@@ -87,7 +87,7 @@ test('copies of storage have streams of their own, apart from those of calls', a
   }
 });
 
-test('a slow reader slows the sender: 40 MiB arrive whole through bounded buffers', async () => {
+test('a slow reader applies backpressure, and 40 MiB arrive intact through bounded buffers', async () => {
   let sent = 0;
   const opened = Promise.withResolvers<MessageStream>();
   b.network.onStream(async (from, stream) => {
@@ -99,7 +99,7 @@ test('a slow reader slows the sender: 40 MiB arrive whole through bounded buffer
   });
   const stream = await a.network.openStream(b.id);
   await opened.promise;
-  // Nobody reads yet: the sender must come to a stand far from the end.
+  // Nothing is reading yet, so the sender must stall long before it finishes.
   let last = -1;
   await eventually(
     () => {
@@ -118,7 +118,7 @@ test('a slow reader slows the sender: 40 MiB arrive whole through bounded buffer
   expect(received).toBe(160);
 });
 
-test('a stream whose handler fails is lost for the caller, and streams per peer are bounded', async () => {
+test("a failing stream handler aborts the caller's stream, and streams per peer are limited", async () => {
   b.network.onStream(async () => {
     throw new Error('no such container');
   });
@@ -143,7 +143,7 @@ test('a stream whose handler fails is lost for the caller, and streams per peer 
   for (const stream of streams) stream.abort('enough');
 });
 
-test('the largest call passes, a larger one is refused here', async () => {
+test('a call of the maximum size succeeds, and a larger one is rejected locally', async () => {
   const { frameBytesMax } = makeConfig({});
   b.network.onCall(async (_from, request) => request);
   const whole = new Uint8Array(frameBytesMax).fill(3);

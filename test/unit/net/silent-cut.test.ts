@@ -25,7 +25,7 @@ afterEach(async () => {
   for (const link of links.splice(0)) await link.close();
 });
 
-/** Two members that reach each other through a link which can be cut. */
+/** Starts two members that are connected through a link that can be cut. */
 async function pair(
   nodeLimits: Partial<NetworkLimits> = limits,
 ): Promise<{ a: TestNode; b: TestNode; all: { cut(): void; heal(): void } }> {
@@ -44,7 +44,7 @@ async function pair(
   return { a, b, all: { cut: each((link) => link.cut()), heal: each((link) => link.heal()) } };
 }
 
-test('an idle session stays open: the silent peer is asked, and answers', async () => {
+test('an idle session is kept open by pings', async () => {
   const { a, b } = await pair({ ...limits, silentMs: 10_000, unansweredMs: 10_000 });
   const before = a.peerEvents.length;
   const { bytesReceived } = a.network.counters();
@@ -56,7 +56,7 @@ test('an idle session stays open: the silent peer is asked, and answers', async 
   expect(b.frames).toEqual([]);
 });
 
-test('both sides notice a silent cut without a word, and connect again soon after the link is back', async () => {
+test('both sides detect a silently dropped link, and reconnect soon after it is restored', async () => {
   const { a, b, all } = await pair();
   all.cut();
   await eventually(() => a.network.connected().length === 0 && b.network.connected().length === 0, {
@@ -67,7 +67,7 @@ test('both sides notice a silent cut without a word, and connect again soon afte
   expect(a.network.connected()).toEqual([]);
   all.heal();
   await meshed([a, b]);
-  // On a machine that stands still for so long even a good session counts as silent, and the next one follows.
+  // Keep sending, because a stall of the test machine can make even a healthy session time out and be replaced.
   await eventually(
     () => {
       a.network.send(b.id, bytes('again'));
@@ -77,7 +77,7 @@ test('both sides notice a silent cut without a word, and connect again soon afte
   );
 });
 
-test('when only one side noticed a cut, its new session replaces the dead one of the other', async () => {
+test("if only one side detects a dropped link, its new session replaces the other side's dead one", async () => {
   const { a, b, all } = await pair();
   all.cut();
   b.network.disconnect(a.id, 'membership found it silent');
@@ -96,7 +96,7 @@ test('when only one side noticed a cut, its new session replaces the dead one of
   );
 });
 
-test('after a change of our own address sessions that do not answer are given up at once', async () => {
+test('after a local address change, unresponsive sessions are closed immediately', async () => {
   const { a, b, all } = await pair({
     ...limits,
     quietMs: 60_000,
@@ -122,13 +122,13 @@ test('after a change of our own address sessions that do not answer are given up
   );
 });
 
-test('a peer that does not confirm what we send is given up long before a silent one', async () => {
+test('a peer that does not respond to sent frames is dropped long before the idle timeout', async () => {
   const patient = { ...limits, quietMs: 60_000, silentMs: 60_000, unansweredMs: 1_500 };
   const { a, b, all } = await pair(patient);
-  // One-way traffic alone is no reason: the peer is asked and answers.
+  // One-way traffic must not close the session, because the peer responds to pings.
   const events = a.peerEvents.length;
   const { bytesReceived } = a.network.counters();
-  // Both may have dialled, and what is sent while one session gives way to the other can be lost.
+  // Keep sending, because both sides may have dialed and frames can be lost while one session replaces the other.
   await eventually(
     () => {
       a.network.send(b.id, bytes('one way'));
@@ -140,7 +140,7 @@ test('a peer that does not confirm what we send is given up long before a silent
   all.cut();
   a.network.send(b.id, bytes('lost'));
   await eventually(() => a.network.connected().length === 0, { withinMs: 5_000 });
-  // b has sent nothing, so it waits for its own limits; a's new session replaces its dead one.
+  // `b` has sent nothing, so it waits for its idle timeout. The new session from `a` then replaces its dead one.
   expect(b.network.connected()).toEqual([a.id]);
   all.heal();
   await eventually(() => a.network.connected().length === 1, { withinMs: 5_000 });

@@ -1,4 +1,4 @@
-/** A TCP forwarder whose `cut` is silent: no reset, no end, bytes just stop, as when a cable is pulled. */
+/** A TCP proxy that can drop traffic silently, without a reset or close, as if a cable had been unplugged. */
 import { connect, createServer } from 'node:net';
 import type { AddressInfo, Server, Socket } from 'node:net';
 
@@ -27,7 +27,7 @@ export class SilentLink {
     this.#isCut = true;
   }
 
-  /** Old connections stay lost; new ones work. */
+  /** Restores the link for new connections. Existing connections stay broken. */
   heal(): void {
     this.#isCut = false;
   }
@@ -52,7 +52,7 @@ export class SilentLink {
         isLost ||= this.#isCut;
         if (!isLost) to.destroy();
       });
-      // A reset of one side is told to the other, unless the link is cut, by its close.
+      // The close handler passes a reset on to the other side, unless the link is cut.
       from.on('error', () => from.destroy());
     }
   }

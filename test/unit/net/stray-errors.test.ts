@@ -1,4 +1,4 @@
-/** In processes of their own, because they end. */
+/** These tests run in child processes because some of them exit. */
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -25,11 +25,11 @@ test.each([
     'a promise that somebody dropped',
     "void Promise.reject(Object.assign(new Error('gone'), { code: 'ECONNRESET' }));",
   ],
-])('%s does not end the daemon', async (_, fault) => {
+])('%s does not crash the daemon', async (_, fault) => {
   expect(await after(fault)).toBe('stray-error\ngoes on\n');
 });
 
-test('a fault of the program itself ends the daemon', async () => {
+test('a programming error crashes the daemon', async () => {
   expect(await after("setImmediate(() => { throw new TypeError('a bug'); });")).toMatch(
     /^1 TypeError: a bug\n/,
   );

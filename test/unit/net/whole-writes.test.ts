@@ -13,12 +13,12 @@ async function encrypter(log: Logger) {
   const peerId = peerIdFromPrivateKey(privateKey);
   const make = noiseInWholeWrites();
   type Components = Parameters<typeof make>[0];
-  // The muxer is agreed on elsewhere.
+  // This test does not negotiate a stream multiplexer.
   const upgrader = { getStreamMuxers: () => new Map() } as unknown as Components['upgrader'];
   return make({ privateKey, peerId, upgrader, logger: { forComponent: () => log } });
 }
 
-test('a message leaves in one piece, length and ciphertext together', async () => {
+test("a message's length and ciphertext are sent in a single write", async () => {
   const [near, far] = multiaddrConnectionPair();
   const pieces: number[] = [];
   for (const side of [near, far])
@@ -35,7 +35,7 @@ test('a message leaves in one piece, length and ciphertext together', async () =
   });
   for (const word of ['hello ', 'to ', 'all']) outbound.connection.send(bytes(word));
   await eventually(() => received === 'hello to all', { withinMs: 5_000 });
-  // Three of the handshake, and what followed.
+  // The handshake accounts for three writes, and the messages for the rest.
   expect(pieces.length).toBeGreaterThan(3);
   expect(new Set(pieces)).toEqual(new Set([1]));
 });

@@ -45,11 +45,11 @@ function rig(storage: Partial<StorageControl>) {
 
 const turns = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
-test('storage that no service follows has its lease held as well, once its content is in place', async () => {
+test('the lease of storage without a service also counts as held once its files are in place', async () => {
   const { promise, resolve } = Promise.withResolvers<void>();
   const { workload } = rig({ activate: () => promise });
   expect(workload.startable().size).toBe(0);
-  // Ports of what runs under it stay as they are until then.
+  // Until then, the ports of services under the lease are left unchanged.
   expect(workload.isSettled).toBe(false);
   resolve();
   await turns();
@@ -57,14 +57,14 @@ test('storage that no service follows has its lease held as well, once its conte
   expect(workload.isSettled).toBe(true);
 });
 
-test('a host gives the lease up when it cannot put the content in place', async () => {
+test('a host releases the lease if it cannot activate the storage', async () => {
   const { workload, told } = rig({ activate: () => Promise.reject(new Error('no room')) });
   await turns();
   expect(workload.startable().size).toBe(0);
   expect(told).toEqual([{ kind: 'start-failed', name: lease, epoch: 3, why: 'no room' }]);
 });
 
-test('a lease is not ready while the directory of its storage is gone, and is ready when that is there again', () => {
+test('a lease is not ready while its storage directory is missing, and becomes ready when it returns', () => {
   let problem: string | null = 'path /srv/db is gone';
   const { workload } = rig({ problemOf: () => problem });
   const control = {
@@ -87,7 +87,7 @@ test('a lease is not ready while the directory of its storage is gone, and is re
   expect(workload.isNearlyReady(lease, false)).toBe(true);
 });
 
-describe('a host that is asked to take a lease over', () => {
+describe('a host that is asked to take over a lease', () => {
   const control = {
     setGates: quiet,
     startNow: quiet,
@@ -107,7 +107,7 @@ describe('a host that is asked to take a lease over', () => {
     return await eventually(() => told[0], { withinMs: 5_000 });
   };
 
-  test('is not ready while its copy is not in sync, so that the holder goes on working', async () => {
+  test('is not ready while its replica is out of sync, so the holder keeps running', async () => {
     const why = 'its copy is 40064 ms behind';
     expect(await prepared(() => why)).toEqual({
       kind: 'prepared',
@@ -118,7 +118,7 @@ describe('a host that is asked to take a lease over', () => {
     });
   });
 
-  test('is ready as soon as its copy has caught up', async () => {
+  test('is ready as soon as its replica has caught up', async () => {
     let looks = 0;
     const answer = await prepared(() => (++looks < 3 ? 'its copy is 11000 ms behind' : null));
     expect(answer).toMatchObject({ kind: 'prepared', isReady: true });
@@ -126,7 +126,7 @@ describe('a host that is asked to take a lease over', () => {
   });
 });
 
-test('work on a directory that was replaced is stopped and started again, unless it is handed over meanwhile', async () => {
+test('services are restarted after their directory is replaced, unless the lease is handed over meanwhile', async () => {
   const { workload, told } = rig({});
   await turns();
   const stopped: PromiseWithResolvers<void>[] = [];
@@ -152,7 +152,7 @@ test('work on a directory that was replaced is stopped and started again, unless
   expect(workload.startable().size).toBe(0);
 });
 
-test('storage is told when nothing runs under its lease any more', async () => {
+test('the storage plugin is notified when nothing runs under its lease anymore', async () => {
   const ended: string[] = [];
   const { workload, gates } = rig({ ended: (name) => void ended.push(name) });
   await turns();
@@ -162,7 +162,7 @@ test('storage is told when nothing runs under its lease any more', async () => {
   expect(ended).toEqual([lease]);
 });
 
-test('a lock does not need the engine: one that hangs holds up no lock', async () => {
+test('a hung container engine does not block the handover of a lock', async () => {
   const { workload, told } = rig({});
   const asked: string[] = [];
   const stopAll = (name: string): Promise<void> => {

@@ -1,4 +1,4 @@
-/** Two or three whole nodes in the simulator's world: what the parts promise each other. */
+/** Tests how the parts of a node work together, using complete nodes in the simulator. */
 import { describe, expect, test } from 'vitest';
 import { encode } from '../../../crdt/codec.ts';
 import { hex } from '../../../crdt/ids.ts';
@@ -36,7 +36,7 @@ function valueOn(world: TrellisWorld, index: number, pointer: string): unknown {
   return world.node(index).node.reader('env/prod').leaf(ids.service, pointer);
 }
 
-/** One service on every host that it wants, planned and committed by an operator on node 0. */
+/** Creates a service with two instances, and has an operator on node 0 commit the plan. */
 function planned(world: TrellisWorld): void {
   const count = { perRole: { min: 2, max: 2 } };
   const leaves = serviceLeaves({ name: 'site', role: 'web', image: 'demo', count }, ids);
@@ -52,7 +52,7 @@ function planned(world: TrellisWorld): void {
   expect(problems).toEqual([]);
 }
 
-/** A pointer signed by a host, as its daemon would make it, with whatever blobs it likes. */
+/** Creates a plan pointer signed by a host, as its daemon would, but with arbitrary contents. */
 function signedByHost(
   world: TrellisWorld,
   by: number,
@@ -88,7 +88,7 @@ function signedByHost(
 }
 
 describe('edits', () => {
-  test('spread to all hosts, and spread() says which have them', () => {
+  test('replicate to all hosts, and spread() reports which hosts have them', () => {
     const world = worldOf(3);
     const hash = edit(world, 1, '/env/A', 'one');
     const all = world.kitHosts.map((host) => host.host).toSorted();
@@ -98,7 +98,7 @@ describe('edits', () => {
     for (const index of [0, 1, 2]) expect(valueOn(world, index, '/env/A')).toBe('one');
   });
 
-  test('do not count as received by a host that is cut off, and reach it later', () => {
+  test('do not count as received by a partitioned host, and reach it later', () => {
     const world = worldOf(3);
     world.isolate(2);
     const hash = edit(world, 0, '/env/A', 'two');
@@ -115,12 +115,12 @@ describe('edits', () => {
       expect(have()).not.toContain(cutOff);
       const liveness = node.members().find(({ host }) => host === cutOff)?.liveness ?? '';
       states.add(liveness);
-      // The missing host is waited for until it is dead: it may only have been slow.
+      // The missing host is awaited until it is declared dead, because it may only be slow.
       expect(isMissing()).toBe(liveness !== 'dead');
       world.run({ forMs: 200 });
     }
     expect([...states]).toEqual(['alive', 'suspect', 'dead']);
-    // Dead by now: spread() speaks of live members only.
+    // The host is dead by now, and spread() reports only live members.
     expect([have(), node.spread(hash).missing]).toEqual([reached, []]);
     world.heal();
     world.converge({ withinMs: 60_000 });
@@ -129,7 +129,7 @@ describe('edits', () => {
     expect(have()).toHaveLength(3);
   });
 
-  test('survive a damaged log of a host that is alone, and the damage is reported', () => {
+  test('survive a damaged log on a single host, and the damage is reported', () => {
     const world = worldOf(1);
     for (let n = 0; n < 5; n++) edit(world, 0, `/env/K${n}`, 'kept');
     world.run({ forMs: 1_000 });
@@ -148,7 +148,7 @@ describe('edits', () => {
 });
 
 describe('plans', () => {
-  test('that an operator committed are followed by all hosts', () => {
+  test('all hosts follow a plan committed by an operator', () => {
     const world = worldOf(3);
     planned(world);
     const hashes = [0, 1, 2].map((index) => world.node(index).node.committedPlan()?.pointerHash);
@@ -161,7 +161,7 @@ describe('plans', () => {
     expect(running.toSorted()).toEqual(['site-0', 'site-1']);
   });
 
-  test('that a host signed are followed when they say what operators decided', () => {
+  test('a plan signed by a host is accepted if it matches what operators decided', () => {
     const world = worldOf(2);
     planned(world);
     const inputs = world.node(1).node.planInputs();
@@ -169,7 +169,7 @@ describe('plans', () => {
     expect(world.node(0).node.replica.plans.accept(signed, blobs)).toBe('adopted');
   });
 
-  test('that a host signed are followed by a host that joins, although edits wait to be applied', () => {
+  test('a joining host follows a plan signed by a host, even while there are unapplied edits', () => {
     const world = worldOf(3);
     world.stop(2);
     planned(world);
@@ -189,7 +189,7 @@ describe('plans', () => {
     expect(valueOn(world, 2, '/env/A')).toBe('not applied yet');
   });
 
-  test('that a host signed are refused when they change a service, or place it otherwise', () => {
+  test('a plan signed by a host is rejected if it changes a service or its placement', () => {
     const world = worldOf(2);
     planned(world);
     const { plans } = world.node(0).node.replica;
@@ -215,8 +215,8 @@ describe('plans', () => {
   });
 });
 
-describe('facts', () => {
-  test('age on every host, also when their owner is dead, and are forgotten in the end', () => {
+describe('status facts', () => {
+  test('age on every host, even after their owner has died, and eventually expire', () => {
     const world = worldOf(3, { deadFactRetentionMs: 60_000 });
     const owner = world.kitHosts[0]?.node as never;
     world.node(0).node.publishFact('weather', { sun: true });
@@ -236,7 +236,7 @@ describe('facts', () => {
       .node.members()
       .find((member) => member.node === owner);
     expect(seen?.liveness).toBe('dead');
-    // A host that comes back late learns the old fact with its true age.
+    // A host that restarts later receives the old fact with its real age.
     world.restart(2);
     world.runUntil(() => fact(2) !== null, { withinMs: 10_000 });
     expect(fact(2)?.ageMs).toBeGreaterThan(39_000);
@@ -244,7 +244,7 @@ describe('facts', () => {
     expect([fact(1), fact(2)]).toEqual([null, null]);
   });
 
-  test('of a host are written by no other host', () => {
+  test('cannot be forged by another host', () => {
     const world = worldOf(2);
     const [victim, liar] = world.kitHosts;
     if (victim === undefined || liar === undefined) throw new Error('two hosts');

@@ -27,7 +27,7 @@ function rig(answers: Partial<Record<GuardCommand['kind'], GuardReply | Error>>)
   };
 }
 
-test('a storage is paused by its lease, and resumed', async () => {
+test('storage is paused and resumed through its lease', async () => {
   const { pause, asked } = rig({});
   const resume = await pause(storage, 500);
   expect(await resume?.()).toBe(true);
@@ -38,12 +38,12 @@ test('a storage is paused by its lease, and resumed', async () => {
   ]);
 });
 
-test('a pause that the guard refuses, or nobody answers, does not count', async () => {
+test('a pause fails if the guard process rejects it or does not respond', async () => {
   expect(await rig({ pause: refused }).pause(storage, 500)).toBeNull();
   expect(await rig({ pause: new Error('gone') }).pause(storage, 500)).toBeNull();
 });
 
-test('a pause counts only when the guard confirms in time that it lasted', async () => {
+test('a pause is valid only if the guard process confirms in time that it was not interrupted', async () => {
   for (const resume of [refused, new Error('gone')])
     expect(await (await rig({ resume }).pause(storage, 500))?.()).toBe(false);
   const { pause, pass } = rig({});

@@ -19,7 +19,7 @@ function world() {
   return { clock, log, due, turns };
 }
 
-test('parts run when the earliest deadline comes, also when it was brought forward', async () => {
+test('components run at the earliest deadline, even if it was moved earlier', async () => {
   const { clock, log, due, turns } = world();
   turns.run();
   await clock.advance(100);
@@ -31,7 +31,7 @@ test('parts run when the earliest deadline comes, also when it was brought forwa
   expect(clock.pending()).toEqual([100]);
 });
 
-test('listeners hear of several changes once, after what follows from them', async () => {
+test('listeners are notified once for several changes, after derived state has been updated', async () => {
   const { clock, log, turns } = world();
   turns.changed();
   turns.changed();
@@ -40,7 +40,7 @@ test('listeners hear of several changes once, after what follows from them', asy
   expect(log).toEqual(['settle', 'told']);
 });
 
-test('nothing runs after the stop', async () => {
+test('nothing runs after stop is called', async () => {
   const { clock, log, turns } = world();
   turns.run();
   turns.changed();

@@ -8,7 +8,7 @@ const object = 'a'.repeat(16) as ObjectId;
 
 type Loose = Record<string, Record<string, unknown>>;
 
-/** One change by a program that does not use our code. */
+/** Creates a change directly with Automerge, bypassing the Trellis document code. */
 function foreignChange(edit: (draft: Loose) => void): Uint8Array {
   const own = new TrellisDocument(null);
   own.edit(actor, 'base', [{ object, pointer: '/name', value: 'site' }]);
@@ -19,7 +19,7 @@ function foreignChange(edit: (draft: Loose) => void): Uint8Array {
   return change;
 }
 
-describe('the shape of a document', () => {
+describe('document shape validation', () => {
   test.each<[string, (draft: Loose) => void]>([
     ['deleting an object', (draft) => delete draft['objects']?.[object]],
     [
@@ -45,11 +45,11 @@ describe('the shape of a document', () => {
         (draft['settings'] as unknown as Record<string, A.Counter>)['/a']?.increment(2);
       },
     ],
-  ])('refuses %s', (_, edit) => {
+  ])('rejects %s', (_, edit) => {
     expect(decodeChange(foreignChange(edit))).toBeNull();
   });
 
-  test('takes what edits make: objects and scalar leaves', () => {
+  test('accepts what edits produce: objects and scalar leaves', () => {
     const change = foreignChange((draft) => {
       (draft['settings'] as Loose)['/a'] = new A.ImmutableString('x') as never;
       (draft['objects'] as Loose)['b'.repeat(16)] = {};
@@ -61,7 +61,7 @@ describe('the shape of a document', () => {
     ).toEqual(['makeMap', 'set']);
   });
 
-  test('refuses bytes with anything before, after or besides one change', () => {
+  test('rejects bytes that contain anything other than exactly one change', () => {
     const document = new TrellisDocument(null);
     const made = document.edit(actor, 'm', [{ object, pointer: '/a', value: 1 }]);
     const change = made?.change ?? new Uint8Array();
@@ -73,7 +73,7 @@ describe('the shape of a document', () => {
     expect(decodeChange(new Uint8Array())).toBeNull();
   });
 
-  test('a refused change leaves the document usable', () => {
+  test('a rejected change leaves the document usable', () => {
     const document = new TrellisDocument(null);
     document.edit(actor, 'm', [{ object, pointer: '/a', value: 1 }]);
     expect(() => document.apply([Uint8Array.from([1, 2, 3])])).toThrow();
@@ -81,7 +81,7 @@ describe('the shape of a document', () => {
     expect(document.edit(actor, 'm', [{ object, pointer: '/a', value: 2 }])).not.toBeNull();
   });
 
-  test('every kind of leaf comes back as it was written; null is absent', () => {
+  test('every type of leaf survives saving and loading, and null means absent', () => {
     const document = new TrellisDocument(null);
     const values = [true, false, 0, -1.5, '', 'text', [], ['a', 1, { b: null }]];
     document.edit(
@@ -98,7 +98,7 @@ describe('the shape of a document', () => {
     expect(again.edit(actor, 'm', [{ object, pointer: '/5', value: 'text' }])).toBeNull();
   });
 
-  test('of several writes to one leaf in one edit the last counts, also where it is the value of before', () => {
+  test('the last of several writes to a leaf in one edit wins, even if it restores the previous value', () => {
     const document = new TrellisDocument(null);
     const put = (value: string) => ({ object, pointer: '/zone', value });
     document.edit(actor, 'm', [put('b')]);
@@ -107,7 +107,7 @@ describe('the shape of a document', () => {
     expect(document.leaf(object, '/zone')).toBe('a');
   });
 
-  test('an object is found by the change that created it, also after others came', () => {
+  test('an object can be found by the operation that created it, even after later changes', () => {
     const document = new TrellisDocument(null);
     const ids = ['b', 'c'].map((digit) => digit.repeat(16) as ObjectId);
     for (const id of ids) {

@@ -77,7 +77,7 @@ class Peer {
 const put = (pointer: string, value: LeafPut['value']): LeafPut => ({ object, pointer, value });
 
 describe('documents', () => {
-  test('concurrent edits of different leaves are both kept in any order of arrival', () => {
+  test('concurrent edits to different leaves are both kept, regardless of arrival order', () => {
     const [s1, s2] = [kit.session(host), kit.session(host)];
     const a = new Peer([s1, s2]);
     const b = new Peer([s1, s2]);
@@ -93,7 +93,7 @@ describe('documents', () => {
     expect(a.documents.openConflicts(env)).toEqual([]);
   });
 
-  test('the same leaf on both sides: one value everywhere, the conflict listed until somebody picks', () => {
+  test('concurrent edits to the same leaf converge on one value, and the conflict is listed until it is resolved', () => {
     const [s1, s2] = [kit.session(host), kit.session(host)];
     const a = new Peer([s1, s2]);
     const b = new Peer([s1, s2]);
@@ -107,7 +107,7 @@ describe('documents', () => {
     expect(open?.ops).toHaveLength(2);
     expect(b.documents.openConflicts(env)).toEqual(a.documents.openConflicts(env));
 
-    // An edit by somebody who did not look makes Automerge forget; we do not.
+    // Automerge forgets a conflict when the value is overwritten, but Trellis keeps it until it is explicitly resolved.
     const blind = a.edit(s1, [put('/image', 'x:4')]);
     b.documents.accept([blind.signed]);
     expect(b.documents.openConflicts(env)).toHaveLength(1);
@@ -127,7 +127,7 @@ describe('documents', () => {
     ['lists', ['a'], ['b', 'c']],
     ['absence', null, 'x'],
   ])(
-    'writing the value in force again is a write like any other, and settles nothing but what was picked: %s',
+    'rewriting the current value is an ordinary write that resolves only explicitly picked conflicts: %s',
     (_, one, other) => {
       const [s1, s2] = [kit.session(host), kit.session(host)];
       for (const isFirstInForce of [true, false]) {
@@ -155,7 +155,7 @@ describe('documents', () => {
     },
   );
 
-  test('two operators who pick at the same time leave only their disagreement as a conflict', () => {
+  test('two operators who resolve a conflict concurrently leave only their disagreement as a conflict', () => {
     const [s1, s2] = [kit.session(host), kit.session(host)];
     const [a, b] = [new Peer([s1, s2]), new Peer([s1, s2])];
     b.documents.accept([a.edit(s1, [put('/image', 'x:1')]).signed]);
@@ -175,7 +175,7 @@ describe('documents', () => {
     for (const peer of [a, b]) expect(peer.documents.openConflicts(env)).toEqual([]);
   });
 
-  test('a third peer that gets everything at once, in reverse, sees the same conflict', () => {
+  test('a third peer that receives all edits at once in reverse order sees the same conflict', () => {
     const [s1, s2] = [kit.session(host), kit.session(host)];
     const a = new Peer([s1, s2]);
     const b = new Peer([s1, s2]);
@@ -192,7 +192,7 @@ describe('documents', () => {
     expect(c.documents.openConflicts(env)).toHaveLength(1);
   });
 
-  test('entries that come too early are kept: for an unknown session, a missing grant, a missing cause', () => {
+  test('entries are parked until their session, permission or predecessor arrives', () => {
     const s1 = kit.session(host);
     const a = new Peer([s1]);
     const entries = [1, 2, 3].map((n) => a.edit(s1, [put('/n', n)]));
@@ -209,7 +209,7 @@ describe('documents', () => {
     expect(b.state()).toBe(a.state());
   });
 
-  test('a changed byte, a wrong actor and an author without the right never reach the document', () => {
+  test('rejects corrupted entries, a wrong actor and an author without permission', () => {
     const [s1, s2] = [kit.session(host), kit.session(host)];
     const a = new Peer([s1, s2]);
     const good = a.edit(s1, [put('/image', 'x:1')]);
@@ -234,7 +234,7 @@ describe('documents', () => {
     expect(b.state()).toBe(a.state());
   });
 
-  test('two different edits under one number suspend the session, visibly', () => {
+  test('two different edits with the same sequence number suspend the session and are reported', () => {
     const s1 = kit.session(host);
     const [a, b] = [new Peer([s1]), new Peer([s1])];
     const one = a.edit(s1, [put('/image', 'x:1')]);
@@ -244,7 +244,7 @@ describe('documents', () => {
     expect(a.documents.accept([one.signed])).toEqual(['known']);
   });
 
-  test('unknown fields of a newer peer are kept in the bytes that are passed on', () => {
+  test('unknown fields from a newer peer are preserved when an entry is forwarded', () => {
     const s1 = kit.session(host);
     const a = new Peer([s1]);
     const entry = a.edit(s1, [put('/image', 'x:1'), put('/x-new/of/later', 'kept')]);
@@ -258,7 +258,7 @@ describe('documents', () => {
     expect(b.documents.document(env).leaf(object, '/x-new/of/later')).toBe('kept');
   });
 
-  test('restoring from own entries and a saved document gives the same state and the same conflicts', () => {
+  test('restoring from the log, with or without a snapshot, gives the same state and conflicts', () => {
     const [s1, s2] = [kit.session(host), kit.session(host)];
     const [a, b] = [new Peer([s1, s2]), new Peer([s1, s2])];
     const fromA = a.edit(s1, [put('/image', 'x:2')]);
@@ -274,7 +274,7 @@ describe('documents', () => {
     }
   });
 
-  test('an edit that could not be stored is taken back', () => {
+  test('an edit that could not be stored is rolled back', () => {
     const s1 = kit.session(host);
     const a = new Peer([s1]);
     a.edit(s1, [put('/image', 'x:1')]);
@@ -284,7 +284,7 @@ describe('documents', () => {
     expect(a.state()).toBe(before);
   });
 
-  test('edits of this host that were built on a lost one go with it, and nothing else does', () => {
+  test('rolling back an edit also reverts the local edits that depend on it, and nothing else', () => {
     const [s1, s2, s3] = [kit.session(host), kit.session(host), kit.session(host)];
     const a = new Peer([s1, s2, s3]);
     const elsewhere = new Peer([s1, s2, s3]);
@@ -299,7 +299,7 @@ describe('documents', () => {
     expect(a.documents.parkedCount()).toBe(1);
   });
 
-  test('a snapshot that does not fit is dropped, and the log is read', () => {
+  test('an invalid snapshot is discarded, and the document is restored from the log', () => {
     const s1 = kit.session(host);
     const a = new Peer([s1]);
     a.edit(s1, [put('/image', 'x:1')]);
@@ -310,7 +310,7 @@ describe('documents', () => {
     expect(b.state()).toBe(a.state());
   });
 
-  test('waiting entries are limited in bytes, too', () => {
+  test('the total size of parked entries is limited', () => {
     const s1 = kit.session(host);
     const [payload] = decode(new Peer([s1]).edit(s1, [put('/a', 1)]).signed) as [Uint8Array];
     const one = decode(payload) as EnvelopeRecord;
@@ -324,7 +324,7 @@ describe('documents', () => {
   });
 });
 
-test('hosts that these tests make have different ids', () => {
+test('the test hosts have distinct IDs', () => {
   const ids = new Set<HostId>([0, 1, 2].map((index) => kit.host(index).host));
   expect(ids.size).toBe(3);
 });

@@ -1,4 +1,4 @@
-/** A signature after the end of its signer is worth the same on every host. */
+/** Tests that every host treats a signature made after its signer's revocation in the same way. */
 import { describe, expect, test } from 'vitest';
 import { hex } from '../../../crdt/ids.ts';
 import type { ObjectId } from '../../../crdt/ids.ts';
@@ -29,7 +29,7 @@ function knew({ replica }: Peer, ended: Ended): NonNullable<RemovalRecord['knew'
   return replica.knownOf(ended);
 }
 
-/** `by` ends somebody, as far as `peer` knows what that one signed. */
+/** Creates a revocation signed by `by`, listing what `peer` knows the revoked key to have signed. */
 function end(peer: Peer, by: KitSession, ended: Ended): SignedBytes {
   const [kind, id] = Object.entries(ended)[0] as [string, string];
   const subject = kind === 'login' ? 'session' : (kind as 'operator');
@@ -83,8 +83,8 @@ function tell(world: World, ...records: readonly SignedBytes[]): void {
   world.rounds(3);
 }
 
-describe('a login that is over', () => {
-  test('keeps what it had signed; what it signs afterwards counts nowhere, and an alert says so', async () => {
+describe('a revoked login', () => {
+  test('keeps its earlier edits, while later ones are rejected everywhere and raise an alert', async () => {
     const world = new World(3);
     const [one, two] = [world.peer(0), world.peer(1)];
     const login = two.login();
@@ -93,7 +93,7 @@ describe('a login that is over', () => {
     tell(world, end(two, login, { login: hex(login.login) }));
     expect(two.replica.mayWrite(login.session.id, env)).toBe(false);
 
-    // Somebody with the keys, and a daemon that has not heard of the end.
+    // Simulate stolen keys on a daemon that has not received the revocation.
     const thief = new Peer(world, two.host);
     thief.login(login);
     thief.replica.roster.accept(login.record);
@@ -107,7 +107,7 @@ describe('a login that is over', () => {
     expect(one.events).toEqual(['session.late-signature']);
   });
 
-  test('cannot make a new session that counts with a copy of its key', async () => {
+  test('cannot be used to create a valid session from a copy of its key', async () => {
     const world = new World(2);
     const [one, two] = [world.peer(0), world.peer(1)];
     const login = two.login(kit.namedSession(two.host, 'genuine', { login: 'copied' }));
@@ -124,14 +124,14 @@ describe('a login that is over', () => {
     expect(one.replica.roster.invites()).toEqual([]);
   });
 
-  test('has those edits taken back that were applied before its end was heard, unless somebody has built on them', async () => {
+  test('has edits reverted that were applied before the revocation arrived, unless other edits depend on them', async () => {
     for (const isBuiltOn of [false, true]) {
       const world = new World(3);
       const [one, two, three] = [world.peer(0), world.peer(1), world.peer(2)];
       const login = two.login();
       await two.edit(login, put('/a', 1));
       world.rounds(2);
-      // One ends it while the others, cut off from it, hear of one edit more.
+      // The first peer revokes the login while the others, partitioned from it, receive one more edit.
       const ending = end(one, one.login(), { login: hex(login.login) });
       const isCut = ({ from, to }: { from: string; to: string }): boolean =>
         from === one.host.node || to === one.host.node;
@@ -154,8 +154,8 @@ describe('a login that is over', () => {
   });
 });
 
-describe('operators who were removed', () => {
-  test('leave a host that joins later all that they had done, and nothing that came after', async () => {
+describe('removed operators', () => {
+  test('a host that joins later accepts their earlier edits, but none made after the removal', async () => {
     const world = new World(3);
     const [one, two] = [world.peer(0), world.peer(1)];
     const anna = one.login();
@@ -176,7 +176,7 @@ describe('operators who were removed', () => {
     expect(newcomer.replica.documents.document(env).leaf(object, '/a')).toBe(1);
   });
 
-  test('like others without the right, admit nobody, remove nobody and make nobody an operator', () => {
+  test('an operator without permission cannot invite hosts, remove anyone or add operators', () => {
     const world = new World(2);
     const one = world.peer(0);
     const anna = one.login();
@@ -198,7 +198,7 @@ describe('operators who were removed', () => {
     }
   });
 
-  test('by each other are both out, and their changes to hosts stand; the recovery key decides', () => {
+  test('two who remove each other are both locked out until the recovery key decides, and their host changes stay', () => {
     const world = new World(3);
     const one = world.peer(0);
     const anna = one.login();
@@ -224,7 +224,7 @@ describe('operators who were removed', () => {
     expect(roster.operators().map(({ name }) => name)).toEqual(['admin', 'carl']);
   });
 
-  test('admit nobody and remove nobody, but for whoever removed them', () => {
+  test('cannot add operators or remove anyone except the operator who removed them', () => {
     const world = new World(2);
     const one = world.peer(0);
     const anna = one.login();
@@ -245,7 +245,7 @@ describe('operators who were removed', () => {
   });
 });
 
-test('a value that somebody changed, and nobody since, is known with the value before', async () => {
+test('lists the values last changed by an operator, with their previous values', async () => {
   const world = new World(2);
   const [one, two] = [world.peer(0), world.peer(1)];
   const anna = one.login();

@@ -41,7 +41,7 @@ function made(host: KitHost, changes: Partial<FactRecord>): SignedBytes {
   return seal(record, (bytes) => host.keys.sign(bytes));
 }
 
-/** Anti-entropy of facts alone, both ways, until nothing is new. */
+/** Runs anti-entropy on the facts in both directions until both sides agree. */
 function exchange(a: Facts, b: Facts, nowMs: number): void {
   for (let round = 0; round < 3; round++) {
     for (const [from, to] of [
@@ -53,8 +53,8 @@ function exchange(a: Facts, b: Facts, nowMs: number): void {
   }
 }
 
-describe('facts', () => {
-  test('count in the newest version of their owner, in any order, and the same value is sent once', () => {
+describe('status facts', () => {
+  test('the newest version wins regardless of arrival order, and an unchanged value is not republished', () => {
     const [own, peer] = [factsOf(h1), factsOf(h2)];
     const old = say(own, 'weather', 1);
     const later = say(own, 'weather', 2);
@@ -65,7 +65,7 @@ describe('facts', () => {
     expect(peer.digest()).toBe(own.digest());
   });
 
-  test('have ages that are added up from hop to hop, so that those of a dead host end everywhere', () => {
+  test("ages accumulate across hops, so a dead host's facts expire everywhere", () => {
     const [own, second, third] = [factsOf(h1), factsOf(h2), factsOf(h3)];
     const fact = say(own, 'weather', 1, 5_000);
     second.accept(fact.signed, 100, 70_000, anybody);
@@ -79,18 +79,21 @@ describe('facts', () => {
     expect(third.get('weather', h1.node, 799)).not.toBeNull();
     third.forget(800, anybody);
     expect(third.get('weather', h1.node, 800)).toBeNull();
-    // Nobody who still has it can give it back.
+    // A peer that still has the expired fact cannot reintroduce it.
     expect(third.accept(fact.signed, 1_000, 800, anybody)).toBe('known');
     expect(third.versions()).toEqual({});
   });
 
-  test.each([Number.NaN, Number.POSITIVE_INFINITY, -5])('do not take over an age of %d', (age) => {
-    const peer = factsOf(h2);
-    peer.accept(made(h1, {}), age, 50, anybody);
-    expect(peer.get('weather', h1.node, 60)?.ageMs).toBe(10);
-  });
+  test.each([Number.NaN, Number.POSITIVE_INFINITY, -5])(
+    'an invalid age of %d is ignored',
+    (age) => {
+      const peer = factsOf(h2);
+      peer.accept(made(h1, {}), age, 50, anybody);
+      expect(peer.get('weather', h1.node, 60)?.ageMs).toBe(10);
+    },
+  );
 
-  test('of this host do not age, and those of a removed host are gone at once', () => {
+  test("a host's own facts never expire, and those of a removed host are dropped immediately", () => {
     const facts = factsOf(h1);
     say(facts, 'weather', 1);
     facts.accept(made(h2, {}), 0, 0, anybody);
@@ -99,7 +102,7 @@ describe('facts', () => {
     expect(Object.keys(facts.versions())).toEqual([h1.node]);
   });
 
-  test('of strangers, forged ones, those of other clusters, too large ones and too many topics are refused', () => {
+  test('rejects facts that are forged, too large, over the topic limit, or from non-members or other clusters', () => {
     const facts = factsOf(h1);
     expect(facts.accept(made(h2, {}), 0, 0, () => false)).toBe('stranger');
     const forged = made(h3, { owner: h2.keys.publicKey });
@@ -115,13 +118,13 @@ describe('facts', () => {
     expect(facts.accept(made(h2, { topic: 't1', seq: 2 }), 0, 0, anybody)).not.toBe('rejected');
   });
 
-  test('under a topic like `constructor`, which every object has, are sent to hosts that lack them', () => {
+  test('a fact whose topic is an Object property such as `constructor` is still replicated', () => {
     const facts = factsOf(h1);
     say(facts, 'constructor', 1);
     expect(facts.missingFrom({ [h1.node]: {} })).toHaveLength(1);
   });
 
-  test('over the size limit are refused, and the last good one stays', () => {
+  test('a fact over the size limit is rejected, and the last valid one is kept', () => {
     const facts = factsOf(h1);
     say(facts, 'tides', 'small');
     const large = facts.publish('tides', 'x'.repeat(5_000), { monotonicMs: 0, wallMs: 0 });
@@ -129,7 +132,7 @@ describe('facts', () => {
     expect(facts.get('tides', h1.node, 0)?.value).toBe('small');
   });
 
-  test('from a host with a restored disk are believed again after its start', () => {
+  test('a host restored from a backup has its new facts accepted after it starts', () => {
     const peer = factsOf(h2);
     const before = factsOf(h1, 7);
     for (let count = 0; count < 5; count++) say(before, 'weather', `before ${count}`);
@@ -146,7 +149,7 @@ describe('facts', () => {
     expect(restored.digest()).toBe(peer.digest());
   });
 
-  test('of an earlier run that this one does not repeat are shown to nobody here, yet both sides agree', () => {
+  test('a host hides its own facts from before a restart until it republishes them, and the digests still match', () => {
     const peer = factsOf(h2);
     peer.accept(made(h1, { topic: 'events' }), 0, 0, anybody);
     const restarted = factsOf(h1, 2);
