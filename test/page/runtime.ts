@@ -1,4 +1,4 @@
-/** Answers to operations in place of a container engine: programs write what the scene says, and a shell echoes. */
+/** A fake container runtime for API operations. Logs come from the scenario, and the shell echoes its input. */
 import { PluginError } from '../../plugins/api.ts';
 import type { ContainerRuntime, ExecSession, OutputLine } from '../../plugins/api.ts';
 import type { PageEngine } from './engine.ts';
@@ -63,7 +63,7 @@ export function pageRuntime(engine: PageEngine, wallMs: () => number): Container
   };
 }
 
-/** Typed text comes back. */
+/** Returns an exec session that echoes its input. */
 function echo(signal: AbortSignal): ExecSession {
   const waiting: Uint8Array[] = [Buffer.from('$ ')];
   let wake = (): void => {};
@@ -91,7 +91,7 @@ function echo(signal: AbortSignal): ExecSession {
   };
 }
 
-/** Resolves after this time, or when nobody listens any more. */
+/** Waits for the given time, or until the signal is aborted. */
 function passed(ms: number, signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     const timer = setTimeout(end, ms);

@@ -1,4 +1,4 @@
-/** The clusters that there are to look at, by name. */
+/** The available simulated clusters, by name. */
 import { changingWorld } from './changing.ts';
 import { emptyWorld } from './empty.ts';
 import { largeWorld } from './large.ts';

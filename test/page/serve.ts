@@ -1,6 +1,6 @@
 /**
- * The web page before a simulated cluster, by hand: `node test/page/serve.ts small|changing|large`. Prints an address that logs in once, and the
- * passphrase for the next time. Ends with Ctrl C.
+ * Serves the web UI of a simulated cluster for manual testing: `node test/page/serve.ts small|changing|large`. It
+ * prints a one-time login link and the passphrase. Press Ctrl+C to stop it.
  */
 import { passphrase } from './founding.ts';
 import { scenes } from './scenes.ts';

@@ -1,6 +1,6 @@
 /**
- * `npm run shots [-- NAME…]`: pictures of every view, dialog and state of the page, light and dark, wide and narrow, with one page that shows them
- * side by side. A name, or a part of one, limits them.
+ * `npm run shots [-- NAME…]` takes screenshots of every view, dialog and state of the web UI in both themes and two
+ * widths, and writes an index page. Pass full or partial names to take only some of them.
  */
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -98,7 +98,7 @@ async function takeAll(page: Page, name: string): Promise<void> {
   for (const { name: look, width, height, colorScheme } of looks) {
     await page.setViewportSize({ width, height });
     await page.emulateMedia({ colorScheme, reducedMotion: 'reduce' });
-    // As high as all that it shows: what stays at the bottom of the window must not lie across the middle of the picture.
+    // Resize the viewport to the full page height, so that the bottom bars do not cover the middle of the screenshot.
     const all = Number(await page.evaluate('document.documentElement.scrollHeight'));
     if (all > height) await page.setViewportSize({ width, height: Math.min(all, heightMax) });
     await page.screenshot({ path: path.join(dir, `${name}-${look}.png`) });

@@ -1,4 +1,4 @@
-/** Sites on the page: added after their plan was shown, with their requests and the age of their certificate. */
+/** Tests adding, viewing and removing a site in the web UI. */
 import type { Browser } from 'playwright-core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { balancerTopic } from '../../crdt/facts/balancer-fact.ts';
@@ -22,12 +22,12 @@ afterAll(async () => {
   await world?.stop();
 });
 
-test('a site is added, shows its requests and its certificate, and is removed', async () => {
+test('adds a site, shows its request counts and certificate, and removes it', async () => {
   const { page, go, errors } = await pageOf(browser, { world, base });
   await page.setViewportSize({ width: 360, height: 800 });
   await go('sites');
   await page.getByRole('link', { name: 'Add site' }).click();
-  // An address, so that no name server is asked.
+  // Use an IP address so that no DNS lookup is made.
   await page.getByLabel('Domain').fill('192.0.2.7');
   await page.getByLabel('Service').fill('site');
   await page.getByLabel('User', { exact: true }).fill('ann');

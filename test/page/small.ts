@@ -1,6 +1,6 @@
 /**
- * Five hosts and a dozen services with every condition that there is: what the page has to show well. One host is dead, one is being
- * drained, two operators are in conflict, and a plan waits.
+ * A simulated cluster with five hosts and a dozen services that cover every status. One host is offline, one is
+ * draining, two operators have made conflicting changes, and a plan is pending.
  */
 import type { Actor } from './world.ts';
 import { PageWorld } from './world.ts';
@@ -9,10 +9,10 @@ const minuteMs = 60_000;
 const hourMs = 60 * minuteMs;
 const dayMs = 24 * hourMs;
 
-/** As long as a name may be. */
+/** A service name of the maximum length. */
 export const longName = 'the-service-that-sends-out-the-invoices-of-last-month-and-waits';
 
-/** Text of somebody who may say what he likes. On the page it has to stay text. */
+/** User input that contains HTML, which the web UI must display as plain text. */
 export const hostile = '"><img src=x onerror=alert(1)><script>alert(2)</script>';
 
 const file = `
@@ -94,7 +94,7 @@ export async function smallWorld(): Promise<PageWorld> {
   return world;
 }
 
-/** Adds data that was set aside: once for storage that is there, once for a directory that nobody wants any more. */
+/** Adds quarantined data for an existing storage and for one that has been removed from the configuration. */
 function setAside(world: PageWorld, atMs: number): void {
   const { node } = world.host(2);
   const storage = node.envView().storage.get('shopdata')?.id ?? '';
@@ -105,7 +105,7 @@ function setAside(world: PageWorld, atMs: number): void {
   ];
 }
 
-/** Both edit the same field while neither hears of the other. */
+/** Creates conflicts by having two operators change the same fields during a network partition. */
 async function disagree(world: PageWorld): Promise<void> {
   world.sim.partition([0], [1, 2, 3, 4]);
   const ben = { operator: 'ben', host: 1 };

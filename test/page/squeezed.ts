@@ -1,4 +1,4 @@
-/** Texts that stand upright on the page: boxes beside them leave so little room that each line has a letter or two. */
+/** Finds text that the layout has squeezed to one or two characters per line. */
 import type { Page } from 'playwright-core';
 
 const charsMin = 5;

@@ -1,4 +1,4 @@
-/** Streams of messages between the daemons of one process: what `net/` gives the operations, without sockets. */
+/** In-memory message streams between simulated daemons. They replace the socket-based streams of `net/`. */
 import type { NodeId } from '../../crdt/ids.ts';
 import { ClusterError } from '../../daemon/errors.ts';
 import type { MessageStream, PeerNetwork } from '../../daemon/net/peer-network.ts';
@@ -22,7 +22,8 @@ export class PageStreams {
         const ending = new AbortController();
         const [there, here] = [new Queue(ending.signal), new Queue(ending.signal)];
         const remote = end(self, { sent: here, received: there, ending });
-        // A refusal is one of the messages; an error that is thrown here can only reach the other end.
+        // Rejections are sent as ordinary messages. If the handler throws, the error can only be passed to the other
+        // end of the stream.
         void handle(self, remote).catch((error: unknown) => remote.abort(String(error)));
         return end(to, { sent: there, received: here, ending });
       },
@@ -55,7 +56,7 @@ function end(
   };
 }
 
-/** Messages one way; null: no more come. */
+/** A queue of messages in one direction. Null marks the end of the stream. */
 class Queue implements AsyncIterable<Uint8Array> {
   readonly #waiting: (Uint8Array | null)[] = [];
   #wake = (): void => {};

@@ -1,4 +1,4 @@
-/** Texts, ticks and folds of people stay on the page, whatever comes from the cluster, and when their login ends. */
+/** Tests that form input, filters and collapsed sections survive live updates and an expired session. */
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { DisplayAnswer } from '../../daemon/operations/cluster/cluster-answers.ts';
@@ -20,10 +20,10 @@ afterAll(async () => {
   await world?.stop();
 });
 
-/** Until other hosts have heard of it, and the page may be told again. */
+/** The time for a change to reach the other hosts and for the live stream to be ready to send again. */
 const heardMs = 600;
 
-/** Each refresh has arrived on the page before the next one is made. */
+/** Triggers live updates, and waits for each one to appear on the page before triggering the next. */
 async function refresh(page: Page, times: number): Promise<void> {
   const fate = world.fates.get('mail-1');
   for (let restarts = 1_000; restarts < 1_000 + times; restarts++) {
@@ -37,7 +37,7 @@ async function refresh(page: Page, times: number): Promise<void> {
 
 const place = `JSON.stringify([scrollY, document.activeElement.ariaLabel, document.activeElement.selectionStart])`;
 
-test('filter, folds, scroll and focus survive 100 refreshes', async () => {
+test('preserves the filter, collapsed projects, scroll position and focus across 100 updates', async () => {
   const { page, go } = await pageOf(browser, { world, base });
   await page.setViewportSize({ width: 1_000, height: 360 });
   await go('services');
@@ -59,7 +59,7 @@ test('filter, folds, scroll and focus survive 100 refreshes', async () => {
   expect(page.url()).toContain('find=mail');
 });
 
-test('typed text and ticked boxes survive refreshes, the end of the session and a reload', async () => {
+test('preserves form input across an expired session and a reload', async () => {
   const { page, go } = await pageOf(browser, { world, base });
   await go('services/new?by=file');
   const text = 'services:\n  shelf:\n    image: demo/shelf:1\n';
@@ -87,7 +87,7 @@ test('typed text and ticked boxes survive refreshes, the end of the session and 
   expect(await isTyped()).toEqual(typed);
 });
 
-test('logging out removes everything that was typed, also from the memory of the page', async () => {
+test('clears all form input on logout, including the copy in memory', async () => {
   const { page, go } = await pageOf(browser, { world, base });
   await go('services/new?by=file');
   const file = page.getByLabel('File', { exact: true });
@@ -102,7 +102,7 @@ test('logging out removes everything that was typed, also from the memory of the
   expect(await file.inputValue()).toBe('');
 });
 
-test('an address that logs in once also works in a tab that shows the page already', async () => {
+test('accepts a one-time login link in a tab that is already open', async () => {
   const { page, go } = await pageOf(browser, { world, base }, null);
   await go('');
   await page.getByLabel('Passphrase').waitFor();
@@ -115,14 +115,14 @@ test('an address that logs in once also works in a tab that shows the page alrea
   expect(page.url()).toBe(`${base}/ui/`);
 });
 
-test('a display on a wall asks for the passphrase when its login has ended', async () => {
+test('asks for the passphrase on the wall display when its session ends', async () => {
   const { page, go } = await pageOf(browser, { world, base });
   await go('kiosk');
   world.endLogins();
   await page.getByText('Session ended').waitFor();
 });
 
-test('a display shows the cluster by its address alone, also after its browser restarts, until the address is withdrawn', async () => {
+test('keeps a wall display link working after a browser restart, until the display is removed', async () => {
   const { bus } = world.host(0).daemon;
   const caller = { via: 'socket', session: world.session({}) } as const;
   const ask = (command: string): Promise<unknown> =>
@@ -140,7 +140,7 @@ test('a display shows the cluster by its address alone, also after its browser r
   await page.getByText('Session ended').waitFor();
 });
 
-test('the browser is told to run no other scripts, and to let no other page frame this one', async () => {
+test('sends a Content Security Policy that blocks injected scripts and frames', async () => {
   const { page, go } = await pageOf(browser, { world, base });
   const answer = page.waitForResponse((response) => response.url().endsWith('/ui/'));
   await go('');
@@ -148,7 +148,7 @@ test('the browser is told to run no other scripts, and to let no other page fram
   expect(headers['content-security-policy']).toMatch(/^default-src 'none'; script-src 'self';/);
   expect(headers).toMatchObject({ 'x-content-type-options': 'nosniff' });
   expect(headers['set-cookie']).toBeUndefined();
-  // Code that found its way into the page would be refused: written in it, from elsewhere, and as a frame around it.
+  // The policy must block an inline event handler, an inline script, a data URL image and a frame.
   const refused = (await page.evaluate(`new Promise((resolve) => {
     const found = [];
     addEventListener('securitypolicyviolation', ({ effectiveDirective }) => {

@@ -1,4 +1,4 @@
-/** Rules for every view: nobody is kept out, nothing is cut off on a phone, and text of users stays text. */
+/** Checks every view for accessibility, for fitting a phone screen, and for showing user input as plain text. */
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import type { Browser, Page } from 'playwright-core';
@@ -35,14 +35,14 @@ async function violations(page: Page, only?: string): Promise<readonly string[]>
   );
 }
 
-/** Pixels by which the page is wider than its window. */
+/** Returns how many pixels wider the page is than the viewport. */
 function overhang(page: Page): Promise<unknown> {
   return page.evaluate(
     'document.documentElement.scrollWidth - document.documentElement.clientWidth',
   );
 }
 
-/** Lines of the map that leave their box, in a font that is wider than Helvetica. */
+/** Returns the lines of the map that overflow their box when rendered in a font wider than Helvetica. */
 async function overflowingMapText(page: Page): Promise<unknown> {
   await page.locator('.map tspan').first().waitFor();
   return await page.evaluate(`[...document.querySelectorAll('.map [role=button]')].flatMap((box) => {

@@ -1,17 +1,20 @@
-/** Every view, dialog and state of the page that has a look of its own: for pictures, and for tests that hold for all of them. */
+/**
+ * Lists every distinct view, dialog and state of the web UI, for the screenshots and for the tests that check all
+ * views.
+ */
 import type { Page } from 'playwright-core';
 import { longName } from './small.ts';
 import type { PageWorld } from './world.ts';
 
 export interface View {
-  /** Name of the view, for people and for the file of its picture. */
+  /** The name of the view, used in test titles and screenshot file names. */
   readonly name: string;
-  /** Address of the view, below /ui/. */
+  /** The path of the view under /ui/. */
   readonly path: string;
-  /** Opens a part of the view that has no address, once the view is there. */
+  /** Opens a part of the view that has no URL, such as a dialog, after the view has loaded. */
   open?(page: Page): Promise<void>;
   readonly isStranger?: true;
-  /** The view shows the hostile text of `small.ts`. */
+  /** Set if the view shows the HTML test string from `small.ts`. */
   readonly isHostile?: true;
 }
 
@@ -165,7 +168,7 @@ export const views: readonly View[] = [
   { name: 'keys', path: '', open: async (page) => page.keyboard.press('?') },
 ];
 
-/** Of the cluster in `changing.ts`. */
+/** The views of the cluster in `changing.ts`. */
 export const changingViews: readonly View[] = [
   { name: 'change-list', path: 'services' },
   { name: 'change-under-way', path: 'services/site' },
@@ -175,7 +178,7 @@ export const changingViews: readonly View[] = [
   { name: 'job', path: 'services/backup' },
 ];
 
-/** States of the connection when all is not well. Each is the last thing that is done to a world. */
+/** Connection failure states. They disrupt the cluster, so they must come after all other views. */
 export const troubles: readonly (View & { begin(world: PageWorld, page: Page): Promise<void> })[] =
   [
     {

@@ -1,8 +1,9 @@
 /**
- * A cluster for the web page that needs no engines: real nodes in the simulator, with the whole API of the first of them on loopback.
+ * A simulated cluster for testing the web UI without container engines. Real nodes run in the simulator, and the first
+ * one serves the full API on loopback.
  *
- * Virtual time follows the real one once the page is open. Before that a scene lets it run ahead: `call` and `pass` take no longer than
- * the computing does, and `setWall` moves all clocks, so that edits have ages of days.
+ * After `open`, virtual time follows real time. Before that, a scenario can skip ahead: `call` and `pass` advance
+ * virtual time as fast as possible, and `setWall` moves all clocks so that changes can be days old.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -42,7 +43,10 @@ import type { Shared } from './host.ts';
 import { PageStreams } from './streams.ts';
 
 const tickMs = 10;
-/** On a machine that has too much to do, virtual time stands still now and then instead of falling behind for good. */
+/**
+ * The most virtual time to simulate in one tick. On an overloaded machine the rest is skipped, so that the simulation
+ * does not fall permanently behind.
+ */
 const behindMsMax = 1_000;
 const stepMs = 20;
 const votersMax = 5;
@@ -51,13 +55,13 @@ const otherApiPort = 8443;
 export interface PageWorldOptions {
   readonly hostCount: number;
   readonly roles?: readonly string[];
-  /** When the cluster was founded. */
+  /** When the cluster was created. */
   readonly startWallMs: number;
-  /** The first so many are whole, the others distant. Absent: all. */
+  /** The number of full nodes. The remaining hosts are lightweight simulations. Defaults to all hosts. */
   readonly wholeCount?: number;
 }
 
-/** An operator on one host; default: the first operator on the first host. */
+/** An operator on a host. Defaults to the first operator on the first host. */
 export interface Actor {
   readonly operator?: string;
   readonly host?: number;
@@ -66,15 +70,15 @@ export interface Actor {
 export class PageWorld {
   readonly sim: TrellisWorld;
   readonly guards: PageGuards;
-  /** How services fare: by instance, else by service. */
+  /** Overrides for how services behave, keyed by instance name or by service name. */
   readonly fates = new Map<string, Fate>();
-  /** Clock of the people before the page. */
+  /** The clock that users of the web UI see. */
   readonly clock: Clock;
   readonly distant: DistantHost[] = [];
   readonly #hosts: PageHost[] = [];
   readonly #founded: FoundedCluster;
   readonly #dir = mkdtempSync(join(tmpdir(), 'trellis-page-'));
-  /** By operator and host. */
+  /** The open sessions, keyed by operator and host. */
   readonly #sessions = new Map<string, EditSession>();
   #aheadMs = 0;
   #api: Api | null = null;
@@ -85,7 +89,7 @@ export class PageWorld {
     const founded = await foundPageCluster(name, 'anna', options.startWallMs);
     const world = new PageWorld(founded, options);
     world.pass(2_000);
-    // A new cluster begins with all that its release knows.
+    // A new cluster starts at the highest feature level that its release supports.
     await world.call('env/set', { key: 'level', value: String(knownLevel) });
     return world;
   }
@@ -157,7 +161,7 @@ export class PageWorld {
     return this.#hosts[index] as PageHost;
   }
 
-  /** Finds a host by its name, or by the one that it had when the cluster was founded. */
+  /** Returns the index of the host with this name. */
   indexOf(name: string): number {
     const id = this.host(0)
       .node.hosts()
@@ -165,9 +169,9 @@ export class PageWorld {
     return this.sim.kitHosts.findIndex((host) => host.host === id);
   }
 
-  // ---- Before the page is open --------------------------------------------------------------------------------------
+  // ---- Scenario setup ----
 
-  /** All clocks of the wall jump there. */
+  /** Sets the wall clocks of all hosts to the given time. */
   setWall(wallMs: number): void {
     const byMs = wallMs - this.clock.wallMs();
     for (let index = 0; index < this.sim.nodeCount; index++) this.sim.jumpWallClock(index, byMs);
@@ -178,7 +182,7 @@ export class PageWorld {
     this.#aheadMs += ms;
   }
 
-  /** Calls '<group>/<command>' as somebody who is logged in there. Virtual time runs until it has an answer. */
+  /** Calls the operation '<group>/<command>' as a logged-in operator, and advances virtual time until it returns. */
   async call<Data>(name: string, params: object = {}, actor: Actor = {}): Promise<Data> {
     const [group = '', command = ''] = name.split('/');
     const caller = { via: 'https', session: this.session(actor) } as const;
@@ -186,7 +190,7 @@ export class PageWorld {
     return (await this.#done(bus.run({ group, command, params }, caller))) as Data;
   }
 
-  /** As `operator add` and `enter` do it, without a passphrase: nobody logs in with it. */
+  /** Adds an operator like `trellis operator add`, but without a passphrase, because tests never log in with one. */
   addOperator(name: string, rights: NonNullable<OperatorRecord['rights']>): void {
     const { kit } = this.#founded;
     const by = this.session({});
@@ -208,7 +212,7 @@ export class PageWorld {
     this.host(0).node.addRecord(record);
   }
 
-  /** The login of an operator on a host; made when there is none. */
+  /** Returns an operator's session on a host, and creates it if necessary. */
   session({ operator = this.#founded.operator, host = 0 }: Actor): EditSession {
     const key = `${operator} ${host}`;
     const { logins } = this.host(host).daemon;
@@ -235,9 +239,9 @@ export class PageWorld {
     return promise;
   }
 
-  // ---- The page ---------------------------------------------------------------------------------------------------
+  // ---- Serving the web UI ----
 
-  /** Opens the API of the first host and lets time pass. Returns where: 'https://127.0.0.1:PORT'. */
+  /** Starts the first host's API and lets time run. Returns the base URL, such as 'https://127.0.0.1:PORT'. */
   async open(): Promise<string> {
     this.setWall(Date.now());
     const host = this.host(0);
@@ -272,13 +276,13 @@ export class PageWorld {
     return `https://${addressOf(0)}:${this.#port}`;
   }
 
-  /** A login as the page keeps it, so that a test need not type a passphrase. */
+  /** Returns a session in the form that the web UI stores, so that tests need not enter a passphrase. */
   login(actor: Actor = {}): LoginAnswer {
     const session = this.session(actor);
     return { ...describeLogin(session), token: this.host(actor.host ?? 0).tokens.issue(session) };
   }
 
-  /** An address that logs in once. */
+  /** Returns a one-time login link. */
   async link(): Promise<string> {
     const { daemon } = this.host(0);
     const call = { group: 'operator', command: 'link', params: {} };
@@ -287,18 +291,18 @@ export class PageWorld {
     return (answer as LoginLinkAnswer).url;
   }
 
-  /** Ends every login on the first host. */
+  /** Ends all sessions on the first host. */
   endLogins(): void {
     this.host(0).daemon.logins.logout(null);
   }
 
-  /** The page is not answered any more. */
+  /** Stops the API, so that the web UI gets no more responses. */
   async close(): Promise<void> {
     await this.#api?.close();
     this.#api = null;
   }
 
-  /** The cluster stands still from now on but for `pass`; the page goes on. */
+  /** Pauses the simulation, which then advances only through `pass`. The API keeps responding. */
   stand(): void {
     if (this.#timer !== null) clearTimeout(this.#timer);
     this.#timer = null;

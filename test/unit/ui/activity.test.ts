@@ -1,4 +1,4 @@
-/** The list of all that happened: how it grows, and in which words. */
+/** Tests how the activity list loads, groups, filters and formats its entries. */
 import { expect, test } from 'vitest';
 import type { EventRow } from '../../../daemon/operations/overview/overview-answers.ts';
 import type {
@@ -23,7 +23,7 @@ const happening = (s: number, text: string, more: Partial<Happening> = {}): Happ
   ...more,
 });
 
-/** As `cluster/moment` answers, newest first. */
+/** Returns a fake of `cluster/moment` that serves the given entries, newest first. */
 function logOf(all: Happening[]): (asked: AskedMoment) => Promise<Happenings> {
   return ({ at, spanMs = 0, max = 1_000 }) => {
     const [until, fromMs] = [Date.parse(at), Date.parse(at) - spanMs];
@@ -42,7 +42,7 @@ function logOf(all: Happening[]): (asked: AskedMoment) => Promise<Happenings> {
   };
 }
 
-test('the list reads backwards over busy hours and quiet months, and takes up new entries', async () => {
+test('loads older entries across busy hours and quiet months, and adds new ones', async () => {
   const dayS = 86_400;
   const busy = Array.from({ length: 700 }, (_, i) => happening(-i, `busy ${i}`));
   const quiet = [30, 90, 200].map((days) => happening(-days * dayS, `${days} days ago`));
@@ -68,7 +68,7 @@ test('the list reads backwards over busy hours and quiet months, and takes up ne
   expect(feed.rows.peek()).toHaveLength(704);
 });
 
-test('an empty list takes up new entries', async () => {
+test('adds new entries to an empty list', async () => {
   const all: Happening[] = [];
   let nowMs = beginMs;
   const feed = new ActivityFeed({ load: logOf(all), nowMs: () => nowMs, until: null });
@@ -80,7 +80,7 @@ test('an empty list takes up new entries', async () => {
   expect(feed.rows.peek().map(({ text }) => text)).toEqual(['news']);
 });
 
-test('each minute shows everything once, with routine apart and repeats counted', () => {
+test('groups entries by minute, merges duplicates, separates routine events and counts repeats', () => {
   const rows = [
     happening(200, 'host h4 is dead', { host: 'h2' }),
     happening(199, 'host h4 is dead', { host: 'h3' }),
@@ -115,7 +115,7 @@ const change = (
   ...more,
 });
 
-test('the list can be narrowed by words, by host, by service and to what people did', () => {
+test('filters by text, host, service and operator changes', () => {
   const edit = {
     changes: [change('service mail', 'image', { to: 'mail:3.2' })],
   } as unknown as HistoryRow;
@@ -139,7 +139,7 @@ test('the list can be narrowed by words, by host, by service and to what people 
   expect(found({ isPeople: true })).toEqual(['edit']);
 });
 
-test('changes are shown in words', () => {
+test('formats configuration changes as readable text', () => {
   const words = changeWords([
     change('service api', 'kind', { to: 'service' }),
     change('service api', 'image', { to: 'api:1' }),
@@ -177,7 +177,7 @@ test('changes are shown in words', () => {
   ]);
 });
 
-test('the newest events and edits stand in one order', () => {
+test('merges recent events and configuration changes in time order', () => {
   const event = (s: number, text: string, host = 'h1'): EventRow => {
     const { at } = happening(s, text);
     return { at, host, seq: s, kind: 'host.dead', severity: 'warn', text };

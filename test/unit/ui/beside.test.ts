@@ -9,7 +9,10 @@ import { besideBytes, tarOf } from '../../../daemon/compose/tar.ts';
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 
-/** Packs as `beside-file.ts` does for the command line, with the owner and modes that a browser cannot know. */
+/**
+ * Creates an archive as the CLI does in `beside-file.ts`, but with the default owner and modes that the browser must
+ * assume.
+ */
 function packed(directory: string, name: string): Buffer {
   const options = ['--sort=name', '--mtime=@0', '--numeric-owner', '--format=gnu'];
   const rights = ['--owner=0', '--group=0', '--mode=u=rwX,go=rX'];
@@ -29,14 +32,14 @@ function directoryWith(files: Readonly<Record<string, string>>): string {
   return directory;
 }
 
-test('a file is packed into the same bytes as on the command line', () => {
+test('packs a file into the same bytes as the CLI', () => {
   const text = 'listen 80\n'.repeat(100);
   const directory = directoryWith({ 'app.conf': text });
   const archive = tarOf([{ path: '', bytes: bytes(text) }]);
   expect(Buffer.from(archive).equals(packed(directory, 'app.conf'))).toBe(true);
 });
 
-test('a directory is packed into the same bytes as well', () => {
+test('packs a directory into the same bytes as the CLI', () => {
   const files = {
     'conf/b.txt': 'b',
     'conf/a/deep.txt': '',
@@ -56,7 +59,7 @@ test('a directory is packed into the same bytes as well', () => {
   ).toBe(true);
 });
 
-test('a file whose name is too long for its field is unpacked whole', () => {
+test('preserves a file name that is too long for the tar header', () => {
   const name = `${'long/'.repeat(30)}file.txt`;
   const directory = directoryWith({});
   const archive = tarOf([{ path: name, bytes: bytes('there') }]);
@@ -66,7 +69,7 @@ test('a file whose name is too long for its field is unpacked whole', () => {
   expect(found.stdout.toString()).toBe('there');
 });
 
-test('files are found by the paths in a Compose file', () => {
+test('finds files by the paths used in a Compose file', () => {
   const beside = new BesideFiles([{ path: 'conf/.env', bytes: bytes('A=1') }]);
   expect(beside.text('./conf/.env')).toBe('A=1');
   expect(beside.text('.env')).toBeNull();
@@ -78,7 +81,7 @@ test('files are found by the paths in a Compose file', () => {
   expect([...beside.missing]).toEqual(['./other']);
 });
 
-test('more files than may be sent are refused, and none of them is sent', () => {
+test('rejects files that exceed the upload limit and packs none of them', () => {
   const beside = new BesideFiles([{ path: 'big', bytes: new Uint8Array(17 << 20) }]);
   expect(beside.pack('big')).toMatchObject({ isTooLarge: true });
   expect(beside.packed.size).toBe(0);
@@ -91,7 +94,7 @@ const names = (found: ReturnType<typeof placed>): readonly unknown[] => [
   found.beside.map((file) => file.path),
 ];
 
-test('the file to apply is found among those that were dropped, and the others lie beside it', () => {
+test('picks the main file among the dropped files, and treats the rest as additional files', () => {
   const all = files(
     'shop/data/compose.yaml',
     'shop/compose.yaml',
@@ -103,7 +106,7 @@ test('the file to apply is found among those that were dropped, and the others l
   expect(names(placed(files('stack'), false))).toEqual(['stack', []]);
 });
 
-test('dropped files that are no Compose files are put beside the one that is there', () => {
+test('keeps the loaded Compose file when other kinds of files are dropped', () => {
   expect(names(placed(files('prometheus.yml'), true))).toEqual([undefined, ['prometheus.yml']]);
   expect(names(placed(files('compose.yml', '.env'), true))).toEqual(['compose.yml', ['.env']]);
   expect(names(placed(files('a.yaml', 'b.yaml'), false))).toEqual([

@@ -1,4 +1,4 @@
-/** A Compose file with sources, brought in a browser, where nothing can be built. */
+/** Tests uploading a Compose file with `build` sections in the browser, which cannot build images. */
 import { afterAll, beforeEach, expect, test } from 'vitest';
 import type { ImageBuild } from '../../../crdt/compose/image-build.ts';
 import { Kept } from './kept.ts';
@@ -41,7 +41,7 @@ const build = (image: string, isFallback: boolean): ImageBuild => ({
   secrets: {},
 });
 
-test('a file with builds is accepted when its images are there or can be fetched; else the page says which command to run', async () => {
+test('accepts a file with builds if the images exist or can be pulled, and otherwise suggests `trellis apply`', async () => {
   const known = [build('shop-web', false), build('r.test/api:1', true)];
   const looks = new Map([['x:1', 'always']] as const);
   expect(await broughtImages({ builds: known, looks })).toEqual({ looks: { 'x:1': 'always' } });

@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 
 const css = readFileSync(new URL('../../../daemon/ui/style/tokens.css', import.meta.url), 'utf8');
 
-/** Colours of one theme by name. */
+/** Returns the colors of one theme by name. */
 function themeOf(selector: string): Map<string, string> {
   const block = css.slice(css.indexOf(`${selector} {`)).split('}')[0] ?? '';
   return new Map(
@@ -11,7 +11,7 @@ function themeOf(selector: string): Map<string, string> {
   );
 }
 
-/** WCAG 2: relative luminance. */
+/** Returns the relative luminance of a color as defined by WCAG 2. */
 function luminance(hex: string): number {
   const [r = 0, g = 0, b = 0] = [1, 3, 5].map((at) => {
     const part = parseInt(hex.slice(at, at + 2), 16) / 255;
@@ -28,7 +28,7 @@ function contrast(a: string, b: string): number {
 describe.each([
   ['light', ':root'],
   ['dark', ":root[data-theme='dark']"],
-])('colours of the %s theme', (_name, selector) => {
+])('colors of the %s theme', (_name, selector) => {
   const theme = themeOf(selector);
   const colour = (name: string): string => {
     const found = theme.get(name);
@@ -38,7 +38,7 @@ describe.each([
   const grounds = ['page', 'surface', 'sunken'];
   const states = ['ok', 'busy', 'warn', 'bad', 'unknown'];
 
-  test('text can be read wherever it may stand', () => {
+  test('text has enough contrast on every background', () => {
     const tints = states.map((state) => `${state}-tint`);
     const pairs = [
       ...['text', 'muted'].flatMap((name) =>
@@ -54,7 +54,7 @@ describe.each([
     expect(weak).toEqual([]);
   });
 
-  test('edges of input fields stand out from every background', () => {
+  test('input borders have enough contrast on every background', () => {
     for (const ground of grounds)
       expect(contrast(colour('edge'), colour(ground))).toBeGreaterThan(3);
   });

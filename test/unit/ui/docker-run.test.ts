@@ -16,7 +16,7 @@ function fileOf(line: string): File & { readonly notes: readonly string[]; reado
   return { ...(parse(made.text) as File), ...made };
 }
 
-/** Fields of the one service that these flags give. */
+/** Returns the Compose fields that these `docker run` flags are converted to. */
 function fieldsOf(flags: string): Readonly<Record<string, unknown>> {
   const { services, notes } = fileOf(`docker run ${flags} demo/site:1`);
   expect(notes).toEqual([]);
@@ -27,7 +27,7 @@ function fieldsOf(flags: string): Readonly<Record<string, unknown>> {
   return fields;
 }
 
-test('the command in the documentation of an image becomes a project with its data', () => {
+test("converts a typical command from an image's documentation into a project with a volume", () => {
   const { name, services, volumes, notes } = fileOf(`
     $ sudo docker run -d \\
         --name=grafana \\
@@ -102,25 +102,25 @@ test.each([
   ['--net host', { network_mode: 'host' }],
   ['--network bridge --rm --pull always', {}],
   ['--restart no', { restart: 'no' }],
-])('flags of `docker run` become fields: %s', (flags, fields) => {
+])('converts the flags %s to Compose fields', (flags, fields) => {
   expect(fieldsOf(flags)).toEqual(fields);
 });
 
-describe('names', () => {
-  test('of a project and its service come from the container and the image', () => {
+describe('project and service names', () => {
+  test('come from the container name and the image', () => {
     const { name, services } = fileOf(
       'docker run --name My_Shop.db registry.test:5000/postgres:16',
     );
     expect([name, ...Object.keys(services)]).toEqual(['my-shop-db', 'postgres']);
   });
 
-  test('without a name the image gives it', () => {
+  test('come from the image if the container has no name', () => {
     const { name, services } = fileOf('docker run nginx@sha256:ab');
     expect([name, ...Object.keys(services)]).toEqual(['nginx', 'app']);
   });
 });
 
-test('several commands become one project, in which the services find each other by their names', () => {
+test('converts several commands into one project whose services keep their names', () => {
   const { services, networks, volumes, notes } = fileOf(`
     # first the network
     docker network create shop
@@ -139,7 +139,7 @@ test('several commands become one project, in which the services find each other
   expect(notes).toEqual(['`docker ps` is not taken over']);
 });
 
-test('a dollar that the shell would keep stays one, and variables of the shell stay variables', () => {
+test('escapes quoted dollar signs and keeps shell variables as variables', () => {
   const { services } = fileOf(
     `docker run -e 'A=pa$$w' -e B=$HOME -e "C=\\$1" nginx sh -c 'echo $X'`,
   );
@@ -150,7 +150,7 @@ test('a dollar that the shell would keep stays one, and variables of the shell s
   });
 });
 
-test('flags that have no place in the file are named', () => {
+test('warns about flags that cannot be converted', () => {
   const { notes, services } = fileOf(
     'docker run --ip 10.0.0.5 -P --shiny --frob 7 -e TOKEN --name web demo/site:1',
   );
@@ -168,11 +168,11 @@ test.each([
   ['docker run -e "A=1 nginx', 'A quote is not closed.'],
   ['docker run --name web -p 80:80', 'The command names no image; it comes after the flags.'],
   ['docker pull nginx', 'There is no `docker run` in it.'],
-])('%s is refused', (line, fault) => {
+])('rejects %s', (line, fault) => {
   expect(composeOfRun(line)).toEqual({ fault });
 });
 
-test('a `docker run` line is told from a file', () => {
+test('distinguishes a `docker run` command from a YAML file', () => {
   expect(isDockerRun('  $ docker run nginx')).toBe(true);
   expect(isDockerRun('sudo podman run nginx')).toBe(true);
   expect(isDockerRun('# a web server\n\ndocker run nginx')).toBe(true);
@@ -181,7 +181,7 @@ test('a `docker run` line is told from a file', () => {
   expect(isDockerRun('# docker run nginx does the same\nservices:\n  a: {}')).toBe(false);
 });
 
-test('the reader of Compose files accepts the result', () => {
+test('produces a file that the Compose parser accepts', () => {
   const { text } = fileOf(
     `docker run -d --name shop -p 8080:80 -v data:/data -e "MOTTO=yes: it's #1" --restart=no --memory 64m demo/site:1 sh -c "sleep 1; echo 'on'"`,
   );

@@ -10,7 +10,7 @@ beforeEach(() => {
 
 afterAll(() => Reflect.deleteProperty(globalThis, 'sessionStorage'));
 
-test('typed text is there for as long as the page, and its secrets are nowhere else', () => {
+test('keeps secrets in memory but never stores or exports them', () => {
   const env = draft('env', '', withoutSecrets);
   env.value = 'LEVEL=info\nDB_PASSWORD=hunter2';
   expect(draft('env').value).toContain('hunter2');
@@ -20,7 +20,7 @@ test('typed text is there for as long as the page, and its secrets are nowhere e
   expect(JSON.stringify(sessionStorage)).not.toContain('hunter2');
 });
 
-test('a draft that travels to another host is found there, and removed when it was used', () => {
+test('exports a draft to another host, and removes it when it is discarded', () => {
   draft('new.name').value = 'mail';
   const left = exportDrafts().text;
   discard('new.');
@@ -30,7 +30,7 @@ test('a draft that travels to another host is found there, and removed when it w
   expect(draft('new.name').value).toBe('mail');
 });
 
-test('a field that is open already takes the value that an address brings', () => {
+test('updates an open field from imported drafts, and ignores malformed ones', () => {
   const field = draft('new.name');
   importDrafts('[["new.name","mail"],["new.role"],7]');
   expect([field.value, draft('new.role').value]).toEqual(['mail', '']);
@@ -38,7 +38,7 @@ test('a field that is open already takes the value that an address brings', () =
   expect(field.value).toBe('mail');
 });
 
-test('a text that has no room in the browser stays on the page, and the last one that had is kept', () => {
+test('keeps a draft in memory if it does not fit in browser storage, and preserves the last stored version', () => {
   const field = draft('file');
   field.value = 'short';
   const long = 'x'.repeat(Kept.charsMax + 1);

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { alikeIn, othersIn } from '../../../daemon/ui/frame/environments.ts';
 
-test('when its host is gone the page leads to hosts of the same environment, else to one of each other', () => {
+test('lists the peers of the same environment, and one peer of each other environment', () => {
   const peer = (host: string, env?: string) => ({
     host,
     address: `${host}:8443`,

@@ -47,16 +47,16 @@ test.each([
   ['dark', ['Colours of this page']],
   ['role', ['Role tools', 'Role web', 'Roles of h1', 'Roles of h2']],
   ['tools', ['Role tools']],
-])('a search for %s finds views, services and actions', (text, found) => {
+])('finds the expected views, services and actions for %s', (text, found) => {
   expect(words(text)).toEqual(found);
 });
 
-test('names come before actions, and a single letter finds no actions', () => {
+test('lists names before actions, and no actions for a single letter', () => {
   expect(words('sta')[0]).toBe('start-page');
   expect(words('s')).not.toContain('Stop site');
 });
 
-test('an action that the operator may not do is found with the reason', () => {
+test('includes the reason when the operator may not run an action', () => {
   const not = 'needs the right operator';
   expect(find('restart site', { ...known, not })).toMatchObject([{ not }]);
   expect(find('log site', { ...known, not })[0]).not.toHaveProperty('not');

@@ -12,21 +12,21 @@ const form = (given: Partial<Form>): Form => ({
   ...given,
 });
 
-/** Reads the file of the form, checked as the cluster checks it. */
+/** Converts the form to a file, and parses it with the same validation as the daemon. */
 function read(given: Partial<Form>, mayMove = true) {
   const file = parseDesiredFile(fileOfForm(form(given), { mayMove }), 'form');
   if ('errors' in file) throw new Error(JSON.stringify(file.errors));
   return file.ok;
 }
 
-describe('the form becomes a file', () => {
-  test('from a name, an image and a role, for one instance', () => {
+describe('converting the form to a file', () => {
+  test('creates one instance from a name, an image and a role', () => {
     expect(read({}).services).toEqual([
       { name: 'site', role: 'web', image: 'demo/site:1', count: { perRole: { min: 1, max: 1 } } },
     ]);
   });
 
-  test('with every field that a service without data can have', () => {
+  test('supports every field of a stateless service', () => {
     const given = {
       port: '8080:80, 9090',
       command: `httpd -f "two words"`,
@@ -49,7 +49,7 @@ describe('the form becomes a file', () => {
     });
   });
 
-  test('with data in a storage of its own, which moves where hosts can hold leases', () => {
+  test('creates a storage for volumes, which is exclusive if hosts can hold leases', () => {
     const { services, storage } = read({ data: '/var/lib/db' });
     expect(services[0]).toMatchObject({
       follows: 'site',
@@ -73,12 +73,12 @@ test.each([
   [{ memory: 'much' }, 'memory'],
   [{ data: 'data' }, 'data'],
   [{ health: '/healthz' }, 'health'],
-])('%j is a fault of its field', (given, field) => {
+])('reports %j as an error in its field', (given, field) => {
   expect(Object.keys(faultsOf(form(given)))).toEqual([field]);
   expect(faultsOf(form({}))).toEqual({});
 });
 
-test('an error of the cluster about the file is shown at its field', () => {
+test('maps the path of a validation error to its form field', () => {
   expect(fieldAt('services.site.ports[0].host')).toBe('port');
   expect(fieldAt('storage.site.path')).toBe('data');
   expect(fieldAt('services.site')).toBe('name');

@@ -1,4 +1,4 @@
-/** The storage of a browser, for one tab. */
+/** An in-memory fake of the browser's `sessionStorage` and `localStorage`. */
 export class Kept {
   [name: string]: unknown;
   static charsMax = 5_000_000;

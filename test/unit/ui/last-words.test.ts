@@ -17,7 +17,7 @@ const ended = (second: number): LogRow => ({
   exitCode: 1,
 });
 
-test('the page quotes the end of the run that failed, not the beginning of the next', () => {
+test('quotes the last line of the failed attempt rather than the first line of the next one', () => {
   const failed = [said(1, 'starting'), said(2, 'FATAL: cannot connect to db'), said(3, ' ')];
   expect(lastWords(failed)).toBe('FATAL: cannot connect to db');
   expect(lastWords([said(5, 'starting'), ...failed, ended(4)])).toBe('FATAL: cannot connect to db');
