@@ -1,4 +1,4 @@
-/** A log on the page while programs talk, connections break and people read on in the past. */
+/** Tests the log feed with streaming output, dropped connections and paging through older lines. */
 import { expect, test } from 'vitest';
 import { LogFeed } from '../../../daemon/ui/log/feed.ts';
 import type { LogSource } from '../../../daemon/ui/log/feed.ts';
@@ -11,15 +11,15 @@ import { eventually } from '../../await.ts';
 const beginMs = Date.parse('2026-12-20T14:00:00Z');
 const atOf = (ms: number): string => `${new Date(beginMs + ms).toISOString().slice(0, 23)}000000Z`;
 
-/** Hosts with everything that was said, of which a page gets `tail` lines of each place. */
+/** A fake log source that stores all output and returns up to `tail` lines per instance on each page. */
 class FakeLogs implements LogSource {
   readonly rows: LogRow[] = [];
   readonly tail = 300;
   nowMs = 0;
   isBroken = false;
-  /** Streams begin, and end at once. */
+  /** If true, streams fail immediately after they open. */
   isRefusing = false;
-  /** Delays answers with older lines. */
+  /** If set, page requests wait for this promise. */
   delay: Promise<void> | null = null;
   pages = 0;
   #readers = new Set<{ push: (row: LogRow) => void; fail: (error: Error) => void }>();
@@ -100,7 +100,7 @@ function feedOf(
   return { feed, draws: () => draws, waits };
 }
 
-/** Numbers of the lines that are here. */
+/** Returns the numbers of the loaded lines. */
 function shown(feed: LogFeed): readonly number[] {
   return feed.blocks
     .peek()
@@ -113,10 +113,10 @@ function from(first: number, end: number): readonly number[] {
 }
 
 const soon = { withinMs: 5_000, everyMs: 1 };
-/** Time until a stream has shown that it lasts. */
+/** How long a stream must stay open before the feed considers it healthy. */
 const beginWaitMs = 3_000;
 
-test('the log opens with the newest lines, goes on with new ones, and reads backwards without gaps', async () => {
+test('opens at the newest lines, follows new ones and loads older ones without gaps', async () => {
   const logs = new FakeLogs();
   logs.say(1_000);
   const { feed } = feedOf(logs);
@@ -134,7 +134,7 @@ test('the log opens with the newest lines, goes on with new ones, and reads back
   feed.stop();
 });
 
-test('after a break no line is missing and none is there twice, however often it breaks', async () => {
+test('neither loses nor duplicates lines across repeated disconnects', async () => {
   const logs = new FakeLogs();
   logs.say(20);
   const { feed } = feedOf(logs);
@@ -153,7 +153,7 @@ test('after a break no line is missing and none is there twice, however often it
   feed.stop();
 });
 
-test('when more was written during a break than a page has, the gap is shown', async () => {
+test('leaves no hidden gap when more than a page of lines was written during a disconnect', async () => {
   const logs = new FakeLogs();
   logs.say(400);
   const { feed } = feedOf(logs);
@@ -170,7 +170,7 @@ test('when more was written during a break than a page has, the gap is shown', a
   expect(shown(feed)).toEqual(from(1_100, 1_400));
   await feed.older();
   expect(shown(feed)).toEqual(from(800, 1_400));
-  // A reader of it keeps it.
+  // If the user is reading the loaded lines, they are kept.
   feed.stay();
   await away(1_000);
   await eventually(() => feed.state.peek() === 'past', soon);
@@ -178,7 +178,7 @@ test('when more was written during a break than a page has, the gap is shown', a
   feed.stop();
 });
 
-test('many lines at once are drawn in few steps, and the page keeps a limited number of them', async () => {
+test('renders a flood of lines in few frames and limits how many it keeps', async () => {
   const logs = new FakeLogs();
   const { feed, draws } = feedOf(logs);
   await feed.start();
@@ -189,7 +189,7 @@ test('many lines at once are drawn in few steps, and the page keeps a limited nu
   expect(lines).toEqual(from(40_000 - lines.length, 40_000));
   expect(lines.length).toBeLessThan(rowsMax / 5);
   expect(draws()).toBeLessThan(5);
-  // Once it is calm, more is kept.
+  // More lines are kept once the flood is over.
   for (let i = 0; i < 100; i++) {
     const last = logs.rows.length - 1;
     await eventually(() => shown(feed).at(-1) === last, soon);
@@ -202,7 +202,7 @@ test('many lines at once are drawn in few steps, and the page keeps a limited nu
   feed.stop();
 });
 
-test('older lines that come too late to join on are left out', async () => {
+test('discards an older page that no longer adjoins the loaded lines', async () => {
   const logs = new FakeLogs();
   logs.say(1_000);
   const { feed } = feedOf(logs);
@@ -221,7 +221,7 @@ test('older lines that come too late to join on are left out', async () => {
   feed.stop();
 });
 
-test('a page that cannot keep up jumps to the present', async () => {
+test('skips to the newest lines when it cannot keep up', async () => {
   const logs = new FakeLogs();
   const { feed } = feedOf(logs);
   await feed.start();
@@ -235,7 +235,7 @@ test('a page that cannot keep up jumps to the present', async () => {
   feed.stop();
 });
 
-test('a person who reads older lines is not disturbed by new ones, and finds back to them', async () => {
+test('keeps older lines in place while new ones arrive, and can return to the end', async () => {
   const logs = new FakeLogs();
   logs.say(400);
   const { feed } = feedOf(logs);
@@ -246,7 +246,7 @@ test('a person who reads older lines is not disturbed by new ones, and finds bac
   await eventually(() => feed.unseen.peek() === 2, soon);
   logs.say(8_000);
   await eventually(() => feed.state.peek() === 'past', soon);
-  // The lines that were there are there still.
+  // The previously loaded lines are still there.
   expect(shown(feed).slice(0, 302)).toEqual(from(100, 402));
   const last = shown(feed).at(-1) ?? 0;
   await feed.newer();
@@ -260,7 +260,7 @@ test('a person who reads older lines is not disturbed by new ones, and finds bac
   feed.stop();
 });
 
-test('a link to one line opens what was said around it, and leads on to the present', async () => {
+test('opens around a linked line and pages forward to the present', async () => {
   const logs = new FakeLogs();
   logs.say(2_000, { everyMs: 1_000 });
   const { feed } = feedOf(logs, atOf(1_000_000));
@@ -274,7 +274,7 @@ test('a link to one line opens what was said around it, and leads on to the pres
   feed.stop();
 });
 
-test('a text is looked for to the very beginning, without drawing all lines between, and then forwards again', async () => {
+test('searches back to the first line without rendering every page, and then searches forward', async () => {
   const logs = new FakeLogs();
   logs.say(20_000);
   const { feed } = feedOf(logs);
@@ -297,7 +297,7 @@ test('a text is looked for to the very beginning, without drawing all lines betw
   expect(sole).toBeNull();
   expect(looked.reduce((sum, rows) => sum + rows)).toBeGreaterThan(18_000);
   expect(drawn).toBeLessThan(4);
-  // Where it was found one reads on in both directions.
+  // The user can page in both directions from the match.
   expect([feed.state.peek(), feed.isFollowing.peek(), feed.hasOlder.peek()]).toEqual([
     'past',
     false,
@@ -309,7 +309,7 @@ test('a text is looked for to the very beginning, without drawing all lines betw
   feed.stop();
 });
 
-test('a search that was stopped reports nothing', async () => {
+test('returns no match and no error when a search is canceled', async () => {
   const logs = new FakeLogs();
   logs.say(20_000);
   const { feed } = feedOf(logs);
@@ -327,7 +327,7 @@ test('a search that was stopped reports nothing', async () => {
   feed.stop();
 });
 
-test('the page says why no lines come, and opens the log when it can', async () => {
+test('reports why the log is unavailable, and opens it after recovery', async () => {
   const logs = new FakeLogs();
   logs.say(3);
   logs.isBroken = true;
@@ -340,7 +340,7 @@ test('the page says why no lines come, and opens the log when it can', async () 
   feed.stop();
 });
 
-test('a host that refuses each stream after it has begun is asked less and less often', async () => {
+test('backs off when every stream fails right after opening', async () => {
   const logs = new FakeLogs();
   logs.say(3);
   logs.isRefusing = true;
@@ -355,7 +355,7 @@ test('a host that refuses each stream after it has begun is asked less and less 
   feed.stop();
 });
 
-test('the way to the newest lines can be stopped, and goes on there; a failure is reported', async () => {
+test('resumes an interrupted jump to the newest lines, and reports a failure', async () => {
   const logs = new FakeLogs();
   logs.say(400);
   const { feed } = feedOf(logs, atOf(10));

@@ -1,4 +1,4 @@
-/** Pages of a log, colours of programs, and finding text in it. */
+/** Tests log paging, ANSI colors and search. */
 import { describe, expect, test } from 'vitest';
 import { foundIn, marked, nextFound } from '../../../daemon/ui/log/find.ts';
 import { inkedOf, plainOf } from '../../../daemon/ui/log/ink.ts';
@@ -17,8 +17,8 @@ const line = (s: number, instance = 'a-0', text = `${s}`): LogRow => ({
 const seconds = (rows: readonly LogRow[]): readonly number[] =>
   rows.map((row) => Number(row.at.slice(17, 19)));
 
-describe('a page', () => {
-  test('begins where the lines of all places are complete', () => {
+describe('log paging', () => {
+  test('starts a page where the output of all instances is complete', () => {
     const quiet = [line(1, 'b-0'), line(31, 'b-0')];
     const busy = [30, 32, 34].map((s) => line(s));
     const page = pageOf([...busy, ...quiet], 3);
@@ -31,13 +31,13 @@ describe('a page', () => {
     expect(pageOf([...busy, ...quiet], 4)).toMatchObject({ isCut: false, rows: { length: 5 } });
   });
 
-  test('before a moment right after a line includes that line', () => {
+  test('computes the timestamp immediately after a line', () => {
     expect(momentAfter('2026-12-20T14:02:11.034123456Z')).toBe('2026-12-20T14:02:11.034123457Z');
     expect(momentAfter('2026-12-20T14:02:11.999999999Z')).toBe('2026-12-20T14:02:12.000Z');
     expect(momentAfter('2026-12-20T14:02:11Z')).toBe('2026-12-20T14:02:11.001Z');
   });
 
-  test('puts a late line into its place, and leaves the blocks beside it as they are', () => {
+  test('inserts a late line in order without changing the neighboring blocks', () => {
     const window = new LogWindow();
     const of = (ms: number): LogRow => ({
       ...line(0),
@@ -55,7 +55,7 @@ describe('a page', () => {
   });
 });
 
-describe('output of programs', () => {
+describe('log output', () => {
   test.each([
     ['plain', [['plain', '']]],
     [
@@ -74,7 +74,7 @@ describe('output of programs', () => {
     ],
     ['\u001b[97;41m ERROR \u001b[m', [[' ERROR ', 'ink-1 filled']]],
     ['\u001b[7mx', [['x', 'filled']]],
-    // Finer colours, titles, links and moves of the cursor leave nothing behind.
+    // Extended colors, window titles, links and cursor movements are removed.
     [
       '\u001b[38;5;208mwarm\u001b[48;2;1;31;3mx',
       [
@@ -94,13 +94,13 @@ describe('output of programs', () => {
     ['10 %\r50 %\r100 %\r', [['100 %', '']]],
     ['<b>a\u0000\u009bb</b>\u001b', [['<b>ab</b>', '']]],
     ['', []],
-  ])('%j', (text, parts) => {
+  ])('parses the ANSI escapes in %j', (text, parts) => {
     const inked = inkedOf(text);
     expect(inked.map((part) => [part.text, part.look])).toEqual(parts);
     expect(plainOf(text)).toBe(inked.map((part) => part.text).join(''));
   });
 
-  test('marks what a search found, also across colours', () => {
+  test('highlights search matches, even across color changes', () => {
     const parts = inkedOf('cannot \u001b[31mBIND\u001b[0m 0.0.0.0:25, bind');
     expect(
       marked(parts, 't bind').map(({ text, isFound }) => (isFound ? `[${text}]` : text)),
@@ -109,7 +109,7 @@ describe('output of programs', () => {
     expect(marked(parts, '').some(({ isFound }) => isFound)).toBe(false);
   });
 
-  test('lets a search jump up and down among what it found', () => {
+  test('moves up and down between search matches', () => {
     const rows = [
       line(1, 'a', 'no'),
       line(2, 'a', 'yes'),

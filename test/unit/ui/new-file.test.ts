@@ -8,7 +8,7 @@ afterAll(() => Reflect.deleteProperty(globalThis, 'sessionStorage'));
 const bring = (name: string, text: string): Promise<void> =>
   add(Promise.resolve([[name, new File([text], name)]]));
 
-test('a plan is outdated when a file was replaced by another one of the same name and size', async () => {
+test('invalidates the plan when a file is replaced by another with the same name and size', async () => {
   fields().text.value =
     'services:\n  web: { image: nginx, volumes: ["./app.conf:/etc/app.conf"] }\n';
   await bring('app.conf', 'port=8080');

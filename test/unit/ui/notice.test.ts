@@ -8,7 +8,7 @@ afterEach(() => void (notice.value = null));
 
 const good = { text: 'mail is being restarted', hash: null };
 
-/** Time that passes when a test says so. */
+/** Returns a fake timer that the test advances manually. */
 function time(): { readonly wait: Later; readonly pass: (ms: number) => void } {
   let nowMs = 0;
   let due: { readonly atMs: number; readonly act: () => void }[] = [];
@@ -32,7 +32,7 @@ function time(): { readonly wait: Later; readonly pass: (ms: number) => void } {
   };
 }
 
-test('a good notice goes by itself, but not while somebody points at it', () => {
+test('dismisses a success notification automatically, but not while the pointer is over it', () => {
   const { wait, pass } = time();
   notice.value = good;
   let isHeld = true;
@@ -44,7 +44,7 @@ test('a good notice goes by itself, but not while somebody points at it', () => 
   expect(notice.value).toBeNull();
 });
 
-test('the time of one notice does not end the next, and a failed action is shown until somebody closes it', () => {
+test('keeps an error notification open, even when the timer of an earlier notification fires', () => {
   const { wait, pass } = time();
   notice.value = good;
   endSoon(good, () => false, wait);
@@ -55,10 +55,10 @@ test('the time of one notice does not end the next, and a failed action is shown
   expect(notice.value).toMatchObject({ isProblem: true });
 });
 
-test('undo is offered where the host would do it', () => {
+test('offers undo only for changes that the host can undo', () => {
   expect(isUndoable({ standing: 1, isUndoable: false })).toBe(false);
   expect(isUndoable({ standing: 1, isUndoable: true })).toBe(true);
-  // From a host of the release before.
+  // Older hosts omit `isUndoable`.
   const before = [{ standing: 1 }, { standing: 0 }, {}];
   expect(before.map(isUndoable)).toEqual([true, false, false]);
 });

@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import { pastedForm, pastedIntoFile, pastedVariables } from '../../../daemon/ui/add/pasted.ts';
 
-describe('text that is pasted into the form', () => {
-  test('fills the fields when it is a whole `docker run` line', () => {
+describe('pasting into the new-service form', () => {
+  test('fills in the fields from a complete `docker run` command', () => {
     const line = `docker run -d --name Shop_Web -p 8080:80 -e "GREETING=Good day" -e 'PRICE=5$' \\
       -v data:/var/lib/shop -m 512m --restart always demo/shop:3 serve --loud "all of it"`;
     expect(pastedForm(line)).toEqual({
@@ -19,14 +19,14 @@ describe('text that is pasted into the form', () => {
     });
   });
 
-  test('fills the fields also when it is some flags of such a line', () => {
+  test('fills in the fields from `docker run` flags alone', () => {
     expect(pastedForm('-e A=1 --env B=2 --name shop')?.fields).toEqual({
       name: 'shop',
       env: 'A=1\nB=2',
     });
   });
 
-  test('has flags without a field named', () => {
+  test('warns about flags that have no form field', () => {
     const { notes } = pastedForm('docker run -v /etc/app:/etc/app --cap-add NET_ADMIN a') ?? {};
     expect(notes).toEqual([
       '`cap_add` has no field here; “From a file” takes it over',
@@ -36,28 +36,28 @@ describe('text that is pasted into the form', () => {
   });
 
   test.each(['site', 'nginx:1.29', '- A=1', 'A=-e', '--', '-1'])(
-    'stays text when it is %j',
+    'leaves %j as plain text',
     (text) => {
       expect(pastedForm(text)).toBeNull();
     },
   );
 });
 
-describe('the environment of a Compose file', () => {
+describe('pasting Compose environment variables', () => {
   test.each([
     ['environment:\n      - A=1\n      - "B=two words"\n      - C', ['A=1', 'B=two words', 'C=']],
     ['- A=1 # the first\n    - B=$$5', ['A=1', 'B=$5']],
     [`A: 1\n  B: "say \\"hi\\""\n  C: 'it''s'\n  D:`, ['A=1', 'B=say "hi"', "C=it's", 'D=']],
-  ])('%j', (text, lines) => {
+  ])('parses %j', (text, lines) => {
     expect(pastedVariables(text)?.lines).toEqual(lines);
   });
 
-  test.each(['A=1\nB=2', 'some words', '- two words', 'environment:', ''])('is not %j', (text) => {
+  test.each(['A=1\nB=2', 'some words', '- two words', 'environment:', ''])('ignores %j', (text) => {
     expect(pastedVariables(text)).toBeNull();
   });
 });
 
-test('variables that are pasted into the text of a service take its way of writing', () => {
+test('converts variables that are pasted into the service editor to its `env` syntax', () => {
   const before = 'services:\n  site:\n    ';
   expect(pastedIntoFile('environment:\n  - A=1\n  - B=x: y', before)).toBe(
     'env:\n      A: "1"\n      B: "x: y"',

@@ -42,11 +42,11 @@ test.each([
   [slot('waiting', ':1'), 'idle', 'runs :1 until its turn comes'],
   [slot('refused', ':1', '500 for /'), 'bad', 'runs :1; :2 did not serve: 500 for /'],
   [slot('missing', null, 'no disk space'), 'warn', 'does not serve: no disk space'],
-] as const)('a place that is %o', (place, tone, words) => {
+] as const)('shows the rollout status of the instance %o', (place, tone, words) => {
   expect([slotTone(place), slotWords(place, going)]).toEqual([tone, words]);
 });
 
-test('a place that went back says why, and where a change stands still no turn comes', () => {
+test('explains why an instance was rolled back', () => {
   expect(slotWords(slot('waiting', ':1'), { ...going, state: 'halted' })).toBe('runs :1');
   const place = slot('there', ':1', '500 for /');
   expect(slotWords(place, { ...going, state: 'back' })).toBe(
@@ -54,7 +54,7 @@ test('a place that went back says why, and where a change stands still no turn c
   );
 });
 
-test('lists say shortly how far a change has come, and in full why it went no further', () => {
+test('summarizes a rollout in progress, and gives the full reason for a stalled one', () => {
   const service = { condition: 'starting', desired: 3, running: 3, healthy: 3 } as const;
   const line = (change: ChangeAnswer, cause = change.cause): string =>
     stateLine({ ...service, cause, change });
@@ -65,7 +65,7 @@ test('lists say shortly how far a change has come, and in full why it went no fu
   expect(line(going, 'site-1 on h2 has ended')).toBe('3 of 3 run · site-1 on h2 has ended');
 });
 
-test('a change that went back leaves a choice, and one that waits for its window can be hurried', () => {
+test('offers a choice after an automatic rollback, and allows skipping a maintenance window', () => {
   const back = { ...going, state: 'back', slots: [slot('there', ':1')] } as const;
   expect([progressTitle(back), nextStep(going)]).toEqual(['Back on :1 by itself', null]);
   expect(nextStep(back)).toContain('keep :1');
@@ -75,7 +75,7 @@ test('a change that went back leaves a choice, and one that waits for its window
   expect([mayHurry(waiting), mayHurry(going)]).toEqual([true, false]);
 });
 
-test('versions that no tag tells apart are named by what changes', () => {
+test('names a rollout after the changed settings if the image is the same', () => {
   const change = { ...going, what: 'env A', from: 'the former version', to: 'the new version' };
   expect(progressTitle({ ...change, state: 'waiting' })).toBe('The change of env A waits');
   expect(progressMark(change)).toBe('env A, 1 of 3 there');

@@ -10,11 +10,11 @@ test.each([
   ['trellis plan make-room', { call: 'plan/make-room' }],
   ['trellis plan spread', { call: 'plan/spread' }],
   ['trellis invite --role web', { path: ['hosts', 'invite'] }],
-])('what `%s` does, a button does', (command, way) => {
+])('maps `%s` to an action in the web UI', (command, way) => {
   expect(wayOf(command)).toMatchObject(way);
 });
 
-test('a command that the page does not know is left to the command line', () => {
+test('has no action for an unknown command', () => {
   expect(wayOf('trellis host drain h3 --until-boot')).toBeNull();
   expect(wayOf('trellis quorum set 3')).toBeNull();
 });

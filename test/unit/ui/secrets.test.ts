@@ -31,7 +31,7 @@ test.each([
     'a: |\n  -----BEGIN PRIVATE KEY-----\n  abc\n  -----END PRIVATE KEY-----',
     `a: |\n  -----BEGIN PRIVATE KEY-----${x}-----END PRIVATE KEY-----`,
   ],
-])('%j is kept without its secret', (text, kept) => {
+])('removes the secret from %j', (text, kept) => {
   expect(withoutSecrets(text)).toBe(kept);
   expect(withoutSecrets(kept)).toBe(kept);
 });
@@ -42,22 +42,22 @@ test.each([
   'image: demo/keycloak:26\nrole: web',
   'placement: { policy: spread, key: dc }',
   'url: https://example.test:8443/a',
-])('%j is kept as it is', (text) => expect(withoutSecrets(text)).toBe(text));
+])('leaves %j unchanged', (text) => expect(withoutSecrets(text)).toBe(text));
 
-test('people are told which secrets to fill in again', () => {
+test('lists the secrets that must be entered again', () => {
   const text = `env:\n  DB_PASSWORD: ${x}\n  A: 1\n  - "TOKEN=${x}"\n  command: app --pass ${x}`;
   expect(missingIn(text)).toEqual(['DB_PASSWORD', 'TOKEN', 'pass']);
   expect(missingIn('A=1')).toEqual([]);
 });
 
-test('secrets that nobody has changed are taken from where they stand', () => {
+test('restores the secrets on unchanged lines from the original text', () => {
   const was = 'env:\n  A: 1\n  TOKEN: abc\n  OTHER_TOKEN: def\n';
   const typed = withoutSecrets(was).replace('A: 1', 'A: 2').replace('OTHER_TOKEN', 'NEW_TOKEN');
   expect(restored(typed, was)).toBe(`env:\n  A: 2\n  TOKEN: abc\n  NEW_TOKEN: ${x}\n`);
 });
 
-// Looking back over the file at each line would take longer than any test may.
-test('a large file is read once, and not again for each line', () => {
+// A quadratic implementation would exceed the test timeout on this input.
+test('processes a large file in linear time', () => {
   const key = 'f'.repeat(2_000_000);
   const blocks = Array.from(
     { length: 50_000 },

@@ -1,8 +1,8 @@
-/** The plan that people agreed to is made, or nothing. */
+/** Tests that the web UI applies only the plan that the user reviewed. */
 import { afterAll, beforeEach, describe, expect, test } from 'vitest';
 import { Kept } from './kept.ts';
 
-// The page looks for its login as soon as it is loaded.
+// Stub the browser globals before importing, because the modules read the session when they load.
 const real = { fetch };
 for (const name of ['sessionStorage', 'localStorage'])
   Object.defineProperty(globalThis, name, { value: new Kept(), configurable: true });
@@ -15,12 +15,12 @@ interface Asked {
   readonly seenPlan?: string;
 }
 
-/** Id of the plan that the host would make of the cluster now. */
+/** The ID of the plan that the fake host would currently compute. */
 let planNow = 'aaaaaaaaaaaa';
 let asked: Asked[] = [];
-/** Fields that the file writes were changed by somebody. */
+/** Whether another operator has changed the fields that the file sets. */
 let isChangedElsewhere = false;
-/** The host runs an earlier release, which does not know the parameter. */
+/** Whether the fake host runs an older release that does not support `seenPlan`. */
 let isEarlier = false;
 
 const host = async (_address: unknown, { body }: { body: string }): Promise<Response> => {
@@ -54,53 +54,53 @@ afterAll(() => {
 
 const said = (): void => undefined;
 
-describe('an action on the page', () => {
+describe('executing an action', () => {
   const stop = { call: 'service/stop', params: { service: 'mail' } };
   const shown = async () => {
     const outcome = await carryOut(stop, null, said);
     return 'now' in outcome ? outcome.now : null;
   };
 
-  test('is made with the plan that was shown, and nothing is asked twice', async () => {
+  test('sends the ID of the reviewed plan, without repeating the dry run', async () => {
     const seen = await shown();
     expect(await carryOut(stop, seen, said)).toMatchObject({ done: { hash: 'made' } });
     expect(asked).toEqual([{ dryRun: true }, { seenPlan: 'aaaaaaaaaaaa' }]);
   });
 
-  test('is not made when its plan has changed, and shows the new one instead', async () => {
+  test('returns the new plan instead if the plan has changed', async () => {
     const seen = await shown();
     planNow = 'bbbbbbbbbbbb';
     const outcome = await carryOut(stop, seen, said);
     expect(outcome).toMatchObject({ now: { hash: null, planned: { id: 'bbbbbbbbbbbb' } } });
   });
 
-  test('is made by a host of an earlier release as well', async () => {
+  test('works with a host that runs an older release', async () => {
     const seen = await shown();
     isEarlier = true;
     expect(await carryOut(stop, seen, said)).toMatchObject({ done: { hash: 'made' } });
   });
 
-  test('without a plan is compared by its lines', async () => {
+  test('compares the text lines if the action has no plan ID', async () => {
     const seen = { plan: ['db goes from h1 to h2'] };
     expect(await carryOut(stop, seen, said)).toMatchObject({ now: { hash: null } });
     expect(asked).toEqual([{ dryRun: true }]);
   });
 });
 
-describe('a file on the page', () => {
+describe('applying a file', () => {
   const looked = async (): Promise<InstanceType<typeof FilePlan>> => {
     const plan = new FilePlan();
     await plan.look('a', async () => ({ params: { text: 'a' }, notes: [] }));
     return plan;
   };
 
-  test('is applied with the plan that was shown', async () => {
+  test('sends the ID of the reviewed plan', async () => {
     const plan = await looked();
     expect(await plan.apply()).toMatchObject({ hash: 'made' });
     expect(asked.at(-1)).toEqual({ seenPlan: 'aaaaaaaaaaaa' });
   });
 
-  test('shows the present plan when that has changed, and applies it when told so again', async () => {
+  test('shows the new plan if it has changed, and applies it after another confirmation', async () => {
     const plan = await looked();
     planNow = 'bbbbbbbbbbbb';
     expect(await plan.apply()).toBeNull();
@@ -109,7 +109,7 @@ describe('a file on the page', () => {
     expect(await plan.apply()).toMatchObject({ hash: 'made' });
   });
 
-  test('with fields that others have changed is refused with the way to write them all the same', async () => {
+  test('offers to overwrite fields that another operator has changed', async () => {
     const plan = await looked();
     isChangedElsewhere = true;
     expect(await plan.apply()).toBeNull();

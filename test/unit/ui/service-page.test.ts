@@ -19,7 +19,7 @@ const around = {
   ],
 };
 
-test('a public port is a link to where it is answered', () => {
+test('links a public port to a host that serves it', () => {
   const open = (more: object, publish = {}, where = around) =>
     openPorts({ ports: [{ ...port, ...more }], spec: { publish } }, where).map(
       ({ address }) => address,
@@ -33,7 +33,7 @@ test('a public port is a link to where it is answered', () => {
   expect(open({}, {}, { ...around, runs: [] })).toEqual([]);
 });
 
-test('a port that no browser can open is shown as such, unless there is one to open', () => {
+test('lists unpublished ports only if the service has no published one', () => {
   const inside = { ...port, host: null, expose: 'members' };
   expect(portsInside([inside])).toEqual([inside]);
   expect(portsInside([{ ...inside, protocol: 'udp' }])).toEqual([]);
@@ -45,7 +45,7 @@ test('a port that no browser can open is shown as such, unless there is one to o
   ]);
 });
 
-test('the dialog that removes a service says where its data stays, and what brings it back', () => {
+test('explains which data is kept when a service is removed, and what would recreate the service', () => {
   const storage = [{ name: 'shop', path: '/srv/trellis/shop' }];
   const volumes = [{ name: 'a1', host: 'h2', service: 'db' }];
   expect(

@@ -25,8 +25,8 @@ function service(name: string, more: Partial<LiveService> = {}): LiveService {
   };
 }
 
-describe('the order of services', () => {
-  test('puts problems first, then names as people count them', () => {
+describe('sorting the service list', () => {
+  test('puts problems first, and then sorts names in natural order', () => {
     const rows = [
       service('web-10'),
       service('web-2'),
@@ -39,7 +39,7 @@ describe('the order of services', () => {
     ]);
   });
 
-  test('puts services in trouble before all projects, and services that commands made into none', () => {
+  test('puts unhealthy services above all projects, and groups CLI-created services as standalone', () => {
     const rows = [
       service('a', { source: '/srv/shop.yaml' }),
       service('b', { source: 'zoo', condition: 'down' }),
@@ -54,7 +54,7 @@ describe('the order of services', () => {
     ]);
   });
 
-  test('puts a project that has only services in trouble below them with its heading, also a new one', () => {
+  test('keeps the heading of a project whose services are all unhealthy, even a new project', () => {
     const rows = [service('a'), service('b', { source: 'shop', condition: 'down' })];
     const wanted = [
       { source: null, services: ['b'] },
@@ -68,7 +68,7 @@ describe('the order of services', () => {
     expect(settle(arrange([service('a')]), groups).groups).toContainEqual(wanted[2]);
   });
 
-  test('leaves a row that gets a problem where it is until the list is sorted again', () => {
+  test('does not move a service that becomes unhealthy until the list is sorted again', () => {
     const shown = arrange(['a', 'b', 'c', 'd'].map((name) => service(name)));
     const wanted = arrange([
       service('a'),
@@ -80,7 +80,7 @@ describe('the order of services', () => {
     expect(settle(shown, wanted)).toEqual({ groups: shown, moved: 1 });
   });
 
-  test('puts new rows last in their group, and removed ones keep their place', () => {
+  test('appends new services to their group, and leaves removed ones in place', () => {
     const shown = arrange([service('b'), service('c'), service('x', { source: 'shop' })]);
     const wanted = arrange([
       service('a'),
@@ -94,17 +94,17 @@ describe('the order of services', () => {
       { source: '', services: ['b', 'c', 'a'] },
       { source: 'other', services: ['y'] },
     ]);
-    // b is gone, a belongs before c, and y before x.
+    // Service b was removed, a belongs before c, and y belongs before x.
     expect(moved).toBe(3);
   });
 
-  test('is the same when nothing has changed', () => {
+  test('keeps the order when nothing has changed', () => {
     const groups = arrange([service('a'), service('b', { condition: 'down' })]);
     expect(settle(groups, groups)).toEqual({ groups, moved: 0 });
   });
 });
 
-describe('the filter of the list', () => {
+describe('filtering the service list', () => {
   const mail = service('mail', {
     role: 'post',
     source: '/srv/office.yaml',
@@ -128,7 +128,7 @@ describe('the filter of the list', () => {
     (query) => expect(isShown(query)).toBe(false),
   );
 
-  test('counts services of no file as a project of their own', () => {
+  test('treats standalone services as a project of their own', () => {
     const query = new URLSearchParams({ project: '-' });
     expect(passes(service('a', { source: 'command' }), filterOf(query))).toBe(true);
   });
@@ -143,11 +143,11 @@ test.each([
   [{ running: 0, condition: 'starting' } as const, '0 of 1 run · starting'],
   [{ healthy: 0, condition: 'unhealthy' } as const, '0 of 1 are healthy · unhealthy'],
   [{ desired: 0, running: 0, condition: 'stopped' } as const, 'stopped'],
-])('a state in one line: %j', (more, line) => {
+])('formats the instance count and reason for %j', (more, line) => {
   expect(stateLine(service('mail', more))).toBe(line);
 });
 
-test('changes under way count as no trouble: in the totals, in the order and for the filter', () => {
+test('does not count a starting service as a problem in the totals, the order or the filter', () => {
   const rows = [
     service('a'),
     service('b', { condition: 'starting', source: 'shop' }),
@@ -162,7 +162,7 @@ test('changes under way count as no trouble: in the totals, in the order and for
   expect(rows.filter((row) => passes(row, wrong)).map(({ name }) => name)).toEqual(['c', 'e']);
 });
 
-test('removing a project says what goes with it, and what stays', () => {
+test('explains what is deleted and what is kept when a project is removed', () => {
   const gone = ['service shop-web', 'service shop-db', 'storage shop'];
   const storage = [
     { name: 'shop', path: '/srv/trellis/shop', active: 'h2' },

@@ -1,8 +1,8 @@
-/** Answers that end a login, which login they end, and what becomes of streams. */
+/** Tests which API errors end a session, and how failed streams are handled. */
 import { afterAll, beforeEach, expect, test } from 'vitest';
 import { Kept } from './kept.ts';
 
-// The page looks for its login as soon as it is loaded.
+// Stub the browser globals before importing, because the modules read the session when they load.
 const real = { fetch };
 for (const name of ['sessionStorage', 'localStorage'])
   Object.defineProperty(globalThis, name, { value: new Kept(), configurable: true });
@@ -26,7 +26,7 @@ const login = (token: string) => ({ token, operator: 'anna', session: token, exp
 const refusal = (code: string): Response =>
   Response.json({ error: { code, message: code, details: {} } }, { status: 401 });
 
-test('a login ends when a call that was made with it is refused, and not by a late answer to an older one', async () => {
+test('ends the session when its own request is rejected, but not on a late response to an older session', async () => {
   const late = Promise.withResolvers<Response>();
   answer = () => late.promise;
   const asked = call('host/ls');
@@ -42,13 +42,13 @@ test('a login ends when a call that was made with it is refused, and not by a la
   expect([hasEnded.value, sessionStorage.getItem('trellis.session')]).toEqual([true, null]);
 });
 
-test('a wrong passphrase, or a used link, ends no login', async () => {
+test('keeps the session when a login link is rejected', async () => {
   answer = async () => refusal('LOGIN_LINK_REFUSED');
   await expect(call('operator/redeem', { code: 'x' })).rejects.toBeInstanceOf(ApiError);
   expect(hasEnded.value).toBe(false);
 });
 
-test('a stream whose reader fails is closed', async () => {
+test('closes a stream when its handler throws', async () => {
   let isOpen = true;
   const lines = new ReadableStream<Uint8Array>({
     start: (stream) => stream.enqueue(new TextEncoder().encode('{"type":"data","data":1}\n')),
@@ -62,7 +62,7 @@ test('a stream whose reader fails is closed', async () => {
   expect(isOpen).toBe(false);
 });
 
-test('an answer that breaks off is reported as such', async () => {
+test('reports a truncated response as NO_ANSWER', async () => {
   answer = async () =>
     new Response('[{"name":', { headers: { 'content-type': 'application/json' } });
   await expect(call('host/ls')).rejects.toMatchObject({ code: 'NO_ANSWER', status: 200 });

@@ -1,4 +1,4 @@
-/** Typed text reaches a shell in order, once, and in requests that the host takes. */
+/** Tests that terminal input reaches the shell in order, exactly once and within the request size limit. */
 import { expect, test } from 'vitest';
 import type { CallInputBody } from '../../../daemon/operations/wire.ts';
 import { ShellInput } from '../../../daemon/ui/shell/input.ts';
@@ -7,7 +7,7 @@ import { eventually } from '../../await.ts';
 class FakeCall {
   readonly bodies: CallInputBody[] = [];
   readonly taken = new Map<number, string>();
-  /** Answers that get lost, by their number in the order of requests. */
+  /** The numbers of the requests whose responses are dropped. */
   lost = new Set<number>();
   isOver = false;
   refused = 0;
@@ -43,7 +43,7 @@ function inputOf(call: FakeCall): ShellInput {
 
 const soon = { withinMs: 5_000, everyMs: 1 };
 
-test('letters are sent together while a request is under way, also when an answer is lost', async () => {
+test('batches keystrokes while a request is in progress, and retries after a lost response', async () => {
   const call = new FakeCall();
   call.lost = new Set([1, 3]);
   const input = inputOf(call);
@@ -54,7 +54,7 @@ test('letters are sent together while a request is under way, also when an answe
   expect(call.bodies.map(({ seq }) => seq)).toEqual([0, 0, 1, 1]);
 });
 
-test('a large paste is sent in pieces, a huge one not at all', async () => {
+test('splits a large paste into several requests, and rejects an oversized one', async () => {
   const call = new FakeCall();
   const input = inputOf(call);
   const text = 'x'.repeat(300_000);
@@ -68,7 +68,7 @@ test('a large paste is sent in pieces, a huge one not at all', async () => {
   await eventually(() => call.text === `${text}y`, soon);
 });
 
-test('a finished call takes no more input', async () => {
+test('stops sending input after the call has ended', async () => {
   const call = new FakeCall();
   const input = inputOf(call);
   call.isOver = true;

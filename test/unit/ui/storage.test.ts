@@ -29,11 +29,11 @@ test.each([
   [sync, { isAlive: false, ageMs: 180_000 }, 'unknown', 'dead; said 3 min ago: copy, 4 s behind'],
   [local, { state: 'absent' }, 'idle', 'has other files, which are not used'],
   [local, { state: 'unknown' }, 'unknown', 'has not said what it has'],
-] as const)('%j %j', (row, more, tone, text) => {
+] as const)('shows the status of the storage %j with the replica %j', (row, more, tone, text) => {
   expect(copyWords(row, { ...copy, ...more })).toEqual({ tone, text });
 });
 
-test('the place where a storage begins can be chosen only where no copies are made', () => {
+test('allows initializing a storage only if it is not replicated yet', () => {
   expect(whyNotBegin(sync)).toContain('hand its lease over');
   expect(whyNotBegin({ ...sync, hosts: [] })).toBeUndefined();
   expect(whyNotBegin(local)).toBeUndefined();

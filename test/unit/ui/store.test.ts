@@ -4,7 +4,7 @@ import type { LiveMessage } from '../../../daemon/live/topics.ts';
 import { store, take } from '../../../daemon/ui/data/store.ts';
 import { Table } from '../../../daemon/ui/data/table.ts';
 
-test('a row that changes updates its own view, and no others', () => {
+test('re-renders only the view of the row that changed', () => {
   const table = new Table<number>();
   table.take({ mail: 1, site: 1 }, [], true);
   const drawn: string[] = [];
@@ -16,7 +16,7 @@ test('a row that changes updates its own view, and no others', () => {
   expect(table.all()).toEqual([2, 1]);
 });
 
-test('rows are removed when they are named, and when a complete update lacks them', () => {
+test('removes rows that are listed as gone or missing from a full snapshot', () => {
   const table = new Table<number>();
   table.take({ a: 1, b: 2, c: 3 }, [], true);
   table.take({}, ['a'], false);
@@ -26,7 +26,7 @@ test('rows are removed when they are named, and when a complete update lacks the
   expect(table.row('c')).toBeUndefined();
 });
 
-test('a view of a missing row is updated when the row comes, also when it was there before', () => {
+test('updates the view of a missing row when the row appears or reappears', () => {
   const table = new Table<number>();
   const drawn: unknown[] = [];
   effect(() => void drawn.push(table.row('mail')));
@@ -38,7 +38,7 @@ test('a view of a missing row is updated when the row comes, also when it was th
   expect(drawn).toEqual([undefined, 1, undefined, 2]);
 });
 
-test('after a break an instance that is gone by then is no longer shown, and other rows stay', () => {
+test('drops instances that disappeared during a disconnect, and keeps other rows', () => {
   const message = (instances: object, isWhole: boolean, set: object = {}) =>
     ({ mark: 'a.1', at: '', isWhole, set: { ...set, instances }, gone: {} }) as LiveMessage;
   take(message({ 'site-0/h1': {}, 'site-1/h2': {} }, true, { services: { site: {} } }), true);

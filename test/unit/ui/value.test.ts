@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { changeWords } from '../../../daemon/ui/parts/change-words.ts';
 import { textOf } from '../../../daemon/ui/parts/value.ts';
 
-test('a text that runs from right to left keeps its place in a line', () => {
+test('isolates right-to-left text so that it does not reorder the line', () => {
   const change = {
     object: 'service site',
     field: 'env/GREETING',
@@ -21,11 +21,11 @@ test.each([
   [{ a: 1 }, '{"a":1}'],
   ['a long one', 'a lo…'],
   ['שלום לכולם', '\u2068שלום…\u2069'],
-])('%j', (value, text) => {
+])('formats the value %j', (value, text) => {
   expect(textOf(value, text.includes('…') ? 4 : undefined)).toBe(text);
 });
 
-test('the moment of a drain is a sentence, and no stored field', () => {
+test('describes the start of a drain instead of showing the raw field', () => {
   const change = { object: 'host h3', field: 'drain/sinceMs', from: null, to: 1_798_224_021_233 };
   expect(changeWords([change as Parameters<typeof changeWords>[0][number]])).toEqual([
     'the drain of host h3 begins',
