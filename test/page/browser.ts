@@ -6,8 +6,7 @@ import type { WatchedPage } from '../testbed/browser.ts';
 import type { Actor, PageWorld } from './world.ts';
 
 /** Matches the placeholder texts that a view shows while it waits for a response. */
-const waiting =
-  /Connecting|Waiting for (?:the first )?news|Reading…|Reading the plan|Looking what|Drawing…|Loading…|Asking all/;
+const waiting = /Connecting…|Loading…|Loading (?:the plan|instances|activity)|Computing the plan/;
 
 export function launch(): Promise<Browser> {
   return chromium.launch({ executablePath: chromiumPath(), args: quiet });
@@ -44,6 +43,12 @@ export async function pageOf(
       await settled(watched);
     },
   };
+}
+
+/** Locates the table rows that contain a cell with exactly this text. */
+export function rowOf(within: Page | Locator, text: string): Locator {
+  const page = 'page' in within ? within.page() : within;
+  return within.getByRole('row').filter({ has: page.getByText(text, { exact: true }) });
 }
 
 /** Resolves when the page no longer shows a loading placeholder. */

@@ -67,7 +67,7 @@ class Keyboard {
 
 describe.each([
   ['in a wide window', 1_280],
-  ['as narrow as a phone', 360],
+  ['on a phone screen', 360],
 ])('%s', (_, width) => {
   let world: PageWorld;
   let base: string;
@@ -96,9 +96,9 @@ describe.each([
 
   test('opens the log of a failing service from the overview', async () => {
     const keyboard = await sit();
-    await keyboard.reach(/^Open: mail$/);
+    await keyboard.reach(/^View: mail$/);
     await keyboard.press('Shift+Tab', 'Enter');
-    const log = keyboard.page.getByRole('region', { name: 'Log of mail' });
+    const log = keyboard.page.getByRole('region', { name: 'Logs of mail', exact: true });
     await log.getByText('smtp: cannot bind 0.0.0.0:25').first().waitFor();
   });
 
@@ -108,7 +108,7 @@ describe.each([
     await keyboard.use(/^Hand over service db$/);
     await keyboard.use(/^To h3$/);
     await keyboard.agree(/^Hand over to h3$/);
-    await keyboard.says('service db is on h3');
+    await keyboard.says('Handed over service db to h3');
     const leases = await world.call<readonly LeaseRow[]>('lease/ls');
     expect(leases.find(({ title }) => title === 'service db')?.holder).toBe('h3');
   });
@@ -118,11 +118,11 @@ describe.each([
     await keyboard.press('g', 'c');
     await keyboard.use(/^Apply \d+ steps?$/);
     await keyboard.page
-      .getByRole('heading', { name: 'Not applied yet' })
+      .getByRole('heading', { name: 'Pending changes' })
       .waitFor({ state: 'detached' });
     await keyboard.use(/^Use demo\/api:1/);
     await keyboard.agree(/^Use demo\/api:1/);
-    await keyboard.says(/service api, image is demo\/api:1/);
+    await keyboard.says(/Set image of service api to demo\/api:1/);
     const conflicts = await world.call<readonly { readonly subject: string }[]>('conflicts/ls');
     expect(conflicts.map(({ subject }) => subject)).toEqual(['service site']);
   });
@@ -147,8 +147,8 @@ describe.each([
   test('reconnects to an offline host at a new address', async () => {
     const keyboard = await sit();
     await keyboard.press('g', 'h');
-    await keyboard.use(/^h4 dead/);
-    await keyboard.use(/^More about h4$/);
+    await keyboard.use(/^h4$/);
+    await keyboard.use(/^More actions for h4$/);
     await keyboard.use(/^Reconnect/);
     await keyboard.reach(/^New IP address$/);
     await keyboard.type('192.0.2.4');
@@ -159,24 +159,24 @@ describe.each([
   test('adds a role to a host, drains it and removes another host', async () => {
     const keyboard = await sit();
     await keyboard.press('g', 'h');
-    await keyboard.use(/^h2 ready/);
+    await keyboard.use(/^h2$/);
     await keyboard.use(/^Roles$/);
-    await keyboard.reach(/^Another role$/);
+    await keyboard.reach(/^New role$/);
     await keyboard.type('cellar');
     await keyboard.press('Enter');
-    await keyboard.agree(/^Give it cellar$/);
-    await keyboard.says('h2 has the role cellar');
+    await keyboard.agree(/^Add cellar$/);
+    await keyboard.says('Added the role cellar to h2');
     await keyboard.use(/^Drain$/);
     await keyboard.agree(/^Drain h2$/);
-    await keyboard.says('h2 is being drained');
+    await keyboard.says('Draining h2');
     await keyboard.press('g', 'h');
-    await keyboard.use(/^h4 dead/);
-    await keyboard.use(/^More about h4$/);
+    await keyboard.use(/^h4$/);
+    await keyboard.use(/^More actions for h4$/);
     await keyboard.use(/^Remove/);
-    await keyboard.reach(/^Type h4 to go on$/);
+    await keyboard.reach(/^Type h4 to confirm$/);
     await keyboard.type('h4');
     await keyboard.agree(/^Remove h4$/);
-    await keyboard.says('h4 is removed');
+    await keyboard.says('Removed h4');
     const hosts = await world.call<readonly HostRow[]>('host/ls');
     expect(hosts.map(({ name }) => name)).toEqual(['h1', 'h2', 'h3', 'h5']);
     expect(hosts[1]).toMatchObject({ roles: ['cellar', 'database', 'web'], state: 'draining' });
@@ -187,7 +187,7 @@ describe.each([
     await keyboard.press('Control+k');
     await keyboard.type('invite');
     await keyboard.press('Enter');
-    await keyboard.reach(/^Roles it gets$/);
+    await keyboard.reach(/^Roles$/);
     await keyboard.type('web');
     await keyboard.press('Enter');
     await keyboard.page.getByText('Waiting for the new host').waitFor();
@@ -197,9 +197,9 @@ describe.each([
     const attempts = [{ ...attempt, invite: invite?.id, todo: 'set its clock', atMs: Date.now() }];
     world.host(1).node.publishFact(progressTopic, { v: 1, attempts });
     await keyboard.page.getByText(reason).waitFor();
-    await keyboard.use(new RegExp(`^Withdraw ${invite?.id.slice(0, 8)}$`));
+    await keyboard.use(new RegExp(`^Revoke ${invite?.id.slice(0, 8)}$`));
     await keyboard.page
-      .getByRole('heading', { name: 'Open invitations' })
+      .getByRole('heading', { name: 'Active invitations' })
       .waitFor({ state: 'detached' });
     const rows = await world.call<readonly { readonly state: string }[]>('invite/ls');
     expect(rows.map(({ state }) => state)).toEqual(['revoked']);
@@ -217,29 +217,29 @@ describe.each([
     const dialog = page.getByRole('dialog');
     await page.getByRole('button', { name: 'Restart' }).click();
     await dialog.getByRole('button', { name: /^Restart/, disabled: false }).click();
-    await dialog.getByRole('button', { name: 'Close; it goes on' }).click();
+    await dialog.getByRole('button', { name: 'Continue in background' }).click();
     await page.getByRole('button', { name: 'Scale' }).click();
     held.resolve();
     await page
       .getByRole('status')
-      .filter({ hasText: /^Not done: .*no room on h1/ })
+      .filter({ hasText: /^Restart site failed: no room on h1/ })
       .waitFor();
     expect(await dialog.count()).toBe(1);
   });
 
   test('stops and removes a whole project', async () => {
     const keyboard = await sit('services');
-    await keyboard.use(/^All of tools.yaml$/);
+    await keyboard.use(/^Actions for project tools.yaml$/);
     await keyboard.use(/^Stop all$/);
-    await keyboard.agree(/^Stop all of tools.yaml$/);
-    await keyboard.says('All of tools.yaml is being stopped');
-    await keyboard.use(/^All of tools.yaml$/);
+    await keyboard.agree(/^Stop project tools.yaml$/);
+    await keyboard.says('Stopping project tools.yaml');
+    await keyboard.use(/^Actions for project tools.yaml$/);
     await keyboard.use(/^Remove all/);
-    await keyboard.reach(/^Type tools.yaml to go on$/);
+    await keyboard.reach(/^Type tools.yaml to confirm$/);
     await keyboard.type('tools.yaml');
-    await keyboard.agree(/^Remove all of tools.yaml$/);
-    await keyboard.says('All of tools.yaml is removed');
-    await keyboard.page.getByText('has been removed').first().waitFor();
+    await keyboard.agree(/^Remove project tools.yaml$/);
+    await keyboard.says('Removed project tools.yaml');
+    await keyboard.page.locator('.badge', { hasText: 'Removed' }).first().waitFor();
     for (const width of [1_280, 360]) {
       await keyboard.page.setViewportSize({ width, height: 740 });
       expect(await squeezed(keyboard.page)).toEqual([]);
@@ -288,9 +288,9 @@ describe.each([
     await keyboard.press('Enter');
     await keyboard.page.getByRole('heading', { name: 'mail' }).first().waitFor();
     await keyboard.press('Control+k');
-    await keyboard.type('look');
+    await keyboard.type('theme');
     await keyboard.press('Enter');
-    await keyboard.reach(/^Colours/);
+    await keyboard.reach(/^Theme/);
     await keyboard.type('dark');
     const html = keyboard.page.locator('html');
     await eventually(async () => (await html.getAttribute('data-theme')) === 'dark', {

@@ -1,7 +1,7 @@
 /** Tests viewing values and files in the web UI, rendering a file for a host, and setting a value. */
 import type { Browser } from 'playwright-core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { launch, pageOf } from './browser.ts';
+import { launch, pageOf, rowOf } from './browser.ts';
 import { hostile, smallWorld } from './small.ts';
 import type { PageWorld } from './world.ts';
 
@@ -32,9 +32,11 @@ test('shows a value as plain text, sets it after showing the plan, and updates t
   const { page, go, errors } = await pageOf(browser, { world, base });
   await page.setViewportSize({ width: 360, height: 800 });
   await go('files');
-  await page.getByText(/the default, set by \w+ · used by till/).waitFor();
-  await page.getByText('Text of till.ini').click();
-  await page.getByLabel('Shown').selectOption('h2');
+  await rowOf(page, 'till.greeting')
+    .filter({ hasText: /DefaultSet by \w+till/ })
+    .waitFor();
+  await page.getByText('Contents of till.ini').click();
+  await page.getByRole('combobox', { name: 'Show' }).selectOption('h2');
   await page.getByText(`h2 says ${hostile}`).waitFor();
   const overhang = 'document.documentElement.scrollWidth - document.documentElement.clientWidth';
   expect(await page.evaluate(overhang)).toBe(0);
@@ -44,6 +46,8 @@ test('shows a value as plain text, sets it after showing the plan, and updates t
   await page.getByRole('dialog').getByText('value till.greeting').first().waitFor();
   await page.getByRole('button', { name: 'Set value' }).click();
   await page.getByText('h2 says hello').waitFor();
-  await page.getByText(/this environment's own/).waitFor();
+  await rowOf(page, 'till.greeting')
+    .getByText(/^Environment/)
+    .waitFor();
   expect(errors).toEqual([]);
 });

@@ -19,7 +19,7 @@ const data: FirewallAnswer = {
   hosts: 'potential',
   state: 'trial',
   leftMs: 30_000,
-  reason: 'log in anew, and run `trellis firewall keep` in that session',
+  reason: 'log in again, and run `trellis firewall keep` in that session',
   rows: [
     {
       kind: 'site',
@@ -67,21 +67,19 @@ test('lists ports with their counters on a phone screen, closes a port and chang
   );
   await page.route('**/api/v1/firewall/show', (route) => route.fulfill({ json: data }));
   await go('firewall');
-  await page.getByRole('heading', { name: 'h1: closed, on trial for 30 s more' }).waitFor();
+  await page.getByRole('heading', { name: 'h1 On trial for another 30 s' }).waitFor();
   expect(
-    await page.getByRole('region', { name: 'Ports of h1' }).getByRole('listitem').allInnerTexts(),
+    await page.getByRole('region', { name: 'Ports of h1' }).locator('tbody tr').allInnerTexts(),
   ).toEqual([
-    expect.stringMatching(
-      /^443\/tcp is open to everybody\s+site shop.example.com · 12,031 let in$/,
-    ),
+    expect.stringMatching(/^443\/tcp\s+everybody\s+site shop.example.com\s+12,031 allowed$/),
     expect.stringContaining(hostile),
     expect.stringMatching(
-      /^20003\/tcp at 10.0.0.1 is open to h1, h2\s+db\/sql · 17 refused, last 2001:/,
+      /^20003\/tcp\s+10.0.0.1\s+h1, h2\s+db\/sql\s+17 refused, last from 2001:/,
     ),
   ]);
   expect(await page.evaluate('document.documentElement.scrollWidth')).toBeLessThanOrEqual(360);
   const settings = () => world.sim.node(0).node.envView().firewall;
-  for (const name of ['Close 3306/tcp', 'Set to declared']) {
+  for (const name of ['Close 3306/tcp', 'Set policy to declared']) {
     await page.getByRole('button', { name }).click();
     await page.getByRole('dialog').getByRole('button', { name, disabled: false }).click();
     await page.getByRole('dialog').waitFor({ state: 'hidden' });

@@ -48,7 +48,7 @@ test('focuses the Project field when a Compose file has no project name', async 
   await go('services/new?by=file');
   await page.getByLabel('File', { exact: true }).fill('services:\n  app: { image: demo/app:1 }\n');
   await page.getByRole('button', { name: 'Show plan' }).click();
-  await page.getByText('choose a name with “Project”').waitFor();
+  await page.getByText('“Project”').waitFor();
   const focused = page.locator(':focus');
   await eventually(async () => (await focused.getAttribute('data-field')) === 'Project', {
     withinMs: 5_000,
@@ -91,9 +91,9 @@ test('edits a project as a Compose file and changes only the edited field', asyn
   expect(before).toContain('A: $$x');
   await text.fill(before.replace('demo/db:1', 'demo/db:2'));
   await page.getByRole('button', { name: 'Show plan' }).click();
-  await page.getByText('1 field that changes').waitFor();
+  await page.getByText('1 changed field').waitFor();
   await page.getByRole('button', { name: /^Apply/ }).click();
-  await page.getByText('notes is changed').waitFor();
+  await page.getByText('Updated notes').waitFor();
   await go('projects/notes/edit');
   await eventually(async () => (await text.inputValue()).includes('demo/db:2'), {
     withinMs: 5_000,

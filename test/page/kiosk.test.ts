@@ -35,14 +35,14 @@ test('shows hosts and services in columns, and no buttons when the host stops re
   const { page, go } = await pageOf(browser, { world, base });
   await go('kiosk');
   const rows = (name: string) => page.getByRole('region', { name }).getByRole('listitem');
-  await rows('Services').filter({ hasText: 'archive stopped' }).waitFor();
+  await rows('Services').filter({ hasText: 'archive Stopped' }).waitFor();
   expect(await rows('Services').allInnerTexts()).toEqual([
     expect.stringMatching(/^site\s+1 of 1$/),
-    expect.stringMatching(/^archive\s+stopped$/),
+    expect.stringMatching(/^archive\s+Stopped$/),
   ]);
   const boxes = await Promise.all([0, 1].map((i) => rows('Hosts').nth(i).boundingBox()));
   expect(boxes[0]?.y).toBe(boxes[1]?.y);
   await world.close();
-  await page.getByRole('status').filter({ hasText: 'does not answer' }).waitFor();
+  await page.getByRole('status').filter({ hasText: 'is not responding' }).waitFor();
   expect(await page.locator('.kiosk :is(a, button)').count()).toBe(0);
 });

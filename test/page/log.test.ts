@@ -38,7 +38,7 @@ test('finds and shows the first of 20,000 log lines', async () => {
   const { page, go, errors } = await pageOf(browser, { world, base });
   await go('services/site');
   const found = page.locator('.log-line.current');
-  const field = page.getByLabel('Find in the log');
+  const field = page.getByLabel('Search logs');
   await field.fill(word);
   await field.press('Enter');
   await found.getByText(word).waitFor();
@@ -56,10 +56,13 @@ test('finds and shows the first of 20,000 log lines', async () => {
   await page.getByRole('status').filter({ hasText: '1 of 1 line' }).waitFor();
   await field.fill('no such words');
   await field.press('Enter');
-  await page.getByRole('status').filter({ hasText: 'not here or before' }).waitFor();
-  await page.getByRole('button', { name: 'Newest lines' }).click();
+  await page
+    .getByRole('status')
+    .filter({ hasText: 'No matches in these or older lines' })
+    .waitFor();
+  await page.getByRole('button', { name: 'Jump to latest' }).click();
   await page.getByText(`${lines} ms`).first().waitFor();
   await field.press('Enter');
-  await page.getByRole('status').filter({ hasText: 'not in the log' }).waitFor();
+  await page.getByRole('status').filter({ hasText: 'No matches in the log' }).waitFor();
   expect(errors).toEqual([]);
 });

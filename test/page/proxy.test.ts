@@ -49,7 +49,7 @@ test('supports login, navigation, live updates and actions behind a proxy', asyn
   await page.getByLabel('Operator').fill('anna');
   await page.getByLabel('Passphrase').fill(passphrase);
   await page.getByRole('button', { name: 'Log in' }).click();
-  await page.getByText(/^Live from/).waitFor();
+  await page.getByText(/^Connected to/).waitFor();
   expect(page.url()).toBe(`${base}/ui/`);
   await page.getByRole('navigation').getByRole('link', { name: 'Services' }).first().click();
   await page.getByRole('main').getByRole('link', { name: 'site', exact: true }).first().click();
@@ -73,7 +73,7 @@ test('copies a wall display link without the Clipboard API, as over plain HTTP',
     `Object.defineProperty(Navigator.prototype, 'clipboard', { value: undefined })`,
   );
   await go('me');
-  const name = page.getByLabel('Name of a new display');
+  const name = page.getByLabel('Name of the new display');
   await name.fill('hall');
   await page.getByRole('button', { name: 'Add display' }).click();
   await page.getByRole('button', { name: 'Copy' }).click();

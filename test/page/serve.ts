@@ -8,10 +8,10 @@ import { scenes } from './scenes.ts';
 const [name = 'small'] = process.argv.slice(2);
 const make = Object.hasOwn(scenes, name) ? scenes[name as keyof typeof scenes] : null;
 if (make === null) {
-  console.error(`there is no scene ${name}; use one of ${Object.keys(scenes).join(', ')}`);
+  console.error(`unknown scenario ${name}; use one of ${Object.keys(scenes).join(', ')}`);
   process.exit(2);
 }
-console.log(`making the ${name} cluster…`);
+console.log(`creating the ${name} cluster…`);
 const world = await make();
 await world.open();
 console.log(`${await world.link()}\noperator anna, passphrase ${passphrase}`);

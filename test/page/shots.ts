@@ -58,7 +58,7 @@ try {
   await browser.close();
 }
 writeFileSync(path.join(dir, 'index.html'), indexOf(taken));
-console.log(`${taken.length * looks.length} pictures: ${path.join(dir, 'index.html')}`);
+console.log(`${taken.length * looks.length} screenshots: ${path.join(dir, 'index.html')}`);
 
 async function inWorld(
   make: () => Promise<PageWorld>,
@@ -85,7 +85,7 @@ async function shoot(
   at: { readonly world: PageWorld; readonly base: string },
   view: View,
 ): Promise<void> {
-  const { page, go, errors } = await pageOf(browser, at, view.isStranger === true ? null : {});
+  const { page, go, errors } = await pageOf(browser, at, view.isLoggedOut === true ? null : {});
   await go(view.path);
   await view.open?.(page);
   await settled({ page });

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { balancerTopic } from '../../crdt/facts/balancer-fact.ts';
 import { certificatesTopic } from '../../crdt/facts/certificates-fact.ts';
 import { originOf } from '../../daemon/certificates/standing.ts';
-import { launch, pageOf } from './browser.ts';
+import { launch, pageOf, rowOf } from './browser.ts';
 import { hostile, smallWorld } from './small.ts';
 import type { PageWorld } from './world.ts';
 
@@ -35,13 +35,11 @@ test('adds a site, shows its request counts and certificate, and removes it', as
   await page.getByLabel('Protocol').fill('h2c');
   await page.getByRole('button', { name: 'Show plan' }).click();
   const dialog = page.getByRole('dialog');
-  await dialog
-    .getByText(/order a certificate; Let's Encrypt; going on accepts its terms/)
-    .waitFor();
+  await dialog.getByText(/Let's Encrypt.*terms/).waitFor();
   await dialog.getByRole('button', { name: 'Add site' }).click();
   await page.getByRole('heading', { name: '192.0.2.7' }).waitFor();
   await page.getByText('Password required; users: ann').waitFor();
-  await page.getByText('Protocol of the service: h2c').waitFor();
+  await page.getByText('Backend protocol: h2c').waitFor();
   const dayMs = 86_400_000;
   const claim = { id: 'acme/192.0.2.7', print: 'ab', issuer: hostile, origin: originOf({}) };
   const nowMs = world.clock.wallMs();
@@ -54,9 +52,10 @@ test('adds a site, shows its request counts and certificate, and removes it', as
     });
     node.publishFact(certificatesTopic, { held: [{ ...claim, ...life }] });
   }
-  await page.getByText(`valid for 79 days more, issued 10 days ago by ${hostile}`).waitFor();
-  await page
-    .getByText(/serving · 1,234 requests, 5 answered with 5xx/)
+  await page.getByText(`issued 10 days ago by ${hostile}`).waitFor();
+  await rowOf(page, 'Serving')
+    .filter({ hasText: '1,234' })
+    .getByText('5', { exact: true })
     .first()
     .waitFor();
   const overhang = 'document.documentElement.scrollWidth - document.documentElement.clientWidth';
@@ -64,6 +63,6 @@ test('adds a site, shows its request counts and certificate, and removes it', as
   await page.getByRole('button', { name: 'Remove' }).click();
   await dialog.getByText('site 192.0.2.7', { exact: true }).waitFor();
   await dialog.getByRole('button', { name: 'Remove site' }).click();
-  await page.getByText('There is no site yet').waitFor();
+  await page.getByText('No sites yet').waitFor();
   expect(errors).toEqual([]);
 });

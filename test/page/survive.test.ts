@@ -31,7 +31,7 @@ async function refresh(page: Page, times: number): Promise<void> {
     world.fates.set('mail-1', { ...fate, say: () => ({ state: 'exited', restarts, lastEnd }) });
     for (const engine of world.sim.engines) engine.listener?.();
     world.pass(heardMs);
-    await page.getByText(`ended ${restarts} times`).first().waitFor({ state: 'attached' });
+    await page.getByText(`${restarts} times`).first().waitFor({ state: 'attached' });
   }
 }
 
@@ -42,14 +42,14 @@ test('preserves the filter, collapsed projects, scroll position and focus across
   await page.setViewportSize({ width: 1_000, height: 360 });
   await go('services');
   const folded = page.locator('details.card').last();
-  await folded.locator('summary').click();
-  const find = page.getByLabel('Find services');
+  await folded.locator('summary').first().click();
+  const find = page.getByLabel('Filter services');
   await find.fill('demo');
   await find.fill('');
   await find.press('ArrowLeft');
   await page.evaluate('scrollTo(0, 120)');
   const before = await page.evaluate(place);
-  expect(before).toMatch(/^\[120,"Find services"/);
+  expect(before).toMatch(/^\[120,"Filter services"/);
   await refresh(page, 100);
   expect(await page.evaluate(place)).toBe(before);
   expect(await folded.getAttribute('open')).toBeNull();
@@ -66,12 +66,12 @@ test('preserves form input across an expired session and a reload', async () => 
   const isTyped = async (): Promise<unknown> => [
     await page.getByLabel('File', { exact: true }).inputValue(),
     await page.getByRole('textbox', { name: 'Project' }).inputValue(),
-    await page.getByLabel(/^Begin empty/).isChecked(),
+    await page.getByLabel(/^Start empty/).isChecked(),
   ];
   await page.getByLabel('File', { exact: true }).fill(text);
-  await page.getByText('Project, role, where it begins').click();
+  await page.getByText('Options: project, role, initial host').click();
   await page.getByRole('textbox', { name: 'Project' }).fill('library');
-  await page.getByLabel(/^Begin empty/).check();
+  await page.getByLabel(/^Start empty/).check();
   const typed = [text, 'library', true];
   expect(await isTyped()).toEqual(typed);
   world.endLogins();
@@ -83,7 +83,7 @@ test('preserves form input across an expired session and a reload', async () => 
   await page.getByText('Session ended').waitFor({ state: 'detached' });
   expect(await isTyped()).toEqual(typed);
   await page.reload();
-  await page.getByText('Project, role, where it begins').click();
+  await page.getByText('Options: project, role, initial host').click();
   expect(await isTyped()).toEqual(typed);
 });
 
@@ -92,7 +92,7 @@ test('clears all form input on logout, including the copy in memory', async () =
   await go('services/new?by=file');
   const file = page.getByLabel('File', { exact: true });
   await file.fill('services:\n  web: { environment: { PASSWORD: hunter2 } }\n');
-  await page.getByRole('link', { name: 'logins and look' }).click();
+  await page.getByRole('link', { name: 'sessions and preferences' }).click();
   await page.getByRole('button', { name: 'Log out' }).click();
   await page.getByLabel('Operator').fill('anna');
   await page.getByLabel('Passphrase').fill(passphrase);
@@ -110,7 +110,7 @@ test('accepts a one-time login link in a tab that is already open', async () => 
   await page.evaluate(`location.hash = ${JSON.stringify(hash)}`);
   await page
     .getByRole('main')
-    .getByRole('heading', { name: /needs you/i })
+    .getByRole('heading', { name: /needs attention/i })
     .waitFor();
   expect(page.url()).toBe(`${base}/ui/`);
 });

@@ -60,8 +60,8 @@ interface Scene {
 }
 
 describe.each<Scene>([
-  { name: 'a cluster in trouble', make: smallWorld, shown: views },
-  { name: 'a cluster that changes', make: changingWorld, shown: changingViews },
+  { name: 'a cluster with problems', make: smallWorld, shown: views },
+  { name: 'a cluster with rollouts', make: changingWorld, shown: changingViews },
 ])('every view of $name', ({ make, shown }) => {
   let world: PageWorld;
   let base: string;
@@ -73,7 +73,7 @@ describe.each<Scene>([
   afterAll(() => world?.stop());
 
   test.concurrent.for(shown)('$name', async (view, { expect }) => {
-    const actor = view.isStranger === true ? null : {};
+    const actor = view.isLoggedOut === true ? null : {};
     const { page, go, errors } = await pageOf(browser, { world, base }, actor);
     const dialogs: string[] = [];
     page.on('dialog', (dialog) => {
@@ -96,8 +96,11 @@ describe.each<Scene>([
     await page.emulateMedia({ media: 'screen' });
     await page.setViewportSize({ width: 360, height: 740 });
     expect(await overhang(page), 'pixels too wide').toBe(0);
-    expect(await squeezed(page), 'a letter or two in each line').toEqual([]);
-    expect(await page.locator('img, main script, [onerror]').count(), 'made of text').toBe(0);
+    expect(await squeezed(page), 'squeezed text').toEqual([]);
+    expect(
+      await page.locator('img, main script, [onerror]').count(),
+      'elements created from user input',
+    ).toBe(0);
     expect(dialogs).toEqual([]);
     expect(errors).toEqual([]);
     if (view.isHostile === true) expect(await page.locator('body').innerText()).toContain(hostile);

@@ -13,7 +13,7 @@ export interface View {
   readonly path: string;
   /** Opens a part of the view that has no URL, such as a dialog, after the view has loaded. */
   open?(page: Page): Promise<void>;
-  readonly isStranger?: true;
+  readonly isLoggedOut?: true;
   /** Set if the view shows the HTML test string from `small.ts`. */
   readonly isHostile?: true;
 }
@@ -25,11 +25,11 @@ const plan = async (page: Page): Promise<void> =>
   page.getByRole('dialog').locator('.plan, ul, [role=alert]:not(.none)').first().waitFor();
 
 export const views: readonly View[] = [
-  { name: 'login', path: '', isStranger: true },
+  { name: 'login', path: '', isLoggedOut: true },
   {
     name: 'login-refused',
     path: '',
-    isStranger: true,
+    isLoggedOut: true,
     open: async (page) => {
       await page.getByLabel('Passphrase').fill('not this one');
       await page.getByRole('button', { name: 'Log in' }).click();
@@ -37,6 +37,15 @@ export const views: readonly View[] = [
     },
   },
   { name: 'overview', path: '', isHostile: true },
+  {
+    name: 'overview-expanded',
+    path: '',
+    open: async (page) => {
+      await page.locator('.findings .reason summary').first().click();
+      await press('Logs')(page);
+      await page.locator('.log-line').first().waitFor();
+    },
+  },
   { name: 'services', path: 'services' },
   {
     name: 'project-menu',
@@ -54,7 +63,7 @@ export const views: readonly View[] = [
   },
   { name: 'service-failing', path: 'services/mail' },
   { name: 'service-unhealthy', path: 'services/api', isHostile: true },
-  { name: 'service-right', path: 'services/site' },
+  { name: 'service-healthy', path: 'services/site' },
   { name: 'service-exclusive', path: 'services/db' },
   { name: 'service-long-name', path: `services/${longName}` },
   {
@@ -104,7 +113,7 @@ export const views: readonly View[] = [
     name: 'invite-line',
     path: 'hosts/invite',
     open: async (page) => {
-      await press('Show the line')(page);
+      await press('Create join command')(page);
       await page.getByText('Waiting for the new host').waitFor();
     },
   },
@@ -125,8 +134,7 @@ export const views: readonly View[] = [
     name: 'lease-open',
     path: 'leases',
     open: async (page) => {
-      const lease = page.getByRole('region', { name: 'service db' });
-      await lease.getByRole('button', { name: 'Before and next' }).click();
+      await press('History of service db')(page);
       await page.locator('.turns').first().waitFor();
     },
   },
@@ -148,7 +156,7 @@ export const views: readonly View[] = [
   { name: 'activity', path: 'activity' },
   { name: 'me', path: 'me' },
   { name: 'kiosk', path: 'kiosk', isHostile: true },
-  { name: 'nowhere', path: 'nowhere/at/all' },
+  { name: 'not-found', path: 'nowhere/at/all' },
   {
     name: 'search',
     path: '',
@@ -158,7 +166,7 @@ export const views: readonly View[] = [
     },
   },
   {
-    name: 'search-deed',
+    name: 'search-action',
     path: '',
     open: async (page) => {
       await page.keyboard.press('Control+k');
@@ -171,7 +179,7 @@ export const views: readonly View[] = [
 /** The views of the cluster in `changing.ts`. */
 export const changingViews: readonly View[] = [
   { name: 'change-list', path: 'services' },
-  { name: 'change-under-way', path: 'services/site' },
+  { name: 'change-in-progress', path: 'services/site' },
   { name: 'change-back', path: 'services/api' },
   { name: 'change-halted', path: 'services/shop' },
   { name: 'drain-left', path: 'hosts/h4' },
@@ -185,28 +193,28 @@ export const troubles: readonly (View & { begin(world: PageWorld, page: Page): P
       name: 'session-ended',
       path: 'hosts/invite',
       begin: async (world, page) => {
-        await page.getByLabel('Roles it gets').fill('web');
+        await page.getByLabel('Roles', { exact: true }).fill('web');
         world.endLogins();
         await page.getByText('Session ended').waitFor();
       },
     },
     {
-      name: 'no-majority',
+      name: 'no-quorum',
       path: '',
       begin: async (world, page) => {
         world.sim.partition([0, 1], [2, 3, 4]);
         await page
           .getByRole('status')
-          .filter({ hasText: 'no majority' })
+          .filter({ hasText: 'No quorum' })
           .waitFor({ timeout: 60_000 });
       },
     },
     {
-      name: 'host-silent',
+      name: 'host-unresponsive',
       path: '',
       begin: async (world, page) => {
         await world.close();
-        await page.getByRole('status').filter({ hasText: 'does not answer' }).waitFor();
+        await page.getByRole('status').filter({ hasText: 'is not responding' }).waitFor();
       },
     },
   ];

@@ -135,7 +135,7 @@ function Gone({ name }: { readonly name: string }) {
     const timer = setTimeout(() => (isSure.value = true), newsMsMax);
     return () => clearTimeout(timer);
   }, []);
-  if (!isSure.value) return <p class="muted">Loading {name}…</p>;
+  if (!isSure.value) return <p class="muted">Loading…</p>;
   return (
     <section class="card empty">
       <h1>Service not found: {name}</h1>

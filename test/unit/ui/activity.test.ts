@@ -167,11 +167,11 @@ test('formats configuration changes as readable text', () => {
     'host h1 loses role db',
     'service old is removed',
     'service mail environment/KEY: changed',
-    'service mail count: no longer known → 3',
+    'service mail count: unknown → 3',
     'the environment is at level 3: hosts need a release that knows it',
     'voters are h1, h2, h3',
     'api (service down) is seen',
-    'service db exclusive: nothing → true',
+    'service db exclusive: (not set) → true',
     'service db resources/memory: 128Mi → 256Mi',
     'storage data begins with what h2 has',
   ]);

@@ -48,6 +48,6 @@ test('accepts a file with builds if the images exist or can be pulled, and other
   expect(asked).toEqual([['r.test/api:1']]);
   const missing = [...known, build('shop-job', false), build('demo/none:1', true)];
   await expect(broughtImages({ builds: missing, looks: new Map() })).rejects.toThrow(
-    'of-shop-job, of-demo/none:1 have to be built, which a page cannot do; run `trellis apply`',
+    'of-shop-job, of-demo/none:1 must be built, but the web UI cannot build images; run `trellis apply`',
   );
 });

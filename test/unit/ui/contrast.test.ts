@@ -32,7 +32,7 @@ describe.each([
   const theme = themeOf(selector);
   const colour = (name: string): string => {
     const found = theme.get(name);
-    if (found === undefined) throw new Error(`no colour ${name} in ${selector}`);
+    if (found === undefined) throw new Error(`no color ${name} in ${selector}`);
     return found;
   };
   const grounds = ['page', 'surface', 'sunken'];

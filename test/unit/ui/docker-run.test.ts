@@ -136,7 +136,7 @@ test('converts several commands into one project whose services keep their names
     },
     web: { image: 'demo/site:1', command: ['httpd', '-f'], ports: ['80:80'], networks: ['shop'] },
   });
-  expect(notes).toEqual(['`docker ps` is not taken over']);
+  expect(notes).toEqual(['`docker ps` was ignored']);
 });
 
 test('escapes quoted dollar signs and keeps shell variables as variables', () => {
@@ -156,18 +156,21 @@ test('warns about flags that cannot be converted', () => {
   );
   expect(services['site']).toEqual({ image: 'demo/site:1', environment: ['TOKEN'] });
   expect(notes).toEqual([
-    '`--ip 10.0.0.5` is not taken over',
-    '`--publish-all` is not taken over',
-    '`--shiny` is not taken over',
-    '`--frob 7` is not taken over',
-    '`-e TOKEN` takes its value from a shell: write it into the file',
+    '`--ip 10.0.0.5` was ignored',
+    '`--publish-all` was ignored',
+    '`--shiny` was ignored',
+    '`--frob 7` was ignored',
+    '`-e TOKEN` takes its value from the shell environment; add the value to the file',
   ]);
 });
 
 test.each([
-  ['docker run -e "A=1 nginx', 'A quote is not closed.'],
-  ['docker run --name web -p 80:80', 'The command names no image; it comes after the flags.'],
-  ['docker pull nginx', 'There is no `docker run` in it.'],
+  ['docker run -e "A=1 nginx', 'The command has an unclosed quote.'],
+  [
+    'docker run --name web -p 80:80',
+    'The command has no image. Add the image name after the flags.',
+  ],
+  ['docker pull nginx', 'No `docker run` command was found.'],
 ])('rejects %s', (line, fault) => {
   expect(composeOfRun(line)).toEqual({ fault });
 });

@@ -31,20 +31,20 @@ const words = (text: string): readonly string[] => find(text, known).map(({ word
 
 test.each([
   ['restart site', ['Restart site']],
-  ['restart s', ['Restart site', 'Restart start-page', 'Restart all of shop.yaml']],
+  ['restart s', ['Restart site', 'Restart start-page', 'Restart project shop.yaml']],
   ['scale sit', ['Scale site']],
   ['drain h1', ['Drain h1']],
   ['undrain h2', ['Undrain h2']],
   ['add service', ['Add service']],
   ['invite', ['Invite host']],
   ['start wiki', ['Start wiki']],
-  ['stop shop', ['Stop all of shop.yaml']],
+  ['stop shop', ['Stop project shop.yaml']],
   ['scale db', []],
   ['host h1', ['h1']],
-  ['log site', ['Log of site']],
+  ['log site', ['Logs of site']],
   ['8088', ['site']],
-  ['display', ['Displays on walls']],
-  ['dark', ['Colours of this page']],
+  ['display', ['Wall displays']],
+  ['dark', ['Preferences']],
   ['role', ['Role tools', 'Role web', 'Roles of h1', 'Roles of h2']],
   ['tools', ['Role tools']],
 ])('finds the expected views, services and actions for %s', (text, found) => {
@@ -57,7 +57,7 @@ test('lists names before actions, and no actions for a single letter', () => {
 });
 
 test('includes the reason when the operator may not run an action', () => {
-  const not = 'needs the right operator';
+  const not = 'Requires the operator permission';
   expect(find('restart site', { ...known, not })).toMatchObject([{ not }]);
   expect(find('log site', { ...known, not })[0]).not.toHaveProperty('not');
 });

@@ -9,10 +9,11 @@ import {
   nextStep,
   progressMark,
   progressTitle,
+  slotDetails,
+  slotLabel,
   slotTone,
-  slotWords,
 } from '../../../daemon/ui/services/progress-words.ts';
-import { stateLine } from '../../../daemon/ui/services/state-words.ts';
+import { causeOf } from '../../../daemon/ui/services/state-words.ts';
 
 const slot = (state: ChangedSlot['state'], version: string | null, why: string | null = null) => ({
   instance: 'site-0',
@@ -36,40 +37,39 @@ const going: ChangeAnswer = {
 };
 
 test.each([
-  [slot('there', ':2'), 'ok', 'runs :2'],
-  [slot('replacing', ':1'), 'busy', 'runs :1, and is replaced now'],
-  [slot('replacing', null, 'fetches its image'), 'busy', 'is replaced now: fetches its image'],
-  [slot('waiting', ':1'), 'idle', 'runs :1 until its turn comes'],
-  [slot('refused', ':1', '500 for /'), 'bad', 'runs :1; :2 did not serve: 500 for /'],
-  [slot('missing', null, 'no disk space'), 'warn', 'does not serve: no disk space'],
-] as const)('shows the rollout status of the instance %o', (place, tone, words) => {
-  expect([slotTone(place), slotWords(place, going)]).toEqual([tone, words]);
+  [slot('there', ':2'), 'ok', 'Updated', ''],
+  [slot('replacing', ':1'), 'busy', 'Updating', ''],
+  [slot('replacing', null, 'pulling the image'), 'busy', 'Updating', 'pulling the image'],
+  [slot('waiting', ':1'), 'idle', 'Pending', ''],
+  [slot('refused', ':1', '500 for /'), 'bad', 'Failed', ':2 did not become ready: 500 for /'],
+  [slot('missing', null, 'no disk space'), 'warn', 'Not ready', 'no disk space'],
+] as const)('shows the rollout status of the instance %o', (one, ...status) => {
+  expect([slotTone(one), slotLabel(one, going), slotDetails(one, going)]).toEqual(status);
 });
 
 test('explains why an instance was rolled back', () => {
-  expect(slotWords(slot('waiting', ':1'), { ...going, state: 'halted' })).toBe('runs :1');
-  const place = slot('there', ':1', '500 for /');
-  expect(slotWords(place, { ...going, state: 'back' })).toBe(
-    'runs :1 again; :2 did not serve: 500 for /',
-  );
+  const reverted = slot('there', ':1', '500 for /');
+  const back = { ...going, state: 'back' } as const;
+  expect(slotLabel(reverted, back)).toBe('Rolled back');
+  expect(slotDetails(reverted, back)).toBe(':2 did not become ready: 500 for /');
 });
 
 test('summarizes a rollout in progress, and gives the full reason for a stalled one', () => {
-  const service = { condition: 'starting', desired: 3, running: 3, healthy: 3 } as const;
-  const line = (change: ChangeAnswer, cause = change.cause): string =>
-    stateLine({ ...service, cause, change });
-  expect(line(going)).toBe('3 of 3 run · :1 → :2, 1 of 3 there');
-  expect(progressMark({ ...going, state: 'waiting' })).toBe(':1 → :2, 1 of 3 there, waits');
+  const service = { condition: 'starting' } as const;
+  const line = (change: ChangeAnswer, cause = change.cause): string | null =>
+    causeOf({ ...service, cause, change });
+  expect(line(going)).toBe(':1 → :2, 1 of 3 updated');
+  expect(progressMark({ ...going, state: 'waiting' })).toBe(':1 → :2, 1 of 3 updated, waiting');
   const cause = 'site stands still between :1 and :2: :2 did not serve on h1';
-  expect(line({ ...going, state: 'halted', cause })).toBe(`3 of 3 run · ${cause}`);
-  expect(line(going, 'site-1 on h2 has ended')).toBe('3 of 3 run · site-1 on h2 has ended');
+  expect(line({ ...going, state: 'halted', cause })).toBe(cause);
+  expect(line(going, 'site-1 on h2 has ended')).toBe('site-1 on h2 has ended');
 });
 
 test('offers a choice after an automatic rollback, and allows skipping a maintenance window', () => {
   const back = { ...going, state: 'back', slots: [slot('there', ':1')] } as const;
-  expect([progressTitle(back), nextStep(going)]).toEqual(['Back on :1 by itself', null]);
+  expect([progressTitle(back), nextStep(going)]).toEqual(['Automatically rolled back to :1', null]);
   expect(nextStep(back)).toContain('keep :1');
-  expect(progressTitle({ ...back, slots: going.slots })).toBe('Goes back to :1 by itself');
+  expect(progressTitle({ ...back, slots: going.slots })).toBe('Automatically rolling back to :1');
   const cause = 'it may happen in Sun 02:00; `trellis service update site --now` is at once';
   const waiting = { ...going, state: 'waiting', cause } as const;
   expect([mayHurry(waiting), mayHurry(going)]).toEqual([true, false]);
@@ -77,7 +77,9 @@ test('offers a choice after an automatic rollback, and allows skipping a mainten
 
 test('names a rollout after the changed settings if the image is the same', () => {
   const change = { ...going, what: 'env A', from: 'the former version', to: 'the new version' };
-  expect(progressTitle({ ...change, state: 'waiting' })).toBe('The change of env A waits');
-  expect(progressMark(change)).toBe('env A, 1 of 3 there');
-  expect(changedWords(change, 'demo/site:2')).toBe('All 3 instances run demo/site:2, as wanted.');
+  expect(progressTitle({ ...change, state: 'waiting' })).toBe('Rollout of env A is waiting');
+  expect(progressMark(change)).toBe('env A, 1 of 3 updated');
+  expect(changedWords(change, 'demo/site:2')).toBe(
+    'All 3 instances are running demo/site:2 with the latest settings.',
+  );
 });

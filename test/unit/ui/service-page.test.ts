@@ -51,14 +51,14 @@ test('explains which data is kept when a service is removed, and what would recr
   expect(
     whatStays({ name: 'shop-db', source: 'shop', spec: { follows: 'shop' } }, storage, volumes),
   ).toEqual([
-    'All instances of shop-db stop, and its settings go.',
-    'Its data stays: storage shop keeps /srv/trellis/shop.',
-    'shop still has it, and brings it back when it is applied again.',
+    'All instances of shop-db will be stopped, and its configuration will be deleted.',
+    'Its data is kept in storage shop at /srv/trellis/shop.',
+    'shop still defines this service. Applying that file again will recreate it.',
   ]);
   expect(whatStays({ name: 'db', source: 'command', spec: {} }, storage, volumes)).toContain(
-    'Its data stays in a1 on h2; `trellis volume rm` deletes it.',
+    'Its data is kept in a1 on h2. Run `trellis volume rm` to delete it.',
   );
   expect(whatStays({ name: 'web', source: '', spec: {} }, storage, volumes)).toContain(
-    'It has no data that is kept.',
+    'The service has no persistent data.',
   );
 });

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import type { LiveService } from '../../../daemon/live/topics.ts';
 import { filterOf, passes } from '../../../daemon/ui/services/filter.ts';
 import { arrange, settle } from '../../../daemon/ui/services/list-order.ts';
-import { stateLine, totalsOf } from '../../../daemon/ui/services/state-words.ts';
+import { causeOf, countsOf, totalsOf } from '../../../daemon/ui/services/state-words.ts';
 import { whatStaysOfProject } from '../../../daemon/ui/services/what-stays.ts';
 
 function service(name: string, more: Partial<LiveService> = {}): LiveService {
@@ -135,16 +135,18 @@ describe('filtering the service list', () => {
 });
 
 test.each([
-  [{}, '1 of 1 run'],
+  [{}, '1 of 1 running', null],
   [
     { desired: 2, condition: 'failing', cause: 'mail-1 on h2 has ended 13 times' } as const,
-    '1 of 2 run · mail-1 on h2 has ended 13 times',
+    '1 of 2 running',
+    'mail-1 on h2 has ended 13 times',
   ],
-  [{ running: 0, condition: 'starting' } as const, '0 of 1 run · starting'],
-  [{ healthy: 0, condition: 'unhealthy' } as const, '0 of 1 are healthy · unhealthy'],
-  [{ desired: 0, running: 0, condition: 'stopped' } as const, 'stopped'],
-])('formats the instance count and reason for %j', (more, line) => {
-  expect(stateLine(service('mail', more))).toBe(line);
+  [{ running: 0, condition: 'starting' } as const, '0 of 1 running', null],
+  [{ healthy: 0, condition: 'unhealthy' } as const, '0 of 1 healthy', null],
+  [{ desired: 0, running: 0, condition: 'stopped' } as const, '', null],
+])('formats the instance count and reason for %j', (more, counts, cause) => {
+  const row = service('mail', more);
+  expect([countsOf(row), causeOf(row)]).toEqual([counts, cause]);
 });
 
 test('does not count a starting service as a problem in the totals, the order or the filter', () => {
@@ -155,8 +157,8 @@ test('does not count a starting service as a problem in the totals, the order or
     service('d', { condition: 'stopped' }),
     service('e', { condition: 'unknown' }),
   ];
-  expect(totalsOf(rows)).toBe('1 right, 1 under way, 1 stopped, 2 wrong');
-  expect(totalsOf([service('a')])).toBe('1 right');
+  expect(totalsOf(rows)).toBe('1 healthy, 1 updating, 1 stopped, 2 failing');
+  expect(totalsOf([service('a')])).toBe('1 healthy');
   expect(arrange(rows)[0]).toEqual({ source: null, services: ['c', 'e'] });
   const wrong = filterOf(new URLSearchParams('state=wrong'));
   expect(rows.filter((row) => passes(row, wrong)).map(({ name }) => name)).toEqual(['c', 'e']);
@@ -171,9 +173,9 @@ test('explains what is deleted and what is kept when a project is removed', () =
   const volume = { name: 'v1', host: 'h1', service: 'shop-web' };
   const foreign = { name: 'v2', host: 'h1', service: 'other' };
   expect(whatStaysOfProject('shop', gone, storage, [volume, foreign])).toEqual([
-    'These go: service shop-web, service shop-db, storage shop.',
-    'Its files stay in /srv/trellis/shop on h2.',
-    'Its data stays in v1 on h1; `trellis volume rm` deletes it.',
-    'When shop is applied again, it comes back and goes on with its files.',
+    'The following will be removed: service shop-web, service shop-db, storage shop.',
+    'Its files are kept in /srv/trellis/shop on h2.',
+    'Its data is kept in v1 on h1. Run `trellis volume rm` to delete it.',
+    'Applying shop again will recreate the project with its existing files.',
   ]);
 });

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { StorageCopyRow } from '../../../daemon/operations/storage/storage-answers.ts';
-import { copyWords, whyNotBegin } from '../../../daemon/ui/storage/copy-words.ts';
+import { replicaStatus, whyNotBegin } from '../../../daemon/ui/storage/copy-words.ts';
 
 const copy: StorageCopyRow = {
   host: 'h1',
@@ -21,20 +21,29 @@ const sync = { driver: 'sync', shared: false, hosts: [copy] };
 const local = { driver: 'local', shared: false, hosts: [] };
 
 test.each([
-  [sync, {}, 'ok', 'copy, 4 s behind'],
-  [sync, { lagMs: 0, bytes: 3 * 2 ** 30 }, 'ok', 'copy, complete · 3 GB'],
-  [sync, { isInSync: false }, 'warn', 'copy, 4 s behind: may not take over'],
-  [sync, { state: 'active' }, 'ok', 'its files are here'],
-  [sync, { state: 'failed', reason: 'no room' }, 'bad', 'no room'],
-  [sync, { isAlive: false, ageMs: 180_000 }, 'unknown', 'dead; said 3 min ago: copy, 4 s behind'],
-  [local, { state: 'absent' }, 'idle', 'has other files, which are not used'],
-  [local, { state: 'unknown' }, 'unknown', 'has not said what it has'],
-] as const)('shows the status of the storage %j with the replica %j', (row, more, tone, text) => {
-  expect(copyWords(row, { ...copy, ...more })).toEqual({ tone, text });
-});
+  [sync, {}, 'ok', 'Replica', '4 s behind'],
+  [sync, { lagMs: 0 }, 'ok', 'Replica', 'Up to date'],
+  [sync, { isInSync: false }, 'warn', 'Out of sync', '4 s behind; not eligible for failover'],
+  [sync, { state: 'active' }, 'ok', 'Primary', ''],
+  [sync, { state: 'failed', reason: 'no room' }, 'bad', 'Failed', 'no room'],
+  [
+    sync,
+    { isAlive: false, ageMs: 180_000 },
+    'unknown',
+    'Offline',
+    'Last reported 3 min ago: Replica · 4 s behind',
+  ],
+  [local, { state: 'absent' }, 'idle', 'Unused', 'Contains other files that are not in use'],
+  [local, { state: 'unknown' }, 'unknown', 'Unknown', 'No status reported'],
+] as const)(
+  'shows the status of the storage %j with the replica %j',
+  (row, more, tone, label, details) => {
+    expect(replicaStatus(row, { ...copy, ...more })).toEqual({ tone, label, details });
+  },
+);
 
 test('allows initializing a storage only if it is not replicated yet', () => {
-  expect(whyNotBegin(sync)).toContain('hand its lease over');
+  expect(whyNotBegin(sync)).toContain('hand over its lease');
   expect(whyNotBegin({ ...sync, hosts: [] })).toBeUndefined();
   expect(whyNotBegin(local)).toBeUndefined();
 });

@@ -17,7 +17,7 @@ test('isolates right-to-left text so that it does not reorder the line', () => {
 
 test.each([
   ['Good day', 'Good day'],
-  [null, 'nothing'],
+  [null, '(not set)'],
   [{ a: 1 }, '{"a":1}'],
   ['a long one', 'a lo…'],
   ['שלום לכולם', '\u2068שלום…\u2069'],
