@@ -1,8 +1,10 @@
 /**
- * `npm run bench [-- --only ID,… --json FILE --quick --cuts N --lease-cuts N]`: every budget of the project, measured, with peers in the same run.
+ * `npm run bench [-- --only ID,… --json FILE --quick --cuts N --lease-cuts N]` measures every performance budget of the
+ * project, and comparable products in the same run.
  *
- * Prints a table and what disturbed it; with --json writes `{ machine, commit, rows }` (see row.ts). Never a test: it
- * fails only when it could not measure. Exit code 1 when a row that was asked for could not be measured.
+ * It prints a table, with notes on anything that disturbed the measurements. With --json, it writes `{ machine, commit,
+ * rows }` (see row.ts). It is not a test: a missed budget is not a failure, and it exits with 1 only if a requested row
+ * could not be measured.
  */
 import { cpus, release, totalmem } from 'node:os';
 import { writeFile } from 'node:fs/promises';
@@ -88,7 +90,7 @@ export interface Report {
   readonly commit: string;
   readonly at: string;
   readonly isQuick: boolean;
-  /** Over one minute, before and after the run. */
+  /** The one-minute load average before and after the run. */
   readonly loadAverages: readonly [number, number];
   readonly tookS: number;
   readonly rows: readonly Row[];
@@ -106,7 +108,7 @@ const cutsMax = 10_000;
 async function measure(context: BenchContext): Promise<Report> {
   const at = new Date();
   const before = await loadAverage();
-  // Read the commit now, since others may commit while the run measures.
+  // Read the commit now, because others may commit while the benchmarks run.
   const measured = await commit();
   try {
     for (const family of families) {
@@ -138,7 +140,7 @@ async function measure(context: BenchContext): Promise<Report> {
   };
 }
 
-/** A family that fails leaves the others their figures. */
+/** Records a failure for the rows of one group, so that the other groups still report their results. */
 function noteFailure(context: BenchContext, family: RowFamily, error: unknown): void {
   const reason = error instanceof Error ? error.message : String(error);
   const note = `could not be measured: ${reason.slice(0, 600)}`;
@@ -165,9 +167,9 @@ async function commit(): Promise<string> {
   return head.code === 0 ? head.stdout.trim() : 'unknown';
 }
 
-// This timer keeps the process alive: hosts do not, and at times it waits for nothing else.
+// Keeps this process alive while it waits only for testbed hosts, which do not keep the event loop running.
 const hold = setInterval(() => {}, 60_000);
 process.exitCode = await main();
 clearInterval(hold);
-// Sockets of ended hosts may linger; everything that was started is gone.
+// Exit explicitly, because sockets to stopped hosts may linger. Everything that was started has been stopped.
 process.exit();

@@ -1,11 +1,11 @@
-/** The rows in the order of the report. What is measured, in which unit, against which budget. */
+/** Defines the benchmarks in report order: what each one measures, in which unit, and against which budget. */
 
 export interface Budget {
   readonly id: string;
   readonly what: string;
   readonly unit: string;
   readonly budget: string;
-  /** Why it cannot be measured in this release; such a row is listed and never ok. */
+  /** Why the benchmark cannot be measured in this release. Such a row is listed but never passes. */
   readonly missing?: string;
 }
 

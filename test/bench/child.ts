@@ -1,4 +1,7 @@
-/** Runs one of the programs beside this file in a process of its own: its heap and its load are then only what it measures. */
+/**
+ * Runs one of the benchmark programs in a separate process, so that its memory and CPU usage reflect only what it
+ * measures.
+ */
 import { join } from 'node:path';
 import { mustRun } from '../../bootstrap/local-cluster/run-command.ts';
 

@@ -1,6 +1,6 @@
 /**
- * Public Compose projects, from the command until all of each is healthy: ours on three hosts, Docker Compose on an engine of its
- * own beside them. One project after the other, and the two in turn, so that both find the machine as busy.
+ * Measures how long public Compose projects take to become healthy, with Trellis on three hosts and with Docker Compose
+ * on a separate host. The two alternate for each project, so that both see a similar machine load.
  */
 import { performance } from 'node:perf_hooks';
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
@@ -55,13 +55,14 @@ async function measure(context: BenchContext, { cluster, peer, names }: Parts): 
   const each: string[] = [];
   for (const name of names) {
     const { cd, flags } = placeOf(name);
-    // Docker Compose returns when all is healthy for the first time. Without the flag ours goes on to watch it for 5 s.
+    // Docker Compose returns as soon as everything is healthy. Without `--watch 0s`, Trellis would keep monitoring for
+    // another 5 s.
     const ours = await timed(
       cluster.bed.host(0),
       `${cd} && trellis apply ${flags} --wait --watch 0s`,
     );
     const upMs = performance.now();
-    // The other hosts finish before Docker Compose is measured.
+    // Let the other hosts finish before Docker Compose is measured.
     await untilMadeOnAll(hosts, `-${name}-`, upMsMax);
     seconds.ready.push((performance.now() - upMs) / 1_000);
     await cluster.json(0, ['down', name, '--yes']);
@@ -83,7 +84,10 @@ async function measure(context: BenchContext, { cluster, peer, names }: Parts): 
   };
 }
 
-/** Compose counts a job that has ended well as a failure, once all others are healthy. */
+/**
+ * Matches the failure that `docker compose up --wait` reports for a job that exited successfully while all other
+ * services are healthy.
+ */
 const doneWords = /exited \(0\)/;
 
 async function timed(host: LocalHost, command: string, fineWith?: RegExp): Promise<number> {

@@ -1,4 +1,6 @@
-/** The context that every row family gets: the options of the run, the release bundle, and the load of the machine. */
+/**
+ * The context passed to every group of benchmarks: the options of the run, the release bundle, and the machine's load.
+ */
 import { chmod, mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import { existsSync } from 'node:fs';
 import { cpus } from 'node:os';
@@ -17,13 +19,16 @@ export interface Measured {
 
 export interface RowFamily {
   readonly ids: readonly string[];
-  /** Measures those of its rows that are wanted and gives each to `context.report`. */
+  /** Measures the requested rows of this group, and passes each to `context.report`. */
   run(context: BenchContext): Promise<void>;
 }
 
 export class BenchContext {
   readonly isQuick: boolean;
-  /** Power-cuts of the holder of an exclusive service, and of guards alone; null: as many as the run has by itself. */
+  /**
+   * How many power cuts to measure, for services (`cuts`) and for guard processes alone (`leaseCuts`). Null selects the
+   * benchmark's default.
+   */
   readonly cuts: number | null;
   readonly leaseCuts: number | null;
   readonly rows = new Map<string, Row>();
@@ -48,7 +53,7 @@ export class BenchContext {
     return this.#wanted.has(id);
   }
 
-  /** The first number in a full run, the second in a quick one. */
+  /** Returns the first value in a full run, and the second in a quick run. */
   pick<T>(full: T, quick: T): T {
     return this.isQuick ? quick : full;
   }
@@ -73,15 +78,15 @@ export class BenchContext {
     process.stderr.write(`bench: ${text}\n`);
   }
 
-  /** Scratch of this run on a real disk. */
+  /** Returns this run's temporary directory, which is on a real disk. */
   async dir(): Promise<string> {
-    // Not below /tmp: simulated hosts have their own, and it may be memory.
+    // Avoid /tmp, because testbed hosts have their own and it may be a tmpfs.
     if (this.#dir === null) await removeAbandoned();
     this.#dir ??= await mkdtemp(`${scratchPrefix}${process.pid}-`);
     return this.#dir;
   }
 
-  /** The release bundle's archive, built once. */
+  /** Returns the archive of the release bundle, which is built on first use. */
   bundle(): Promise<string> {
     this.#archive ??= (async () => {
       this.say('building the release bundle');
@@ -90,12 +95,12 @@ export class BenchContext {
     return this.#archive;
   }
 
-  /** The command of one unpacked bundle that all hosts see. */
+  /** Returns the `trellis` command of an unpacked bundle that all hosts share. */
   sharedBundle(): Promise<string> {
     this.#shared ??= (async () => {
       const parent = await this.dir();
       await mustRun('tar', ['-C', parent, '-xzf', await this.bundle()], { timeoutMs: 120_000 });
-      // Hosts without a copy of their own write their compile caches here, each into its own layer.
+      // Hosts that use the shared bundle write their compile caches here, each in its own overlay layer.
       await chmod(parent, 0o755);
       return join(parent, 'trellis/bin/trellis');
     })();
@@ -109,7 +114,7 @@ export class BenchContext {
 
 const scratchPrefix = '/var/tmp/trellis-bench-';
 
-/** Scratch of runs that were killed. */
+/** Removes the temporary directories of runs that were killed. */
 async function removeAbandoned(): Promise<void> {
   for (const name of await readdir('/var/tmp')) {
     const pid = /^trellis-bench-(\d+)-/.exec(name)?.[1];
@@ -119,13 +124,16 @@ async function removeAbandoned(): Promise<void> {
 }
 
 export interface Watch {
-  /** Text for the note. */
+  /** A description of the load, for the row's note. */
   readonly words: string;
-  /** Others used more of the machine than it has. */
+  /** Whether other processes overloaded the machine. */
   readonly isDisturbed: boolean;
 }
 
-/** Load averages over the last minute when a measurement begins and ends: other work on the machine shows in them. */
+/**
+ * Runs a measurement and records the one-minute load average before and after it, which reveals other work on the
+ * machine.
+ */
 export async function watchLoad<T>(measure: () => Promise<T>): Promise<{ result: T; load: Watch }> {
   const before = await loadAverage();
   const result = await measure();
@@ -139,8 +147,8 @@ export async function loadAverage(): Promise<number> {
 }
 
 /**
- * Measures again (once) when a budget was missed while others kept the machine busy; the second try counts, and the note
- * says what the first one gave.
+ * Runs a measurement, and repeats it once if it missed its budget while the machine was overloaded. The second attempt
+ * counts, and the note mentions the first.
  */
 export async function measureCalm(measure: () => Promise<Measured>): Promise<Measured> {
   const first = await watchLoad(measure);

@@ -1,4 +1,7 @@
-/** A cluster on a testbed whose hosts run the release bundle instead of the work tree, and quick calls to its daemons. */
+/**
+ * A testbed cluster whose hosts run the release bundle instead of the work tree, and helpers for fast calls to its
+ * daemons.
+ */
 import { Agent, request } from 'node:http';
 import { mustRun } from '../../bootstrap/local-cluster/run-command.ts';
 import type { HostProcess, LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
@@ -11,12 +14,12 @@ export interface BundleClusterOptions {
   readonly hosts: number;
   readonly engines: boolean;
   /**
-   * A bundle of its own for each host: memory is then counted as on a machine of its own, and not divided among
-   * daemons that run the same file. Without it all run one copy.
+   * Whether each host gets its own copy of the bundle. Memory is then counted as on separate machines, rather than
+   * divided among daemons that share the same files.
    */
   readonly ownBundles: boolean;
   readonly roles?: readonly string[];
-  /** One directory of all hosts at /srv/shared. */
+  /** Whether all hosts share a directory at /srv/shared. */
   readonly hasSharedDisk?: boolean;
 }
 
@@ -30,7 +33,7 @@ export class BundleCluster extends TestCluster {
     this.#options = options;
   }
 
-  /** Founded, joined, everybody ready; the operator is logged in on the first host. */
+  /** Creates a cluster with all hosts joined and ready, and the operator logged in on the first host. */
   static async make(context: BenchContext, options: BundleClusterOptions): Promise<BundleCluster> {
     await context.bundle();
     const bed = await Testbed.create({
@@ -52,7 +55,7 @@ export class BundleCluster extends TestCluster {
     }
   }
 
-  /** One more host with a daemon that has joined. */
+  /** Adds a host and joins it to the cluster. */
   async grow(): Promise<void> {
     const host = await this.bed.grow({ engine: this.#options.engines, hasTrellis: false });
     await this.install(host);
@@ -64,7 +67,7 @@ export class BundleCluster extends TestCluster {
       ? await this.#unpackInside(host)
       : await this.#context.sharedBundle();
     await host.mustExec(`mkdir -p /usr/local/bin && ln -sf ${command} /usr/local/bin/trellis`);
-    // As the installer does: proves that it runs and warms the compile cache.
+    // Like the installer, check that the bundle runs, which also warms the compile cache.
     await host.mustExec('trellis --version && trellis daemon --version', { timeoutMs: 60_000 });
   }
 
@@ -77,12 +80,12 @@ export class BundleCluster extends TestCluster {
     return '/opt/trellis/bin/trellis';
   }
 
-  /** The daemon's unix socket, as this process reaches it. */
+  /** Returns the path of the daemon's Unix socket as seen from this process. */
   socket(index: number): string {
     return socketOf(this.bed.host(index));
   }
 
-  /** Starts the daemon without waiting for it. */
+  /** Starts the daemon without waiting for it to respond. */
   async launch(index: number): Promise<HostProcess> {
     const host = this.bed.host(index);
     const daemon = await host.spawn(['trellis', 'daemon'], { label: 'trellis' });
@@ -90,7 +93,7 @@ export class BundleCluster extends TestCluster {
     return daemon;
   }
 
-  /** A clean end, as the service manager does it. */
+  /** Stops the daemon gracefully, as a service manager would. */
   async stopDaemon(index: number): Promise<void> {
     const daemon = this.daemon(index);
     await daemon.signal('TERM');
@@ -109,7 +112,7 @@ export interface Answer {
   readonly text: string;
 }
 
-/** One HTTP request over a unix socket, connections kept; rejects when there is no answer within 30 s. */
+/** Sends an HTTP request over a Unix socket with keep-alive. Rejects if there is no response within 30 s. */
 export function ask(
   socketPath: string,
   path: string,
@@ -137,14 +140,14 @@ export function ask(
   });
 }
 
-/** An operation of the daemon; throws what it said when it was refused. */
+/** Calls an API operation on the daemon, and throws its error message if it fails. */
 export async function call<T>(socket: string, operation: string, params: unknown): Promise<T> {
   const { status, text } = await ask(socket, `/api/v1/${operation}`, { body: params });
   if (status !== 200) throw new Error(`${operation}: ${status} ${text.slice(0, 300)}`);
   return JSON.parse(text) as T;
 }
 
-/** The API answers and the daemon says that it is ready. */
+/** Waits until the daemon's API reports that it is ready. */
 export async function untilReady(socket: string, withinMs = 30_000): Promise<void> {
   await eventually(async () => (await ask(socket, '/healthz')).status === 200, {
     withinMs,
@@ -156,20 +159,20 @@ export interface ProcessUse {
   readonly pssMegabytes: number;
   readonly rssMegabytes: number;
   readonly anonymousMegabytes: number;
-  /** Processor time of the process, and of the programs that it ran. */
+  /** The CPU time of the process and its child processes. */
   readonly cpuMs: number;
 }
 
 const ticksPerSecond = 100;
 
-/** Memory and processor time of a process inside a host. Megabytes of a million bytes. */
+/** Returns the memory and CPU usage of a process inside a host. A megabyte is 1,000,000 bytes. */
 export async function useOf(host: LocalHost, pid: number): Promise<ProcessUse> {
   const rollup = await host.mustExec(`cat /proc/${pid}/smaps_rollup`);
   const stat = await host.mustExec(`cat /proc/${pid}/stat`);
   const megabytes = (field: string): number =>
     (Number(new RegExp(`^${field}:\\s+(\\d+) kB`, 'm').exec(rollup)?.[1]) * 1024) / 1e6;
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-  // utime, stime, and those of children that have ended; the same of the shells that run its programs.
+  // Sum utime, stime and the times of exited children, both for the process and for the shells that run its commands.
   const shells = await host.exec(`cat /proc/[0-9]*/stat | grep -E '^[0-9]+ [(]sh[)] . ${pid} '`);
   const all = [
     fields,

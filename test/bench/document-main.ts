@@ -1,6 +1,6 @@
 /**
- * Loads the documents of a state directory as the daemon does at its start, and builds the view. Argument: the directory
- * (no daemon may use it). Prints milliseconds as JSON.
+ * Loads the documents in a state directory and builds the view, as the daemon does at startup. The first argument is
+ * the directory, which no daemon may be using. Prints the timings in milliseconds as JSON.
  */
 import { performance } from 'node:perf_hooks';
 import { systemClock } from '../../daemon/clock.ts';
@@ -13,9 +13,9 @@ import { openStore } from '../../daemon/store/open-store.ts';
 import type { ClusterId } from '../../crdt/ids.ts';
 
 export interface LoadedDocument {
-  /** Time from the directory to the view. */
+  /** The time from opening the directory until the view is built. */
   readonly loadMs: number;
-  /** Processor time of the whole process meanwhile: it depends less on what else the machine does. */
+  /** The CPU time of the whole process in that period, which depends less on other load. */
   readonly cpuMs: number;
   readonly services: number;
 }

@@ -1,4 +1,4 @@
-/** Rows of a large configuration: 10,000 services on one real daemon of the release bundle. */
+/** Benchmarks a large configuration: 10,000 services on one real daemon from the release bundle. */
 import { performance } from 'node:perf_hooks';
 import { measureFor } from '../await.ts';
 import { runChild } from './child.ts';
@@ -36,7 +36,7 @@ export const documentFamily: RowFamily = {
 };
 
 const services = 10_000;
-/** One edit is at most 1 MiB. */
+/** The services are split across files because an edit is limited to 1 MiB. */
 const files = 2;
 const memoryLimitMegabytes = 200;
 
@@ -44,7 +44,7 @@ function fileText(file: number): string {
   const each = services / files;
   const lines = Array.from({ length: each }, (_, index) => {
     const n = file * each + index;
-    // Seven leaves, with kind, name and source.
+    // Each service has seven fields, counting its kind, name and source.
     return `  s${n}: { role: web, image: "demo/app:${n % 50}", count: { perRole: { min: 1, max: 2 } } }`;
   });
   return `apiVersion: trellis/v1\nservices:\n${lines.join('\n')}\n`;
@@ -68,7 +68,7 @@ interface Memory {
   readonly words: string;
 }
 
-/** A clean stop writes the snapshot that the next start loads. */
+/** Restarts the daemon and measures its memory. A graceful stop writes the snapshot that the next start loads. */
 async function memoryAfterRestart(cluster: BundleCluster): Promise<Memory> {
   await cluster.stopDaemon(0);
   const start = performance.now();
@@ -86,10 +86,12 @@ async function memoryAfterRestart(cluster: BundleCluster): Promise<Memory> {
 
 let tries = 0;
 
-/** Through the API: parsed, validated, authorised, signed, applied, on disk, answered. */
+/**
+ * Measures edits through the API, including parsing, validation, authorization, signing, applying and writing to disk.
+ */
 async function editIt(context: BenchContext, cluster: BundleCluster): Promise<Measured> {
   const samples: number[] = [];
-  // Every edit of this run changes something, also when all is measured again.
+  // Use a new value for each attempt, so that every edit is a real change even when the measurement is repeated.
   tries++;
   const count = context.pick(500, 100);
   for (let edit = 0; edit < count + 10; edit++) {
@@ -109,7 +111,7 @@ async function editIt(context: BenchContext, cluster: BundleCluster): Promise<Me
   return { ours, ok: isWithin(ours, 25) && megabytes < memoryLimitMegabytes, note };
 }
 
-/** Each in a fresh process, as a start is. */
+/** Measures loading the configuration in a fresh process each time, as at daemon startup. */
 async function loadIt(context: BenchContext, cluster: BundleCluster): Promise<Measured> {
   const { clusterId } = await cluster.json<{ clusterId: string }>(0, ['info']);
   await cluster.stopDaemon(0);

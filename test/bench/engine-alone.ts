@@ -1,4 +1,7 @@
-/** Engines without Trellis or Swarm above them: the least time that containers on networks of their own take. */
+/**
+ * Starts containers with Docker alone, without Trellis or Swarm. This gives the lower bound for starting containers on
+ * a custom network.
+ */
 import { performance } from 'node:perf_hooks';
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 import { ask } from './daemons.ts';
@@ -6,7 +9,10 @@ import { engineSocket, image, untilRunning } from './engine-api.ts';
 
 const network = 'bench-alone';
 
-/** `count` containers, as many on each host, all asked for at once. Seconds until all run; nothing of them is left. */
+/**
+ * Starts `count` containers at once, spread evenly over the hosts. Returns the seconds until all are running, and then
+ * removes them.
+ */
 export async function startByEngines(hosts: readonly LocalHost[], count: number): Promise<number> {
   for (const host of hosts) await host.mustExec(['docker', 'network', 'create', network]);
   const start = performance.now();

@@ -1,24 +1,24 @@
-/** Questions to the engine of a host, the same for us and for peers. */
+/** Queries a host's Docker API in the same way for Trellis and for the products that it is compared with. */
 import { eventually } from '../await.ts';
 import { mustRun } from '../../bootstrap/local-cluster/run-command.ts';
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 import { webImage } from '../testbed/image.ts';
 import { ask } from './daemons.ts';
 
-/** No registry answers at this address: a pull is refused at once, and the image that is here is taken. */
+/** No registry listens at this address, so a pull fails immediately and the local image is used. */
 export const image = 'localhost:1/bench:1';
 
 export function engineSocket(host: LocalHost): string {
   return `${host.rootPath}/run/docker.sock`;
 }
 
-/** A small web server, the same image on every engine. */
+/** Builds a small web server image and copies it to every host. */
 export async function spreadImage(hosts: readonly LocalHost[]): Promise<void> {
   await webImage(hosts[0] as LocalHost, image, 'bench');
   await copyImages(hosts, [image]);
 }
 
-/** From the engine of the first host to all others. */
+/** Copies images from the first host to all others. */
 export async function copyImages(
   hosts: readonly LocalHost[],
   references: readonly string[],
@@ -31,7 +31,7 @@ export async function copyImages(
   }
 }
 
-/** Names of running containers, of all kinds. */
+/** Returns the names of all running containers on the host. */
 export async function runningOn(host: LocalHost): Promise<readonly string[]> {
   const { status, text } = await ask(engineSocket(host), '/containers/json');
   if (status !== 200)
@@ -39,7 +39,7 @@ export async function runningOn(host: LocalHost): Promise<readonly string[]> {
   return (JSON.parse(text) as { Names: string[] }[]).map(({ Names }) => Names[0] ?? '');
 }
 
-/** Resolves when each host has as many containers whose name holds `part` as the first one, whether they run or not. */
+/** Waits until all hosts have the same number of containers whose name contains `part`, whether running or not. */
 export async function untilMadeOnAll(
   hosts: readonly LocalHost[],
   part: string,
@@ -61,7 +61,7 @@ export async function runningOnAll(hosts: readonly LocalHost[]): Promise<readonl
   return (await Promise.all(hosts.filter((host) => host.isOn).map(runningOn))).flat();
 }
 
-/** Resolves when exactly `count` containers run whose name holds `part`. */
+/** Waits until exactly `count` containers whose name contains `part` are running. */
 export async function untilRunning(
   hosts: readonly LocalHost[],
   part: string,
@@ -78,7 +78,7 @@ export async function untilRunning(
   );
 }
 
-/** Index of the one host on which a container with this name part runs. */
+/** Returns the index of the host that runs a container whose name contains `part`. */
 export async function hostRunning(hosts: readonly LocalHost[], part: string): Promise<number> {
   for (const host of hosts.filter((one) => one.isOn)) {
     if ((await runningOn(host)).some((name) => name.includes(part))) return host.index;

@@ -1,4 +1,7 @@
-/** Rows of three hosts with real engines. First ours, then Docker Swarm on the same engines with the same image. */
+/**
+ * Benchmarks on three hosts with real container engines. Trellis is measured first, and then Docker Swarm with the same
+ * engines and image.
+ */
 import { spawnSync } from 'node:child_process';
 import { performance } from 'node:perf_hooks';
 import { eventually, measureFor } from '../await.ts';
@@ -54,7 +57,7 @@ export const engineFamily: RowFamily = {
   },
 };
 
-// ---- A cluster at rest ------------------------------------------------------------------------------------------
+// ---- An idle cluster ----
 
 const idleService = `  idle: { role: web, image: "${image}", count: { perHost: { min: 1, max: 1 } } }`;
 
@@ -78,7 +81,7 @@ async function idleAndStart(context: BenchContext, cluster: BundleCluster): Prom
     context.report('ready', await measureCalm(() => ready(context, cluster)));
 }
 
-/** A container on each host; nobody asks anything. Both rows from one window. */
+/** Measures memory and CPU in the same period, with one container on each host and no requests. */
 async function idle(context: BenchContext, cluster: BundleCluster): Promise<void> {
   const settleMs = context.pick(30_000, 10_000);
   const windowMs = context.pick(60_000, 20_000);
@@ -116,7 +119,7 @@ async function idle(context: BenchContext, cluster: BundleCluster): Promise<void
   }
 }
 
-/** From the start of the program to its end, run on this machine against the socket of a host. */
+/** Measures `trellis status` from process start to exit, run on this machine against a host's socket. */
 function status(context: BenchContext, cluster: BundleCluster): Measured {
   const command = `${cluster.bed.host(0).rootPath}/opt/trellis/bin/trellis`;
   const env = { PATH: process.env['PATH'] ?? '', TRELLIS_SOCKET: cluster.socket(0) };
@@ -153,7 +156,7 @@ async function ready(context: BenchContext, cluster: BundleCluster): Promise<Mea
   return { ours, ok: isWithin(ours, 1_000), note };
 }
 
-// ---- Against peers on the same engines --------------------------------------------------------------------------
+// ---- Comparisons with other products on the same engines ----
 
 const serviceCount = 30;
 const swarmName = 'docker swarm';
@@ -170,7 +173,7 @@ async function againstPeers(context: BenchContext, cluster: BundleCluster): Prom
   const shared = isShared ? await watchLoad(() => ourFailovers(context, cluster, cuts)) : null;
   await leaveAll(cluster);
   context.say('the same with Docker Swarm');
-  // Swarm knows no other kind of "only one" than one replica, so that its figures stand beside both rows.
+  // Swarm has no exclusive services, so its single-replica results serve as the comparison for both failover rows.
   const theirs = await watchLoad(async () => {
     const swarm = await Swarm.form(cluster.bed.hosts);
     const seconds = await swarmFailovers(context, cluster, swarm, cuts);
@@ -191,7 +194,9 @@ async function againstPeers(context: BenchContext, cluster: BundleCluster): Prom
   context.report('failover-exclusive', noted(measured, note));
 }
 
-/** Measures both rows on one service. Returns `failover-exclusive` without its peers. */
+/**
+ * Measures `switchover` and `failover-exclusive` on the same service, and returns the latter without its comparisons.
+ */
 async function exclusiveRows(
   context: BenchContext,
   cluster: BundleCluster,
@@ -222,12 +227,14 @@ async function addressPeers(
       'keepalived only moves an address between servers that all run already, without a quorum: in a partition two have it';
     return { peers: { [keepalivedName]: figureOf(ms) }, words };
   } catch (error) {
-    // A peer that does not run does not cost ours its figures.
+    // Report the Trellis results even if keepalived fails.
     return { peers: {}, words: `keepalived could not be measured: ${String(error).slice(0, 200)}` };
   }
 }
 
-/** In turn, so that all find the machine as busy; each is idle meanwhile. */
+/**
+ * Measures the products alternately, so that all see a similar machine load. Each is idle while another is measured.
+ */
 async function apply(context: BenchContext, cluster: BundleCluster): Promise<Measured> {
   const seconds = {
     ours: [] as number[],
@@ -246,7 +253,7 @@ async function apply(context: BenchContext, cluster: BundleCluster): Promise<Mea
     seconds.engines.push(await startByEngines(cluster.bed.hosts, serviceCount));
     seconds.plain.push((await swarm.apply(`s${round}b`, serviceCount)) / 1_000);
     await swarm.removeAll();
-    // Takes a minute or two.
+    // An overlay round takes a minute or two, so only the first rounds include it.
     if (round < overlayRoundsMax) {
       seconds.overlay.push((await swarm.apply(`o${round}b`, serviceCount, overlay)) / 1_000);
       await swarm.removeAll();
@@ -293,7 +300,7 @@ function judgeFailover({ ours, theirs }: { ours: Figure; theirs: Figure }): Meas
   return { ours, peers: { [swarmName]: theirs }, ok: isWithin(ours, 10), note };
 }
 
-/** Seconds; nothing of it is left when it resolves. */
+/** Deploys the services with Trellis, removes them again, and returns the deployment time in seconds. */
 async function ourApply(cluster: BundleCluster, prefix: string): Promise<number> {
   const lines = Array.from(
     { length: serviceCount },
@@ -314,7 +321,7 @@ interface ServiceAnswer {
   readonly ports: readonly { readonly number: number }[];
 }
 
-/** A service of its own for each round: one slot moves at most three times an hour. */
+/** Measures Trellis failovers. Each round uses a new service, because a slot may move at most three times per hour. */
 async function ourFailovers(
   context: BenchContext,
   cluster: BundleCluster,
@@ -342,7 +349,7 @@ async function ourFailovers(
     await bed.host(victim).startEngine();
     await cluster.startDaemon(victim);
     await cluster.waitReady(hostCount);
-    // Edits need a session, and a boot ends it.
+    // Log in again, because edits need a session and the reboot has ended it.
     if (victim === 0) await cluster.login(0);
   }
   await applyServices(cluster, []);
@@ -350,7 +357,7 @@ async function ourFailovers(
   return seconds;
 }
 
-/** Nothing of ours is left to disturb the peer. */
+/** Removes Trellis from all hosts, so that it does not disturb the next product's measurement. */
 async function leaveAll(cluster: BundleCluster): Promise<void> {
   for (const index of indexes.toReversed()) {
     await cluster.json(index, ['leave', '--yes', '--force']);

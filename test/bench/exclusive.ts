@@ -1,7 +1,7 @@
 /**
- * Rows of one exclusive service on three hosts with engines: power-cuts of its holder, and handovers in order. The service
- * writes "<epoch> <monotonic ns> <host>" every millisecond to a disk that all hosts see and answers requests with the same
- * line, so that "never two at a time" is read from what it wrote itself.
+ * Benchmarks power cuts and planned handovers of one exclusive service on three hosts with container engines. The
+ * service appends "<epoch> <monotonic ns> <host>" to a shared disk every millisecond, and responds to requests with the
+ * same line. Its own log therefore shows whether it ever ran twice.
  */
 import { join } from 'node:path';
 import { eventually, measureFor } from '../await.ts';
@@ -27,10 +27,13 @@ const title = `storage ${service}-disk`;
 const withinMs = 60_000;
 const askEveryMs = 20;
 const engineStarts = 5;
-/** Cuts and switches come anywhere between two renewals. */
+/** The lease renewal interval. Power cuts and switchovers happen at a random point within it. */
 const renewMs = 400;
 
-/** A request loop, an open gate and a first line each have a clock; this is the difference of the first to the others. */
+/**
+ * Returns the offset between the wall clock, which request loops use, and the monotonic clock, which guard notices and
+ * the service's log use.
+ */
 const wallMinusMonotonicMs = (): number => Date.now() - monotonicMs();
 
 interface Holder {
@@ -51,7 +54,10 @@ export class ExclusiveService {
     this.#file = join(cluster.bed.dir, 'shared', `${service}.log`);
   }
 
-  /** The service runs on one host of the role, and the others are ready to take over. Replaces what was applied before. */
+  /**
+   * Starts the service on one host of the role, and waits until the others can take over. Replaces anything that was
+   * applied before.
+   */
   static async start(cluster: BundleCluster, role: string): Promise<ExclusiveService> {
     const made = new ExclusiveService(cluster, role);
     await writerImage(cluster.bed.host(0), image);
@@ -75,7 +81,7 @@ export class ExclusiveService {
     ]);
   }
 
-  /** Waits until every other host would take the service over, and one has it and writes. */
+  /** Waits until one host holds the lease and is writing, and every other host could take over. */
   async whole(): Promise<Holder> {
     for (const { index } of this.#cluster.bed.hosts) await this.#untilReady(index);
     const holder = await eventually(
@@ -103,7 +109,7 @@ export class ExclusiveService {
     );
   }
 
-  /** Time of the first line under this epoch, or under a later one. */
+  /** Returns the time of the first line written under this epoch or a later one. */
   async #firstLine(offset: number, epochMin: number): Promise<number> {
     return eventually(
       () => proofOf(this.#file, offset).tenures.find(({ epoch }) => epoch >= epochMin)?.firstMs,
@@ -111,7 +117,7 @@ export class ExclusiveService {
     );
   }
 
-  /** Time that the engine alone takes to start a container of this image that was made before. */
+  /** Measures how long Docker alone takes to start an existing container of this image. */
   async engineStartsMs(): Promise<number[]> {
     const host = this.#cluster.bed.host(0);
     const samples: number[] = [];
@@ -132,9 +138,9 @@ export class ExclusiveService {
     return proofOf(this.#file);
   }
 
-  // ---- Power cuts -------------------------------------------------------------------------------------------------
+  // ---- Power cuts ----
 
-  /** The holder's power is cut; the host is back and ready when this resolves. */
+  /** Cuts the power of the lease holder and times the failover. Resolves when that host is back and ready. */
   async cutOnce(): Promise<CutTimes> {
     const cluster = this.#cluster;
     const holder = await this.whole();
@@ -167,7 +173,7 @@ export class ExclusiveService {
     }
   }
 
-  /** Time at which the grant lapses that this voter gave the dead host. */
+  /** Returns the time at which this voter's grant to the dead host expires. */
   async #lapseMs(index: number): Promise<number> {
     const { leases } = await this.#cluster.leaseStatus(index);
     const lease = leases.find((one) => one.title === title);
@@ -180,11 +186,11 @@ export class ExclusiveService {
     await host.startEngine();
     await this.#cluster.startDaemon(index);
     await this.#cluster.waitReady(this.#cluster.bed.hosts.length);
-    // Edits need a session, and a boot ends it.
+    // Log in again, because edits need a session and the reboot has ended it.
     if (index === 0) await this.#cluster.login(0);
   }
 
-  // ---- Handovers --------------------------------------------------------------------------------------------------
+  // ---- Handovers ----
 
   async switchOnce(): Promise<SwitchTimes> {
     const cluster = this.#cluster;
@@ -223,7 +229,7 @@ export class ExclusiveService {
     }
   }
 
-  /** A loop under the service's name and number that has had an answer. */
+  /** Starts a request loop to the service's name and cluster port, and waits for its first response. */
   async #ask(from: number): Promise<RequestLoop> {
     const settings = { url: this.#url, everyMs: askEveryMs, timeoutMs: 500 };
     const loop = await requestLoop(this.#cluster.bed.host(from), settings);
@@ -232,7 +238,7 @@ export class ExclusiveService {
   }
 }
 
-/** Milliseconds after the cut, each. */
+/** The phases of a failover, each in milliseconds after the power cut. */
 interface CutTimes {
   readonly answered: number;
   readonly lapsed: number;
@@ -241,13 +247,13 @@ interface CutTimes {
   readonly written: number;
 }
 
-/** Milliseconds; `without`: nobody's gate is open. */
+/** The phases of a handover in milliseconds. `without` is the time during which no host's gate is open. */
 interface SwitchTimes {
   readonly without: number;
   readonly prepared: number;
   readonly stopped: number;
   readonly started: number;
-  /** Longest time between two answers. */
+  /** The longest time between two responses. */
   readonly gap: number;
   readonly failed: number;
 }
@@ -278,12 +284,12 @@ async function heardOpen(watch: GuardWatch, sinceMs: number, epochMin: number): 
   return atMs;
 }
 
-/** The planner's lease moves too when a host dies. */
+/** Whether this is a storage lease, as opposed to the planner lease, which also moves when a host dies. */
 function isStorage(name: string): boolean {
   return name.startsWith('storage/');
 }
 
-/** When the first answer came from a holder of this epoch or a later one. */
+/** Returns the time of the first response from a holder with this epoch or a later one. */
 async function answered(loop: RequestLoop, epochMin: number): Promise<number> {
   return eventually(
     () => {
@@ -300,13 +306,13 @@ function goodOnes(result: RequestLoopResult): RequestLoopResult['samples'] {
     .toSorted((a, b) => a.atMs + a.tookMs - (b.atMs + b.tookMs));
 }
 
-// ---- Rows -------------------------------------------------------------------------------------------------------
+// ---- Rows ----
 
 const medianLimitMs = 2_000;
 const maximumLimitMs = 4_000;
 const switchLimitMs = 100;
 
-/** Without peers; they are measured later on the same engines. */
+/** Measures the failover of an exclusive service. Other products are measured later on the same engines. */
 export async function failoverExclusive(
   context: BenchContext,
   exclusive: ExclusiveService,

@@ -1,4 +1,7 @@
-/** One power-cut of the host that runs a service, until an answer comes from its replacement. The same for us and for peers. */
+/**
+ * Measures the time from cutting the power of a service's host until its replacement responds, in the same way for all
+ * products.
+ */
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 import { eventually } from '../await.ts';
 import { requestLoop } from '../testbed/request-loop.ts';
@@ -9,13 +12,15 @@ export interface PowerCut {
   readonly victim: LocalHost;
   /** The host that sends the requests. */
   readonly observer: LocalHost;
-  /** Every place at which the replacement may answer. */
+  /** All URLs at which the replacement may respond. */
   readonly urls: readonly string[];
-  /** Between two requests; default 50. */
+  /** The interval between requests. Defaults to 50. */
   readonly everyMs?: number;
 }
 
-/** Milliseconds from the cut to the first good answer to a request that was sent after it. */
+/**
+ * Returns the milliseconds from the power cut until the first successful response to a request that was sent after it.
+ */
 export async function powerCutUntilAnswer(cut: PowerCut): Promise<number> {
   const { victim, observer, urls, everyMs = 50 } = cut;
   const loops = await Promise.all(

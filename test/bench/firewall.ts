@@ -1,4 +1,7 @@
-/** The row `firewall-10000`: all rules are swapped while welcome and unwelcome clients keep coming, over IPv4 and IPv6. */
+/**
+ * The `firewall-10000` benchmark replaces all firewall rules while allowed and blocked clients keep connecting over
+ * IPv4 and IPv6.
+ */
 import { eventually } from '../await.ts';
 import {
   desired,
@@ -13,7 +16,7 @@ import { measureCalm, type Measured, type RowFamily } from './context.ts';
 import { figureOf, isWithin } from './row.ts';
 
 const id = 'firewall-10000';
-/** A first packet that is dropped is sent again after a second: a client that waits less has lost it. */
+/** A dropped SYN is retransmitted after a second, so a timeout just below that detects the loss. */
 const lostAfterMs = 900;
 
 export const firewallFamily: RowFamily = {

@@ -1,4 +1,4 @@
-/** Listens to the guards of a testbed, beside their daemons, and notes when this process heard each word. */
+/** Connects to the guard processes of a testbed alongside their daemons, and records when each notice arrives. */
 import { connect, type Socket } from 'node:net';
 import type { FromGuard, GuardNotice, ToGuard } from '../../daemon/lease/guard-api.ts';
 import { LineSplitter } from '../../daemon/guard/lines.ts';
@@ -7,14 +7,14 @@ import { monotonicMs } from '../testbed/exclusive-proof.ts';
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 
 export interface Heard {
-  /** Monotonic clock of the machine. */
+  /** When the notice arrived, by this machine's monotonic clock. */
   readonly atMs: number;
   readonly index: number;
   readonly notice: GuardNotice;
 }
 
 const lineBytesMax = 4 << 20;
-/** Older ones are forgotten. */
+/** The maximum number of notices to keep. Older ones are dropped. */
 const heardMax = 4_096;
 
 export class GuardWatch {
@@ -22,7 +22,7 @@ export class GuardWatch {
   #heard: Heard[] = [];
   #greeted = 0;
 
-  /** Resolves when all of them have answered. */
+  /** Connects to the guards of these hosts, and resolves when all have responded. */
   static async on(hosts: readonly LocalHost[]): Promise<GuardWatch> {
     const watch = new GuardWatch();
     for (const host of hosts) watch.#listen(host);
@@ -37,7 +37,7 @@ export class GuardWatch {
     for (const socket of this.#sockets) socket.destroy();
   }
 
-  /** The first that fits, since `sinceMs`. */
+  /** Returns the first matching notice since `sinceMs`. */
   find(sinceMs: number, fits: (heard: Heard) => boolean): Heard | null {
     return this.#heard.find((heard) => heard.atMs >= sinceMs && fits(heard)) ?? null;
   }
@@ -59,7 +59,8 @@ export class GuardWatch {
         this.#heard = [...this.#heard.slice(1 - heardMax), { atMs, index: host.index, ...line }];
       }
     });
-    // The host lost its power, or its guard was replaced: tests that wait for words of this guard have a deadline.
+    // Ignore errors, which mean that the host lost power or its guard was replaced. Callers that wait for this guard's
+    // notices have their own deadline.
     socket.on('error', () => socket.destroy());
   }
 }

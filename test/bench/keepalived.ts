@@ -1,6 +1,7 @@
 /**
- * keepalived on the hosts of a testbed: what an address alone needs to move. It has no quorum, so two hosts have the address
- * in a partition, and it starts nothing: the same web server runs on all hosts all the time.
+ * Runs keepalived on testbed hosts, to measure how long it takes to move only an address. keepalived has no quorum, so
+ * two hosts have the address during a partition. It also starts nothing, so the same web server runs on all hosts all
+ * the time.
  */
 import type { HostProcess, LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 import { eventually } from '../await.ts';
@@ -12,12 +13,15 @@ const address = '10.44.0.200';
 const port = 8_081;
 const askEveryMs = 20;
 
-/** The package is there. */
+/** Whether keepalived is installed. */
 export async function hasKeepalived(host: LocalHost): Promise<boolean> {
   return (await host.exec('command -v keepalived')).code === 0;
 }
 
-/** Milliseconds from each power-cut of the host that has the address to the first answer there. */
+/**
+ * Repeatedly cuts the power of the host that has the address, and returns the milliseconds until the address responds
+ * again.
+ */
 export async function keepalivedFailovers(
   hosts: readonly LocalHost[],
   rounds: number,
@@ -31,7 +35,7 @@ export async function keepalivedFailovers(
   for (let round = 0; round < rounds; round++) {
     const victim = await holder(hosts);
     const left = hosts.filter((host) => host !== victim);
-    // The one that does not take over: it has to hear of the new place of the address.
+    // Observe from the host that does not take over, because it must learn the address's new location.
     const observer = left.at(-1) as LocalHost;
     const urls = [`http://${address}:${port}/hostname`];
     found.push(await powerCutUntilAnswer({ victim, observer, urls, everyMs: askEveryMs }));
@@ -46,7 +50,7 @@ export async function keepalivedFailovers(
   return found;
 }
 
-/** No server takes the address back from another one: neither do our hosts. */
+/** Starts keepalived with `nopreempt`, because Trellis hosts do not take a lease back either. */
 async function startOn(host: LocalHost): Promise<HostProcess> {
   host.writeFile(
     '/run/keepalived-bench.conf',

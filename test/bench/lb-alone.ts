@@ -1,4 +1,7 @@
-/** Row `lb-alone`: a site is visited for ten minutes after all daemons were killed; after the first half the engines are killed too. */
+/**
+ * The `lb-alone` benchmark sends requests to a site for ten minutes after all daemons are killed. Halfway through, the
+ * container engines are killed too.
+ */
 import { measureFor } from '../await.ts';
 import { lossWords } from '../testbed/visitors.ts';
 import type { BenchContext, Measured } from './context.ts';
