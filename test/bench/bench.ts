@@ -63,12 +63,14 @@ async function main(): Promise<number> {
   const asked = values.only?.flatMap((list) => list.split(',').map((id) => id.trim())) ?? known;
   const unknown = asked.filter((id) => !known.includes(id));
   if (values.help === true || unknown.length > 0) {
-    if (unknown.length > 0) process.stderr.write(`no row ${unknown.join(', ')}\n`);
-    process.stdout.write(`${usage}\nrows: ${known.join(' ')}\n`);
+    if (unknown.length > 0) process.stderr.write(`unknown benchmark: ${unknown.join(', ')}\n`);
+    process.stdout.write(`${usage}\nbenchmarks: ${known.join(' ')}\n`);
     return unknown.length > 0 ? 2 : 0;
   }
   if (process.getuid?.() !== 0) {
-    process.stderr.write('the benchmarks make hosts with namespaces and engines and need root\n');
+    process.stderr.write(
+      'the benchmarks create namespaces and container engines; run them as root\n',
+    );
     return 1;
   }
   const context = new BenchContext({
@@ -100,7 +102,9 @@ function countOf(text: string | undefined): number | null {
   if (text === undefined) return null;
   const count = Number(text);
   if (Number.isSafeInteger(count) && count > 0 && count <= cutsMax) return count;
-  throw new Error(`a number of cuts is a whole number from 1 to ${cutsMax}, not '${text}'`);
+  throw new Error(
+    `the number of power cuts must be an integer from 1 to ${cutsMax}, not '${text}'`,
+  );
 }
 
 const cutsMax = 10_000;
@@ -126,7 +130,7 @@ async function measure(context: BenchContext): Promise<Report> {
     .filter(({ id }) => context.wants(id))
     .map(({ id, missing, ...budget }) => {
       const row = context.rows.get(id);
-      const note = `not yet measurable: ${missing ?? 'nothing measures it'}`;
+      const note = `not yet measurable: ${missing ?? 'no benchmark is implemented'}`;
       return row ?? { id, ...budget, ours: nothing, peers: {}, ok: false, note };
     });
   return {
@@ -155,7 +159,7 @@ function isMissing(id: string): boolean {
 }
 
 async function machine(): Promise<string> {
-  const model = cpus()[0]?.model.trim() ?? 'unknown processor';
+  const model = cpus()[0]?.model.trim() ?? 'unknown CPU';
   const gibibytes = Math.round(totalmem() / 2 ** 30);
   const engine = await runCommand('dockerd', ['--version']);
   const docker = /\d+\.\d+\.\d+/.exec(engine.stdout)?.[0] ?? 'absent';

@@ -80,7 +80,7 @@ async function measure(context: BenchContext, { cluster, peer, names }: Parts): 
     ours: figureOf([ours]),
     peers: { 'docker compose up --wait': figureOf([theirs]) },
     ok: ours <= budgetTimes * theirs,
-    note: `small stand-ins for the images; ours has to put them into the cluster first, theirs has them; seconds of each: ${each.join(', ')}; the other hosts were ready to take over at most ${Math.max(...seconds.ready).toFixed(1)} s later`,
+    note: `small mock images, which Trellis must first distribute and Docker Compose already has; seconds per project (Trellis and Docker Compose): ${each.join(', ')}; the other hosts were ready to take over at most ${Math.max(...seconds.ready).toFixed(1)} s later`,
   };
 }
 

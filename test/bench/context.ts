@@ -154,7 +154,7 @@ export async function measureCalm(measure: () => Promise<Measured>): Promise<Mea
   const first = await watchLoad(measure);
   if (first.result.ok || !first.load.isDisturbed) return noted(first.result, first.load.words);
   const second = await watchLoad(measure);
-  const was = `repeated, since a first try gave ${first.result.ours.median} (p99 ${first.result.ours.p99 ?? '-'}) at ${first.load.words}`;
+  const was = `repeated because the first attempt measured ${first.result.ours.median} (p99 ${first.result.ours.p99 ?? '-'}) at ${first.load.words}`;
   return noted(second.result, `${second.load.words}; ${was}`);
 }
 

@@ -127,7 +127,7 @@ export function ask(
       method: options.method ?? (options.body === undefined ? 'GET' : 'POST'),
       headers: { 'content-type': 'application/json', 'content-length': Buffer.byteLength(body) },
     });
-    outgoing.setTimeout(30_000, () => outgoing.destroy(new Error(`no answer to ${path}`)));
+    outgoing.setTimeout(30_000, () => outgoing.destroy(new Error(`no response to ${path}`)));
     outgoing.on('error', reject);
     outgoing.on('response', (response) => {
       let text = '';

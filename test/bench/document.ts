@@ -10,7 +10,7 @@ import { figureOf, isWithin } from './row.ts';
 export const documentFamily: RowFamily = {
   ids: ['config-load-10000', 'config-edit-10000'],
   run: async (context) => {
-    context.say('a document of 10,000 services');
+    context.say('a configuration with 10,000 services');
     const cluster = await BundleCluster.make(context, {
       hosts: 1,
       engines: false,
@@ -80,7 +80,7 @@ async function memoryAfterRestart(cluster: BundleCluster): Promise<Memory> {
   const megabytes = Math.round(use.pssMegabytes);
   return {
     pssMegabytes: use.pssMegabytes,
-    words: `the daemon has ${megabytes} MB (PSS) with it, and is ready ${readyMs} ms after a restart`,
+    words: `the daemon uses ${megabytes} MB (PSS), and is ready ${readyMs} ms after a restart`,
   };
 }
 
@@ -107,7 +107,7 @@ async function editIt(context: BenchContext, cluster: BundleCluster): Promise<Me
   const ours = figureOf(samples);
   const use = await useOf(cluster.bed.host(0), cluster.daemon(0).pid);
   const megabytes = Math.round(use.pssMegabytes);
-  const note = `by \`service scale\` over the socket, without a plan; the daemon has ${megabytes} MB (PSS) after ${count} edits`;
+  const note = `using \`service scale\` over the socket, without planning; the daemon uses ${megabytes} MB (PSS) after ${count} edits`;
   return { ours, ok: isWithin(ours, 25) && megabytes < memoryLimitMegabytes, note };
 }
 
@@ -132,7 +132,7 @@ async function loadIt(context: BenchContext, cluster: BundleCluster): Promise<Me
     await cluster.startDaemon(0);
   }
   const ours = figureOf(samples);
-  const note = `each in a fresh process; ${figureOf(cpu).median} ms of CPU time in it, with that of V8's helpers`;
+  const note = `each load in a fresh process; ${figureOf(cpu).median} ms of CPU time, including V8's helper threads`;
   return { ours, ok: isWithin(ours, 600), note };
 }
 

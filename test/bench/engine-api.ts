@@ -34,8 +34,7 @@ export async function copyImages(
 /** Returns the names of all running containers on the host. */
 export async function runningOn(host: LocalHost): Promise<readonly string[]> {
   const { status, text } = await ask(engineSocket(host), '/containers/json');
-  if (status !== 200)
-    throw new Error(`the engine of ${host.name}: ${status} ${text.slice(0, 200)}`);
+  if (status !== 200) throw new Error(`Docker on ${host.name}: ${status} ${text.slice(0, 200)}`);
   return (JSON.parse(text) as { Names: string[] }[]).map(({ Names }) => Names[0] ?? '');
 }
 
@@ -71,7 +70,8 @@ export async function untilRunning(
   await eventually(
     async () => {
       const found = (await runningOnAll(hosts)).filter((name) => name.includes(part)).length;
-      if (found !== count) throw new Error(`${found} of ${count} containers of ${part} run`);
+      if (found !== count)
+        throw new Error(`${found} of ${count} containers of ${part} are running`);
       return true;
     },
     { withinMs, everyMs: 50, what: `${count} containers of ${part}` },
@@ -83,5 +83,5 @@ export async function hostRunning(hosts: readonly LocalHost[], part: string): Pr
   for (const host of hosts.filter((one) => one.isOn)) {
     if ((await runningOn(host)).some((name) => name.includes(part))) return host.index;
   }
-  throw new Error(`${part} runs nowhere`);
+  throw new Error(`${part} is not running on any host`);
 }

@@ -38,7 +38,7 @@ export const engineFamily: RowFamily = {
     'failover-shared',
   ],
   run: async (context) => {
-    context.say('three hosts with engines');
+    context.say('three hosts with container engines');
     const cluster = await BundleCluster.make(context, {
       hosts: hostCount,
       engines: true,
@@ -107,14 +107,14 @@ async function idle(context: BenchContext, cluster: BundleCluster): Promise<void
     if (!context.wants(id)) return;
     const ours = figureOf(of.map((use) => use.pssMegabytes));
     const anonymous = figureOf(of.map((use) => use.anonymousMegabytes));
-    const note = `each host has a bundle of its own, as a machine of its own has; ${anonymous.median} MB of it anonymous; one container per host; ${load.words}`;
+    const note = `each host has its own copy of the bundle, as separate machines would; ${anonymous.median} MB is anonymous memory; one container per host; ${load.words}`;
     context.report(id, { ours, ok: isWithin(ours, limit), note });
   };
   memory('rss-idle', after.daemons, 130);
   memory('rss-idle-guard', after.guards, 45);
   if (context.wants('cpu-idle')) {
     const ours = sharesOf('daemons');
-    const note = `over ${windowMs / 1_000} s, with the programs it runs; its guard takes ${sharesOf('guards').median} more; one container per host; ${load.words}`;
+    const note = `over ${windowMs / 1_000} s, including child processes; the guard process uses another ${sharesOf('guards').median}; one container per host; ${load.words}`;
     context.report('cpu-idle', { ours, ok: isWithin(ours, 1), note });
   }
 }
@@ -147,12 +147,12 @@ async function ready(context: BenchContext, cluster: BundleCluster): Promise<Mea
         .then(() => performance.now() - start)
         .then((ms) => round > 0 && samples.push(ms)),
     ]);
-    if (daemon.pid === 0) throw new Error('the daemon has no process id');
+    if (daemon.pid === 0) throw new Error('the daemon has no PID');
   }
   await cluster.waitReady(hostCount);
   const ours = figureOf(samples);
   const note =
-    'release bundle, warm compile cache; until /healthz says that the member is up, its HTTPS API and its plugins too';
+    'release bundle, warm compile cache; until /healthz reports that the daemon, its HTTPS API and its plugins are up';
   return { ours, ok: isWithin(ours, 1_000), note };
 }
 
@@ -172,7 +172,7 @@ async function againstPeers(context: BenchContext, cluster: BundleCluster): Prom
   const cuts = Math.min(context.cuts ?? Infinity, context.pick(4, 1));
   const shared = isShared ? await watchLoad(() => ourFailovers(context, cluster, cuts)) : null;
   await leaveAll(cluster);
-  context.say('the same with Docker Swarm');
+  context.say('repeating with Docker Swarm');
   // Swarm has no exclusive services, so its single-replica results serve as the comparison for both failover rows.
   const theirs = await watchLoad(async () => {
     const swarm = await Swarm.form(cluster.bed.hosts);
@@ -183,7 +183,7 @@ async function againstPeers(context: BenchContext, cluster: BundleCluster): Prom
   const load = `docker swarm at ${theirs.load.words}`;
   if (shared !== null) {
     const figures = { ours: figureOf(shared.result), theirs: figureOf(theirs.result) };
-    const note = `ours at ${shared.load.words}, ${load}`;
+    const note = `Trellis at ${shared.load.words}, ${load}`;
     context.report('failover-shared', noted(judgeFailover(figures), note));
   }
   if (exclusive === null) return;
@@ -224,7 +224,7 @@ async function addressPeers(
   try {
     const ms = await keepalivedFailovers(hosts, Math.min(context.cuts ?? Infinity, 3));
     const words =
-      'keepalived only moves an address between servers that all run already, without a quorum: in a partition two have it';
+      'keepalived only moves an address between servers that are already running, and has no quorum, so two servers have the address during a partition';
     return { peers: { [keepalivedName]: figureOf(ms) }, words };
   } catch (error) {
     // Report the Trellis results even if keepalived fails.
@@ -262,7 +262,7 @@ async function apply(context: BenchContext, cluster: BundleCluster): Promise<Mea
     context.say(`apply: ${said.join(', ')}`);
   }
   await swarm.dissolve();
-  const cpu = `our three daemons used ${figureOf(cpuSeconds).median} s of CPU in a round`;
+  const cpu = `the three Trellis daemons used ${figureOf(cpuSeconds).median} s of CPU time per round`;
   return noted(judgeApply(seconds), cpu);
 }
 
@@ -281,13 +281,13 @@ function judgeApply(
   const named = figureOf(seconds.overlay);
   const ok = isWithin(ours, named.median ?? 0) && isWithin(ours, 1.2 * (plain.median ?? 0));
   const note =
-    'same image on all engines beforehand; ours by one `trellis apply`, each with a name and a number; theirs by 30 calls of the API of a manager, with names only on the overlay network';
+    "the image is already on all hosts; Trellis uses one `trellis apply`, and each service gets a name and a cluster port; Swarm uses 30 calls to a manager's API, and has names only on the overlay network";
   return {
     ours,
     peers: {
       [swarmName]: plain,
       [`${swarmName}, overlay network`]: named,
-      'the engines alone, on a network like ours': figureOf(seconds.engines),
+      'Docker alone, on a comparable network': figureOf(seconds.engines),
     },
     ok,
     note,
@@ -296,7 +296,7 @@ function judgeApply(
 
 function judgeFailover({ ours, theirs }: { ours: Figure; theirs: Figure }): Measured {
   const note =
-    'asked every 50 ms; ours under the name and number of the service, theirs at the published port of both hosts that are left; three managers';
+    "polled every 50 ms; Trellis by the service's name and cluster port, Swarm at the published port of both remaining hosts; three managers";
   return { ours, peers: { [swarmName]: theirs }, ok: isWithin(ours, 10), note };
 }
 

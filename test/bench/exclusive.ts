@@ -102,10 +102,10 @@ export class ExclusiveService {
         const status = await this.#cluster.leaseStatus(index);
         const lease = status.leases.find((one) => one.title === title);
         if (lease?.mayAcquire !== true || !status.hasQuorum || status.silentMs > 0)
-          throw new Error(`h${index + 1}: ${lease?.why ?? 'it does not know the lease'}`);
+          throw new Error(`h${index + 1}: ${lease?.why ?? 'the lease is unknown'}`);
         return true;
       },
-      { withinMs, everyMs: 100, what: `h${index + 1} would take over` },
+      { withinMs, everyMs: 100, what: `h${index + 1} is ready to take over` },
     );
   }
 
@@ -129,7 +129,7 @@ export class ExclusiveService {
       });
       samples.push(monotonicMs() - startMs);
       await host.mustExec('docker rm -f bench-start');
-      if (status !== 204) throw new Error(`start of a container: ${status} ${text}`);
+      if (status !== 204) throw new Error(`cannot start a container: ${status} ${text}`);
     }
     return samples;
   }
@@ -210,7 +210,8 @@ export class ExclusiveService {
       const openMs = await heardOpen(watch, startMs, next);
       const stopMs = watch.find(startMs, ({ notice }) => notice.kind === 'stop')?.atMs ?? startMs;
       const emptyMs = watch.find(startMs, isClosed(holder))?.atMs;
-      if (emptyMs === undefined) throw new Error('nobody said that the gate before was closed');
+      if (emptyMs === undefined)
+        throw new Error('no guard reported that the previous gate was closed');
       const writtenMs = await this.#firstLine(offset, next);
       await answered(loop, next);
       await done;
@@ -233,7 +234,7 @@ export class ExclusiveService {
   async #ask(from: number): Promise<RequestLoop> {
     const settings = { url: this.#url, everyMs: askEveryMs, timeoutMs: 500 };
     const loop = await requestLoop(this.#cluster.bed.host(from), settings);
-    await eventually(() => loop.peek().ok > 0, { withinMs, what: 'an answer before' });
+    await eventually(() => loop.peek().ok > 0, { withinMs, what: 'a first response' });
     return loop;
   }
 }
@@ -296,7 +297,7 @@ async function answered(loop: RequestLoop, epochMin: number): Promise<number> {
       const first = goodOnes(loop.peek()).find(({ answer }) => Number.parseInt(answer) >= epochMin);
       return first === undefined ? null : first.atMs + first.tookMs - wallMinusMonotonicMs();
     },
-    { withinMs, everyMs: 50, what: 'an answer of the next holder' },
+    { withinMs, everyMs: 50, what: 'a response from the next holder' },
   );
 }
 
@@ -328,8 +329,8 @@ export async function failoverExclusive(
   const isSafe = overlaps.length === 0 && falls.length === 0;
   const isQuick = (ours.median ?? Infinity) <= medianLimitMs && (ours.max ?? 0) <= maximumLimitMs;
   const note = [
-    `asked every ${askEveryMs} ms under the name and number of the service; median (maximum) of the parts: ${partsOf(times)}`,
-    `the engine alone starts such a container in ${short(engine)} when nothing else happens`,
+    `polled every ${askEveryMs} ms by the service's name and cluster port; median (maximum) of each phase: ${partsOf(times)}`,
+    `Docker alone starts such a container in ${short(engine)} on an idle machine`,
     overlapWords([...overlaps, ...falls]),
   ].join('; ');
   return { ours, ok: isSafe && isQuick, note };
@@ -339,11 +340,11 @@ function partsOf(times: readonly CutTimes[]): string {
   const part = (words: string, of: (time: CutTimes) => number): string =>
     `${words} ${short(figureOf(times.map(of)))}`;
   return [
-    part('until the last grant had lapsed', ({ lapsed }) => lapsed),
+    part('last grant expired', ({ lapsed }) => lapsed),
     part('elected', ({ lapsed, elected }) => elected - lapsed),
     part('gate cleared and open', ({ elected, open }) => open - elected),
-    part('container started until its first line', ({ open, written }) => written - open),
-    part('first answer', ({ written, answered }) => answered - written),
+    part('container start until its first write', ({ open, written }) => written - open),
+    part('first response', ({ written, answered }) => answered - written),
     part('all', ({ answered }) => answered),
   ].join(', ');
 }
@@ -365,8 +366,8 @@ export async function switchover(
   const { overlaps, falls } = exclusive.proof();
   const isSafe = overlaps.length === 0 && falls.length === 0;
   const note = [
-    `from the gate verified empty to the next one open; median (maximum) of the rest: ${switchWords(times)}`,
-    'Docker Swarm has no handover in order: it can only drain a node, which ends the one before it starts the other somewhere',
+    `from the old gate being verified empty until the new one opens; median (maximum) of each phase: ${switchWords(times)}`,
+    'Docker Swarm has no planned handover: it can only drain a node, which stops the old container and then starts a new one on any node',
     overlapWords([...overlaps, ...falls]),
   ].join('; ');
   return { ours, ok: isSafe && (ours.median ?? Infinity) <= switchLimitMs, note };
@@ -380,8 +381,8 @@ function switchWords(times: readonly SwitchTimes[]): string {
     part('without a holder', ({ without }) => without),
     part('command until the stop', ({ prepared }) => prepared),
     part('stop of the container and its gate', ({ stopped }) => stopped),
-    part('start until its first line', ({ started }) => started),
-    part('between two answers', ({ gap }) => gap),
+    part('start until its first write', ({ started }) => started),
+    part('longest gap between responses', ({ gap }) => gap),
     `${failed} requests failed (one every ${askEveryMs} ms)`,
   ].join(', ');
 }

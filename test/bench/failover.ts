@@ -32,7 +32,7 @@ export async function powerCutUntilAnswer(cut: PowerCut): Promise<number> {
     await eventually(() => loops.some((loop) => loop.peek().ok > 0), {
       withinMs: 30_000,
       everyMs: 50,
-      what: 'an answer before the cut',
+      what: 'a response before the power cut',
     });
     const cutAtMs = Date.now();
     await victim.powerCut();
@@ -45,7 +45,7 @@ export async function powerCutUntilAnswer(cut: PowerCut): Promise<number> {
           .map((sample) => sample.atMs + sample.tookMs);
         return good.length === 0 ? null : Math.min(...good);
       },
-      { withinMs, everyMs: 200, what: 'an answer of the replacement' },
+      { withinMs, everyMs: 200, what: 'a response from the replacement' },
     );
     return answeredAtMs - cutAtMs;
   } finally {

@@ -61,7 +61,7 @@ async function measure(rounds: number): Promise<Measured> {
       daemon.want(desired({ rules: [fixedRule(8080, friends)] })),
     );
     const ours = figureOf(samples);
-    const note = `${lost} of ${welcome.length} connections lost, ${slipped} of ${unwelcome.length} slipped through; every rule differs from the one before; a small table is back ${Math.round(back)} ms after a flush`;
+    const note = `${lost} of ${welcome.length} allowed connections lost, ${slipped} of ${unwelcome.length} blocked connections let through; every rule changes in each round; a small table is restored ${Math.round(back)} ms after a flush`;
     return { ours, ok: isWithin(ours, 1_000) && lost + slipped === 0, note };
   } finally {
     await rig.remove();

@@ -28,7 +28,7 @@ export class GuardWatch {
     for (const host of hosts) watch.#listen(host);
     await eventually(() => watch.#greeted === hosts.length, {
       withinMs: 20_000,
-      what: 'the guards answer',
+      what: 'the guards respond',
     });
     return watch;
   }

@@ -16,14 +16,14 @@ export async function lbAlone(context: BenchContext, sites: SiteCluster): Promis
 sites: { alone.test: { service: alone, tls: off } }`);
   await using visitors = await sites.visitors({ url: 'http://alone.test/', ...mix });
   await sites.killDaemons(sites.members);
-  context.say(`all daemons are dead, for ${seconds} s`);
+  context.say(`all daemons are killed; measuring for ${seconds} s`);
   await measureFor(seconds * 500);
   await Promise.all(sites.members.map((host) => host.stopEngine('kill')));
   await measureFor(seconds * 500);
   const visits = await visitors.stop();
   const note = [
-    `${seconds} s with two instances; the engines stay dead, and their containers go on as with live-restore`,
-    `${mix.newPerSecond + mix.keptPerSecond} requests a second of the kinds of site-update: ${lossWords([visits])}, ${visits.closed.length} of ${mix.websockets} websockets ended`,
+    `${seconds} s with two instances; the engines stay down, and their containers keep running as with live-restore`,
+    `${mix.newPerSecond + mix.keptPerSecond} requests per second, with the same mix as site-update: ${lossWords([visits])}, ${visits.closed.length} of ${mix.websockets} WebSockets closed`,
   ].join('; ');
   const ok = visits.lost.length + visits.closed.length === 0;
   return { ours: figureOf([visits.lost.length]), ok, note };
