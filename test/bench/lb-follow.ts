@@ -1,6 +1,6 @@
 /**
- * Row `lb-follow`: how long an instance that could serve waits for its first visitor. Both moments are the service's own time stamps, so
- * that neither the start of its container nor the time of a lease is part of a figure.
+ * The `lb-follow` benchmark measures how long a ready instance waits for its first request. Both timestamps come from
+ * the service itself, so the result includes neither container startup nor lease timeouts.
  */
 import { eventually, measureFor } from '../await.ts';
 import type { Visitors } from '../testbed/visitors.ts';
@@ -11,7 +11,10 @@ import { imageOf, serviceOf, type SiteCluster } from './site-cluster.ts';
 const probe = { newPerSecond: 100, isProbe: true };
 const title = 'service single';
 const soon = { withinMs: 60_000, everyMs: 100 };
-/** The pause before a change is between this and its double, so that changes come anywhere between two checks. */
+/**
+ * The delay before a change is random between this and twice this, so that changes happen at any point between two
+ * health checks.
+ */
 const restMs = 1_000;
 
 const fileOf = (count: number): string => `services:
@@ -45,7 +48,10 @@ export async function lbFollow(context: BenchContext, sites: SiteCluster): Promi
   return { ours: healthy, ok, note };
 }
 
-/** Of the first instance that began to listen after `sinceMs`: milliseconds until its first visitor. See site-server.c. */
+/**
+ * Returns how many milliseconds the first instance that started listening after `sinceMs` waited for its first request.
+ * See site-server.c.
+ */
 async function waitsOf(visitors: Visitors, sinceMs: number) {
   const look = () =>
     visitors
@@ -75,7 +81,11 @@ async function switchOnce(sites: SiteCluster, visitors: Visitors): Promise<numbe
   return (await waitsOf(visitors, startMs)).listening;
 }
 
-/** `isAlone`: only haproxy's checks can find the next holder. That host keeps its daemon, which starts the container. All is back in the end. */
+/**
+ * Cuts the power of the lease holder, times the failover, and then restores everything. With `isAlone`, the load
+ * balancer's daemon is killed first, so only haproxy's health checks can find the next holder. The next holder keeps
+ * its daemon, which starts the container.
+ */
 async function cutOnce(sites: SiteCluster, visitors: Visitors, isAlone: boolean): Promise<number> {
   const { cluster, members, balancer } = sites;
   const { holder } = await whole(sites, visitors);
@@ -92,7 +102,7 @@ async function cutOnce(sites: SiteCluster, visitors: Visitors, isAlone: boolean)
   return listening;
 }
 
-/** Waits until one host holds the lease and the other one would take it over. */
+/** Waits until one host holds the lease and the other could take over. */
 async function whole({ cluster, web }: SiteCluster, visitors: Visitors) {
   const look = async () => {
     const statuses = await Promise.all(web.map(({ index }) => cluster.leaseStatus(index)));

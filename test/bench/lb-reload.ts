@@ -1,4 +1,7 @@
-/** Row `lb-reload`: one site comes and goes beside 100 others, then beside 1,000, while a thousand new connections a second arrive. */
+/**
+ * The `lb-reload` benchmark adds and removes one site next to 100 others, and then next to 1,000, under a load of 1,000
+ * new connections per second.
+ */
 import { statSync } from 'node:fs';
 import { measureFor } from '../await.ts';
 import { lossWords, type Visitors, type Visits } from '../testbed/visitors.ts';
@@ -11,11 +14,11 @@ const newPerSecond = 1_000;
 const probesPerSecond = 200;
 const coming = 'coming.test';
 const current = '/var/lib/trellis/plugins/balancer/current';
-/** A balancer holds a change back for two seconds after a reload, and that wait is not what is measured. */
+/** A load balancer delays changes for two seconds after a reload. Wait that long, so that the delay is not measured. */
 const restMs = 2_050;
 
 interface Reload {
-  /** Milliseconds until the first answer under the new configuration. */
+  /** Milliseconds from writing the configuration until the first response that uses it. */
   readonly fromWriting: number;
   readonly fromCall: number;
 }
@@ -24,7 +27,7 @@ interface Series {
   readonly siteCount: number;
   readonly reloads: readonly Reload[];
   readonly visits: Visits;
-  /** Of `haproxy -c` alone on the last configuration, under the same load. */
+  /** The time that `haproxy -c` alone takes on the last configuration, under the same load. */
   readonly checkMs: number;
 }
 
@@ -44,7 +47,7 @@ export async function lbReload(context: BenchContext, sites: SiteCluster): Promi
   return { ours, ok: isQuick && isWhole, note };
 }
 
-/** `count` is even, so that the site is gone in the end. */
+/** Measures `count` reloads. `count` must be even, so that the extra site ends up removed. */
 async function seriesOf(sites: SiteCluster, siteCount: number, count: number): Promise<Series> {
   const lines = Array.from(
     { length: siteCount },
@@ -68,7 +71,7 @@ async function seriesOf(sites: SiteCluster, siteCount: number, count: number): P
       reloads.push(await reloadOnce(sites, probe, round % 2 === 0));
     }
   } catch (error) {
-    // A site that is left would keep the next row from removing the service.
+    // Remove the extra site, because it would prevent the next benchmark from removing the service.
     await sites.cluster.trellis(0, ['site', 'rm', coming, '--yes']);
     throw error;
   }
@@ -88,7 +91,7 @@ async function reloadOnce(
   if (isComing) await call(cluster.socket(0), 'site/add', added);
   else await call(cluster.socket(0), 'site/rm', { site: coming });
   const { atMs } = await probe.answer(startMs, isComing ? /^1 / : /^HTTP-404$/);
-  // The configuration is the first file of a generation that is written.
+  // haproxy.cfg is the first file that is written for a new configuration.
   const writtenMs = statSync(`${balancer.rootPath}${current}/haproxy.cfg`).mtimeMs;
   if (writtenMs < startMs || writtenMs > atMs)
     throw new Error('the configuration in force was not written for this change');

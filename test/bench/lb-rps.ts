@@ -1,6 +1,7 @@
 /**
- * Row `lb-rps`: requests a second through our balancer, against the same program with ten lines written by hand that lead straight to
- * the container. Both run on one host, beside the one instance; wrk asks them in turn from outside.
+ * The `lb-rps` benchmark compares the throughput of the Trellis load balancer with that of a plain haproxy, whose
+ * ten-line configuration points straight at the container. Both run on the same host as the only instance, and wrk
+ * tests them alternately from another machine.
  */
 import { eventually } from '../await.ts';
 import type { BenchContext, Measured } from './context.ts';
@@ -41,7 +42,7 @@ listen web
 
 interface Run {
   readonly perSecond: number;
-  /** Processor time of haproxy for a request. */
+  /** The CPU time that haproxy uses per request. */
   readonly microseconds: number;
   readonly failed: number;
 }
@@ -76,7 +77,7 @@ export async function lbRps(context: BenchContext, sites: SiteCluster): Promise<
   }
 }
 
-/** Both programs get the same certificate. */
+/** Sets up the service and its sites. Both haproxy processes use the same certificate. */
 async function serve(sites: SiteCluster): Promise<void> {
   const { cluster, balancer, outside } = sites;
   await balancer.mustExec(
@@ -90,7 +91,7 @@ sites:
   ${secureDomain}: { service: quick, tls: bench }`);
 }
 
-/** Each of the two goes first in every other pair. */
+/** Measures both haproxy processes in pairs, alternating which one goes first. */
 async function pairsOf(
   context: BenchContext,
   sites: SiteCluster,

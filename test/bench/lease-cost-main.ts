@@ -1,7 +1,7 @@
 /**
- * Measures `lease-cost-*` in a process of its own: guards on loopback that hold so many leases, spread over all of them, with
- * nothing else going on. Prints what each lease cost per second as JSON.
- * Arguments: voters (3 or 5), milliseconds of a window, then numbers of leases.
+ * Measures `lease-cost-*` in a separate process. Otherwise idle guard processes on loopback hold a number of leases,
+ * spread evenly across them. Prints the cost per lease per second as JSON. Arguments: the number of voters (3 or 5),
+ * the measurement window in milliseconds, and the lease counts.
  */
 import { execFileSync } from 'node:child_process';
 import { readFileSync, readdirSync } from 'node:fs';
@@ -10,17 +10,17 @@ import type { LeaseDesired } from '../../daemon/lease/guard-api.ts';
 import { eventually, measureFor } from '../await.ts';
 import { GuardWorld, plannerLease } from '../testbed/guard-hosts.ts';
 
-/** Per held lease and second, of all guards together. */
+/** The cost per held lease per second, summed over all guard processes. */
 export interface LeaseCost {
   readonly voters: number;
   readonly leases: number;
-  /** On the wire, with the headers of Ethernet, IP and TCP and with acknowledgements. */
+  /** Bytes on the wire, including Ethernet, IP and TCP headers and acknowledgments. */
   readonly bytes: number;
   readonly messages: number;
   readonly frames: number;
   readonly syncs: number;
   readonly cpuMs: number;
-  /** Of one guard that holds its share. */
+  /** The anonymous memory of the largest guard process, which holds its share of the leases. */
   readonly anonymousMegabytes: number;
   readonly latenessMs: number;
 }
@@ -33,7 +33,7 @@ async function main(options: {
   counts: readonly number[];
 }): Promise<LeaseCost[]> {
   const { voters, counts, windowMs } = options;
-  // This object changes later: the guards read it each time that they are told.
+  // This object is modified later. It is read again each time the guards are sent their desired state.
   const wanted = { count: voters, workload: '/bin/true', moreLeases: 0 };
   const world = new GuardWorld(wanted);
   process.once('SIGTERM', () => void world.stop().then(() => process.exit(143)));
@@ -58,7 +58,10 @@ async function main(options: {
   return costs;
 }
 
-/** Each host is the best for its share. The planner's has done its work when all vote. */
+/**
+ * Makes each host the preferred candidate for an equal share of the leases. The planner lease is dropped, because it is
+ * not needed once all hosts vote.
+ */
 function spread(leases: readonly LeaseDesired[]): LeaseDesired[] {
   return leases
     .filter(({ name }) => name !== plannerLease)
@@ -126,14 +129,14 @@ async function read(world: GuardWorld): Promise<Reading> {
   };
 }
 
-/** Sent over the loopback of a namespace. */
+/** Returns the bytes sent over the loopback interface of a network namespace. */
 function loopbackBytes(namespace: string): number {
   const text = execFileSync('ip', ['netns', 'exec', namespace, 'cat', '/proc/net/dev']).toString();
   const fields = (/lo:(.*)/.exec(text)?.[1] ?? '').trim().split(/\s+/);
   return Number(fields[8]);
 }
 
-/** Processor time of all threads, to the nanosecond: ticks of the accounting would be longer than what is measured. */
+/** Returns the CPU time of all threads with nanosecond precision, because clock ticks would be too coarse. */
 function cpuMsOf(pid: number): number {
   let totalNs = 0;
   for (const thread of readdirSync(`/proc/${pid}/task`))

@@ -1,6 +1,6 @@
 /**
- * Measures `lease-sim` in a process of its own: how many steps of simulated leases one core does in a second, checks and
- * all. Prints one sample per seed as JSON. Argument: seconds.
+ * Measures `lease-sim` in a separate process: how many lease simulation steps one core runs per second, including the
+ * invariant checks. Prints one sample per seed as JSON. The argument is the duration in seconds.
  */
 import { runLeaseSeed } from '../sim/lease/run-lease-seed.ts';
 
@@ -15,7 +15,7 @@ function main(seconds: number): SimulatedLeases {
   const failures: string[] = [];
   const untilMs = performance.now() + seconds * 1_000;
   let steps = 0;
-  // The first ones only warm up.
+  // The first few seeds are only a warm-up.
   for (let seed = 1; stepsPerSecond.length === 0 || performance.now() < untilMs; seed++) {
     const before = process.cpuUsage();
     const outcome = runLeaseSeed(seed);

@@ -1,20 +1,23 @@
 /**
- * Measures `lease-takeover` in a process of its own: three guards in a network namespace, no engine, no daemon; the guard
- * that holds and its workload get SIGKILL, as a power cut would, until another's gate is open. Prints what it found as JSON.
- * Arguments: number of cuts, then seconds that they may take, then the workload's program.
+ * Measures `lease-takeover` in a separate process, with three guard processes in a network namespace and no engine or
+ * daemon. It simulates a power cut by killing the holder's guard and workload, and waits until another host's cgroup
+ * gate opens. Prints the results as JSON. Arguments: the number of power cuts, the time limit in seconds, and the
+ * workload executable.
  */
 import { eventually, measureFor } from '../await.ts';
 import { monotonicMs, proofOf, sizeOf } from '../testbed/exclusive-proof.ts';
 import { GuardWorld, webLease, type GuardHost } from '../testbed/guard-hosts.ts';
 
 export interface Takeovers {
-  /** From the kill until the gate of the next holder was open. */
+  /** The times from the kill until the next holder's gate was open. */
   readonly openMs: readonly number[];
-  /** Until the workload there had written its first line. */
+  /** The times from the kill until the next holder's workload wrote its first line. */
   readonly writtenMs: readonly number[];
-  /** The part of `openMs` until the last grant that stood in the way had lapsed, by the word of the guards that are left. */
+  /**
+   * The part of `openMs` spent waiting for the dead host's last grant to expire, as reported by the remaining guards.
+   */
   readonly lapsedMs: readonly number[];
-  /** Findings that contradict "never two". */
+  /** Any evidence that two workloads ran at the same time. */
   readonly overlaps: readonly string[];
 }
 
@@ -25,7 +28,7 @@ interface Cut {
 }
 
 const hosts = 3;
-/** The kill comes anywhere between two renewals. */
+/** The lease renewal interval. The kill happens at a random point within it. */
 const renewMs = 400;
 const withinMs = 30_000;
 
@@ -47,7 +50,7 @@ async function main(options: {
       found.push(await cutOnce(world));
       const proof = proofOf(world.journal, offset);
       overlaps.push(...proof.overlaps, ...proof.falls);
-      // The last lines are read once more, together with those that follow them.
+      // Read the last lines again next time, so that overlaps with the following lines are detected.
       offset = Math.max(offset, sizeOf(world.journal) - overlapBytes);
     }
   } finally {
@@ -61,7 +64,7 @@ async function main(options: {
   };
 }
 
-/** Ten seconds of one writer. */
+/** About ten seconds of output from one writer. */
 const overlapBytes = 10 * 1_000 * 30;
 
 async function cutOnce(world: GuardWorld): Promise<Cut> {
@@ -82,7 +85,7 @@ async function cutOnce(world: GuardWorld): Promise<Cut> {
   return { openMs: openMs - cutMs, writtenMs: firstMs - cutMs, lapsedMs: lapsedMs - cutMs };
 }
 
-/** Waits until every guard runs and votes, and one holds the lease and has renewed it. */
+/** Waits until every guard is running and voting, and one holds the lease and has renewed it. */
 async function whole(world: GuardWorld): Promise<GuardHost> {
   for (const host of world.hosts) if (!host.isUp) host.reboot();
   await Promise.all(world.hosts.map((host) => host.greeted()));
@@ -92,7 +95,7 @@ async function whole(world: GuardWorld): Promise<GuardHost> {
   return holder;
 }
 
-/** When a gate of one of these was said to be open under an epoch that is higher. */
+/** Resolves to the time at which one of these hosts reports an open gate under a higher epoch. */
 function untilOpen(hosts: readonly GuardHost[], epoch: number): Promise<number> {
   const { promise, resolve, reject } = Promise.withResolvers<number>();
   const limit = setTimeout(() => reject(new Error('nobody took over')), withinMs);
@@ -105,7 +108,7 @@ function untilOpen(hosts: readonly GuardHost[], epoch: number): Promise<number> 
   return promise;
 }
 
-/** Time at which the grant ends that this voter gave the dead host. */
+/** Returns the time at which this voter's grant to the dead host expires. */
 async function lapseMs(host: GuardHost): Promise<number> {
   const status = await host.look();
   const lease = status.leases.find(({ name }) => name === webLease);

@@ -1,4 +1,4 @@
-/** Rows of leases alone: real guards without engines and daemons, and the simulator of leases. */
+/** Benchmarks of leases alone, using real guard processes without engines or daemons, and the lease simulator. */
 import { join } from 'node:path';
 import { mustRun } from '../../bootstrap/local-cluster/run-command.ts';
 import { runChild } from './child.ts';
@@ -23,10 +23,12 @@ export const leaseFamily: RowFamily = {
   },
 };
 
-// ---- Takeovers --------------------------------------------------------------------------------------------------
+// ---- Takeovers ----
 
 const takeoverLimitMs = 1_800;
-/** The clusters run side by side: together they use less than half of two processors, and a cut of one does not disturb the others. */
+/**
+ * The number of clusters that run in parallel. Together they use less than one core, so they do not disturb each other.
+ */
 const clusters = 10;
 const takeoverSecondsMax = 420;
 
@@ -71,7 +73,7 @@ export function overlapWords(overlaps: readonly string[]): string {
     : `OVERLAP: ${overlaps.slice(0, 3).join(', ')}`;
 }
 
-// ---- What holding costs -----------------------------------------------------------------------------------------
+// ---- The cost of holding leases ----
 
 const bytesLimit = 2_000;
 
@@ -116,7 +118,7 @@ function costWords(found: readonly LeaseCost[]): string {
   ].join(', ');
 }
 
-// ---- The simulator ----------------------------------------------------------------------------------------------
+// ---- The simulator ----
 
 async function simulated(context: BenchContext): Promise<Measured> {
   const seconds = context.pick(20, 6);

@@ -1,4 +1,7 @@
-/** Rows of real daemons on hosts without engines: how fast an edit spreads, and what silence costs on the wire. */
+/**
+ * Benchmarks of real daemons on hosts without container engines: how fast an edit propagates, and how much traffic an
+ * idle cluster sends.
+ */
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { performance } from 'node:perf_hooks';
@@ -26,7 +29,7 @@ export const lightFamily: RowFamily = {
       context.say('five more');
       while (cluster.bed.hosts.length < 10) await cluster.grow();
       await cluster.waitReady(10);
-      // Wait for five voters: until then one more is chosen every few seconds, and told to everybody.
+      // Wait for five voters. Until then, a voter is added and announced every few seconds, which would add traffic.
       await cluster.waitVoters(5);
       context.report('bytes-idle', await measureCalm(() => bytesIdle(context, cluster)));
     } finally {
@@ -38,14 +41,14 @@ export const lightFamily: RowFamily = {
 const edits = 510;
 const warmUpEdits = 20;
 const spreadWithinMs = 20_000;
-/** Time between two looks at one host: the error of a sample, and little enough work for the daemons. */
+/** The polling interval per host. It is the measurement error, and is long enough not to load the daemons much. */
 const lookEveryMs = 2;
 
 interface HostAnswer {
   readonly meta: Readonly<Record<string, string>>;
 }
 
-/** An edit through the API of one host in turn, until the API of every other shows it. */
+/** Makes edits through each host's API in rotation, and measures the time until every other host's API shows them. */
 async function editVisible5(context: BenchContext, cluster: BundleCluster): Promise<Measured> {
   const sockets = cluster.bed.hosts.map((host) => cluster.socket(host.index));
   const samples: number[] = [];
@@ -56,7 +59,8 @@ async function editVisible5(context: BenchContext, cluster: BundleCluster): Prom
     const start = performance.now();
     await call(sockets[from] as string, 'host/set', { host: 'h1', pairs: [`bench=${value}`] });
     const acknowledgedMs = performance.now() - start;
-    // Other hosts hear of the edit only when it is on disk and answered: looking earlier would only keep the processors busy.
+    // Start polling only now. Other hosts receive the edit after it is on disk and acknowledged, so earlier polling
+    // would only waste CPU time.
     const others = sockets.filter((_, index) => index !== from);
     const seen = Promise.all(others.map((socket) => untilSeen(socket, value, start)));
     const visibleMs = Math.max(...(await seen));
@@ -81,7 +85,7 @@ async function untilSeen(socket: string, value: string, startMs: number): Promis
   }
 }
 
-/** Time that the disk alone needs for the syncs that an acknowledged edit waits for. */
+/** Measures the disk's fdatasync time, which every acknowledged edit has to wait for. */
 async function diskSyncs(dir: string): Promise<ReturnType<typeof figureOf>> {
   const file = await open(join(dir, 'syncs'), 'w');
   const block = Buffer.alloc(4096);
@@ -99,7 +103,7 @@ async function diskSyncs(dir: string): Promise<ReturnType<typeof figureOf>> {
   return figureOf(samples);
 }
 
-/** Bytes that left each host's interface, with all headers. */
+/** Measures the bytes that each host's interface sends, including all headers. */
 async function bytesIdle(context: BenchContext, cluster: BundleCluster): Promise<Measured> {
   const settleMs = context.pick(20_000, 8_000);
   const windowMs = context.pick(60_000, 20_000);

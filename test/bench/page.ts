@@ -1,6 +1,6 @@
 /**
- * `node test/bench/page.ts FILE…`: puts what `npm run bench -- --json FILE` has measured into the page of current figures. Of a row
- * that several files have the last one counts; the words around the table are for people to write.
+ * `node test/bench/page.ts FILE…` updates the table on the performance figures page with the results of `npm run bench
+ * -- --json FILE`. If several files contain a row, the last one wins. The text around the table is maintained by hand.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -10,7 +10,7 @@ import type { Figure, Row } from './row.ts';
 
 const [begin, end] = ['<!-- figures -->', '<!-- /figures -->'];
 
-/** How each row is measured, in a few words; the rest is in `README.md`. */
+/** A short description of how each row is measured. `README.md` has the details. */
 const methods: Readonly<Record<string, string>> = {
   'edit-visible-5': 'five hosts with networks of their own, edits by the API',
   'edit-visible-100': 'the whole node in the simulator, with real signatures',

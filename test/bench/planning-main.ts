@@ -1,6 +1,7 @@
 /**
- * Plans a generated cluster as `propose` does, with canonical inputs, encoding and hash, and again after one host has changed.
- * Arguments: hosts, services, rounds. Prints milliseconds of processor time as JSON.
+ * Plans a generated cluster as `propose` does, including canonicalizing, encoding and hashing the inputs, and then
+ * replans after one host has changed. Arguments: the number of hosts, services and rounds. Prints CPU times in
+ * milliseconds as JSON.
  */
 import { createHash } from 'node:crypto';
 import { compareText } from '../../crdt/codec.ts';
@@ -23,20 +24,26 @@ import { fewestHosts } from '../property/plan/lower-bound.ts';
 export interface MeasuredPlans {
   readonly firstMs: readonly number[];
   readonly againMs: readonly number[];
-  /** The pure planner on inputs as they come from another host: what every host does with a plan that it is to follow. */
+  /**
+   * The time to run the planner on inputs received from another host, which every host does to verify a plan before
+   * following it.
+   */
   readonly judgeMs: readonly number[];
-  /** Instances that those plans move, and instances on the hosts that were drained for them. */
+  /** The number of instances that the replans moved. `movedMin` is the number that were on the drained hosts. */
   readonly moved: number;
   readonly movedMin: number;
   readonly heapMegabytes: number;
-  /** With policy `pack`: hosts that carry something, and the fewest that could. */
+  /** The number of hosts used with policy `pack`. `usedMin` is the lower bound. */
   readonly used: number;
   readonly usedMin: number;
   readonly unplaceable: number;
 }
 
 const gibibyte = 2 ** 30;
-/** Most hosts and services have one role, as in most clusters, and there each service has the most hosts to choose from. */
+/**
+ * As in most clusters, most hosts and services share one role. This also gives each service the most hosts to choose
+ * from.
+ */
 const roles = ['web', 'web', 'web', 'web', 'web', 'web', 'web', 'db'];
 const [hostCount = 1_000, serviceCount = 10_000, rounds = 5] = process.argv.slice(2).map(Number);
 
@@ -104,7 +111,7 @@ function inputsWith(policy: 'spread' | 'pack'): PlanInputs {
 
 const view = buildEnvView('prod', new MemoryDocument());
 
-/** The parts of a node that a proposal asks for. */
+/** Returns a stub with only the parts of a node that `propose` uses. */
 function nodeWith(committed: CommittedPlan | null, inputs: PlanInputs): NodeApi {
   const hosts = inputs.hosts.map((host): HostView => ({
     ...host,
@@ -138,7 +145,7 @@ function nodeWith(committed: CommittedPlan | null, inputs: PlanInputs): NodeApi 
   return known as NodeApi;
 }
 
-/** Processor time, which depends less than time on what else the machine does. */
+/** Measures CPU time, which depends less on other load than wall time does. */
 function timed<T>(work: () => T): { readonly ms: number; readonly result: T } {
   const before = process.cpuUsage();
   const result = work();
@@ -146,7 +153,7 @@ function timed<T>(work: () => T): { readonly ms: number; readonly result: T } {
   return { ms: (user + system) / 1_000, result };
 }
 
-/** As a host reads a plan that was committed, here or elsewhere. */
+/** Simulates a host reading a plan that was committed by itself or by another host. */
 function heard(
   { inputs, plan: made }: Pick<CommittedPlan, 'inputs' | 'plan'>,
   before: CommittedPlan | null,
@@ -184,7 +191,7 @@ for (let round = 0; round <= rounds; round++) {
   moved += again.result.answer.steps.filter(({ effect }) => effect === 'move').length;
   movedMin += changed.previous.filter(({ host }) => host === hosts[round]?.id).length;
   committed = heard(again.result, committed);
-  // The first time after a start everything is encoded.
+  // Skip the first round, because nothing is cached yet and everything has to be encoded.
   if (round === 0) continue;
   againMs.push(again.ms);
   judgeMs.push(judged.ms);

@@ -1,4 +1,4 @@
-/** The row of the planner. */
+/** The planner benchmark. */
 import { runChild } from './child.ts';
 import { measureCalm, type BenchContext, type Measured, type RowFamily } from './context.ts';
 import type { MeasuredPlans } from './planning-main.ts';
@@ -13,7 +13,7 @@ export const planningFamily: RowFamily = {
 
 const firstMsMax = 1_000;
 const againMsMax = 250;
-/** Hosts used with policy `pack`, as a share of the fewest that could do. */
+/** The maximum number of hosts that policy `pack` may use, relative to the lower bound. */
 const shareMax = 1.05;
 
 async function planLargest(context: BenchContext): Promise<Measured> {

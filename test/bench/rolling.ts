@@ -1,6 +1,6 @@
 /**
- * Row `rolling-10`: ten instances on three hosts get another version, one after the other, while every host sends requests. Then
- * Docker Swarm on the same engines: as it comes, and at its best.
+ * The `rolling-10` benchmark updates ten instances on three hosts one at a time, while every host sends requests. It
+ * then does the same with Docker Swarm on the same engines, both with default settings and tuned.
  */
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 import { eventually, measureFor } from '../await.ts';
@@ -22,11 +22,11 @@ const rollMaxMs = 300_000;
 const requestsMin = 10_000;
 
 interface Roll extends UnderLoad {
-  /** From the command until all instances had answered as the new version. */
+  /** The time from the command until all instances have responded with the new version. */
   readonly seconds: number;
 }
 
-/** No registry answers at this address: an engine takes the image that it has. */
+/** No registry listens at this address, so Docker uses its local image. */
 const referenceOf = (name: string): string => `localhost:1/${service}:${name}`;
 
 async function rollUnderLoad(
@@ -50,7 +50,7 @@ async function rollUnderLoad(
   return { ...seen, seconds };
 }
 
-/** When the last instance answered as the new version for the first time; null while one has not. */
+/** Returns the time at which the last instance first responded with the new version, or null if one has not yet. */
 function allAnsweredMs({ samples }: LoadResult, version: string): number | null {
   const seen = new Set<string>();
   for (const { isOk, answer, answeredMs } of samples) {
@@ -68,7 +68,7 @@ const wordsOf = (rolls: readonly Roll[]): string => {
   return `${sum(({ load }) => load.failed)} of ${sum(({ load }) => load.ok + load.failed)} requests failed, ${sum(({ load }) => load.lost - load.failed)} lost a packet, longest gap ${Math.round(gap)} ms, at least ${fewest} ran`;
 };
 
-// ---- Trellis ----------------------------------------------------------------------------------------------------
+// ---- Trellis ----
 
 export const rollingFamily: RowFamily = {
   ids: ['rolling-10'],
@@ -168,11 +168,11 @@ function judge(
   return { ours: figures(ours), peers, ok: isWhole && isAhead, note };
 }
 
-// ---- Docker Swarm -----------------------------------------------------------------------------------------------
+// ---- Docker Swarm ----
 
 const overlay = 'rolling';
 const consumer = 'consumer';
-/** The engine's own, in every container's network. */
+/** Docker's embedded DNS server, which is available in every container's network. */
 const nameServer = '127.0.0.11';
 
 interface SwarmWay {
@@ -190,7 +190,7 @@ const swarmWays: readonly SwarmWay[] = [
   },
 ];
 
-/** Both versions are on every engine. */
+/** Measures rolling updates with Swarm, after copying both image versions to every host. */
 async function swarmRolls(
   context: BenchContext,
   hosts: readonly LocalHost[],

@@ -1,6 +1,7 @@
 /**
- * A cluster with 10,000 edits signed under 1,000 logins that have ended, and a host that joins it: in one process, over frames in
- * memory, with real signatures. Before that the roster alone, after a year in which somebody logged in on each of 20 hosts every day. Prints JSON.
+ * Measures a host joining a cluster that has 10,000 edits signed under 1,000 revoked logins. Both hosts run in one
+ * process, with in-memory frames and real signatures. Before that, it measures the roster's memory after a year of
+ * daily logins on each of 20 hosts. Prints the results as JSON.
  */
 import { performance } from 'node:perf_hooks';
 import { hex } from '../../crdt/ids.ts';
@@ -29,7 +30,10 @@ export interface RosterFigures {
 }
 
 const logins = 1_000;
-/** Automerge takes longer to begin for a new author the more there are: making them all would take minutes. */
+/**
+ * Only this many logins make edits. Automerge gets slower with each new author, so using all of them would take
+ * minutes.
+ */
 const editors = 250;
 const editsPerLogin = 40;
 const hostsOfYear = 20;
@@ -106,7 +110,10 @@ function endOf(session: KitSession, knew: ReturnType<Replica['knownOf']>): Signe
   );
 }
 
-/** Before everything else: what that leaves to be collected would count as less. */
+/**
+ * Measures the roster's memory. This must run first, because garbage from other work would be collected meanwhile and
+ * lower the result.
+ */
 function measureYear(): Pick<RosterFigures, 'yearMegabytes' | 'yearRecords'> {
   const year: SignedBytes[] = [...founding];
   for (let login = 0; login < hostsOfYear * daysOfYear; login++) {

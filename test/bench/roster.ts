@@ -1,4 +1,4 @@
-/** Rows of what people leave behind by logging in: ended logins, and edits that were signed under them. */
+/** Benchmarks of the data that logins leave behind: revoked logins, and the edits signed under them. */
 import { runChild } from './child.ts';
 import { measureCalm, type BenchContext, type RowFamily } from './context.ts';
 import type { RosterFigures } from './roster-main.ts';

@@ -1,9 +1,9 @@
-/** Defines a benchmark row, and how samples become one. The form and the identifiers are a contract of the project. */
+/** Defines a benchmark row and how samples are summarized. The format and the IDs must remain stable. */
 
 export interface Figure {
-  /** Null when nothing was measured. */
+  /** The median, or null if nothing was measured. */
   readonly median: number | null;
-  /** Only from `p99SamplesMin` samples on: fewer say nothing about one in a hundred. */
+  /** The 99th percentile, or null if there are fewer than `p99SamplesMin` samples, which is too few to estimate it. */
   readonly p99: number | null;
   readonly n: number;
   readonly min: number | null;
@@ -16,7 +16,7 @@ export interface Row {
   readonly unit: string;
   readonly ours: Figure;
   readonly peers: Readonly<Record<string, Figure>>;
-  /** In words, as in the architecture; `ok` is the judgement. */
+  /** The budget as text. `ok` says whether it was met. */
   readonly budget: string;
   readonly ok: boolean;
   readonly note?: string;
@@ -40,23 +40,26 @@ export function figureOf(samples: readonly number[]): Figure {
   };
 }
 
-/** Nearest rank; `sorted` ascends and is not empty. */
+/** Returns a quantile by the nearest-rank method. `sorted` must be ascending and not empty. */
 export function quantile(sorted: readonly number[], share: number): number {
   const rank = Math.min(sorted.length - 1, Math.max(0, Math.ceil(share * sorted.length) - 1));
   return sorted[rank] as number;
 }
 
-/** Three significant digits are more than any of these measurements has. */
+/** Rounds to three significant digits, which is more than the precision of any of these measurements. */
 function round(value: number): number {
   return value === 0 ? 0 : Number(value.toPrecision(3));
 }
 
-/** '12 (9 to 21)', for a note. */
+/** Formats the median and range for a note, for example '12 (9 to 21)'. */
 export function spreadWords({ median, min, max }: Figure): string {
   return `${median} (${min} to ${max})`;
 }
 
-/** A figure against a limit: by p99 where there is one and the budget names it, else by the median. */
+/**
+ * Whether the median, or the p99 if requested, is within the limit. The maximum is used if there are too few samples
+ * for a p99.
+ */
 export function isWithin(figure: Figure, limit: number, by: 'median' | 'p99' = 'median'): boolean {
   const value = by === 'p99' ? (figure.p99 ?? figure.max) : figure.median;
   return value !== null && value <= limit;

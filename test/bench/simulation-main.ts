@@ -1,9 +1,9 @@
 /**
- * Measures `edit-visible-100` in a process of its own: the whole node in the simulator with real signatures. Prints the
- * samples in milliseconds as JSON. Arguments: number of edits, then seconds that it may take.
+ * Measures `edit-visible-100` in a separate process, with complete nodes in the simulator and real signatures. Prints
+ * the samples in milliseconds as JSON. Arguments: the number of edits and the time limit in seconds.
  *
- * A sample is the virtual time from the edit until the last node has it (latency, syncs of the disk, timers), plus the
- * CPU time that the busiest node spent meanwhile: in reality nodes compute side by side, here one after the other.
+ * A sample is the virtual time until the last node has the edit (latency, disk syncs and timers), plus the CPU time of
+ * the busiest node. Only the busiest counts because real nodes run in parallel, while simulated ones run sequentially.
  */
 import type { Hash } from '../../crdt/ids.ts';
 import { systemCrypto } from '../../daemon/crypto.ts';
@@ -17,7 +17,7 @@ export interface SimulatedEdits {
 }
 
 const nodeCount = 100;
-/** A network of some buildings, worse than the switch of a rack. */
+/** Simulates a campus network, which is slower than a rack switch. */
 const network = { latencyMs: 5, jitterMs: 5 };
 const pauseMs = 200;
 const withinMs = 20_000;
@@ -48,7 +48,7 @@ function main(edits: number, secondsMax: number): SimulatedEdits {
   return out;
 }
 
-/** Milliseconds of real time spent in the handlers of each node, counted on. */
+/** Returns a live array of the real milliseconds that each node has spent in its handlers. */
 function countCpu(world: TrellisWorld): number[] {
   const spentMs = Array.from({ length: nodeCount }, () => 0);
   for (let index = 0; index < nodeCount; index++) {
@@ -64,7 +64,7 @@ function countCpu(world: TrellisWorld): number[] {
   return spentMs;
 }
 
-/** Virtual milliseconds until all have it. */
+/** Makes an edit, and returns the virtual milliseconds until all nodes have it. */
 function editEverywhere(world: TrellisWorld, edit: number): number {
   const state: { hash: Hash | null } = { hash: null };
   const sinceMs = world.nowMs;

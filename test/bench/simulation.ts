@@ -1,4 +1,4 @@
-/** Rows that come from the simulator. */
+/** Benchmarks that run in the simulator. */
 import { runChild } from './child.ts';
 import { measureCalm, type BenchContext, type Measured, type RowFamily } from './context.ts';
 import { figureOf, isWithin } from './row.ts';

@@ -1,4 +1,7 @@
-/** Row `site-add`: from `trellis site add` with a domain and an image until a visitor has an answer, over HTTP and over HTTPS. */
+/**
+ * The `site-add` benchmark measures the time from `trellis site add` with a domain and an image until a client gets a
+ * response, over both HTTP and HTTPS.
+ */
 import type { BenchContext, Measured } from './context.ts';
 import { figureOf, isWithin, spreadWords } from './row.ts';
 import { imageOf, type SiteCluster } from './site-cluster.ts';
@@ -6,11 +9,11 @@ import { imageOf, type SiteCluster } from './site-cluster.ts';
 const httpLimitS = 5;
 const httpsLimitS = 10;
 const probe = { newPerSecond: 20, isProbe: true };
-/** `Outside` keeps the root of its authority here. */
+/** Where `Outside` stores the root certificate of its certificate authority. */
 const rootFile = '/run/authority/root.pem';
 
 interface Added {
-  /** Seconds from the start of the command. */
+  /** This and the following times are in seconds from the start of the command. */
   readonly http: number;
   readonly https: number;
   readonly returned: number;
@@ -33,7 +36,7 @@ export async function siteAdd(context: BenchContext, sites: SiteCluster): Promis
   return { ours: of('https'), ok, note };
 }
 
-/** The site is gone and its service stopped when this resolves. */
+/** Adds a site and times it, and then removes the site and stops its service. */
 async function addOnce(sites: SiteCluster, service: string): Promise<Added> {
   const { cluster, outside, balancer } = sites;
   const domain = `${service}.test`;
@@ -44,7 +47,7 @@ async function addOnce(sites: SiteCluster, service: string): Promise<Added> {
   await cluster.json(0, ['site', 'add', '--domain', domain, '--image', imageOf('1'), '--yes']);
   const returnedMs = Date.now();
   const secureMs = (await secure.answer(startMs, /^1 /)).atMs;
-  // Port 80 never serves the site when the certificate is there first: its visitors are led to HTTPS.
+  // If the certificate is ready first, port 80 only redirects to HTTPS and never serves the site.
   const plainMs = plain.peek().answers.find(({ text }) => text.startsWith('1 '))?.atMs ?? secureMs;
   await cluster.json(0, ['site', 'rm', domain, '--yes', '--wait']);
   await cluster.json(0, ['service', 'stop', service, '--yes', '--wait']);

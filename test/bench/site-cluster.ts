@@ -1,4 +1,7 @@
-/** The cluster that all rows of sites share: a balancer, two hosts for services, and a machine outside from which visitors come. */
+/**
+ * The cluster that all site benchmarks share: a load balancer, two hosts for services, and an external machine that
+ * sends requests.
+ */
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 import { Outside } from '../testbed/outside.ts';
 import { siteImage } from '../testbed/site-image.ts';
@@ -9,10 +12,10 @@ import { BundleCluster } from './daemons.ts';
 const hostCount = 3;
 const source = ['--source', 'bench'];
 
-/** No registry answers at this address: an engine takes the image that it has. */
+/** No registry listens at this address, so Docker uses its local image. */
 export const imageOf = (version: string): string => `localhost:1/visited:${version}`;
 
-/** The fields of a service for a file. Its check is the one that a balancer makes too. */
+/** Returns a service definition in YAML. The load balancer uses the same health check. */
 export function serviceOf(role: 'lb' | 'web', count: number, version = '1'): string {
   return `{ role: ${role}, image: "${imageOf(version)}", count: ${count}, ports: [ { name: http, container: 80 } ], health: { http: /, interval: 1s } }`;
 }
@@ -21,7 +24,7 @@ export async function isInstalled(host: LocalHost, program: string): Promise<boo
   return (await host.exec(`command -v ${program}`)).code === 0;
 }
 
-/** Each of these programs has a package of its name in Debian. */
+/** Throws unless the program is installed. Its Debian package must have the same name. */
 export async function mustHave(host: LocalHost, program: string): Promise<void> {
   if (!(await isInstalled(host, program)))
     throw new Error(`${program} is not installed: apt-get install ${program}`);
@@ -56,7 +59,7 @@ export class SiteCluster {
       }
       await cluster.waitVoters(hostCount);
       const outside = await Outside.beside(cluster);
-      // One machine stands for many visitors, and would run out of ports.
+      // One machine simulates many clients, and would otherwise run out of ports.
       await outside.host.mustExec('echo 1 > /proc/sys/net/ipv4/tcp_tw_reuse');
       return new SiteCluster(cluster, outside);
     } catch (error) {
@@ -65,18 +68,18 @@ export class SiteCluster {
     }
   }
 
-  /** Replaces what was applied before. */
+  /** Applies the objects, replacing whatever was applied before. */
   apply(objects: string, flags: readonly string[] = ['--wait']): Promise<void> {
     const text = `apiVersion: trellis/v1\n${objects}\n`;
     return this.cluster.mustApply(0, text, [...source, '--prune', '--yes', ...flags]);
   }
 
-  /** Through the balancer, unless `at` names other hosts. */
+  /** Starts clients that connect through the load balancer, unless `at` names other hosts. */
   visitors(options: Omit<VisitorOptions, 'at'> & Partial<VisitorOptions>): Promise<Visitors> {
     return Visitors.from(this.outside.host, { at: [this.balancer], ...options });
   }
 
-  /** The guards of these hosts go on. */
+  /** Kills the daemons on these hosts. Their guard processes keep running. */
   async killDaemons(hosts: readonly LocalHost[]): Promise<void> {
     const daemons = hosts.map(({ index }) => this.cluster.daemon(index));
     await Promise.all(daemons.map((daemon) => daemon.signal('KILL').then(() => daemon.exited)));

@@ -1,4 +1,7 @@
-/** The peers of row `site-update`, on two hosts of their own: Docker Swarm with ports of the hosts, and Caddy reloaded by a script. */
+/**
+ * The products that `site-update` compares Trellis with, on two separate hosts: Docker Swarm with host-mode ports, and
+ * Caddy reloaded by a script.
+ */
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 import { updateDefaults } from '../../crdt/kinds/update.ts';
 import { eventually, measureFor } from '../await.ts';
@@ -12,17 +15,17 @@ export const domain = 'shop.test';
 export interface Contender {
   readonly name: string;
   readonly url: string;
-  /** Hosts to which visitors connect. */
+  /** The hosts that clients connect to. */
   readonly at: readonly LocalHost[];
-  /** Replaces what ran before by so many instances of version 1, and resolves when they answer. */
+  /** Replaces whatever was running with this many instances of version 1, and resolves when they respond. */
   readonly begin: (instances: number) => Promise<void>;
-  /** Resolves when no instance of the former version is left. */
+  /** Updates to another version, and resolves when no instance of the previous version is left. */
   readonly update: (instances: number, version: string) => Promise<void>;
 }
 
 export interface Peers extends AsyncDisposable {
   readonly contenders: readonly Contender[];
-  /** For the note. */
+  /** A description of the setup, for the row's note. */
   readonly words: string;
 }
 
@@ -83,7 +86,7 @@ async function swarmContender(hosts: Pair): Promise<Contender> {
   };
 }
 
-/** Caddy's socket for commands is on the loopback of its host, and it orders no certificate. */
+/** Returns a Caddyfile with the admin API on loopback and automatic HTTPS turned off. */
 function caddyfile(upstreams: readonly string[]): string {
   const proxy = `reverse_proxy ${upstreams.join(' ')} {\n lb_policy round_robin\n lb_try_duration 5s\n }`;
   return `{\n auto_https off\n admin 127.0.0.1:2019\n}\n:80 {\n ${upstreams.length === 0 ? 'respond 503' : proxy}\n}\n`;
