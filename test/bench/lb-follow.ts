@@ -37,13 +37,15 @@ export async function lbFollow(context: BenchContext, sites: SiteCluster): Promi
   await using visitors = await sites.visitors({ ...probe, url: 'http://single.test/times' });
   const switched = await series('switch', many, () => switchOnce(sites, visitors));
   const taken = await series('takeover', few, () => cutOnce(sites, visitors, false));
-  const alone = await series('takeover, balancer alone', few, () => cutOnce(sites, visitors, true));
+  const alone = await series("takeover without the load balancer's daemon", few, () =>
+    cutOnce(sites, visitors, true),
+  );
   const ok =
     [healthy, switched].every((one) => isWithin(one, 300)) &&
     [taken, alone].every((one) => isWithin(one, 1_000));
   const note = [
-    `from the first health check that a further instance has answered; asked ${probe.newPerSecond} times a second`,
-    `from the moment at which the next holder of a lease listens: after a switch ${spreadWords(switched)} ms, after a power cut ${spreadWords(taken)} ms, after a power cut with the balancer's daemon dead ${spreadWords(alone)} ms`,
+    `from the first health check that an additional instance passes; polled ${probe.newPerSecond} times per second`,
+    `from when the next lease holder starts listening: ${spreadWords(switched)} ms after a switchover, ${spreadWords(taken)} ms after a power cut, ${spreadWords(alone)} ms after a power cut with the load balancer's daemon killed`,
   ].join('; ');
   return { ours: healthy, ok, note };
 }
@@ -58,7 +60,7 @@ async function waitsOf(visitors: Visitors, sinceMs: number) {
       .peek()
       .answers.map(({ text }) => text.split(' ').slice(2).map(Number))
       .find(([listenedMs = 0]) => listenedMs >= sinceMs);
-  const what = 'an answer of a new instance';
+  const what = 'a response from a new instance';
   const [listenedMs = 0, askedMs = 0, visitedMs = 0] = await eventually(look, { ...soon, what });
   return { listening: visitedMs - listenedMs, checked: visitedMs - askedMs };
 }
@@ -114,7 +116,7 @@ async function whole({ cluster, web }: SiteCluster, visitors: Visitors) {
     const next = web.find((host) => host !== holder);
     return isReady && holder !== undefined && next !== undefined ? { holder, next } : null;
   };
-  await eventually(look, { ...soon, what: 'a holder, and a host that would follow it' });
+  await eventually(look, { ...soon, what: 'a lease holder and a host that can take over' });
   await cluster.waitAsDesired(0);
   await measureFor(restMs * (1 + Math.random()));
   const before = visitors.peek().whole;

@@ -40,7 +40,7 @@ export async function lbReload(context: BenchContext, sites: SiteCluster): Promi
   const isQuick = isWithin(ours, 150) && isWithin(figure(many, 'fromWriting'), 1_000);
   const isWhole = few.visits.lost.length + many.visits.lost.length === 0;
   const note = [
-    `all sites without certificates, on one service of two instances; ${newPerSecond} new connections a second, and ${probesPerSecond} that ask for the site`,
+    `all sites use one service with two instances, without certificates; ${newPerSecond} new connections per second, plus ${probesPerSecond} that poll the changing site`,
     wordsOf(few),
     wordsOf(many),
   ].join('; ');
@@ -94,7 +94,7 @@ async function reloadOnce(
   // haproxy.cfg is the first file that is written for a new configuration.
   const writtenMs = statSync(`${balancer.rootPath}${current}/haproxy.cfg`).mtimeMs;
   if (writtenMs < startMs || writtenMs > atMs)
-    throw new Error('the configuration in force was not written for this change');
+    throw new Error('the active configuration was not written for this change');
   return { fromWriting: atMs - writtenMs, fromCall: atMs - startMs };
 }
 
@@ -104,5 +104,5 @@ function figure({ reloads }: Series, part: keyof Reload): Figure {
 
 function wordsOf(series: Series): string {
   const { siteCount, reloads, visits, checkMs } = series;
-  return `${reloads.length} reloads with ${siteCount} sites: ${spreadWords(figure(series, 'fromWriting'))} ms from writing, ${spreadWords(figure(series, 'fromCall'))} ms from the call to the API, \`haproxy -c\` alone ${checkMs} ms, ${lossWords([visits])}`;
+  return `${reloads.length} reloads with ${siteCount} sites: ${spreadWords(figure(series, 'fromWriting'))} ms from writing, ${spreadWords(figure(series, 'fromCall'))} ms from the API call, \`haproxy -c\` alone ${checkMs} ms, ${lossWords([visits])}`;
 }

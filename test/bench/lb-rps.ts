@@ -23,9 +23,9 @@ interface Kind {
 const open = { ours: `http://${openDomain}/`, plain: `http://${openDomain}:8081/` };
 const secure = { ours: `https://${secureDomain}/`, plain: `https://${secureDomain}:8082/` };
 const kinds: readonly Kind[] = [
-  { name: 'kept connections', ...open, flags: [] },
+  { name: 'keep-alive', ...open, flags: [] },
   { name: 'new connections', ...open, flags: ['-H', 'Connection: close'] },
-  { name: 'kept connections with TLS', ...secure, flags: [] },
+  { name: 'keep-alive with TLS', ...secure, flags: [] },
 ];
 
 const plainConfig = (container: string): string => `defaults
@@ -63,7 +63,7 @@ export async function lbRps(context: BenchContext, sites: SiteCluster): Promise<
     for (const url of [...Object.values(open), ...Object.values(secure)])
       await eventually(async () => (await outside.visit(url, undefined, ['-k'])).status === 200, {
         withinMs: 30_000,
-        what: `an answer of ${url}`,
+        what: `a response from ${url}`,
       });
     const pids = { ours: worker, plain: plain.pid };
     const found = new Map<Kind, Pair[]>();
@@ -118,7 +118,7 @@ async function runOnce(
   const said = await outside.host.mustExec(['wrk', '-t1', `-c${connections}`, ...words]);
   const cpuMs = (await useOf(balancer, pid)).cpuMs - before.cpuMs;
   const requests = Number(/(\d+) requests in/.exec(said)?.[1]);
-  if (!(requests > 0)) throw new Error(`wrk had no answer: ${said}`);
+  if (!(requests > 0)) throw new Error(`wrk got no response: ${said}`);
   const failures = said.matchAll(/(?:connect|read|write|timeout|3xx responses:) (\d+)/g);
   return {
     perSecond: Number(/Requests\/sec:\s+([\d.]+)/.exec(said)?.[1]),
@@ -135,10 +135,10 @@ function wordsOf({ name }: Kind, pairs: readonly Pair[]): string {
   const both = (part: keyof Run): string =>
     (['ours', 'plain'] as const)
       .map((who) => figureOf(pairs.map((pair) => pair[who][part])).median)
-      .join(' against ');
+      .join(' vs. ');
   const failed = (who: keyof Pair): number =>
     pairs.reduce((sum, pair) => sum + pair[who].failed, 0);
-  return `${name}: ${spreadWords(percentOf(pairs))} %, ${both('perSecond')} a second, ${both('microseconds')} µs of haproxy for each, ${failed('ours')} against ${failed('plain')} failed`;
+  return `${name}: ${spreadWords(percentOf(pairs))} %, ${both('perSecond')} requests per second, ${both('microseconds')} µs of haproxy CPU time each, ${failed('ours')} vs. ${failed('plain')} failed`;
 }
 
 function judge(found: ReadonlyMap<Kind, readonly Pair[]>): Measured {
@@ -146,7 +146,7 @@ function judge(found: ReadonlyMap<Kind, readonly Pair[]>): Measured {
   const ours = figures.reduce((a, b) => ((a.median ?? 0) <= (b.median ?? 0) ? a : b));
   const isWhole = [...found.values()].flat().every((pair) => pair.ours.failed === 0);
   const note = [
-    `the worst of three kinds; wrk with ${connections} connections, haproxy and the service share the processors`,
+    `the worst of three connection types; wrk (${connections} connections), haproxy and the service share the CPUs`,
     ...[...found].map(([kind, pairs]) => wordsOf(kind, pairs)),
   ].join('; ');
   return { ours, ok: isWhole && (ours.median ?? 0) >= percentMin, note };

@@ -98,7 +98,7 @@ async function whole(world: GuardWorld): Promise<GuardHost> {
 /** Resolves to the time at which one of these hosts reports an open gate under a higher epoch. */
 function untilOpen(hosts: readonly GuardHost[], epoch: number): Promise<number> {
   const { promise, resolve, reject } = Promise.withResolvers<number>();
-  const limit = setTimeout(() => reject(new Error('nobody took over')), withinMs);
+  const limit = setTimeout(() => reject(new Error('no host took over')), withinMs);
   for (const host of hosts)
     host.onNotice = (notice) => {
       if (notice.kind !== 'open' || notice.name !== webLease || notice.epoch <= epoch) return;

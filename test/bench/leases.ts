@@ -13,7 +13,7 @@ const costIds = ['lease-cost-1', 'lease-cost-50', 'lease-cost-500'];
 export const leaseFamily: RowFamily = {
   ids: ['lease-takeover', ...costIds, 'lease-sim'],
   run: async (context) => {
-    context.say('guards without engines');
+    context.say('guard processes without container engines');
     if (context.wants('lease-takeover'))
       context.report('lease-takeover', await measureCalm(() => takeovers(context)));
     const wanted = costIds.filter((id) => context.wants(id));
@@ -50,10 +50,10 @@ async function takeovers(context: BenchContext): Promise<Measured> {
   const written = figureOf(found.flatMap(({ writtenMs }) => writtenMs));
   const overlaps = found.flatMap((one) => one.overlaps);
   const note = [
-    `${inParallel} clusters of 3 guards side by side, each cut one after the other at any moment between two renewals`,
-    `SIGKILL of guard and workload until the gate of the next holder is open`,
-    `of it until the last grant of the dead had lapsed ${lapsed.median} (max ${lapsed.max})`,
-    `first line of the next workload ${written.median} (p99 ${written.p99 ?? '-'}, max ${written.max})`,
+    `${inParallel} clusters of 3 guards in parallel, each with consecutive power cuts at random points between two renewals`,
+    "from SIGKILL of the guard and workload until the next holder's gate is open",
+    `the dead host's last grant expired after ${lapsed.median} (max ${lapsed.max})`,
+    `the next workload first wrote after ${written.median} (p99 ${written.p99 ?? '-'}, max ${written.max})`,
     overlapWords(overlaps),
   ].join('; ');
   const ok = isWithin(ours, takeoverLimitMs, 'p99') && overlaps.length === 0;
@@ -69,7 +69,7 @@ async function compiledWorkload(context: BenchContext): Promise<string> {
 
 export function overlapWords(overlaps: readonly string[]): string {
   return overlaps.length === 0
-    ? 'overlap 0: no two wrote at the same time, no epoch fell'
+    ? 'no overlap: no two hosts wrote at the same time, and the epoch never decreased'
     : `OVERLAP: ${overlaps.slice(0, 3).join(', ')}`;
 }
 
@@ -102,9 +102,9 @@ function judgeCost(
 ): Measured {
   const ours = figureOf(three.map(({ bytes }) => bytes));
   const note = [
-    `sent by 3 guards together, with all headers and acknowledgements; leases spread over the hosts; ${three.length} windows of ${windowMs / 1_000} s`,
-    `3 voters together: ${costWords(three)}`,
-    `5 voters together: ${costWords(five)}`,
+    `total sent by 3 guards, including all headers and acknowledgments; leases spread over the hosts; ${three.length} windows of ${windowMs / 1_000} s`,
+    `total for 3 voters: ${costWords(three)}`,
+    `total for 5 voters: ${costWords(five)}`,
   ].join('; ');
   return { ours, ok: isWithin(ours, bytesLimit), note };
 }
@@ -113,8 +113,8 @@ function costWords(found: readonly LeaseCost[]): string {
   const median = (field: keyof LeaseCost): number | null =>
     figureOf(found.map((one) => one[field])).median;
   return [
-    `${median('bytes')} B, ${median('messages')} messages in ${median('frames')} frames, ${median('syncs')} fsyncs and ${median('cpuMs')} ms of CPU per lease and second`,
-    `${median('anonymousMegabytes')} MB of anonymous memory in the largest guard, late by at most ${median('latenessMs')} ms`,
+    `${median('bytes')} B, ${median('messages')} messages in ${median('frames')} frames, ${median('syncs')} fsyncs and ${median('cpuMs')} ms of CPU time per lease per second`,
+    `${median('anonymousMegabytes')} MB of anonymous memory in the largest guard, timers late by at most ${median('latenessMs')} ms`,
   ].join(', ');
 }
 
@@ -127,6 +127,6 @@ async function simulated(context: BenchContext): Promise<Measured> {
   });
   const ours = figureOf(found.stepsPerSecond);
   const failed = found.failures.length === 0 ? 'none failed' : found.failures.join(', ');
-  const note = `one sample per seed, each a world of its own kind with faults, checks of every law at each step included; ${found.steps} steps, ${failed}`;
+  const note = `one sample per seed, each a different scenario with injected faults, including all invariant checks at every step; ${found.steps} steps, ${failed}`;
   return { ours, ok: found.failures.length === 0, note };
 }

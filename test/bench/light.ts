@@ -14,7 +14,7 @@ import { figureOf, isWithin } from './row.ts';
 export const lightFamily: RowFamily = {
   ids: ['edit-visible-5', 'bytes-idle'],
   run: async (context) => {
-    context.say('five daemons without engines');
+    context.say('five daemons without container engines');
     const cluster = await BundleCluster.make(context, {
       hosts: 5,
       engines: false,
@@ -26,7 +26,7 @@ export const lightFamily: RowFamily = {
         context.report('edit-visible-5', await measureCalm(() => editVisible5(context, cluster)));
       }
       if (!context.wants('bytes-idle')) return;
-      context.say('five more');
+      context.say('adding five more daemons');
       while (cluster.bed.hosts.length < 10) await cluster.grow();
       await cluster.waitReady(10);
       // Wait for five voters. Until then, a voter is added and announced every few seconds, which would add traffic.
@@ -71,7 +71,7 @@ async function editVisible5(context: BenchContext, cluster: BundleCluster): Prom
   const disk = await diskSyncs(await context.dir());
   const ours = figureOf(samples);
   const acks = figureOf(acknowledged);
-  const note = `answered after ${acks.median} ms (p99 ${acks.p99}); fdatasync of 4 kB on this disk: ${disk.median} ms, p99 ${disk.p99}; seen by looking every ${lookEveryMs} ms`;
+  const note = `acknowledged after ${acks.median} ms (p99 ${acks.p99}); fdatasync of 4 kB on this disk: ${disk.median} ms, p99 ${disk.p99}; polled every ${lookEveryMs} ms`;
   return { ours, ok: isWithin(ours, 100, 'p99'), note };
 }
 
@@ -80,7 +80,8 @@ async function untilSeen(socket: string, value: string, startMs: number): Promis
     const host = await call<HostAnswer>(socket, 'host/show', { host: 'h1' });
     const atMs = performance.now() - startMs;
     if (host.meta['bench'] === value) return atMs;
-    if (atMs > spreadWithinMs) throw new Error(`an edit was not seen within ${spreadWithinMs} ms`);
+    if (atMs > spreadWithinMs)
+      throw new Error(`an edit was not visible within ${spreadWithinMs} ms`);
     await pause(lookEveryMs);
   }
 }
@@ -123,6 +124,6 @@ async function bytesIdle(context: BenchContext, cluster: BundleCluster): Promise
     return ((bytes - first.bytes) * 1_000) / (atMs - first.atMs);
   });
   const ours = figureOf(perSecond);
-  const note = `over ${windowMs / 1_000} s, sent, with the headers of Ethernet, IP and TCP; as much is received`;
+  const note = `bytes sent over ${windowMs / 1_000} s, including Ethernet, IP and TCP headers; the same amount is received`;
   return { ours, ok: isWithin(ours, 2_000), note };
 }

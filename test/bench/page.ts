@@ -12,43 +12,44 @@ const [begin, end] = ['<!-- figures -->', '<!-- /figures -->'];
 
 /** A short description of how each row is measured. `README.md` has the details. */
 const methods: Readonly<Record<string, string>> = {
-  'edit-visible-5': 'five hosts with networks of their own, edits by the API',
-  'edit-visible-100': 'the whole node in the simulator, with real signatures',
-  'failover-exclusive': 'power cuts; what ran never overlapped, as its own file shows',
-  'lease-takeover': 'real guards on loopback, without engines',
-  'failover-shared': 'power cuts, asked every 50 ms by name',
-  switchover: 'handed over by command',
-  'lease-cost-1': 'real guards on loopback',
-  'lease-cost-50': 'the same',
-  'lease-cost-500': 'the same',
+  'edit-visible-5': 'five hosts in separate network namespaces, edits through the API',
+  'edit-visible-100': 'complete nodes in the simulator, with real signatures',
+  'failover-exclusive': "power cuts; the service's own log shows that it never ran twice",
+  'lease-takeover': 'real guard processes on loopback, without container engines',
+  'failover-shared': 'power cuts; polled by name every 50 ms',
+  switchover: 'handover with `lease switch`',
+  'lease-cost-1': 'real guard processes on loopback',
+  'lease-cost-50': 'same as above',
+  'lease-cost-500': 'same as above',
   'lease-sim': 'one core',
-  'apply-30': 'one file by `trellis apply`, image on all hosts beforehand; Swarm by its API',
-  'rolling-10': '50 new connections a second on each host, one that is kept, and requests of 20 s',
-  'site-update': '200 requests a second from outside, 20 of 20 s, 20 websockets',
-  'lb-reload': 'one site comes and goes by the API',
-  'lb-follow': 'time stamps of the service',
-  'lb-rps': 'wrk, in alternating pairs; the worst of the three kinds',
-  'site-add': 'package and image are there, Pebble is the authority',
-  'lb-alone': '40 requests a second from outside, long ones, websockets',
+  'apply-30': 'one file with `trellis apply`, image already on all hosts; Swarm through its API',
+  'rolling-10':
+    'per host: 50 new connections per second, one keep-alive connection, and 20 s requests',
+  'site-update': '200 external requests per second, 20 requests of 20 s, 20 WebSockets',
+  'lb-reload': 'one site is added and removed through the API',
+  'lb-follow': 'timestamps from the service',
+  'lb-rps': 'wrk in alternating pairs; the worst of three connection types',
+  'site-add': 'haproxy and the image are already present; Pebble is the certificate authority',
+  'lb-alone': '40 external requests per second, slow requests and WebSockets',
   'plan-1000x10000': 'a generated cluster in one process',
-  'compose-apply': 'small stand-ins for the images, each project in turn with Docker Compose',
+  'compose-apply': 'small mock images; each project alternates with Docker Compose',
   ready: 'release bundle, warm compile cache',
-  'rss-idle': 'proportional set size, a container on each host',
-  'rss-idle-guard': 'the same',
-  'cpu-idle': 'with the programs that it runs',
-  'bytes-idle': 'counters of the interfaces',
-  status: 'release bundle, from start to end of the command',
+  'rss-idle': 'proportional set size, one container per host',
+  'rss-idle-guard': 'same as above',
+  'cpu-idle': 'including child processes',
+  'bytes-idle': 'network interface counters',
+  status: 'release bundle, from process start to exit',
   'storage-lost': 'PostgreSQL, eight clients on a third host, one replica',
-  'storage-lag-large': '16 kB written, until a complete snapshot on the standby has them',
-  'config-load-10000': 'fresh processes, from the state directory',
-  'config-edit-10000': '`service scale` over the socket, without a plan',
+  'storage-lag-large': 'from a 16 kB write until a complete snapshot on the standby contains it',
+  'config-load-10000': 'fresh processes, loading from the state directory',
+  'config-edit-10000': '`service scale` over the socket, without planning',
   'join-10000': 'two replicas in one process, with real signatures',
-  'roster-year': 'heap and records after all were accepted',
+  'roster-year': 'heap and records after all records are accepted',
   'page-first-view': 'Chromium on the same machine, simulated hosts behind the real API',
-  'page-change': 'the same, the list of services open',
-  'page-long-task': 'the same',
-  'page-memory': 'heap after collection; 4,500 messages told at once',
-  'page-cost': 'with a page less without',
+  'page-change': 'same as above, with the service list open',
+  'page-long-task': 'same as above',
+  'page-memory': 'heap after garbage collection; 4,500 messages replayed without delay',
+  'page-cost': 'difference between an open web UI and none',
 };
 
 export function pageWith(page: string, reports: readonly Report[]): string {
@@ -56,18 +57,18 @@ export function pageWith(page: string, reports: readonly Report[]): string {
   const after = rest?.split(end)[1];
   const last = reports.at(-1);
   if (before === undefined || after === undefined || last === undefined)
-    throw new Error(`the page has no ${begin} … ${end}, or nothing was measured`);
+    throw new Error(`the page has no ${begin} … ${end} section, or there are no results`);
   const rows = new Map(reports.flatMap((report) => report.rows.map((row) => [row.id, row])));
   const lines = budgets.flatMap(({ id }) => {
     const row = rows.get(id);
     return row === undefined || row.ours.n === 0 ? [] : [lineOf(row)];
   });
   const table = [
-    '| what | median | spread | budget | beside it | how |',
+    '| Benchmark | Median | Range | Budget | Comparison | Method |',
     '|---|---|---|---|---|---|',
     ...lines,
   ];
-  return `${before}${begin}\n${last.machine}; all hosts share them.\n\n${table.join('\n')}\n${end}${after}`;
+  return `${before}${begin}\n${last.machine}; all hosts share this machine.\n\n${table.join('\n')}\n${end}${after}`;
 }
 
 function lineOf({ id, what, unit, ours, peers, budget, ok }: Row): string {

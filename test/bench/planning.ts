@@ -25,6 +25,6 @@ async function planLargest(context: BenchContext): Promise<Measured> {
     ReturnType<typeof figureOf>,
   ];
   const isGood = found.used <= shareMax * found.usedMin;
-  const note = `processor time; after one host changed ${again.median} (max ${again.max}) ms; a host judges the plan of another in ${judged.median} (max ${judged.max}) ms; drains move ${found.moved} instances, and ${found.movedMin} were on their hosts; ${found.heapMegabytes} MB of heap with inputs and plans; \`pack\` uses ${found.used} hosts, at least ${found.usedMin} are needed`;
+  const note = `CPU time; replanning after one host changed takes ${again.median} (max ${again.max}) ms; verifying another host's plan takes ${judged.median} (max ${judged.max}) ms; drains move ${found.moved} instances, of which ${found.movedMin} were on the drained hosts; ${found.heapMegabytes} MB of heap including inputs and plans; \`pack\` uses ${found.used} hosts, and the lower bound is ${found.usedMin}`;
   return { ours, ok: isWithin(ours, firstMsMax) && isWithin(again, againMsMax) && isGood, note };
 }

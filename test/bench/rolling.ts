@@ -42,7 +42,7 @@ async function rollUnderLoad(
     const answeredMs = await eventually(() => allAnsweredMs(load.peek(), version), {
       withinMs: rollMaxMs,
       everyMs: 1_000,
-      what: `answers of ${instances} instances as version ${version}`,
+      what: `responses from ${instances} instances with version ${version}`,
     });
     seconds = (answeredMs - startMs) / 1_000;
     await measureFor(afterMs);
@@ -65,7 +65,7 @@ const wordsOf = (rolls: readonly Roll[]): string => {
     rolls.reduce((all, roll) => all + of(roll), 0);
   const gap = Math.max(...rolls.map(({ load }) => load.longestGapMs));
   const fewest = Math.min(...rolls.map(({ running }) => running.fewest));
-  return `${sum(({ load }) => load.failed)} of ${sum(({ load }) => load.ok + load.failed)} requests failed, ${sum(({ load }) => load.lost - load.failed)} lost a packet, longest gap ${Math.round(gap)} ms, at least ${fewest} ran`;
+  return `${sum(({ load }) => load.failed)} of ${sum(({ load }) => load.ok + load.failed)} requests failed, ${sum(({ load }) => load.lost - load.failed)} lost a packet, longest gap ${Math.round(gap)} ms, at least ${fewest} instances running`;
 };
 
 // ---- Trellis ----
@@ -73,7 +73,7 @@ const wordsOf = (rolls: readonly Roll[]): string => {
 export const rollingFamily: RowFamily = {
   ids: ['rolling-10'],
   run: async (context) => {
-    context.say('three hosts with engines, ten instances');
+    context.say('three hosts with container engines, ten instances');
     const cluster = await BundleCluster.make(context, {
       hosts: hostCount,
       engines: true,
@@ -97,7 +97,7 @@ export const rollingFamily: RowFamily = {
       const loads = theirs.map(({ way, load }) => `${way.name} at ${load.words}`);
       context.report(
         'rolling-10',
-        noted(measured, [`ours at ${ours.load.words}`, ...loads].join(', ')),
+        noted(measured, [`Trellis at ${ours.load.words}`, ...loads].join(', ')),
       );
     } finally {
       await cluster.destroy();
@@ -159,10 +159,10 @@ function judge(
       gapOf(ours) < gapOf(rolls),
   );
   const note = [
-    `from the command until all ten had answered as the new version, the first one watched for 5 s; on each host 50 new connections a second, one that is kept, one request of 20 s`,
-    `ours: ${wordsOf(ours)}`,
+    'from the command until all ten have responded with the new version, including 5 s of monitoring the first; each host sends 50 new connections per second, one keep-alive connection and one 20 s request',
+    `Trellis: ${wordsOf(ours)}`,
     ...theirs.map(({ way, rolls }) => `${way.name}: ${wordsOf(rolls)}`),
-    'the kernel has no IPVS, so that names of the swarm stand for the addresses of all containers, and clients ask for each connection',
+    'the kernel has no IPVS, so Swarm uses DNS round-robin and clients resolve the name for each connection',
   ].join('; ');
   const peers = Object.fromEntries(theirs.map(({ way, rolls }) => [way.name, figures(rolls)]));
   return { ours: figures(ours), peers, ok: isWhole && isAhead, note };
@@ -184,7 +184,7 @@ interface SwarmWay {
 const swarmWays: readonly SwarmWay[] = [
   { name: 'docker swarm', service: { order: 'stop-first', stopGraceMs: 10_000 }, image: {} },
   {
-    name: 'docker swarm, new first, with a check and a program that waits for its last connection',
+    name: 'docker swarm, start-first, with a health check and a server that waits for its last connection',
     service: { order: 'start-first', stopGraceMs: 30_000 },
     image: { isChecked: true, conduct: 'lingers' },
   },

@@ -85,7 +85,7 @@ function replicaOf(host: KitHost, index: number): Replica {
       retire: () => {},
     },
     computePlan: () => {
-      throw new Error('nothing is planned here');
+      throw new Error('this benchmark does not plan');
     },
     desired: () => null,
     areHosts: () => true,

@@ -12,7 +12,7 @@ export const rosterFamily: RowFamily = {
       runs.splice(0, runs.length, ...(await runsOf(context)));
       const ours = figureOf(runs.map(({ joinMs }) => joinMs));
       const [{ edits, records } = { edits: 0, records: 0 }] = runs;
-      const note = `${edits} edits and ${records} records of the roster arrive; one process plays both hosts`;
+      const note = `${edits} edits and ${records} roster records are transferred; both hosts run in one process`;
       return { ours, ok: isWithin(ours, 5_000), note };
     });
     if (context.wants('join-10000')) context.report('join-10000', measured);

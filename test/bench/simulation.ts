@@ -26,6 +26,6 @@ async function editVisible100(context: BenchContext): Promise<Measured> {
   const ours = figureOf(found.samplesMs);
   const virtual = figureOf(found.virtualMs);
   const cpu = figureOf(found.busiestCpuMs);
-  const note = `links of 5 to 10 ms, syncs of 0.5 to 6 ms with stalls of 140 ms, real signatures; virtual part ${virtual.median} (max ${virtual.max}), CPU of the busiest node ${cpu.median} (max ${cpu.max}) ms`;
+  const note = `link latency 5 to 10 ms, disk syncs 0.5 to 6 ms with stalls of 140 ms, real signatures; virtual time ${virtual.median} (max ${virtual.max}), CPU time of the busiest node ${cpu.median} (max ${cpu.max}) ms`;
   return { ours, ok: isWithin(ours, limitMs, 'p99'), note };
 }

@@ -29,8 +29,8 @@ export async function siteAdd(context: BenchContext, sites: SiteCluster): Promis
   }
   const of = (part: keyof Added) => figureOf(all.map((one) => one[part]));
   const note = [
-    `until the first answer over HTTPS with a certificate of the authority; over HTTP ${spreadWords(of('http'))} s; the command returns after ${spreadWords(of('returned'))} s`,
-    `each time the only site, so that haproxy is started too, with a new service on two hosts; package, image and DNS record are there; Pebble is the authority; asked ${probe.newPerSecond} times a second`,
+    `until the first HTTPS response with a certificate from the certificate authority; HTTP takes ${spreadWords(of('http'))} s; the command returns after ${spreadWords(of('returned'))} s`,
+    `each round adds the only site, so it also starts haproxy and a new service on two hosts; the haproxy package, image and DNS record already exist; Pebble is the certificate authority; polled ${probe.newPerSecond} times per second`,
   ].join('; ');
   const ok = isWithin(of('http'), httpLimitS) && isWithin(of('https'), httpsLimitS);
   return { ours: of('https'), ok, note };

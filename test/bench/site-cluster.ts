@@ -27,7 +27,7 @@ export async function isInstalled(host: LocalHost, program: string): Promise<boo
 /** Throws unless the program is installed. Its Debian package must have the same name. */
 export async function mustHave(host: LocalHost, program: string): Promise<void> {
   if (!(await isInstalled(host, program)))
-    throw new Error(`${program} is not installed: apt-get install ${program}`);
+    throw new Error(`${program} is not installed; run \`apt-get install ${program}\``);
 }
 
 export class SiteCluster {

@@ -44,9 +44,9 @@ export async function startPeers({ cluster }: SiteCluster): Promise<Peers> {
   }
   const hasCaddy = await isInstalled(hosts[0], 'caddy');
   const words = [
-    "the kernel has no IPVS, so that Swarm publishes a port of each host and visitors try the other host when one refuses; its image has a check, and the new container comes first where a host's port is free",
+    "the kernel has no IPVS, so Swarm publishes a port on each host and clients try the other host if one refuses; its image has a health check, and the new container starts first if a host's port is free",
     hasCaddy
-      ? "Caddy's script starts the new containers, reloads when they answer, and stops the old ones after the same drain as ours"
+      ? "Caddy's script starts the new containers, reloads when they respond, and stops the old ones after the same drain period as Trellis"
       : 'caddy is not installed',
   ].join('; ');
   return {
