@@ -1,6 +1,7 @@
 /**
- * Row `site-update`: a site gets another version while it is visited, with one instance and then with two. Trellis and its peers do so
- * side by side, each with visitors of its own, because an update lasts as long as its drain and leaves the machine nearly idle.
+ * The `site-update` benchmark updates a site under load, first with one instance and then with two. Trellis and the
+ * other products run in parallel, each with its own clients, because an update mostly waits for its drain period and
+ * leaves the machine nearly idle.
  */
 import { updateDefaults } from '../../crdt/kinds/update.ts';
 import { measureFor } from '../await.ts';
@@ -12,15 +13,15 @@ import { serviceOf, type SiteCluster } from './site-cluster.ts';
 import { domain, startPeers, type Contender } from './site-peers.ts';
 
 const mix = { newPerSecond: 100, keptPerSecond: 100, postEvery: 10, slow: 20, websockets: 20 };
-/** All long requests and websockets are under way after this time. */
+/** After this time, all slow requests and WebSockets have started. */
 const beforeMs = 5_500;
 const afterMs = 1_000;
 
 interface Update {
   readonly lost: number;
-  /** Websockets that ended before the drain was over, or although their instance was the new one. */
+  /** The number of WebSockets that closed before the drain period ended, or that were connected to a new instance. */
   readonly cut: number;
-  /** From the command until no old instance was left. */
+  /** The time from the command until no old instance was left. */
   readonly seconds: number;
 }
 
@@ -93,7 +94,7 @@ async function seriesOf(
     await measureFor(afterMs);
   }
   const visits = await visitors.stop();
-  // Each loss belongs to the last update that had begun, and one before all of them to the first.
+  // Attribute each loss to the last update that had started, or to the first update if none had.
   const roundAt = (atMs: number): number =>
     Math.max(
       0,

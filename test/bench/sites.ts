@@ -1,4 +1,4 @@
-/** The rows of sites, one after the other on one cluster. Each replaces the services and sites of the row before. */
+/** Runs the site benchmarks sequentially on one cluster. Each replaces the services and sites of the previous one. */
 import { noted, watchLoad, type BenchContext, type Measured, type RowFamily } from './context.ts';
 import { lbAlone } from './lb-alone.ts';
 import { lbFollow } from './lb-follow.ts';
@@ -9,7 +9,7 @@ import { siteAdd } from './site-add.ts';
 import { SiteCluster } from './site-cluster.ts';
 import { siteUpdate } from './site-update.ts';
 
-/** `site-add` needs a host that is no balancer yet, and `lb-alone` leaves no daemon. */
+/** The order matters: `site-add` needs a host that is not a load balancer yet, and `lb-alone` kills all daemons. */
 const rows: Readonly<
   Record<string, (context: BenchContext, sites: SiteCluster) => Promise<Measured>>
 > = {
@@ -40,7 +40,7 @@ export const siteFamily: RowFamily = {
   },
 };
 
-/** A row that fails leaves the others their figures. */
+/** Records a failure for one row, so that the other rows still report their results. */
 function unmeasured(context: BenchContext, error: unknown): Measured {
   const note = `could not be measured: ${String(error).slice(0, 600)}`;
   context.say(note);

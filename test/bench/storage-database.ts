@@ -1,4 +1,7 @@
-/** PostgreSQL under pgbench on replicated storage: throughput, latency, moves and power cuts, beside the same image on a plain volume. */
+/**
+ * Benchmarks PostgreSQL under pgbench on replicated storage, compared with the same image on a plain volume. Covers
+ * throughput, latency, moves and power cuts.
+ */
 import type { HostProcess, LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 import { eventually, measureFor } from '../await.ts';
 import { serverDir } from '../testbed/database.ts';
@@ -13,11 +16,11 @@ const image = 'postgres:15';
 const settings = ['POSTGRES_PASSWORD=bench', 'POSTGRES_INITDB_ARGS=--data-checksums'];
 const env = { PGUSER: 'postgres', PGPASSWORD: 'bench', PGCONNECT_TIMEOUT: '2', PGTZ: 'UTC' };
 const plainPort = 5440;
-/** The wrapper in /usr/bin is a Perl script, too slow to start for polling. */
+/** Use the real binaries, because the wrapper in /usr/bin is a Perl script that starts too slowly for polling. */
 const binaries = `${serverDir()}/bin`;
 
 interface Server {
-  /** The host on which the client programs run, and the address that they connect to. */
+  /** The host on which the client programs run. They connect to `address`. */
   readonly client: LocalHost;
   readonly address: string;
   readonly port: number;
@@ -49,7 +52,7 @@ export const storageDatabaseFamily: RowFamily = {
     'storage-failover',
   ],
   run: async (context) => {
-    // Two hosts have the storage; the third votes and runs the clients.
+    // Two hosts have the storage. The third is a voter and runs the clients.
     const cluster = await BundleCluster.make(context, {
       hosts: 3,
       engines: true,
@@ -191,7 +194,10 @@ async function initialize(server: Server): Promise<void> {
   await sql(server, 'checkpoint');
 }
 
-/** Latencies at 200 transactions a second include the time for which a transaction waited for its turn. */
+/**
+ * Measures latency at 200 transactions per second, including the time that a transaction was queued, and then the
+ * maximum throughput.
+ */
 async function underLoad(context: BenchContext, server: Server) {
   const seconds = `${context.pick(60, 20)}`;
   await pgbench(server, [
@@ -228,7 +234,10 @@ async function move(cluster: BundleCluster, server: Server): Promise<number> {
   return await outageOf(server, () => cluster.json(0, ['lease', 'switch', 'snapshots', '--yes']));
 }
 
-/** Seconds from the last commit before `interrupt` until the server answers again. Throws if a commit is lost. */
+/**
+ * Returns the seconds from the last commit before `interrupt` until the server responds again. Throws if a commit is
+ * lost.
+ */
 async function outageOf(server: Server, interrupt: () => Promise<unknown>): Promise<number> {
   const count = async (): Promise<number> =>
     Number(await sql(server, 'select count(*) from pgbench_history'));
@@ -268,7 +277,7 @@ async function powerCut(cluster: BundleCluster, server: Server) {
   return { lost, outage, written: (after[0] - before[0]) / (after[1] - before[1]) };
 }
 
-/** Seconds between the last transaction that the server has and `untilMs`. All hosts share one clock. */
+/** Returns the seconds between the server's last transaction and `untilMs`. All hosts share one clock. */
 async function lostSeconds(server: Server, untilMs: number): Promise<number> {
   const last = await sql(server, 'select extract(epoch from max(mtime)) from pgbench_history');
   return Math.max(0, untilMs / 1_000 - Number(last));
@@ -279,9 +288,9 @@ function steadyLoad({ client, address, port }: Server): Promise<HostProcess> {
   return client.spawn(['pgbench', '-h', address, '-p', `${port}`, ...options], { env });
 }
 
-/** `notStarted`: the start time of a server that does not count. */
+/** Waits until the server responds. A server whose start time is `notStarted` does not count. */
 async function untilAnswers(server: Server, notStarted = ''): Promise<void> {
-  // A connection to a dead host hangs, so attempts overlap.
+  // Let attempts overlap, because a connection to a dead host hangs.
   let hasAnswered = false;
   const attempt = async (): Promise<void> => {
     const answer = await sql(server, 'select pg_postmaster_start_time()').catch(() => notStarted);

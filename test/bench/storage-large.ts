@@ -1,4 +1,7 @@
-/** Large storage side by side on one host: the initial copy of a 3 GB file beside `btrfs send` through ssh, and replica lag. */
+/**
+ * Benchmarks large storage, with both hosts on one machine: the initial replication of a 3 GB file compared with `btrfs
+ * send` over SSH, and replica lag.
+ */
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 import { eventually, measureFor } from '../await.ts';
 import { makeImage } from '../testbed/image.ts';
@@ -98,7 +101,7 @@ async function firstCopy(
   const ssh = `ssh -F none -i /run/key -o UserKnownHostsFile=/dev/null -o StrictHostKeyChecking=no root@${standby.ip}`;
   const target = '/var/lib/trellis-pool/mnt/baseline';
   const peer = await timed(async () => {
-    // The command's processes are no children of the host's, so the shell reports their CPU time.
+    // The command's processes are not children of the host's processes, so have the shell report their CPU time.
     const times = await primary.mustExec(
       `btrfs send -q /srv/.large.trellis/btrfs/snapshots/*_filled/files | ${ssh} 'btrfs receive ${target} && sync -f ${target}' >&2 && times`,
       long,
@@ -129,7 +132,7 @@ async function firstCopy(
   });
 }
 
-/** Seconds from a write of 16 kB into a file until a complete snapshot on the standby has it. */
+/** Measures the seconds from a 16 kB write until a complete snapshot on the standby contains it. */
 async function lags(primary: LocalHost, standby: LocalHost, name: string, file: string) {
   const samples = [];
   for (let round = 0; round < 12; round++) {

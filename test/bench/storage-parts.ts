@@ -1,4 +1,4 @@
-/** Probes that the storage benchmarks share. */
+/** Helpers that the storage benchmarks share. */
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 import type { StorageRow } from '../../daemon/operations/storage/storage-answers.ts';
 import { eventually } from '../await.ts';
@@ -40,7 +40,7 @@ export async function receivedBytes(host: LocalHost): Promise<number> {
   return Number(await host.mustExec('cat /sys/class/net/eth0/statistics/rx_bytes'));
 }
 
-/** CPU time of all processes of a host and of their children that have exited. Kernel threads are not included. */
+/** Returns the CPU time of all processes on a host, including their exited children but not kernel threads. */
 export async function cpuSeconds(host: LocalHost): Promise<number> {
   const { stdout } = await host.exec('cat /proc/[0-9]*/stat');
   const ticks = stdout

@@ -1,4 +1,7 @@
-/** Docker Swarm on the engines of a testbed: what our rows are compared with. Three managers, as three equal hosts of ours. */
+/**
+ * Runs Docker Swarm on the engines of a testbed, for comparison with Trellis. All three nodes are managers, because all
+ * Trellis hosts are equal too.
+ */
 import { performance } from 'node:perf_hooks';
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 import { eventually } from '../await.ts';
@@ -6,16 +9,19 @@ import { ask } from './daemons.ts';
 import { engineSocket, image, untilRunning } from './engine-api.ts';
 
 export interface SwarmService {
-  /** Published on the host that runs it. */
+  /** A port to publish on the host that runs the container. */
   readonly port?: number;
   readonly network?: string;
   readonly image?: string;
   readonly replicas?: number;
-  /** Default a second. */
+  /** The stop grace period. Defaults to one second. */
   readonly stopGraceMs?: number;
-  /** Default: as the `docker service` command says by itself. */
+  /** The update order. Defaults to 'stop-first', like `docker service`. */
   readonly order?: 'stop-first' | 'start-first';
-  /** `dnsrr`: its name stands for the addresses of all containers, instead of one address that needs IPVS in the kernel. */
+  /**
+   * With `dnsrr`, the service name resolves to the addresses of all containers, instead of one virtual address that
+   * needs IPVS in the kernel.
+   */
   readonly endpointMode?: 'vip' | 'dnsrr';
 }
 
@@ -56,7 +62,7 @@ export class Swarm {
     return swarm;
   }
 
-  /** All nodes ready, all reachable as managers. */
+  /** Waits until all nodes are ready and reachable as managers. */
   async untilReady(): Promise<void> {
     await eventually(
       async () => {
@@ -73,7 +79,7 @@ export class Swarm {
     );
   }
 
-  /** Straight to the API of a manager: no start-up of a client counts against it. */
+  /** Creates a service directly through a manager's API, so that CLI startup time does not count against Swarm. */
   async createService(name: string, service: SwarmService = {}, from = 0): Promise<void> {
     const { port, network, replicas = 1, stopGraceMs = 1_000, order = 'stop-first' } = service;
     const ports =
@@ -93,7 +99,7 @@ export class Swarm {
     await this.#ask('/services/create', { body }, from);
   }
 
-  /** Begins a rolling update to another image. */
+  /** Starts a rolling update to another image. */
   async update(name: string, to: string): Promise<void> {
     const { Version, Spec } = await this.#service(name);
     const { TaskTemplate } = Spec;
@@ -102,7 +108,7 @@ export class Swarm {
     await this.#ask(`/services/${name}/update?version=${Version.Index}`, { body });
   }
 
-  /** The last update of the service is over, for Swarm too. */
+  /** Waits until Swarm reports that the service's last update is complete. */
   async untilUpdated(name: string): Promise<void> {
     await eventually(
       async () => {
@@ -124,7 +130,7 @@ export class Swarm {
     return text;
   }
 
-  /** Services of a swarm find each other by name only on a network of their own. Other containers may join it too. */
+  /** Creates an attachable overlay network. Swarm services can only find each other by name on such a network. */
   async createOverlay(name: string): Promise<void> {
     await (this.#hosts[0] as LocalHost).mustExec([
       'docker',
@@ -137,7 +143,7 @@ export class Swarm {
     ]);
   }
 
-  /** Milliseconds until all run. */
+  /** Creates `count` services, and returns the milliseconds until all are running. */
   async apply(prefix: string, count: number, network?: string): Promise<number> {
     const options = network === undefined ? {} : { network };
     const start = performance.now();
@@ -147,7 +153,7 @@ export class Swarm {
     return performance.now() - start;
   }
 
-  /** All services, until no container of theirs is left. */
+  /** Removes all services, and waits until their containers are gone. */
   async removeAll(): Promise<void> {
     const first = this.#hosts[0] as LocalHost;
     await first.mustExec('docker service ls -q | xargs -r docker service rm', {

@@ -1,4 +1,4 @@
-/** The report for people. */
+/** Formats the benchmark report as a human-readable table. */
 import type { Report } from './bench.ts';
 import type { Figure, Row } from './row.ts';
 

@@ -1,6 +1,6 @@
 /**
- * The memory of a tab before and after an hour of changes. The hour is told at once: messages as the daemon would send them every 800 ms,
- * made of rows that it has sent.
+ * Measures the memory of a web UI tab before and after an hour of changes. The hour is replayed without delay. It
+ * consists of the messages that the daemon would send every 800 ms, built from real rows.
  */
 import type { Browser, Page, Route } from 'playwright-core';
 import { snapshotOf } from '../../daemon/live/snapshot.ts';
@@ -11,7 +11,7 @@ import { pageOf } from '../page/browser.ts';
 import type { PageWorld } from '../page/world.ts';
 
 const messages = 3_600_000 / 800;
-/** The page pauses after each stream that ends. */
+/** Send many messages per stream, because the web UI waits before reconnecting after each one. */
 const messagesPerStream = 100;
 const eventsMax = 200;
 
@@ -36,7 +36,7 @@ export async function hourOfChanges({
   return [begin, end];
 }
 
-/** Memory of the page after all that can be forgotten is forgotten. */
+/** Returns the page's heap size after garbage collection. */
 async function megabytesOf(page: Page): Promise<number> {
   const devtools = await page.context().newCDPSession(page);
   await devtools.send('HeapProfiler.collectGarbage');
@@ -44,7 +44,7 @@ async function megabytesOf(page: Page): Promise<number> {
   return usedSize / 2 ** 20;
 }
 
-/** Stands between the page and its stream. */
+/** Intercepts the web UI's live stream and replays an hour of changes. */
 class Hour {
   readonly over: Promise<void>;
   readonly #whole: LiveMessage;

@@ -1,8 +1,9 @@
 /**
- * Measures the web page at a thousand services on a hundred hosts: `page-first-view`, `page-change`, `page-long-task`, `page-memory` and
- * `page-cost`. Prints the samples as JSON. Argument: how often each is measured.
+ * Measures the web UI with 1,000 services on 100 hosts, for the rows `page-first-view`, `page-change`,
+ * `page-long-task`, `page-memory` and `page-cost`. Prints the samples as JSON. The argument is the number of samples
+ * for each.
  *
- * The cluster is the large one of `test/page`, in this process; Chromium is another.
+ * The large simulated cluster from `test/page` runs in this process, and Chromium runs in another.
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import { gzipSync } from 'node:zlib';
@@ -13,24 +14,24 @@ import type { LargeCluster } from '../page/large.ts';
 import { hourOfChanges } from './web-page-hour.ts';
 
 export interface WebPageFigures {
-  /** From the address to what the overview is for. */
+  /** The times from opening the URL until the overview shows its totals. */
   readonly overviewMs: readonly number[];
   readonly servicesMs: readonly number[];
-  /** Of all that is loaded for it, by gzip. */
+  /** The gzipped size of everything that the first view loads. */
   readonly firstKilobytes: number;
   readonly changeMs: readonly number[];
-  /** The longest of each round. */
+  /** The longest browser task in each round. */
   readonly longTaskMs: readonly number[];
   readonly memoryMegabytes: readonly [begin: number, end: number];
-  /** Percent of one processor with a page open, less what it takes without one. */
+  /** The additional CPU usage with the web UI open, in percent of one core. */
   readonly costPercent: readonly number[];
 }
 
 const changesPerSecond = 2;
 const costWindowMs = 10_000;
-/** Opening the page has a cost of its own, once. */
+/** How long to wait after opening the web UI, so that its one-time cost is not measured. */
 const openedMs = 3_000;
-/** Virtual time for a fact to go from a host to the one that serves the page. */
+/** The virtual time that a status fact takes to reach the host that serves the web UI. */
 const spreadMs = 100;
 
 interface Opened extends LargeCluster {
@@ -43,7 +44,7 @@ async function main(times: number): Promise<WebPageFigures> {
   const base = await cluster.world.open();
   const opened = { ...cluster, browser, base };
   try {
-    // Warm up: things that are made at the first use are there from now on.
+    // Warm up, so that anything initialized on first use is not measured.
     await firstView(opened, '', '.totals');
     const overview = await repeat(times, () => firstView(opened, '', '.totals'));
     const services = await repeat(times, () => firstView(opened, 'services', '.service-row'));
@@ -72,7 +73,7 @@ async function repeat<T>(times: number, act: () => Promise<T>): Promise<readonly
   return found;
 }
 
-/** In a browser that was never there. */
+/** Measures the first view of a page in a browser with an empty cache. */
 async function firstView(
   { browser, ...at }: Opened,
   path: string,
@@ -101,7 +102,7 @@ async function firstView(
   return { ms: Number(ms), kilobytes: bytes / 1_000 };
 }
 
-/** From the moment at which a distant host says so until the row of the service is another one. */
+/** Measures the time from when another host reports a change until the service's row is updated. */
 async function changes(
   { world, fleet, base, browser }: Opened,
   times: number,
@@ -109,7 +110,7 @@ async function changes(
   const { page, go } = await pageOf(browser, { world, base });
   await go('services');
   const found = await repeat(times, async () => {
-    // Rows are looked at in each frame: the name is known only when the change has begun.
+    // Save all rows first, because the name of the changed service is known only after the change has started.
     await page.evaluate(`
       window.rowOf = (name) => [...document.querySelectorAll('.service-row')]
         .find((row) => row.querySelector('.name')?.textContent === name)?.innerHTML;
@@ -128,7 +129,7 @@ async function changes(
   return found;
 }
 
-/** While somebody opens the page, looks for a service and goes from view to view. */
+/** Returns the longest browser task while a user opens the web UI, searches for a service and switches views. */
 async function longestTask({ browser, world, base }: Opened): Promise<number> {
   const { page, go } = await pageOf(browser, { world, base });
   await page.addInitScript(`
@@ -147,7 +148,10 @@ async function longestTask({ browser, world, base }: Opened): Promise<number> {
   return Math.max(0, ...tasks);
 }
 
-/** Virtual time stands still but for the changes, which happen with and without a page. */
+/**
+ * Measures the CPU cost of an open web UI. Virtual time advances only for the changes, which happen both with and
+ * without the web UI open.
+ */
 async function cost(
   { browser, world, base, fleet }: Opened,
   times: number,

@@ -1,4 +1,4 @@
-/** Rows of the web page, at a thousand services on a hundred simulated hosts. */
+/** Benchmarks of the web UI with 1,000 services on 100 simulated hosts. */
 import { runChild } from './child.ts';
 import { noted, watchLoad } from './context.ts';
 import type { Measured, RowFamily } from './context.ts';
@@ -6,7 +6,7 @@ import { figureOf, isWithin } from './row.ts';
 import type { WebPageFigures } from './web-page-main.ts';
 
 const kilobytesMax = 80;
-/** Growth in an hour, and what a look at more rows than before may take. */
+/** The maximum memory growth in an hour, which allows for showing more rows than at the start. */
 const growthMax = 1.5;
 
 const rows: Readonly<Record<string, (figures: WebPageFigures) => Measured>> = {

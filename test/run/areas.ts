@@ -1,6 +1,7 @@
 /**
- * Which end-to-end tests a change in a folder concerns. The nearest folder that is here decides; a change in one that is not,
- * such as the heart of the daemon, concerns all of them. Names are those of the files in test/e2e, without '.test.ts'.
+ * Maps source folders to the end-to-end tests that a change in them affects. The closest listed parent folder applies.
+ * A change in an unlisted folder, such as the core of the daemon, affects all tests. Tests are named by their file in
+ * test/e2e, without '.test.ts'.
  */
 const journeys = ['quick/everyday', 'quick/host-dies', 'quick/partition'];
 const leases = [

@@ -1,14 +1,17 @@
-/** Asks git what was changed in this clone, and finds the files of the project to compare it with. */
+/** Asks Git which files have changed in this clone, and reads the project's files to find the affected tests. */
 import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { fail, root } from '../../bootstrap/setup.mjs';
 import type { Sources } from './since.ts';
 
-/** Larger than any listing of this project. */
+/** Larger than any file listing of this project. */
 const outputBytesMax = 64 * 2 ** 20;
 
-/** Since the point where this branch left `revision`, committed or not; deleted files too. */
+/**
+ * Returns the files that have changed since this branch diverged from `revision`, including uncommitted and deleted
+ * ones.
+ */
 export function changedSince(revision: string): string[] {
   const base = gitOrNull(['merge-base', revision, 'HEAD'])?.[0];
   if (base === undefined) fail(`--since ${revision}: git knows no such revision of this history`);

@@ -1,6 +1,6 @@
-/** Durations of tests. Every run ends with a list of its slowest files: update this file from it. */
+/** Test durations. Every run ends with a list of its slowest files, which you can use to update this file. */
 
-/** Files that `npm test` leaves to `npm run test:full`, besides the layers that it never runs. */
+/** Files that only `npm run test:full` runs, in addition to the test layers that `npm test` always skips. */
 export const fullOnly: readonly string[] = [
   'test/conformance/compose/differential.test.ts',
   'test/conformance/docker/before.test.ts',
@@ -47,7 +47,10 @@ export const fullOnly: readonly string[] = [
   'test/unit/schedule/times.test.ts',
 ];
 
-/** Rough duration of jobs in the full run. It only decides the order: a long job that started last would run alone at the end. */
+/**
+ * The approximate duration of jobs in the full run. It only determines their order, because a long job that starts last
+ * would run alone at the end.
+ */
 const seconds: Readonly<Record<string, number>> = {
   'test/conformance': 1200,
   'test/e2e/quick': 450,
@@ -59,7 +62,7 @@ const seconds: Readonly<Record<string, number>> = {
   'site-options': 60,
 };
 
-/** End-to-end files, by their names in test/e2e. */
+/** The durations of end-to-end test files, by their names in test/e2e. */
 const e2eSeconds: Readonly<Record<string, number>> = {
   'machines.guest': 520,
   'real-databases': 440,
@@ -129,17 +132,23 @@ const e2eSeconds: Readonly<Record<string, number>> = {
   'guard-acquire': 10,
 };
 
-/** Jobs of the full run that keep about a core busy. Side by side they make each other miss deadlines. */
+/**
+ * Jobs in the full run that each keep about one core busy. When they run in parallel, they make each other miss
+ * deadlines.
+ */
 const heavyJobs =
   /^test\/(unit|sim|property|e2e\/(real-databases|compose-projects|compose|systemd|change|sites|power-cut\.guest|gate-v2\.guest)\.test\.ts)$/;
 
-/** A job that mostly waits has weight 1, and two cores take a weight of 3. The browser tests need both cores. */
+/**
+ * Returns a job's CPU weight. A job that mostly waits has weight 1, and two cores can handle a total of 3. The browser
+ * tests need both cores.
+ */
 export function weightOf(job: string): number {
   if (job === 'test/page') return 3;
   return heavyJobs.test(job) ? 2 : 1;
 }
 
-/** A file that is not listed yet starts early. */
+/** The assumed duration of an unlisted file. It is high so that the file starts early. */
 const unknownSeconds = 350;
 
 export function secondsOf(job: string): number {

@@ -1,4 +1,7 @@
-/** Finds the processes that a job has left running. They are recognized by a directory of the job in their PATH, which even a guard inherits. */
+/**
+ * Finds the processes that a test job has left running. They are recognized by a job-specific directory in their PATH,
+ * which even a guard process inherits.
+ */
 import { readdirSync, readFileSync } from 'node:fs';
 import {
   killProcess,
@@ -26,7 +29,7 @@ function marked(mark: string): ProcessId[] {
     .filter((id) => id !== null);
 }
 
-/** Empty for a process that has exited or belongs to another user. */
+/** Reads a file in /proc. Returns '' if the process has exited or belongs to another user. */
 function readProc(pid: number, name: string): string {
   try {
     return readFileSync(`/proc/${pid}/${name}`, 'utf8');

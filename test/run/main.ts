@@ -1,6 +1,6 @@
 /**
- * `npm test`, `npm run test:full` and `npm run e2e`. The last line is always 'N passed, N failed'. bootstrap/run.mjs starts
- * this once Node and the dependencies are there.
+ * The test runner behind `npm test`, `npm run test:full` and `npm run e2e`. Its last line of output is always 'N
+ * passed, N failed'. bootstrap/run.mjs starts it once Node and the dependencies are installed.
  */
 import { globSync } from 'node:fs';
 import path from 'node:path';
@@ -34,7 +34,7 @@ const interrupt = new AbortController();
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.once(signal, () => interrupt.abort());
 const startMs = performance.now();
 const results = await runAll(jobs, runOne, machineLimits);
-// The shared cluster, and the hosts of an interrupted job, leave files and cgroups.
+// Clean up the files and cgroups left by the shared cluster and by interrupted jobs.
 if (isRoot && jobs.some(isE2e)) await cleanUpAbandoned();
 process.exitCode = summarise(results);
 
@@ -96,7 +96,7 @@ async function runOne(job: Job): Promise<Result> {
   if (isE2e(job) && !isRoot) return notRun('it makes network namespaces and engines; run as root');
   const isLive = jobs.length === 1;
   if (!isLive) say(`${elapsed()}: starting ${job.name} (${jobs.indexOf(job) + 1}/${jobs.length})`);
-  // Tests start hundreds of Node processes that load the same sources.
+  // Share a compile cache, because tests start hundreds of Node processes that load the same sources.
   const cache = { NODE_COMPILE_CACHE: path.join(root, 'dist/compile-cache') };
   const env = isFull ? { ...cache, TRELLIS_TESTS: isSoak ? 'soak' : 'full' } : cache;
   return runVitest(job, { env, isLive, signal: interrupt.signal });
@@ -107,7 +107,7 @@ function elapsed(): string {
   return `${Math.floor(seconds / 60)} min ${seconds % 60} s`;
 }
 
-/** The last lines of every test run. Nothing run is a failure. */
+/** Prints the summary of a test run and returns the exit code. A run without any tests counts as a failure. */
 function summarise(all: readonly Result[]): number {
   const passed = all.reduce((sum, result) => sum + result.passed, 0);
   const failed = all.reduce((sum, result) => sum + result.failed, 0);

@@ -1,4 +1,4 @@
-/** Which test files a run has, and how they are grouped into jobs. A job is one vitest process. */
+/** Selects the test files for a run and groups them into jobs. Each job is one Vitest process. */
 import { fullOnly, secondsOf, weightOf } from './durations.ts';
 
 /** `quick` is `npm test`, `full` is `npm run test:full`, `e2e` is `npm run e2e`. */
@@ -6,16 +6,16 @@ export type Mode = 'quick' | 'full' | 'e2e';
 
 export interface Job {
   readonly name: string;
-  /** Projects of vitest.config.ts. */
+  /** Project names from vitest.config.ts. */
   readonly projects: readonly string[];
-  /** Files and options for vitest. */
+  /** The files and options to pass to Vitest. */
   readonly args: readonly string[];
-  /** See `weightOf`. */
+  /** The job's CPU weight; see `weightOf`. */
   readonly weight: number;
 }
 
 const quickDir = 'test/e2e/quick';
-/** The only quick journey that does not use the shared cluster. */
+/** The only quick end-to-end test that does not use the shared cluster. */
 const tour = `${quickDir}/readme-tour.test.ts`;
 
 function projectOf(file: string): string {
@@ -24,7 +24,7 @@ function projectOf(file: string): string {
   return ['e2e', 'conformance', 'page', 'model'].includes(layer) ? layer : 'unit';
 }
 
-/** The files among `tests` that belong to this kind of run. */
+/** Returns the files in `tests` that belong to this kind of run. */
 export function selectTests(mode: Mode, isFull: boolean, tests: readonly string[]): string[] {
   const isQuick = (file: string): boolean =>
     ['unit', 'conformance', 'e2e-quick'].includes(projectOf(file)) && !fullOnly.includes(file);
@@ -33,7 +33,10 @@ export function selectTests(mode: Mode, isFull: boolean, tests: readonly string[
   );
 }
 
-/** A job for each end-to-end file that makes its own hosts, and one for each other layer. The longest job comes first. */
+/**
+ * Creates one job for each end-to-end file that starts its own hosts, and one for each other test layer. The longest
+ * job comes first.
+ */
 export function jobsOf(files: readonly string[], isFull = false): Job[] {
   const nameOf = (file: string): string => {
     if (projectOf(file) === 'e2e' || file === tour) return file;
@@ -49,7 +52,10 @@ export function jobsOf(files: readonly string[], isFull = false): Job[] {
     .toSorted((a, b) => secondsOf(b.name) - secondsOf(a.name));
 }
 
-/** Passes filters and options to one vitest process as they were typed, whichever kind of run their files belong to. */
+/**
+ * Creates a single job that passes the user's filters and options to Vitest unchanged, whichever kind of run their
+ * files belong to.
+ */
 export function typedJob(mode: Mode, args: readonly string[]): Job {
   const names = (word: string): boolean => args.some((argument) => argument.includes(word));
   const projects =

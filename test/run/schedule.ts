@@ -1,21 +1,24 @@
 /**
- * Runs jobs side by side. End-to-end tests mostly wait, but some compute for minutes, so no fixed number suits them: a few jobs always
- * run, and more are started only while CPU time is left over.
+ * Runs test jobs in parallel. Most end-to-end tests mainly wait, but some use the CPU for minutes, so no fixed limit
+ * works well. A few jobs always run, and more are started only while there is spare CPU time.
  */
 import os from 'node:os';
 import { measureFor } from '../await.ts';
 
 export interface Limits {
-  /** Jobs of this total weight run whatever the load is. */
+  /** Jobs up to this total weight run regardless of the load. */
   readonly min: number;
   readonly max: number;
-  /** Watches the machine for a while, and says whether it has CPU time for another job. */
+  /** Samples CPU usage for a while, and returns whether there is capacity for another job. */
   readonly hasCapacity: () => Promise<boolean>;
 }
 
-/** Long enough to include the start-up of the job that was added last. */
+/** The sampling period, which is long enough to cover the startup of the most recently added job. */
 const sampleMs = 4_000;
-/** The rest is kept for bursts, so that tests with deadlines are not starved. */
+/**
+ * The CPU usage above which no job is added. The rest is reserved for bursts, so that tests with deadlines are not
+ * starved.
+ */
 const busyShareMax = 0.7;
 
 export const machineLimits: Limits = {

@@ -1,24 +1,26 @@
 /**
- * Which test files a change concerns.
+ * Determines which test files a change affects.
  *
- * A fast test is chosen when it or anything that it names, directly or by way of others, was changed: imports, and every
- * other path of the project that stands in quotes, since tests also start programs and read files. Types alone change no
- * result. End-to-end tests start the whole product and would all be reached that way: for them a table says which folders
- * matter to whom, and only what they import from test/ is followed.
+ * A fast test is selected if it has changed, or if anything that it references directly or indirectly has. References
+ * are imports and any other quoted project path, because tests also start programs and read files. Type-only imports
+ * are ignored, because they cannot change a result.
+ *
+ * End-to-end tests start the whole product, so this rule would select all of them. They are selected by a table of
+ * folders instead, and only their imports from test/ are followed.
  */
 import { posix as path } from 'node:path';
 
-/** Paths from the root of the project, with their content. */
+/** File contents by path, relative to the project root. */
 export type Sources = ReadonlyMap<string, string>;
 
-/** Folder to end-to-end tests; see areas.ts. */
+/** Maps each folder to its end-to-end tests; see areas.ts. */
 export type Areas = Readonly<Record<string, readonly string[]>>;
 
-/** Changes of these files concern every test. */
+/** Changes to these files affect every test. */
 const concernsAll =
   /^(package(-lock)?\.json|tsconfig\.json|vitest\.config\.ts|\.npmrc|test\/testbed\/(use|work-tree)-build\.ts)$/;
 
-/** These look at all files of the project, whatever they import. */
+/** These tests check all files in the project, whatever they import. */
 const concernedByAll = /^test\/unit\/house\//;
 
 const isE2e = (file: string): boolean => file.startsWith('test/e2e/');
@@ -37,7 +39,7 @@ export function testsSince(changed: readonly string[], sources: Sources, areas: 
   return tests.filter((test) => concernedByAll.test(test) || isReached(test));
 }
 
-/** Null when no folder of the table has the file. */
+/** Returns the end-to-end tests that a file affects, or null if none of its parent folders is in the table. */
 function e2eOf(file: string, areas: Areas): string[] | null {
   if (file === 'README.md') return ['test/e2e/quick/readme-tour.test.ts'];
   if (file.startsWith('test/') || file.endsWith('.md')) return [];
@@ -62,7 +64,7 @@ function reaches(
   return false;
 }
 
-/** File to those that it names. A folder that is named stands for all that is in it. */
+/** Maps each file to the files that it references. A reference to a folder covers everything in it. */
 function namedBy(sources: Sources): Map<string, string[]> {
   const inDir = new Map<string, string[]>();
   for (const file of sources.keys())
@@ -80,7 +82,7 @@ function namedBy(sources: Sources): Map<string, string[]> {
   );
 }
 
-/** Comments and documents name files that they do not use. */
+/** Returns the quoted paths in the code. Comments are skipped, because they mention files that they do not use. */
 function quotedPaths(text: string): string[] {
   const code = text
     .replaceAll(/^\s*(?:\/\/|\/?\*).*$/gm, '')

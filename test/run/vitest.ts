@@ -1,4 +1,4 @@
-/** Runs one job. Tests are counted from vitest's report, so that a crash of the runner counts as a failure. */
+/** Runs one test job. Tests are counted from Vitest's report, and a crash of Vitest counts as a failure. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import {
@@ -19,14 +19,17 @@ import type { Job } from './plan.ts';
 export interface Result {
   readonly passed: number;
   readonly failed: number;
-  /** A line for each of the first ones. */
+  /** One line for each of the first few failures. */
   readonly failures: readonly string[];
   readonly durations: readonly { readonly file: string; readonly ms: number }[];
 }
 
 export interface JobOptions {
   readonly env: object;
-  /** False: the output is printed when the job has ended, so that it is not mixed with that of others. */
+  /**
+   * Whether output is streamed. If false, it is printed when the job finishes, so that it is not mixed with that of
+   * other jobs.
+   */
   readonly isLive: boolean;
   readonly signal: AbortSignal;
 }
@@ -44,7 +47,7 @@ interface FileReport {
   }[];
 }
 
-/** Failures of one job that the summary lists; all of them are in what was printed before. */
+/** The maximum number of failures per job in the summary. All failures appear in the earlier output. */
 const failuresMax = 20;
 
 export async function runVitest(job: Job, options: JobOptions): Promise<Result> {
@@ -59,7 +62,7 @@ export async function runVitest(job: Job, options: JobOptions): Promise<Result> 
       passed: result.passed,
       failed: result.failed + left.length,
       failures: [...result.failures, ...left.map((one) => `${job.name} left running: ${one}`)],
-      // The report leaves out hooks, in which end-to-end tests set up their hosts.
+      // Use the total time, because Vitest's report excludes hooks, in which end-to-end tests set up their hosts.
       durations: job.name.endsWith('.test.ts') ? [{ file: job.name, ms }] : result.durations,
     };
   } finally {
@@ -67,7 +70,7 @@ export async function runVitest(job: Job, options: JobOptions): Promise<Result> 
   }
 }
 
-/** Returns the exit status; null after a signal. */
+/** Runs Vitest and returns its exit code, or null if it was killed by a signal. */
 async function spawnVitest(job: Job, dir: string, options: JobOptions): Promise<number | null> {
   const args = [
     path.join(root, 'node_modules', '.bin', 'vitest'),
@@ -82,13 +85,13 @@ async function spawnVitest(job: Job, dir: string, options: JobOptions): Promise<
   env.PATH += `${path.delimiter}${dir}`;
   const logFile = path.join(dir, 'output.log');
   const log = openSync(logFile, 'w');
-  // Mounts and loop devices of a killed test go away with its mount namespace.
+  // Use a mount namespace, so that the mounts and loop devices of a killed test are cleaned up with it.
   const hasMounts = job.projects.includes('conformance') && process.getuid?.() === 0;
   const command = [...(hasMounts ? ['unshare', '--mount'] : []), process.execPath, ...args];
   const child = spawn('setpriv', ['--pdeathsig', 'TERM', ...command], {
     env,
     stdio: options.isLive ? 'inherit' : ['ignore', log, log],
-    // Linux divides CPU time between sessions first, so a job that computes cannot starve another job.
+    // Start a new session. Linux divides CPU time between sessions first, so a CPU-heavy job cannot starve another.
     detached: !options.isLive,
   });
   closeSync(log);
@@ -102,7 +105,10 @@ async function spawnVitest(job: Job, dir: string, options: JobOptions): Promise<
   return status;
 }
 
-/** Every host of an end-to-end test has its own share of the CPUs. Other jobs get as much as three hosts, or they would starve. */
+/**
+ * Gives a job the CPU share of three testbed hosts. Each host in an end-to-end test has its own share, so other jobs
+ * would otherwise starve.
+ */
 function raiseCpuShare(pid: number | undefined): void {
   const file = `/proc/${pid}/autogroup`;
   if (existsSync(file)) writeFileSync(file, '-5');
@@ -127,12 +133,15 @@ function readReport(job: Job, report: string, status: number | null): Result {
   };
 }
 
-/** The file could not be loaded, or one of its hooks failed. */
+/** Whether the file failed to load, or one of its hooks failed. */
 function hasFailedOutsideTests(file: FileReport): boolean {
   return file.status === 'failed' && file.assertionResults.every((one) => one.status !== 'failed');
 }
 
-/** A line per failed test, or for the file: where, which, and how its message begins. */
+/**
+ * Returns one line per failed test, or one for the whole file, with the file name, the test name and the start of the
+ * error message.
+ */
 function failuresOf(file: FileReport): string[] {
   const name = path.relative(root, file.name);
   if (hasFailedOutsideTests(file)) return [`${name}: ${begin(file.message)}`];
