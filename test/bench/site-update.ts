@@ -50,7 +50,7 @@ export async function siteUpdate(context: BenchContext, sites: SiteCluster): Pro
     all.filter((series) => series.name === name).flatMap(({ updates }) => updates);
   const lostOf = (one: Contender) => figureOf(updatesOf(one).map(({ lost }) => lost));
   const note = [
-    `${mix.newPerSecond + mix.keptPerSecond} requests a second, half on kept connections, a tenth POST, none sent twice, beside ${mix.slow} of 20 s and ${mix.websockets} websockets; the program ends at once when it is told to`,
+    `${mix.newPerSecond + mix.keptPerSecond} requests per second (half with keep-alive, a tenth POST, no retries), plus ${mix.slow} requests of 20 s and ${mix.websockets} WebSockets; the server exits immediately on SIGTERM`,
     ...all.map(wordsOf),
     peers.words,
   ].join('; ');
@@ -116,5 +116,5 @@ async function seriesOf(
 function wordsOf({ name, instances, updates, visits }: Series): string {
   const cut = updates.reduce((sum, one) => sum + one.cut, 0);
   const { median } = figureOf(updates.map(({ seconds }) => seconds));
-  return `${name} with ${instances}: ${lossWords([visits])}, ${cut} websockets cut before the end of a drain, ${median} s until no old instance was left`;
+  return `${name} with ${instances}: ${lossWords([visits])}, ${cut} WebSockets closed before the drain period ended, ${median} s until no old instance was left`;
 }

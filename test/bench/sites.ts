@@ -24,7 +24,7 @@ const rows: Readonly<
 export const siteFamily: RowFamily = {
   ids: Object.keys(rows),
   run: async (context) => {
-    context.say('a balancer, two hosts for services, and visitors');
+    context.say('a load balancer, two hosts for services, and external clients');
     const sites = await SiteCluster.make(context);
     try {
       for (const [id, measure] of Object.entries(rows)) {

@@ -121,7 +121,7 @@ async function measureSpeed(
     ours: share(ours),
     peers: { rsync: share(rsync) },
     ok: median(ours.tps) >= 0.6 * median(plain.tps),
-    note: `${median(ours.tps)} transactions a second, ${median(plain.tps)} on a plain volume; ${load.words}`,
+    note: `${median(ours.tps)} transactions per second, compared with ${median(plain.tps)} on a plain volume; ${load.words}`,
   });
   context.report('storage-latency', {
     ours: ours.latency,
@@ -297,7 +297,7 @@ async function untilAnswers(server: Server, notStarted = ''): Promise<void> {
     hasAnswered ||= answer !== notStarted;
   };
   const check = (): boolean => (void attempt(), hasAnswered);
-  await eventually(check, { withinMs: 120_000, everyMs: 150, what: 'the database answers' });
+  await eventually(check, { withinMs: 120_000, everyMs: 150, what: 'the database responds' });
 }
 
 async function sql({ client, address, port }: Server, text: string): Promise<string> {

@@ -55,7 +55,7 @@ export const storageLargeFamily: RowFamily = {
         lags(primary, standby, 'large', 'data'),
         lags(primary, standby, 'many', '0/0'),
       ]);
-      const peers = { 'during the initial copy of the many files': beside };
+      const peers = { 'during the initial replication of the many small files': beside };
       context.report('storage-lag-large', { ours: large, peers, ok: isWithin(large, 3, 'p99') });
       const note = `${files} files`;
       context.report('storage-lag-many', { ours: many, ok: isWithin(many, 3, 'p99'), note });
@@ -117,7 +117,7 @@ async function firstCopy(
     long,
   );
 
-  const name = 'btrfs send through ssh';
+  const name = 'btrfs send over SSH';
   const isFast = (ours.speed.median ?? 0) >= (peer.speed.median ?? 0) / 2;
   context.report('storage-first-copy', {
     ours: ours.speed,

@@ -14,7 +14,7 @@ const rows: Readonly<Record<string, (figures: WebPageFigures) => Measured>> = {
     const ours = figureOf(overviewMs);
     const list = figureOf(servicesMs);
     const isSmall = firstKilobytes <= kilobytesMax;
-    const note = `${Math.round(firstKilobytes)} kB by gzip; the list of services ${list.median} ms (${list.min} to ${list.max})`;
+    const note = `${Math.round(firstKilobytes)} kB gzipped; the service list takes ${list.median} ms (${list.min} to ${list.max})`;
     return { ours, ok: isWithin(ours, 1_000) && isSmall, note };
   },
   'page-change': ({ changeMs }) => {

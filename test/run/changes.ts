@@ -14,7 +14,8 @@ const outputBytesMax = 64 * 2 ** 20;
  */
 export function changedSince(revision: string): string[] {
   const base = gitOrNull(['merge-base', revision, 'HEAD'])?.[0];
-  if (base === undefined) fail(`--since ${revision}: git knows no such revision of this history`);
+  if (base === undefined)
+    fail(`--since ${revision}: unknown revision, or no common history with HEAD`);
   const changed = git(['diff', '--name-only', '--no-renames', base, '--']);
   return [...changed, ...git(['ls-files', '--others', '--exclude-standard'])];
 }
@@ -28,7 +29,7 @@ export function readSources(): Sources {
 }
 
 function git(args: readonly string[]): string[] {
-  return gitOrNull(args) ?? fail(`git ${args[0]} failed; --since needs a clone with git`);
+  return gitOrNull(args) ?? fail(`git ${args[0]} failed; --since needs Git and a Git clone`);
 }
 
 function gitOrNull(args: readonly string[]): string[] | null {

@@ -48,7 +48,7 @@ function parse(words: readonly string[]): {
   if (revision === undefined) fail('--since needs a revision, such as main or HEAD~3');
   const others = words.filter((_, index) => place === -1 || index < place || index > place + 1);
   if (revision !== null && others.some((word) => word !== '--full'))
-    fail(`--since chooses the files; take away ${others.join(' ')}`);
+    fail(`--since cannot be combined with other arguments; remove ${others.join(' ')}`);
   return {
     revision: revision ?? null,
     isFull: mode === 'full' || others.includes('--full'),
@@ -65,7 +65,7 @@ function choose(): Job[] {
   if (revision === null) return jobsOf(selectTests(mode as Mode, isFull, all), isFull);
   const changed = changedSince(revision);
   const files = selectTests(mode as Mode, isFull, testsSince(changed, readSources(), areas));
-  say(`${changed.length} files changed since ${revision}; they concern ${files.length} test files`);
+  say(`${changed.length} files changed since ${revision}, affecting ${files.length} test files`);
   return jobsOf(files, isFull);
 }
 
@@ -93,7 +93,8 @@ async function runOne(job: Job): Promise<Result> {
     durations: [],
   });
   if (interrupt.signal.aborted) return notRun('the run was interrupted');
-  if (isE2e(job) && !isRoot) return notRun('it makes network namespaces and engines; run as root');
+  if (isE2e(job) && !isRoot)
+    return notRun('it creates network namespaces and container engines; run it as root');
   const isLive = jobs.length === 1;
   if (!isLive) say(`${elapsed()}: starting ${job.name} (${jobs.indexOf(job) + 1}/${jobs.length})`);
   // Share a compile cache, because tests start hundreds of Node processes that load the same sources.
@@ -120,7 +121,7 @@ function summarise(all: readonly Result[]): number {
   const failures = all.flatMap((result) => result.failures);
   if (failures.length > 0) console.log('Failures:');
   for (const failure of failures) console.log(`  ${failure}`);
-  if (passed + failed === 0) say('no test was run');
+  if (passed + failed === 0) say('no tests were run');
   console.log(`${passed} passed, ${failed} failed`);
   return failed > 0 || passed === 0 ? 1 : 0;
 }

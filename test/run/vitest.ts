@@ -61,7 +61,10 @@ export async function runVitest(job: Job, options: JobOptions): Promise<Result> 
     return {
       passed: result.passed,
       failed: result.failed + left.length,
-      failures: [...result.failures, ...left.map((one) => `${job.name} left running: ${one}`)],
+      failures: [
+        ...result.failures,
+        ...left.map((one) => `${job.name} left a process running: ${one}`),
+      ],
       // Use the total time, because Vitest's report excludes hooks, in which end-to-end tests set up their hosts.
       durations: job.name.endsWith('.test.ts') ? [{ file: job.name, ms }] : result.durations,
     };
@@ -115,7 +118,7 @@ function raiseCpuShare(pid: number | undefined): void {
 }
 
 function readReport(job: Job, report: string, status: number | null): Result {
-  const crash = `${job.name}: vitest ended with ${status ?? 'a signal'}`;
+  const crash = `${job.name}: vitest exited with ${status ?? 'a signal'}`;
   if (!existsSync(report)) return { passed: 0, failed: 1, failures: [crash], durations: [] };
   const { numPassedTests, numFailedTests, testResults } = JSON.parse(
     readFileSync(report, 'utf8'),
