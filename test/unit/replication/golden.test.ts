@@ -1,4 +1,7 @@
-/** This version reads what older ones wrote, writes what it always wrote, and keeps what newer ones add. */
+/**
+ * Tests format compatibility: this version reads what older versions wrote, writes the same bytes, and preserves what
+ * newer versions add.
+ */
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { applyEdits } from '../../../crdt/file/apply-file.ts';
@@ -48,12 +51,12 @@ function named(prefix: string): string[] {
     .map((name) => name.slice(prefix.length));
 }
 
-describe('golden bytes of version 1', () => {
-  test('this version writes the same', () => {
+describe('golden files of version 1', () => {
+  test('this version writes identical bytes', () => {
     expect(golden()).toEqual(v1);
   });
 
-  test('every kind of record opens, and its signature holds', () => {
+  test('every kind of record can be parsed and has a valid signature', () => {
     expect(named('record ').toSorted()).toEqual(Object.keys(goldenRecords()).toSorted());
     const session = openAs('session', bytesOf('record session'))?.record.sessionKey;
     const signers: Record<string, Uint8Array | undefined> = {
@@ -75,7 +78,7 @@ describe('golden bytes of version 1', () => {
       expect(roster.accept(bytesOf(`record ${kind}`)).kind, kind).toBe('added');
   });
 
-  test('every message of the wire is understood', () => {
+  test('every wire message can be decoded', () => {
     const messages = goldenMessages();
     expect(named('message ').toSorted()).toEqual(Object.keys(messages).toSorted());
     for (const type of named('message ')) {
@@ -84,13 +87,13 @@ describe('golden bytes of version 1', () => {
         bytesOf(`message ${type}`),
       ) as unknown as Record<string, unknown>;
       expect([v, c]).toEqual([1, unhex(kit.clusterId)]);
-      // Compared as bytes: what came from a key pair may be a Buffer, which is equal but of another class.
+      // Compare the encoded bytes, because a key may be a Buffer, which has the same contents but a different class.
       expect(encode(message), type).toEqual(encode(messages[type as keyof typeof messages]));
     }
     expect(decodeHello(bytesOf('hello'))).toMatchObject({ clusterId: kit.clusterId, min: 1 });
   });
 
-  test('the log, a saved document and a saved plan are read back', () => {
+  test('the log, a saved document and a saved plan can be read', () => {
     const scan = scanLog(bytesOf('log file'));
     expect([scan.kind, scan.records.map((record) => Buffer.from(record).toString())]).toEqual([
       'clean',
@@ -118,7 +121,7 @@ describe('golden bytes of version 1', () => {
     expect(journal.damages()).toEqual([]);
   });
 
-  test('a join answer parses', () => {
+  test('a join response can be parsed', () => {
     const text = Buffer.from(bytesOf('join answer')).toString();
     const answer = joinAnswerSchema.parse(JSON.parse(text));
     expect([answer.clusterId, answer.records.length]).toEqual([kit.clusterId, 4]);
@@ -132,7 +135,7 @@ describe('unknown fields of a newer peer survive a round trip through this versi
   const newer = (kind: string, keys: { sign: (bytes: Uint8Array) => Uint8Array }) =>
     seal({ ...known(kind), ...future } as AnyRecord, (bytes) => keys.sign(bytes));
 
-  test('records of the roster, in memory and on disk', () => {
+  test('in roster records, in memory and on disk', () => {
     const member = newer('member', kit.authority);
     const roster = new Roster(kit.clusterId, systemCrypto);
     for (const signed of [bytesOf('record authority'), member])
@@ -144,7 +147,7 @@ describe('unknown fields of a newer peer survive a round trip through this versi
     expect(new Journal(storage).roster()).toEqual([member]);
   });
 
-  test('envelopes, in memory and on disk', () => {
+  test('in envelopes, in memory and on disk', () => {
     const session = kit.namedSession(host, 'golden');
     const envelope = newer('envelope', session.keys);
     const documents = emptyDocuments();
@@ -160,7 +163,7 @@ describe('unknown fields of a newer peer survive a round trip through this versi
     expect(byDoc.get(goldenDoc)?.[0]?.signed).toEqual(envelope);
   });
 
-  test('facts and their bodies', () => {
+  test('in status facts and their bodies', () => {
     const other = kit.host(1);
     const facts = new Facts({
       clusterId: kit.clusterId,
@@ -179,7 +182,7 @@ describe('unknown fields of a newer peer survive a round trip through this versi
     expect(facts.get('host', host.node, 0)?.value).toMatchObject({ name: 'h1', gpu: { count: 2 } });
   });
 
-  test('messages with more fields are understood, unknown ones counted and dropped', () => {
+  test('in messages, while unknown message types are rejected', () => {
     const want = goldenMessages().want;
     const more = encodeMessage(kit.clusterId, { ...want, ...future, v: 2 } as never);
     expect(decodeMessage(kit.clusterId, more)).toMatchObject(want);
@@ -187,7 +190,7 @@ describe('unknown fields of a newer peer survive a round trip through this versi
     expect(decodeMessage(kit.clusterId, unknown)).toEqual({ rejected: 'type' });
   });
 
-  test('leaves and objects that this version does not know, through export, apply and a snapshot', () => {
+  test('in document leaves and objects, across export, apply and a snapshot', () => {
     const { documents } = goldenDocuments();
     const document = documents.document(goldenDoc);
     const session = kit.namedSession(host, 'newer').session.id;
@@ -226,7 +229,7 @@ describe('unknown fields of a newer peer survive a round trip through this versi
   });
 });
 
-/** Files that version 1 left on disk. */
+/** Returns a storage that contains the files written by version 1. */
 function goldenStorage(): Storage {
   const storage = memoryStorage();
   for (const name of ['roster', 'envelopes'])
@@ -256,7 +259,7 @@ function memoryStorage(): Storage {
   };
 }
 
-// The codec is the ground under all of it: the same value, the same bytes.
+// All golden tests rely on equal values being encoded as identical bytes.
 test('encoding is deterministic', () => {
   expect(hex(encode({ b: 1, a: [null, 'x'] }))).toBe(hex(encode({ a: [null, 'x'], b: 1 })));
 });

@@ -1,7 +1,8 @@
 /**
- * Golden bytes: one of everything that is stored or sent, made from fixed keys and times, so that every run gives the
- * same. `test/fixtures/golden/v1.json` holds what the first version wrote; later versions must read it, and a change of what is written must be
- * meant. `node test/unit/replication/golden.ts` prints what this version writes; a new file is kept beside the old ones.
+ * Generates one deterministic example of everything that is stored or sent, from fixed keys and times.
+ * `test/fixtures/golden/v1.json` contains the output of the first version. Later versions must be able to read it, and
+ * any change in their output must be deliberate. `node test/unit/replication/golden.ts` prints this version's output;
+ * save a new file alongside the old ones.
  */
 import { objectToLeaves } from '../../../crdt/kinds/object.ts';
 import { encode } from '../../../crdt/codec.ts';
@@ -56,7 +57,7 @@ export function emptyDocuments(): Documents {
   });
 }
 
-/** The documents of a node that made two edits. */
+/** Builds the documents of a node that has made two edits. */
 export function goldenDocuments(): { documents: Documents; entries: readonly Entry[] } {
   const documents = emptyDocuments();
   const spec = {
@@ -99,7 +100,9 @@ export function goldenDocuments(): { documents: Documents; entries: readonly Ent
   return { documents, entries };
 }
 
-/** Fixed, though a newer planner may place otherwise: it is the format that is kept. */
+/**
+ * Builds a plan from fixed inputs. Only its format is checked, since a newer planner may choose different placements.
+ */
 function goldenPlan(): { inputs: Uint8Array; plan: Uint8Array } {
   const inputs = {
     v: 1,
@@ -225,7 +228,7 @@ export function goldenMessages(): Record<Message['t'], Message> {
   };
 }
 
-/** Files that the journal hands to a storage: name to bytes, in order of writing. */
+/** Returns the files that the journal writes, as a map from name to bytes in write order. */
 export function goldenFiles(): Map<string, Uint8Array> {
   const written = new Map<string, Uint8Array>();
   const note = (name: string, bytes: Uint8Array, synced: () => void) => {
@@ -255,7 +258,7 @@ export function goldenFiles(): Map<string, Uint8Array> {
   return written;
 }
 
-/** JSON over HTTPS, as text. */
+/** Returns a sample join response as JSON text. */
 export function goldenJoinAnswer(): string {
   const base64 = (bytes: Uint8Array) => Buffer.from(bytes).toString('base64');
   const records = goldenRecords();
@@ -271,7 +274,7 @@ export function goldenJoinAnswer(): string {
   });
 }
 
-/** Name to bytes in hex. */
+/** Returns all golden examples as a map from name to hex-encoded bytes. */
 export function golden(): Record<string, string> {
   const out: Record<string, Uint8Array> = {};
   for (const [kind, signed] of Object.entries(goldenRecords())) out[`record ${kind}`] = signed;

@@ -1,4 +1,4 @@
-/** Edits in order, each with the values that its author found and left. */
+/** Tests the edit history, which lists each edit with the values before and after it. */
 import { expect, test } from 'vitest';
 import type { ObjectId } from '../../../crdt/ids.ts';
 import type { LeafValue } from '../../../crdt/document/leaves.ts';
@@ -10,7 +10,7 @@ import { Peer, World } from './replicas.ts';
 const object = 'a'.repeat(16) as ObjectId;
 const put = (pointer: string, value: LeafValue) => [{ object, pointer, value }];
 
-/** Values newest first, as 'before > after'; '!' marks the one in force now. */
+/** Lists the changes to a field, newest first, as 'before > after'. '!' marks the current value. */
 function told({ replica }: Peer, pointer = '/image'): readonly string[] {
   const past = new PastEdits(replica);
   return past.edits().flatMap((edit) =>
@@ -24,7 +24,7 @@ function told({ replica }: Peer, pointer = '/image'): readonly string[] {
   );
 }
 
-test('the newest edits come first, of all documents, and none before its cause though a clock is wrong', async () => {
+test('edits of all documents are listed newest first, in causal order even if a clock is wrong', async () => {
   const world = new World(2);
   const [one, two] = [world.peer(0), world.peer(1)];
   world.nowMs = 4_000_000;
@@ -32,7 +32,7 @@ test('the newest edits come first, of all documents, and none before its cause t
   world.nowMs = 5_000_000;
   await one.edit(one.login(), put('/image', 'demo:1'));
   world.rounds(2);
-  // The clock of the second replica is more than an hour behind.
+  // The second replica's clock is more than an hour behind.
   const nowMs = world.nowMs;
   world.nowMs = 1_000_000;
   await two.edit(two.login(), put('/image', 'demo:2'));
@@ -47,7 +47,7 @@ test('the newest edits come first, of all documents, and none before its cause t
   }
 });
 
-test('two edits of a field at the same time both have the value before, and both are named until one is chosen', async () => {
+test('concurrent edits to a field show the same previous value, and both are listed until one is chosen', async () => {
   const world = new World(2);
   const [one, two] = [world.peer(0), world.peer(1)];
   await one.edit(one.login(), put('/image', 'demo:1'));
@@ -61,12 +61,12 @@ test('two edits of a field at the same time both have the value before, and both
   );
   for (const peer of world.peers)
     expect(told(peer).toSorted()).toEqual([...lines, 'null > demo:1'].toSorted());
-  // The value before the next edit is the one that everybody saw.
+  // The next edit's previous value is the one that won on all hosts.
   await two.edit(two.login(), put('/image', 'demo:4'));
   expect(told(two)[0]).toBe(`${String(inForce)} > demo:4!`);
 });
 
-test('a value that was chosen again over its rival is shown as it was written, not by the step between', async () => {
+test('resolving a conflict with the current value shows that value, without the intermediate write', async () => {
   const world = new World(2);
   const [one, two] = [world.peer(0), world.peer(1)];
   await one.edit(one.login(), put('/image', 'demo:1'));
@@ -79,7 +79,7 @@ test('a value that was chosen again over its rival is shown as it was written, n
   expect(told(one)[0]).toBe(`${inForce} > ${inForce}!`);
 });
 
-test('after a restart from a saved document the former values are the same', async () => {
+test('previous values are unchanged after a restart from a saved document', async () => {
   const world = new World(1);
   const one = world.peer(0);
   const login = one.login();
@@ -91,14 +91,14 @@ test('after a restart from a saved document the former values are the same', asy
   expect(told(again).slice(0, 2)).toEqual(['demo:248 > demo:249!', 'demo:247 > demo:248']);
 });
 
-/** As a later release may leave them: what edits wrote is there, whatever they took the place of is not. */
+/** Simulates documents compacted by a later release, in which overwritten values are no longer available. */
 class Compacted extends Documents {
   override entryOfOp(): null {
     return null;
   }
 }
 
-test('a value that is no longer here is not guessed', async () => {
+test('a previous value that is no longer available is reported as unknown', async () => {
   const world = new World(1);
   const one = world.peer(0);
   await one.edit(one.login(), put('/image', 'demo:1'));

@@ -63,7 +63,7 @@ function inputsOf(services: readonly Service[], hosts: readonly string[] = ['h1'
   };
 }
 
-/** Everything on the first host. */
+/** A trivial planner that places everything on the first host. */
 function compute(inputs: PlanInputs): Plan {
   const host = inputs.hosts[0]?.id ?? ('' as HostId);
   return {
@@ -90,15 +90,15 @@ const hashOf = (bytes: Uint8Array): Hash => hex(crypto.sha256(bytes)) as Hash;
 
 class Peer {
   readonly plans: Plans;
-  /** The document's content, as inputs of a plan. */
+  /** The document's current content, as plan inputs. */
   now: PlanInputs = inputsOf([]);
   isSessionKnown = true;
   isAdmin = true;
-  /** Level that the document demands of hosts; this one knows the first. */
+  /** The feature level that the document requires. This host supports only level 1. */
   level = 1;
   nowMs = 0;
   hosts: readonly string[] = ['h1', 'h2', 'h3'];
-  /** Heads that its documents do not hold yet. */
+  /** The edit hashes that this host has not received yet. */
   readonly missing = new Set<Hash>();
 
   constructor() {
@@ -171,7 +171,7 @@ class Peer {
 
 const image = (name: string): PlanInputs => inputsOf([service('site', name)]);
 
-describe('a plan with a privilege that an operator has signed', () => {
+describe('a privileged plan signed by a non-admin operator', () => {
   const privileged = inputsOf([{ ...service('site', 'x:2'), privileged: true }]);
 
   function peers(): [Peer, Peer] {
@@ -180,7 +180,7 @@ describe('a plan with a privilege that an operator has signed', () => {
     return [author, Object.assign(receiver, { isAdmin: false, level: 7 })];
   }
 
-  test('is refused until the document has that privilege', () => {
+  test('is rejected until the document grants that privilege', () => {
     const [author, receiver] = peers();
     expect(receiver.take(author.commit(privileged))).toBe('refused');
     receiver.now = privileged;
@@ -188,7 +188,7 @@ describe('a plan with a privilege that an operator has signed', () => {
     expect(receiver.images()).toEqual(['x:2']);
   });
 
-  test("is also refused as the proof of a host's plan", () => {
+  test('is also rejected as evidence for a plan signed by a host', () => {
     const [author, receiver] = peers();
     const decidedBy = author.commit(privileged).signed;
     const shown = author.make(privileged, kit.host(1), { decidedBy });
@@ -199,8 +199,8 @@ describe('a plan with a privilege that an operator has signed', () => {
   });
 });
 
-describe('the order of plans', () => {
-  test('the highest plan wins as a whole, in any order of arrival', () => {
+describe('plan ordering', () => {
+  test('the highest plan wins in its entirety, regardless of arrival order', () => {
     const [a, b] = [new Peer(), new Peer()];
     const first = a.commit(image('x:1'));
     const second = a.commit(image('x:2'));
@@ -211,7 +211,7 @@ describe('the order of plans', () => {
     expect(b.plans.isMergePending(env)).toBe(false);
   });
 
-  test('of two plans with one number the same wins everywhere, and both sides know that work is missing', () => {
+  test('the same one of two concurrent plans wins everywhere, and both sides know that a merge is pending', () => {
     const [a, b] = [new Peer(), new Peer()];
     b.take(a.commit(image('x:1')));
     const [onA, onB] = [a.commit(image('x:2')), b.commit(image('x:3'))];
@@ -222,12 +222,12 @@ describe('the order of plans', () => {
     const merged = a.commit(inputsOf([service('site', 'x:2'), service('other', 'x:3')]));
     b.take(merged);
     for (const peer of [a, b]) expect(peer.plans.isMergePending(env)).toBe(false);
-    // A late copy of the plan that lost starts nothing anew.
+    // A late copy of the losing plan must not trigger another merge.
     for (const late of [onA, onB]) b.take(late);
     expect(b.plans.isMergePending(env)).toBe(false);
   });
 
-  test('two rival plans are not settled before the edits that they were made of are here', () => {
+  test('two competing plans are not merged until the edits behind them have arrived', () => {
     const [a, b] = [new Peer(), new Peer()];
     b.take(a.commit(image('x:1')));
     const [mine, yours] = [hashOf(new Uint8Array([1])), hashOf(new Uint8Array([2]))];
@@ -241,7 +241,7 @@ describe('the order of plans', () => {
       [a, b],
       [b, a],
     ] as const) {
-      // One of them follows the plan whose edits it has not got, the other has to wait for those of its rival.
+      // One host follows a plan whose edits it lacks, and the other is waiting for the edits of the losing plan.
       expect(peer.plans.isMergePending(env)).toBe(false);
       const early = peer.make(image('x:4'));
       const third = new Peer();
@@ -256,7 +256,7 @@ describe('the order of plans', () => {
     for (const peer of [a, b]) expect(peer.plans.isMergePending(env)).toBe(false);
   });
 
-  test('an old plan of a host that was away is no rival, also for a host that has just joined or restarted', () => {
+  test('an old plan from a host that was offline causes no merge, even on a host that just joined or restarted', () => {
     const a = new Peer();
     const old = a.commit(image('x:1'));
     for (let count = 2; count < 60; count++) a.commit(image(`x:${count}`));
@@ -267,7 +267,7 @@ describe('the order of plans', () => {
     expect(fresh.plans.isMergePending(env)).toBe(false);
   });
 
-  test("two automatic plans of the same services side by side lose nobody's work", () => {
+  test('two concurrent automatic plans for the same services need no merge', () => {
     const [a, b] = [new Peer(), new Peer()];
     b.take(a.commit(image('x:1')));
     const inputs = inputsOf([service('site')], ['h2']);
@@ -279,7 +279,7 @@ describe('the order of plans', () => {
     for (const peer of [a, b]) expect(peer.plans.isMergePending(env)).toBe(false);
   });
 
-  test('an automatic plan on top of one by an operator carries its work, so that its loss is noticed', () => {
+  test("an operator's changes are still detected as lost when an automatic plan was built on top of them", () => {
     const [a, b] = [new Peer(), new Peer()];
     b.take(a.commit(image('x:1')));
     a.commit(image('x:2'));
@@ -290,8 +290,8 @@ describe('the order of plans', () => {
   });
 });
 
-describe('plans that hosts signed', () => {
-  test('are followed when operators decided every part and this host computes the same', () => {
+describe('plans signed by hosts', () => {
+  test('are accepted if operators decided all inputs and this host computes the same result', () => {
     const a = new Peer();
     a.commit(image('x:1'));
     expect(a.take(a.make(inputsOf([service('site')], ['h2']), kit.host(1)))).toBe('adopted');
@@ -300,7 +300,7 @@ describe('plans that hosts signed', () => {
     expect(a.plans.refused()).toEqual([]);
   });
 
-  test('are refused when somebody else decided a part, or nobody computes the same', () => {
+  test('are rejected if an input was not decided by an operator or the result cannot be reproduced', () => {
     const a = new Peer();
     a.commit(image('x:1'));
     expect(a.take(a.make(image('evil:1'), kit.host(1)))).toBe('refused');
@@ -310,14 +310,14 @@ describe('plans that hosts signed', () => {
     expect(a.images()).toEqual(['x:1']);
     expect(a.plans.isRefusing(env)).toBe(true);
     expect(a.plans.isMergePending(env)).toBe(true);
-    // The next plan is above the refused ones: nobody stays behind with them.
+    // The next plan supersedes the rejected ones, so no host stays stuck on them.
     a.commit(image('x:1'));
     expect(a.plans.isRefusing(env)).toBe(false);
     expect(a.plans.isMergePending(env)).toBe(false);
     expect(a.plans.refused()).toEqual([]);
   });
 
-  test('are refused when anything that operators decided is missing, or hosts are not as they are', () => {
+  test('are rejected if they omit something that operators decided or list unknown hosts', () => {
     const a = new Peer();
     const all: PlanInputs = {
       ...inputsOf([service('site'), service('db')], ['h1', 'h2']),
@@ -334,14 +334,14 @@ describe('plans that hosts signed', () => {
       expect(a.take(a.make(less, kit.host(1)))).toBe('refused');
     expect(a.plans.current(env)?.committed.inputs).toEqual(all);
     expect(a.plans.isRefusing(env)).toBe(true);
-    // Half of the plan before and half of the document is neither.
+    // A mix of the previous plan and the current document matches neither.
     a.now = { ...all, services: [service('site', 'x:2'), service('db', 'x:2')] };
     const half = { ...all, services: [service('site', 'x:2'), service('db')] };
     expect(a.take(a.make(half, kit.host(1)))).toBe('refused');
     expect(a.take(a.make(a.now, kit.host(1)))).toBe('adopted');
   });
 
-  test('are followed when only their words differ: another release says them otherwise', () => {
+  test('are accepted if only their messages differ, as they may between releases', () => {
     const a = new Peer();
     a.commit(image('x:1'));
     const inputs = inputsOf([service('site')], ['h2']);
@@ -349,7 +349,7 @@ describe('plans that hosts signed', () => {
     expect(a.take(a.makeFrom(encode(said), encode(inputs), kit.host(1), {}))).toBe('adopted');
   });
 
-  test('are followed by a host that has just joined when an operator signed the decisions, whatever was edited since', () => {
+  test('are accepted by a newly joined host if an operator signed their inputs, despite later edits', () => {
     const a = new Peer();
     const first = a.commit(image('x:1'));
     const onward = (inputs: PlanInputs) => {
@@ -365,19 +365,19 @@ describe('plans that hosts signed', () => {
       return peer.take(made);
     };
     expect([joined(moved), joined(again)]).toEqual(['adopted', 'adopted']);
-    // Shown with other decisions it proves nothing.
+    // The operator's plan is not valid evidence for different inputs.
     const decidedBy = first.signed;
     expect(joined(a.make(image('evil:1'), kit.host(1), { decidedBy }))).toBe('refused');
     expect(joined(a.make(image('x:1'), kit.host(1), { decidedBy: moved.signed }))).toBe('refused');
   });
 
-  test.each(objectKinds)('prove nothing by an operator whose plan had no such %s', (kind) => {
+  test.each(objectKinds)("cannot use an operator's plan as evidence for an added %s", (kind) => {
     const inputs = image('x:1');
     const more = { ...inputs, [tableOf(kind).section]: [service('smuggled')] };
     expect(decidedHash(more, crypto)).not.toBe(decidedHash(inputs, crypto));
   });
 
-  test('are followed by a host that has missed what operators decided before, unless it knows better', () => {
+  test("are accepted by a host that missed the operator's plan, unless it knows a newer one", () => {
     const a = new Peer();
     const first = a.commit(image('x:1'));
     const second = a.commit(image('x:2'));
@@ -393,7 +393,7 @@ describe('plans that hosts signed', () => {
     expect(knowsBetter.take(moved('x:1', first.signed))).toBe('refused');
   });
 
-  test('are still followed after a restart, whatever was edited since', () => {
+  test('stay active after a restart, despite later edits', () => {
     const a = new Peer();
     a.commit(image('x:1'));
     const made = a.commit(inputsOf([service('site')], ['h2']), kit.host(1));
@@ -405,7 +405,7 @@ describe('plans that hosts signed', () => {
     expect(restarted.plans.accept(made.signed, made.blobs, true)).toBe('adopted');
   });
 
-  test('are looked at again after a refusal when the document has caught up', () => {
+  test('are reevaluated after a rejection once the document has caught up', () => {
     const a = new Peer();
     a.commit(image('x:1'));
     const made = a.make(image('x:2'), kit.host(1));
@@ -417,7 +417,7 @@ describe('plans that hosts signed', () => {
     expect(a.plans.isMergePending(env)).toBe(false);
   });
 
-  test('wait when they are of strangers or of other environments, and may not leap in epochs or numbers', () => {
+  test('are parked if they come from non-members or other environments, and rejected if their epoch or number jumps', () => {
     const a = new Peer();
     a.commit(image('x:1'));
     const inputs = inputsOf([service('site')], ['h2']);
@@ -428,7 +428,7 @@ describe('plans that hosts signed', () => {
     expect(a.plans.next(env).seq).toBe(2);
   });
 
-  test('win when they come from a later holder of the planner lease, whatever their number, and operators keep that epoch', () => {
+  test('win if they come from a later planner lease holder, regardless of number, and operators continue in that epoch', () => {
     const a = new Peer();
     for (const name of ['x:1', 'x:2', 'x:3']) a.commit(image(name));
     const inputs = inputsOf([service('site', 'x:3')], ['h2']);
@@ -448,7 +448,7 @@ describe('plans that hosts signed', () => {
     ['placements of nothing', { ...compute(image('x:1')), placements: [{}] }, image('x:1')],
     ['a word of a later release', compute(image('x:1')), later(image('x:1'))],
   ])(
-    'with %s are not followed, and not overruled when an operator signed them or the level was raised',
+    'with %s are not applied, and not overridden if an operator signed them or the feature level was raised',
     (_, plan, inputs) => {
       for (const [by, needs] of [
         [null, 1],
@@ -462,11 +462,11 @@ describe('plans that hosts signed', () => {
         expect(a.images()).toEqual(['x:1']);
         expect([a.plans.isBehind(env), a.plans.isRefusing(env)]).toEqual([true, false]);
         expect(a.plans.isMergePending(env)).toBe(false);
-        // An operator's next plan is above it.
+        // An operator's next plan supersedes the unreadable one.
         a.commit(image('x:2'));
         expect(a.plans.isBehind(env)).toBe(false);
       }
-      // A host alone would keep all others from planning: the next automatic plan is above its own.
+      // A single host must not be able to block planning, so the next automatic plan supersedes its unreadable plan.
       const a = new Peer();
       a.commit(image('x:1'));
       expect(a.take(a.makeFrom(encode(plan), encode(inputs), kit.host(1), {}))).toBe('refused');
@@ -474,21 +474,21 @@ describe('plans that hosts signed', () => {
     },
   );
 
-  test('are refused when they are of another environment than they say', () => {
+  test('are rejected if their contents are for a different environment than they claim', () => {
     const a = new Peer();
     const inputs = { ...image('x:1'), env: 'test' };
     expect(a.take(a.makeFrom(encode(compute(inputs)), encode(inputs), null, {}))).toBe('refused');
   });
 });
 
-/** Inputs in which somebody added a word to a field that was there. */
+/** Returns plan inputs in which an existing field has an enum value from a later release. */
 function later(inputs: PlanInputs): unknown {
   const dependsOn = [{ service: 'db', onChange: 'reload' }];
   return { ...inputs, services: inputs.services.map((one) => ({ ...one, dependsOn })) };
 }
 
-describe('plans that need more than this host knows', () => {
-  test('and come from an operator are followed as far as they are understood, and nothing is committed after them', () => {
+describe('plans that require a higher feature level', () => {
+  test('from an operator are applied as far as they are understood, and block further commits', () => {
     const a = new Peer();
     expect(a.plans.needs(env)).toBe(1);
     a.commit(image('x:1'), null, { needs: 2 });
@@ -496,7 +496,7 @@ describe('plans that need more than this host knows', () => {
     expect(a.plans.needs(env)).toBe(2);
   });
 
-  test('and come from a host are kept apart when operators have raised the level, or may have; else they are refused', () => {
+  test('from a host are set aside if operators have or may have raised the level, and rejected otherwise', () => {
     const a = new Peer();
     a.commit(image('x:1'));
     const made = (heads: PlanRecord['heads'] = {}) =>
@@ -514,7 +514,7 @@ describe('plans that need more than this host knows', () => {
     a.level = 2;
     a.plans.retry();
     expect(a.plans.isBehind(env)).toBe(true);
-    // Edits that nobody has keep nobody from planning for long, however often they are named.
+    // References to nonexistent edits must block planning only briefly, however often they are repeated.
     a.level = 1;
     const name = (at: number) => {
       const nowhere = hashOf(new Uint8Array([2, at]));
@@ -525,13 +525,13 @@ describe('plans that need more than this host knows', () => {
     expect(name(0)).toBe(true);
     a.nowMs = 61_000;
     expect([a.plans.isBehind(env), name(1)]).toEqual([false, false]);
-    // The claim of one host alone stops no operator.
+    // A single host's claim must not block operators.
     a.level = 1;
     expect(a.plans.needs(env)).toBe(1);
   });
 });
 
-describe('a plan that arrives in pieces', () => {
+describe('a plan that arrives in chunks', () => {
   const large = inputsOf([
     service('site', `x:${'1'.repeat(60_000)}`),
     ...Array.from({ length: 12 }, (_, at) => service(`s${at}`, 'y'.repeat(50_000))),
@@ -554,7 +554,7 @@ describe('a plan that arrives in pieces', () => {
     return last;
   }
 
-  test('is followed once both blobs are whole; until then the former one is', () => {
+  test('replaces the previous plan only once both of its blobs are complete', () => {
     const [a, b] = [new Peer(), new Peer()];
     b.take(a.commit(image('x:1')));
     const { signed, blobs } = a.commit(large);
@@ -569,7 +569,7 @@ describe('a plan that arrives in pieces', () => {
     expect(b.plans.wanted()).toEqual([]);
   });
 
-  test('is asked for again after a corrupted part, and ignores parts that nobody asked for', () => {
+  test('is requested again after a corrupt chunk, and unrequested chunks are ignored', () => {
     const [a, b] = [new Peer(), new Peer()];
     const { signed } = a.commit(large);
     b.plans.accept(signed);
@@ -588,7 +588,7 @@ describe('a plan that arrives in pieces', () => {
     expect(fetch(a, b, (bytes) => bytes)).toBe('adopted');
   });
 
-  test('is one of few that wait for their blobs, and the highest is among these', () => {
+  test('waits in a bounded queue that always includes the highest plan', () => {
     const [a, b] = [new Peer(), new Peer()];
     const all = Array.from({ length: 30 }, (_, at) => a.commit(image(`x:${at}`)));
     for (const made of all) b.plans.accept(made.signed);
@@ -598,7 +598,7 @@ describe('a plan that arrives in pieces', () => {
     expect(b.plans.wanted()).toEqual([]);
   });
 
-  test('waits for its session when that is not here yet', () => {
+  test('is parked until its signing session is known', () => {
     const [a, b] = [new Peer(), new Peer()];
     const made = a.commit(image('x:1'));
     b.isSessionKnown = false;

@@ -10,7 +10,7 @@ const object = 'a'.repeat(16) as ObjectId;
 const put = (pointer: string, value: number) => [{ object, pointer, value }];
 
 describe('edits that cannot be written', () => {
-  test('are taken back and reported; the session signs no more, and the next one does', async () => {
+  test('are rolled back and reported, and their session is retired in favor of a new one', async () => {
     const world = new World(1);
     const peer = world.peer(0);
     const login = peer.login();
@@ -24,7 +24,7 @@ describe('edits that cannot be written', () => {
     expect(await peer.edit(peer.login(), put('/a', 3))).toMatchObject({ changed: 1 });
   });
 
-  test('take along what was built on them, even where that was written: nobody could ever apply it', async () => {
+  test('also roll back dependent edits that were written, because those could never be applied', async () => {
     const world = new World(2);
     const peer = world.peer(0);
     const [one, two] = [peer.login(), peer.login()];
@@ -44,8 +44,10 @@ describe('edits that cannot be written', () => {
   });
 });
 
-describe('a virtual machine that is set back with its memory', () => {
-  /** A host as it was when its disk was copied; the rest of the cluster has gone on with it meanwhile. */
+describe('a virtual machine restored from a memory snapshot', () => {
+  /**
+   * Restores a host to an earlier copy of its disk and session, after the cluster has received further edits from it.
+   */
   async function setBack(
     world: World,
     edits: { readonly since: number; readonly again: number },
@@ -64,7 +66,7 @@ describe('a virtual machine that is set back with its memory', () => {
     again.login(login);
     world.peers[0] = again;
     for (let i = 0; i < edits.again; i += 1) await again.edit(login, put('/b', 20 + i));
-    // Frames of the former life went into connections that ended long ago.
+    // Drop the frames from before the restore, because their connections closed long ago.
     world.frames.length = 0;
     return { again, login, disk };
   }
@@ -75,7 +77,7 @@ describe('a virtual machine that is set back with its memory', () => {
     { since: 1, again: 3 },
     { since: 2, again: 2 },
   ])(
-    'gives up what it made under numbers that were given out: $since and $again',
+    'discards its edits that reuse sequence numbers: $since before and $again after the restore',
     async (edits) => {
       const world = new World(3);
       const { again, login, disk } = await setBack(world, edits);
@@ -98,7 +100,7 @@ describe('a virtual machine that is set back with its memory', () => {
     },
   );
 
-  test('keeps entries that somebody else has built on, and raises an alarm', async () => {
+  test('keeps edits that others depend on, and raises an alarm', async () => {
     const world = new World(3);
     const [, second, third] = world.peers.map(({ host }) => host.node);
     const isWith =
@@ -117,7 +119,7 @@ describe('a virtual machine that is set back with its memory', () => {
 });
 
 describe('sessions', () => {
-  test('are told to others with their first edit, and are there after a restart', async () => {
+  test('are replicated with their first edit, and survive a restart', async () => {
     const world = new World(2);
     const [one, two] = [world.peer(0), world.peer(1)];
     const known = two.replica.roster.records().size;
@@ -136,7 +138,7 @@ describe('sessions', () => {
     expect(again.replica.roster.anySession(looker.session.id)).toBe(null);
   });
 
-  test('are on disk before a plan that they signed is acknowledged', async () => {
+  test('are persisted before a plan that they signed is acknowledged', async () => {
     const world = new World(1);
     const peer = world.peer(0);
     const { session } = peer.login();
@@ -156,7 +158,7 @@ describe('sessions', () => {
   });
 });
 
-test('the objects that each apply of a file has created are known from its edits, here and elsewhere', async () => {
+test('every host can tell from the edits which objects each apply of a file created', async () => {
   const world = new World(2);
   const peer = world.peer(0);
   const login = peer.login();
@@ -181,8 +183,8 @@ test('the objects that each apply of a file has created are known from its edits
   }
 });
 
-describe('coming back from disk', () => {
-  test('everything acknowledged is there after a restart, and peers have nothing to add', async () => {
+describe('loading from disk', () => {
+  test('all acknowledged edits survive a restart without help from peers', async () => {
     const world = new World(2);
     const peer = world.peer(0);
     const login = peer.login();
@@ -199,7 +201,7 @@ describe('coming back from disk', () => {
     }
   });
 
-  test('a snapshot ahead of the log, behind it, or of another cluster does no harm', async () => {
+  test('a snapshot that is ahead of the log, behind it or invalid does no harm', async () => {
     const world = new World(1);
     const peer = world.peer(0);
     const login = peer.login();
@@ -223,7 +225,7 @@ describe('coming back from disk', () => {
     }
   });
 
-  test('a gap in the log: what follows waits, is reported, and counts again once peers have filled it', async () => {
+  test('edits after a gap in the log are parked and reported, and applied once peers fill the gap', async () => {
     const world = new World(2);
     const peer = world.peer(0);
     const login = peer.login();
@@ -241,7 +243,7 @@ describe('coming back from disk', () => {
     expect(again.replica.documents.document('env/prod').leaves(object).size).toBe(4);
   });
 
-  test('records that make no sense are left out and reported', () => {
+  test('invalid records are skipped and reported', () => {
     const world = new World(1);
     const peer = world.peer(0);
     for (const name of ['envelopes', 'roster']) peer.disk.logs.set(name, [Uint8Array.from([1, 2])]);
@@ -254,7 +256,7 @@ describe('coming back from disk', () => {
   });
 });
 
-test('a fact that is too large is left out and the node goes on', () => {
+test('an oversized status fact is dropped, and the node keeps running', () => {
   const world = new World(1, { factBytesMax: 1_000 });
   const { replica, host } = world.peer(0);
   replica.publish('weather', 'small');

@@ -1,4 +1,4 @@
-/** Whole replicas with frames that the test delivers by hand, a clock that it moves, and disks that it can fill. */
+/** A test harness for complete replicas, with manual frame delivery, a manual clock and disks that can be made full. */
 import type { HostId, NodeId, SessionId } from '../../../crdt/ids.ts';
 import type { Edit } from '../../../crdt/document/leaves.ts';
 import { knownLevel } from '../../../crdt/levels.ts';
@@ -25,7 +25,10 @@ export interface Frame {
   readonly bytes: Uint8Array;
 }
 
-/** Answers at once or, while `isHeld`, when `release` is called; refuses while `isFull`. */
+/**
+ * An in-memory disk. Writes complete immediately, or on `release` while `isHeld` is set, and fail while `isFull` is
+ * set.
+ */
 export class Disk implements Storage {
   readonly logs = new Map<string, Uint8Array[]>();
   readonly files = new Map<string, Uint8Array>();
@@ -85,7 +88,7 @@ export class World {
   sent = 0;
   largestFrame = 0;
 
-  /** `levels`: what each knows; absent: what this release does. */
+  /** `levels` sets each replica's feature level, which defaults to that of this release. */
   constructor(count: number, config: Partial<Config> = {}, levels: readonly number[] = []) {
     this.config = makeConfig(config);
     this.levels = levels;
@@ -104,7 +107,10 @@ export class World {
     return peer;
   }
 
-  /** Delivers until nothing is on the way; `isLost` decides for each frame. Throws when it does not end. */
+  /**
+   * Delivers frames until none are in flight, dropping those for which `isLost` returns true. Throws if the exchange
+   * never ends.
+   */
   deliver(isLost: (frame: Frame) => boolean = () => false): void {
     for (let count = 0; this.frames.length > 0; count++) {
       if (count > 5_000) throw new Error('the exchange does not end');
@@ -117,7 +123,7 @@ export class World {
     }
   }
 
-  /** Some rounds of anti-entropy between all replicas. */
+  /** Runs several rounds of anti-entropy between all replicas. */
   rounds(count: number, isLost?: (frame: Frame) => boolean): void {
     for (let round = 0; round < count; round++) {
       this.nowMs += 10_000;
@@ -191,7 +197,7 @@ export class Peer {
 
   login(login = kit.session(this.host)): KitSession {
     this.#sessions.set(login.session.id, login);
-    // As the daemon does: others hear of it with what it signs first.
+    // As in the daemon, other hosts learn of the session only when it first signs something.
     this.replica.roster.meet(login.record, { isGuest: false });
     return login;
   }
@@ -206,7 +212,7 @@ export class Peer {
     });
   }
 
-  /** State on which two replicas must agree. */
+  /** Returns the state that must be equal on converged replicas. */
   state(): unknown {
     const { t: _, ...summary } = this.replica.sync.summary();
     return summary;

@@ -39,7 +39,7 @@ function invite(uses: number, changes: object = {}): SignedBytes {
   );
 }
 
-/** `host` admitted by `by` under the invite. */
+/** Creates the member record with which `by` admits `host` using the test invitation. */
 function admitted(host: KitHost, by: KitHost, changes: object = {}): SignedBytes {
   const consent = host.keys.sign(
     consentBytes({ clusterId: kit.clusterId, hostId: host.host, hostKey: host.keys.publicKey }),
@@ -96,7 +96,7 @@ function rosterOf(...records: readonly SignedBytes[]): Roster {
 const base = [kit.authorityRecord, kit.operatorRecord, login.record, kit.member(founder)];
 
 describe('roster', () => {
-  test('keeps a record whose issuers come later, and takes it as soon as they are here', () => {
+  test('parks a record until its issuers arrive, and then accepts it', () => {
     const roster = new Roster(kit.clusterId, crypto);
     const late = admitted(kit.host(1), founder);
     const backwards = [late, ...[...base, invite(1)].toReversed()];
@@ -107,13 +107,13 @@ describe('roster', () => {
     expect([...roster.members().keys()]).toEqual([founder.node, kit.host(1).node].toSorted());
   });
 
-  test('completes chains of any depth, and names all records that were accepted', () => {
+  test('resolves parked chains of any depth, and reports all records that were accepted', () => {
     const roster = rosterOf(...base.slice(1));
     const outcome = roster.accept(kit.authorityRecord);
     expect(outcome.kind === 'added' ? outcome.hashes.length : 0).toBe(4);
   });
 
-  test('refuses forged, foreign and replayed records', () => {
+  test('rejects forged and replayed records, and those of other clusters', () => {
     const stranger = kit.host(9);
     const other = new ClusterKit(crypto, { label: 'other' });
     const roster = rosterOf(...base, invite(5));
@@ -153,7 +153,7 @@ describe('roster', () => {
     expect(roster.members().size).toBe(1);
   });
 
-  test('refuses a session after the end of its login, and one of a foreign login', () => {
+  test('accepts a session of a short-lived login, and rejects one from another cluster', () => {
     const short = kit.session(founder, { expiresAtWallMs: 5 });
     const roster = rosterOf(...base);
     expect(roster.accept(short.record).kind).toBe('added');
@@ -161,7 +161,7 @@ describe('roster', () => {
     expect(roster.accept(other.session(other.host(0)).record).kind).toBe('rejected');
   });
 
-  test('keeps out the hosts with the highest hashes when more came than an invitation allows, the same everywhere', () => {
+  test('excludes the hosts with the highest hashes when an invitation is overused, identically on every host', () => {
     const joining = [1, 2, 3, 4].map((index) => admitted(kit.host(index), founder));
     const one = rosterOf(...base, invite(2), ...joining);
     const two = rosterOf(...joining.toReversed(), invite(2), ...base);
@@ -171,21 +171,21 @@ describe('roster', () => {
     const kept = [...one.members().values()].filter((entry) => entry.node !== founder.node);
     for (const entry of one.quarantined())
       for (const other of kept) expect(entry.hash > other.hash).toBe(true);
-    // A removed host has used its place: another does not slip in.
+    // A removed host still counts as a use, so an excluded host does not take its place.
     const first = kept[0]?.node ?? '';
     one.accept(removal(first, { by: login.session.id, keys: login.keys }));
     expect(one.members().size).toBe(2);
     expect(one.quarantined()).toHaveLength(2);
   });
 
-  test('keeps out a host that claims the id of another, and never a founder', () => {
+  test("excludes a host that claims another host's ID, but never the founding host", () => {
     const twin: KitHost = { ...kit.host(1), host: founder.host };
     const roster = rosterOf(...base, invite(5), admitted(twin, founder));
     expect([...roster.members().keys()]).toEqual([founder.node]);
     expect(roster.quarantined().map((entry) => entry.node)).toEqual([twin.node]);
   });
 
-  test('lets a host remove itself, and a session remove any host; a new key of that host is let in then', () => {
+  test('lets a host remove itself and a session remove any host, after which that host can rejoin with a new key', () => {
     const roster = rosterOf(
       ...base,
       invite(5),
@@ -203,7 +203,7 @@ describe('roster', () => {
     expect(roster.members().has(again.node)).toBe(true);
   });
 
-  test('takes the operator record with the highest seq, in any order', () => {
+  test('uses the operator record with the highest sequence number, regardless of arrival order', () => {
     const records = [2, 1, 3].map((seq) =>
       operatorAgain({ seq, name: `name-${seq}`, signedBy: login.session.id }, login.keys),
     );
@@ -213,7 +213,7 @@ describe('roster', () => {
     }
   });
 
-  test('keeps the operator whom the authority named first, whatever records follow', () => {
+  test('remembers the first operator signed by the root key, regardless of later records', () => {
     const roster = rosterOf(
       ...base,
       operatorAgain({ seq: 9, signedBy: login.session.id }, login.keys),
@@ -222,7 +222,7 @@ describe('roster', () => {
     expect(roster.isFirstOperator(hex(founder.keys.publicKey))).toBe(false);
   });
 
-  test('limits what waits, and a forged twin of a waiting record does no harm in the end', () => {
+  test('limits parked records, and a forged copy of a parked record does not block the real one', () => {
     const roster = new Roster(kit.clusterId, crypto);
     for (let index = 0; index < 2_100; index++)
       roster.accept(removal(hex(crypto.sha256(encode(index))), { keys: founder.keys }));
@@ -237,7 +237,7 @@ describe('roster', () => {
     expect(roster.members().has(kit.host(1).node as NodeId)).toBe(true);
   });
 
-  test('sends nothing of a session that signs nothing; what it signs first brings it along, in order', () => {
+  test('replicates a session only together with the first record that it signs, and in order', () => {
     const roster = rosterOf(kit.authorityRecord, kit.operatorRecord, kit.member(founder));
     const digest = roster.digest();
     const quiet = kit.session(founder);
@@ -262,7 +262,7 @@ describe('roster', () => {
     expect(roster.meet(kit.member(founder), { isGuest: true }).kind).toBe('rejected');
   });
 
-  test('forgets guests when there are too many, and never sessions of this host', () => {
+  test('evicts sessions of other hosts when there are too many, but never local ones', () => {
     const roster = rosterOf(...base);
     const own = kit.session(founder);
     roster.meet(own.record, { isGuest: false });
@@ -273,7 +273,7 @@ describe('roster', () => {
     expect(roster.anySession(own.session.id)).not.toBe(null);
   });
 
-  test('takes removals even when it is full, with the sessions that signed them, in any order', () => {
+  test('accepts removals and their signing sessions in any order, even when it is full', () => {
     const records = [...base, invite(5), admitted(kit.host(1), founder)];
     const late = kit.session(founder);
     const out = removal(kit.host(1).node, { by: late.session.id, keys: late.keys });

@@ -1,4 +1,4 @@
-/** Edits of jobs say which run they mean, so that all hosts count the same. */
+/** Tests that edits to a job record the time from which its runs count, so that all hosts agree on them. */
 import { beforeEach, expect, test } from 'vitest';
 import { TrellisDocument } from '../../../crdt/document/document.ts';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
@@ -16,7 +16,7 @@ const put = (pointer: string, value: LeafPut['value']): LeafPut => ({
   value,
 });
 
-/** Makes the edit at this second; the moment that the job has afterwards. */
+/** Applies an edit at the given second, and returns the job's `runSince` afterward. */
 function momentAfter(atS: number, ...puts: readonly LeafPut[]): unknown {
   const edit = withRunMoments({ message: '', puts }, document, atS * second + 999);
   document.edit(session, '', edit.puts);
@@ -27,7 +27,7 @@ beforeEach(() => {
   document = new TrellisDocument(null);
 });
 
-test('a job that runs once does so for each change of what it does', () => {
+test('a one-time job gets a new run for each change to what it executes', () => {
   const first = [put('/kind', 'service'), put('/image', 'demo/migrate:1'), put('/run', 'once')];
   expect(momentAfter(100, ...first)).toBe(100);
   expect(momentAfter(200, ...first)).toBe(100);
@@ -40,7 +40,7 @@ test('a job that runs once does so for each change of what it does', () => {
   expect(momentAfter(500, { ...pushed, value: ['new'] })).toBe(400);
 });
 
-test('times of a schedule count from when it was set, or begins again', () => {
+test('a schedule counts from when it was last changed, enabled or disabled', () => {
   expect(momentAfter(100, put('/run', '0 3 * * *'), put('/image', 'demo/backup:1'))).toBe(100);
   expect(momentAfter(200, put('/image', 'demo/backup:2'))).toBe(100);
   expect(momentAfter(300, put('/timeZone', 'Europe/Berlin'))).toBe(300);
@@ -48,6 +48,6 @@ test('times of a schedule count from when it was set, or begins again', () => {
   expect(momentAfter(500, put('/runAsked', 500))).toBe(400);
 });
 
-test('other services have no moments', () => {
+test('services that are not jobs get no run timestamp', () => {
   expect(momentAfter(100, put('/image', 'demo/site:1'))).toBeNull();
 });
