@@ -12,7 +12,7 @@ function typeOf(frame: Frame): string {
   return 'rejected' in message ? message.rejected : message.t;
 }
 
-/** Makes something on every plane. */
+/** Creates sessions, edits in both documents, and status facts on a peer. */
 async function busy(peer: Peer, label: number): Promise<void> {
   const login = peer.login();
   for (let count = 0; count < 3; count++) {
@@ -34,7 +34,7 @@ function same(world: World): void {
 }
 
 describe('anti-entropy', () => {
-  test('digests alone bring everything everywhere when every rumour is lost', async () => {
+  test('replicas converge through digests alone when all gossip is lost', async () => {
     const world = new World(3);
     for (const [index, peer] of world.peers.entries()) await busy(peer, index);
     const plan = emptyInputs(['h1']);
@@ -52,16 +52,19 @@ describe('anti-entropy', () => {
     }
   });
 
-  test.each([2, 3])('%d replicas converge though a third of all frames is lost', async (count) => {
-    const world = new World(count);
-    for (const [index, peer] of world.peers.entries()) await busy(peer, index);
-    let number = 0;
-    world.rounds(20, () => ++number % 3 === 0);
-    world.rounds(3);
-    same(world);
-  });
+  test.each([2, 3])(
+    '%d replicas converge even if a third of all frames are lost',
+    async (count) => {
+      const world = new World(count);
+      for (const [index, peer] of world.peers.entries()) await busy(peer, index);
+      let number = 0;
+      world.rounds(20, () => ++number % 3 === 0);
+      world.rounds(3);
+      same(world);
+    },
+  );
 
-  test("every host learns that the work of a partition's loser is missing, not only the one that met it first", async () => {
+  test('after a partition, every host learns that the losing plan needs merging, not only the first to see it', async () => {
     const world = new World(3);
     const commit = (index: number, number: number): void => {
       const { replica } = world.peer(index);
@@ -85,7 +88,7 @@ describe('anti-entropy', () => {
     commit(0, 20_001);
     for (const number of [20_002, 20_003]) commit(1, number);
     world.rounds(6, between('01', '02'));
-    // The third host sees the first one again only when that follows the plan of the others.
+    // The third host reconnects to the first only after the first has adopted the winning plan.
     world.rounds(6, between('02'));
     const heads = world.peers.map(({ replica }) => JSON.stringify(replica.plans.heads()));
     expect(new Set(heads).size).toBe(1);
@@ -93,7 +96,7 @@ describe('anti-entropy', () => {
     for (const { replica } of world.peers) expect(replica.plans.isMergePending('prod')).toBe(true);
   });
 
-  test('hosts with equal digests exchange summaries and nothing else', async () => {
+  test('hosts with equal digests exchange only summaries', async () => {
     const world = new World(2);
     await busy(world.peer(0), 0);
     world.rounds(4);
@@ -106,7 +109,7 @@ describe('anti-entropy', () => {
     expect(new Set(seen)).toEqual(new Set(['sum']));
   });
 
-  test('a newcomer gets more than one answer holds, in bounded frames', async () => {
+  test('a new host receives more data than fits in one response, in frames of bounded size', async () => {
     const world = new World(2);
     const source = world.peer(0);
     const login = source.login();
@@ -124,7 +127,7 @@ describe('anti-entropy', () => {
     expect(world.largestFrame).toBeLessThan(700_000);
   });
 
-  test('a record that the other host refuses is not sent again without a pause', async () => {
+  test('a record that the peer rejects is not resent in a tight loop', async () => {
     const world = new World(2);
     const source = world.peer(0);
     const login = source.login();
@@ -136,13 +139,13 @@ describe('anti-entropy', () => {
     other.replica.documents.accept = () => [];
     world.sent = 0;
     world.rounds(1);
-    // One exchange each way, started by both; a storm would never end.
+    // Expect one exchange in each direction. A resend loop would never end.
     expect(world.sent).toBeLessThan(80);
   });
 });
 
-describe('rumours', () => {
-  test('pass new records on once, and known ones not at all', async () => {
+describe('gossip', () => {
+  test('forwards new records once, and does not forward known ones', async () => {
     const world = new World(3);
     await busy(world.peer(0), 0);
     world.deliver();
@@ -158,7 +161,7 @@ describe('rumours', () => {
     same(world);
   });
 
-  test('send nothing of an edit before it is on disk', async () => {
+  test('does not send an edit before it is on disk', async () => {
     const world = new World(2);
     const peer = world.peer(0);
     const login = peer.login();
@@ -171,7 +174,7 @@ describe('rumours', () => {
     expect(world.frames).toHaveLength(1);
   });
 
-  test('may miss an edit that is too large for them, which arrives all the same', async () => {
+  test('an edit that is too large for gossip still arrives', async () => {
     const world = new World(2);
     const login = world.peer(0).login();
     const value = 'x'.repeat(900_000);
@@ -180,7 +183,7 @@ describe('rumours', () => {
     same(world);
   });
 
-  test('go from the author of a record to everyone in a small cluster, and from those who hear it to a few', () => {
+  test('goes from the author to every host in a small cluster, and from each receiver to only a few', () => {
     const world = new World(10);
     const { peers, config } = world;
     world.peer(0).replica.publish('weather', 1);
@@ -188,11 +191,11 @@ describe('rumours', () => {
     world.sent = 0;
     world.deliver();
     expect(peers.every((peer) => peer.replica.facts.all('weather', 0).length === 1)).toBe(true);
-    // Each of the nine hears it first from its maker.
+    // Each of the nine other hosts first receives the fact directly from its author.
     expect(world.sent).toBeLessThanOrEqual(9 * config.relayFanout);
   });
 
-  test('go to a few in a large cluster, the neighbour in the ring among them', () => {
+  test('goes to only a few hosts in a large cluster, including the next one in the ring', () => {
     const world = new World(20);
     const peer = world.peer(0);
     peer.replica.publish('weather', 1);
@@ -204,8 +207,8 @@ describe('rumours', () => {
   });
 });
 
-describe('garbage', () => {
-  test('damaged records of every plane are counted and change nothing', async () => {
+describe('invalid input', () => {
+  test('corrupt records of every kind are counted and change nothing', async () => {
     const world = new World(2);
     await busy(world.peer(0), 0);
     const frames = world.frames.splice(0);
@@ -229,7 +232,7 @@ describe('garbage', () => {
     expect(world.peer(1).replica.facts.rejected).toBeGreaterThan(0);
   });
 
-  test('digests that make no sense get an answer and do no harm', () => {
+  test('invalid digests are answered and do no harm', () => {
     const world = new World(2);
     const [a, b] = [world.peer(0), world.peer(1)];
     const nonsense = 'zz' as never;

@@ -30,11 +30,11 @@ const messages: readonly Message[] = [
 ];
 
 describe('frames', () => {
-  test.each(messages)('with $t are read as they were sent', (message) => {
+  test.each(messages)('of type $t survive encoding and decoding', (message) => {
     expect(decodeMessage(cluster, encodeMessage(cluster, message))).toMatchObject(message);
   });
 
-  test('of a newer version with unknown fields are understood, and an unknown type is named as such', () => {
+  test('from a newer version are decoded despite unknown fields, and an unknown type is reported', () => {
     expect(decodeMessage(cluster, encode({ v: 9, c, t: 'push', r: [], later: 1 }))).toMatchObject({
       t: 'push',
     });
@@ -77,11 +77,11 @@ describe('frames', () => {
     ['an offset of a half', { v: 1, c, t: 'want', h: hash, o: 0.5 }, 'shape'],
     ['a part without bytes', { v: 1, c, t: 'part', h: hash, o: 0, n: 1 }, 'shape'],
     ['a part without a total', { v: 1, c, t: 'part', h: hash, o: 0, b: bytes }, 'shape'],
-  ])('%s is refused', (_, value, reason) => {
+  ])('%s is rejected', (_, value, reason) => {
     expect(decodeMessage(cluster, encode(value))).toEqual({ rejected: reason });
   });
 
-  test('never make the reader throw: random, cut, flipped, or nested without end', () => {
+  test('never make the decoder throw, even if random, truncated, corrupted or endlessly nested', () => {
     const never = (frame: Uint8Array): void => {
       expect(typeof decodeMessage(cluster, frame)).toBe('object');
     };
@@ -99,7 +99,7 @@ describe('frames', () => {
     never(new Uint8Array(1 << 20).fill(0x81));
   });
 
-  test('never make the reader throw, whatever the shape of their values', () => {
+  test('never make the decoder throw, whatever the types of their fields', () => {
     const type = fc.constantFrom('push', 'sum', 'det', 'want', 'part', 'swim');
     const field = fc.oneof(
       fc.anything({ withTypedArray: false, maxDepth: 3 }),
@@ -114,7 +114,7 @@ describe('frames', () => {
         try {
           frame = encode({ ...fields, v: 1, c, t });
         } catch {
-          // Not every value of the language has a form on the wire.
+          // Some JavaScript values cannot be encoded, so skip those.
           return;
         }
         expect(decodeMessage(cluster, frame)).toBeTypeOf('object');

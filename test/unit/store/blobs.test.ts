@@ -45,7 +45,7 @@ async function collected(chunks: AsyncIterable<Uint8Array>): Promise<Buffer> {
   return Buffer.concat(parts);
 }
 
-test('bytes are stored under their hash, once, from a buffer or a stream', async () => {
+test('data from a buffer or stream is stored once under its hash', async () => {
   const blobs = store();
   const bytes = randomBytes(10_000);
   const put = await blobs.put(pieces(bytes, 777));
@@ -58,7 +58,7 @@ test('bytes are stored under their hash, once, from a buffer or a stream', async
   expect(readdirSync(join(dir, 'tmp'))).toEqual([]);
 });
 
-test('a source that breaks off leaves nothing; a crash leaves nothing after the next start', async () => {
+test('a failed stream leaves no files behind, and leftovers from a crash are removed at startup', async () => {
   const blobs = store();
   const broken = (async function* () {
     yield randomBytes(5_000);
@@ -71,7 +71,7 @@ test('a source that breaks off leaves nothing; a crash leaves nothing after the 
   expect(readdirSync(join(dir, 'tmp'))).toEqual([]);
 });
 
-test('below the disk floor nothing is kept and DISK_FULL is reported; storing works again when there is room', async () => {
+test('storing fails with DISK_FULL below the free space limit, and works again once there is space', async () => {
   let free = 1_000;
   const blobs = store({ diskFloorBytes: 900, freeBytes: async () => free });
   await expect(blobs.put(randomBytes(200))).rejects.toMatchObject({ code: 'DISK_FULL' });
@@ -80,7 +80,7 @@ test('below the disk floor nothing is kept and DISK_FULL is reported; storing wo
   expect((await blobs.put(randomBytes(200))).sizeBytes).toBe(200);
 });
 
-test('collect removes blobs that nobody refers to after the grace time, and old parts', async () => {
+test('collect removes unreferenced blobs after the grace period, and old partial files', async () => {
   const blobs = store();
   const [wanted, young, old] = await Promise.all(
     [1, 2, 3].map((i) => blobs.put(new Uint8Array(1_000).fill(i))),
@@ -101,7 +101,7 @@ test('collect removes blobs that nobody refers to after the grace time, and old 
   expect(existsSync(part)).toBe(false);
 });
 
-test('storing an existing blob again makes it young for collect', async () => {
+test('storing an existing blob again restarts its grace period', async () => {
   const blobs = store();
   const { hash } = await blobs.put(randomBytes(100));
   const longAgo = new Date(0);
@@ -110,7 +110,7 @@ test('storing an existing blob again makes it young for collect', async () => {
   expect(Date.now() - statSync(blobs.path(hash) ?? '').mtimeMs).toBeLessThan(60_000);
 });
 
-test('verify finds rot and removes it; a blob that was removed by hand is missing, not broken', async () => {
+test('verify removes a corrupt blob, and a manually deleted blob is reported as missing', async () => {
   const blobs = store();
   const { hash } = await blobs.put(randomBytes(100));
   expect(await blobs.verify(hash)).toBe(true);

@@ -21,7 +21,7 @@ function look(): { found: ReturnType<typeof readTwice<string>>; mended: string[]
   return { found: readTwice(path, parse, mended), mended };
 }
 
-test('either copy of a file gives the value, and both are whole again afterwards', () => {
+test('a file can be read from either copy, and the damaged copy is repaired', () => {
   writeTwice(path, Buffer.from('good one'));
   const value = { kind: 'found', value: 'good one' };
   expect(look()).toEqual({ found: value, mended: [] });
@@ -45,7 +45,7 @@ test('either copy of a file gives the value, and both are whole again afterwards
   for (const one of [path, copyPathOf(path)]) expect(statSync(one).mode & 0o777).toBe(0o600);
 });
 
-test('without any readable copy there is no value', () => {
+test('a file without a readable copy is reported as absent or damaged', () => {
   expect(look().found).toEqual({ kind: 'absent' });
   writeTwice(path, Buffer.from('bad'));
   expect(look()).toEqual({ found: { kind: 'damaged' }, mended: [] });

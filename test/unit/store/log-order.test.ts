@@ -5,7 +5,7 @@ import { expect, test } from 'vitest';
 import { silentLog } from '../../../daemon/logger.ts';
 import { FileStorage } from '../../../daemon/store/file-storage.ts';
 
-test('a record appended, or a file written, as soon as the one before is durable is written too', async () => {
+test('a write issued right after the previous one becomes durable is also persisted', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'trellis-store-'));
   try {
     const storage = new FileStorage(dir, silentLog);

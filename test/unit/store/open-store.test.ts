@@ -32,7 +32,7 @@ async function closeAll(): Promise<void> {
   for (const store of opened.splice(0)) await store.close();
 }
 
-test('the identity is made once, and every start raises the incarnation', async () => {
+test('the identity is created once, and every start increments the incarnation', async () => {
   const first = open().identity;
   await closeAll();
   const second = open().identity;
@@ -44,7 +44,7 @@ test('the identity is made once, and every start raises the incarnation', async 
   expect(first.hostId).toMatch(/^[0-9a-f]{32}$/);
 });
 
-test('a lost counter goes on above every earlier incarnation', async () => {
+test('a lost incarnation counter restarts above all earlier values', async () => {
   const { incarnation } = open().identity;
   await closeAll();
   rmSync(join(dir, 'incarnation'));
@@ -57,7 +57,7 @@ function damage(name: string): void {
   writeFileSync(path, (text.startsWith('0') ? '1' : '0') + text.slice(1));
 }
 
-test('a damaged or lost key or host id comes back from its copy', async () => {
+test('a damaged or missing key or host ID is restored from its backup copy', async () => {
   const first = open().identity;
   for (const spoil of [
     () => damage('host.key'),
@@ -75,7 +75,7 @@ test('a damaged or lost key or host id comes back from its copy', async () => {
     expect(readFileSync(join(dir, name))).toEqual(readFileSync(join(dir, `${name}.copy`)));
 });
 
-test('a damaged key whose copy is damaged, too, is refused, never replaced', async () => {
+test('if both copies of the key are damaged, opening fails instead of generating a new key', async () => {
   open();
   await closeAll();
   damage('host.key');
@@ -83,7 +83,7 @@ test('a damaged key whose copy is damaged, too, is refused, never replaced', asy
   expect(() => open()).toThrowError(expect.objectContaining({ code: 'IDENTITY_DAMAGED' }));
 });
 
-test('all files are private to their owner', () => {
+test('all files are accessible only to their owner', () => {
   open().storage.append('l', new Uint8Array(1), () => {});
   expect(statSync(dir).mode & 0o777).toBe(0o700);
   for (const name of readdirSync(dir)) {
@@ -91,14 +91,14 @@ test('all files are private to their owner', () => {
   }
 });
 
-test('a second daemon on the same directory is refused with the pid of the first', () => {
+test('a second daemon on the same directory fails with the PID of the first', () => {
   open();
   expect(() => open()).toThrowError(
     expect.objectContaining({ code: 'STATE_LOCKED', details: { dir, pid: String(process.pid) } }),
   );
 });
 
-test('the lock ends with its process, also after kill -9', async () => {
+test('the lock is released when its process exits, even after kill -9', async () => {
   const script = `
     import { lockStateDir } from '${new URL('../../../daemon/store/lock.ts', import.meta.url).href}';
     lockStateDir(process.argv[1]);
@@ -119,7 +119,7 @@ test('the lock ends with its process, also after kill -9', async () => {
   expect(open().identity.incarnation).toBe(2);
 });
 
-test('a newer state directory is refused with both versions', async () => {
+test('a state directory with a newer format is rejected, naming both versions', async () => {
   open();
   await closeAll();
   writeFileSync(join(dir, 'format'), 'trellis-state 7\n');
@@ -130,7 +130,7 @@ test('a newer state directory is refused with both versions', async () => {
   open();
 });
 
-test('a log or file that vanished is reported as missing', async () => {
+test('a deleted log or file is reported as missing', async () => {
   const { storage } = open();
   storage.append('l', new Uint8Array(1), () => {});
   storage.writeFile('snapshot', new Uint8Array(1), () => {});
@@ -142,7 +142,7 @@ test('a log or file that vanished is reported as missing', async () => {
   expect(again.readFile('snapshot').damage).toMatchObject({ name: 'snapshot', kind: 'missing' });
 });
 
-test('after kill -9 under load every acknowledged record is there', async () => {
+test('every acknowledged record survives kill -9 under load', async () => {
   const script = `
     import { FileStorage } from '${new URL('../../../daemon/store/file-storage.ts', import.meta.url).href}';
     import { silentLog } from '${new URL('../../../daemon/logger.ts', import.meta.url).href}';

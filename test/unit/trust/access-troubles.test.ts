@@ -1,4 +1,4 @@
-/** Text of the alert about a signature that came after the end of its login. */
+/** Tests the alert text for a signature that was made after its login was revoked. */
 import { expect, test } from 'vitest';
 import { AccessTroubles } from '../../../daemon/alerts/access-troubles.ts';
 import type { Roster } from '../../../daemon/replication/roster.ts';
@@ -15,14 +15,14 @@ function todoFor(operator: string, from: string): string {
   return troubles.current(0)[0]?.todo ?? '';
 }
 
-test('a late signature is explained by a host that was cut off first, and by stolen keys after that', () => {
+test('the advice for a late signature mentions a network partition first and stolen keys second', () => {
   const todo = todoFor('ada', 'h2');
   expect(todo).toMatch(/^if ada worked on h2 while it was cut off, make the change again/);
   expect(todo.indexOf('somebody has the keys')).toBeGreaterThan(todo.indexOf('cut off'));
   expect(todo).toContain('`trellis host remove h2`, then `trellis operator passwd --new-key`');
 });
 
-test('advice names only what can still be done', () => {
+test('the advice lists only actions that are still possible', () => {
   expect(todoFor('ben', 'h2')).not.toContain('passwd');
   expect(todoFor('ben', 'an unknown host')).not.toContain('host remove');
 });

@@ -1,4 +1,4 @@
-/** A founded cluster in memory, with the daemon's own roster: what trust's tests start from. */
+/** An in-memory cluster with the daemon's real roster, used as the fixture for the trust tests. */
 import type { ClusterId, HostId } from '../../../crdt/ids.ts';
 import type { SignedBytes } from '../../../crdt/records.ts';
 import { systemClock } from '../../../daemon/clock.ts';
@@ -50,7 +50,7 @@ export function newHost(): TestHost {
 
 const nothing = { names: () => [], chainHeads: () => ({}), signedBy: () => [] };
 
-/** The real roster with `add`, as the daemon hands it out. */
+/** Builds a real roster with an `add` method, as the daemon provides it. */
 export function rosterOf(clusterId: ClusterId, records: readonly SignedBytes[]): RosterAccess {
   const roster = new Roster(clusterId, systemCrypto);
   const access = rosterView(roster, {

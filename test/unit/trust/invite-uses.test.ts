@@ -1,4 +1,7 @@
-/** Several members that admit with one invitation: their rosters apart, a lease between them, and calls that may not arrive. */
+/**
+ * Tests several members that admit hosts with the same invitation. They have separate rosters, share a lease, and their
+ * calls may be lost.
+ */
 import { beforeEach, describe, expect, test } from 'vitest';
 import { hex } from '../../../crdt/ids.ts';
 import type { NodeId } from '../../../crdt/ids.ts';
@@ -20,17 +23,17 @@ import type { TestCluster, TestHost } from './cluster.ts';
 type Handler = Parameters<PeerNetwork['onCall']>[0];
 
 let cluster: TestCluster;
-/** The invitation's code is good for one use. */
+/** A single-use invitation. */
 let invite: ReturnType<TestCluster['invite']>;
 let members: Member[];
-/** 'a>b' by place: what does not arrive. */
+/** The broken links between members, as 'a>b' with member indexes. */
 let cut: Set<string>;
 let isHeld: boolean;
 let waitedMs: number;
-/** Rosters that had the use when the lease was given back. */
+/** The number of rosters that had recorded the use each time the lease was released. */
 let knownAtRelease: number[];
 
-/** A clock that jumps ahead instead of waiting. */
+/** A clock that skips ahead instead of waiting. */
 const hurried: Clock = {
   monotonicMs: () => waitedMs,
   wallMs: () => waitedMs,
@@ -48,9 +51,11 @@ class Member {
   readonly node: NodeId;
   readonly roster: RosterAccess;
   readonly admission: Admission;
-  /** Null: as many voters as there are members. */
+  /**
+   * With 'all' every member is a voter, with 'none' there is no guard process, and with 'unheard' there is no quorum.
+   */
   voters: 'all' | 'none' | 'unheard' = 'all';
-  /** The lease goes after this many questions of whether it is held. */
+  /** The lease is lost after this many checks that it is held. */
   assertsMax = Infinity;
   handle: Handler | null = null;
 
@@ -116,7 +121,7 @@ class Member {
     return this.admission.join(body, '127.0.0.1');
   }
 
-  /** One at a time; another is waited for, as long as it takes. */
+  /** A fake lease with one holder at a time. Other callers wait without a timeout. */
   readonly #withLease: WithLease = async (name, _options, work) => {
     const near = members.filter((other) => this.hears(other));
     if (this.voters === 'unheard' || near.length * 2 <= members.length)
@@ -163,7 +168,7 @@ beforeEach(async () => {
   members = [cluster.host, ...others].map((host) => new Member(host, inOrder(records)));
 });
 
-/** The founding records come first: all others are judged by them. */
+/** Puts the cluster's initial records first, because all others are verified against them. */
 function inOrder(records: readonly SignedBytes[]): readonly SignedBytes[] {
   const first = cluster.founding.records;
   const isFirst = (record: SignedBytes): boolean =>
@@ -192,7 +197,7 @@ async function joinOne(admission: Admission, host: TestHost, code: string): Prom
   );
 }
 
-/** 'joined', or the code with which it failed. */
+/** Returns 'joined' or the error code for each join, sorted. */
 async function outcomes(joins: readonly Promise<unknown>[]): Promise<string[]> {
   const settled = await Promise.allSettled(joins);
   return settled
@@ -202,19 +207,19 @@ async function outcomes(joins: readonly Promise<unknown>[]): Promise<string[]> {
 
 const at = (index: number): Member => members[index] as Member;
 
-describe('one use of an invitation', () => {
-  test('admits one host when two members are asked at the same moment', async () => {
+describe('a single-use invitation', () => {
+  test('admits only one host when two members are asked simultaneously', async () => {
     expect(await outcomes([at(0).join(), at(1).join()])).toEqual(['INVITE_REFUSED', 'joined']);
     expect(knownAtRelease.every((count) => count >= 2)).toBe(true);
   });
 
-  test('admits one host at two members that cannot hear each other, but each a majority', async () => {
+  test('admits only one host through two members that reach a majority but not each other', async () => {
     cut.add('0>1');
     expect(await outcomes([at(0).join(), at(1).join()])).toEqual(['INVITE_REFUSED', 'joined']);
     expect(await outcomes([at(2).join()])).toEqual(['INVITE_REFUSED']);
   });
 
-  test('admits one host once that asks two members', async () => {
+  test('admits a host only once if it asks two members', async () => {
     const host = newHost();
     expect(await outcomes([at(0).join(host), at(1).join(host)])).toEqual(['joined', 'joined']);
     const records = members.map(({ roster }) =>
@@ -225,8 +230,8 @@ describe('one use of an invitation', () => {
     expect(new Set(records.flat()).size).toBe(1);
   });
 
-  test('is used up when a voter knows of it, also for a member that is unknown here', async () => {
-    // Another host, admitted by the third, which alone knows it, admits on.
+  test('is used up if a voter knows of its use, even by a host that is unknown locally', async () => {
+    // The third member admits a host that only it knows, and that host then uses the invitation.
     const far = newHost();
     const used = invite;
     invite = cluster.invite({ uses: 1 });
@@ -246,7 +251,7 @@ describe('one use of an invitation', () => {
   });
 });
 
-test('a voter whose daemon answers a second later is asked again', async () => {
+test('a voter whose daemon responds a second late is retried', async () => {
   const handles = members.map(({ handle }) => handle);
   for (const member of members.slice(1)) member.handle = null;
   const first = at(0).join();
@@ -257,24 +262,21 @@ test('a voter whose daemon answers a second later is asked again', async () => {
   expect(await outcomes([at(1).join()])).toEqual(['INVITE_REFUSED']);
 });
 
-describe('a member alone', () => {
-  test.each(['none', 'unheard'] as const)(
-    'decides by itself without a majority (%s)',
-    async (voters) => {
-      cut = new Set(['0>1', '0>2', '1>2']);
-      for (const member of members) member.voters = voters;
-      expect(await outcomes([at(0).join(), at(1).join()])).toEqual(['joined', 'joined']);
-    },
-  );
+describe('an isolated member', () => {
+  test.each(['none', 'unheard'] as const)('decides alone without a quorum (%s)', async (voters) => {
+    cut = new Set(['0>1', '0>2', '1>2']);
+    for (const member of members) member.voters = voters;
+    expect(await outcomes([at(0).join(), at(1).join()])).toEqual(['joined', 'joined']);
+  });
 
-  test('decides by itself where daemons of voters do not answer though their guards do', async () => {
+  test("decides alone if the voters' guard processes respond but their daemons do not", async () => {
     for (const member of members.slice(1)) member.handle = null;
     expect(await outcomes([at(0).join()])).toEqual(['joined']);
     expect(await outcomes([at(0).join()])).toEqual(['INVITE_REFUSED']);
   });
 });
 
-test('when the lease is lost before the record is made, another member is asked, and no use is lost', async () => {
+test('if the lease is lost before the record is created, the host can retry elsewhere without losing a use', async () => {
   at(0).assertsMax = 0;
   const host = newHost();
   expect(await outcomes([at(0).join(host)])).toEqual(['BUSY']);
@@ -282,7 +284,7 @@ test('when the lease is lost before the record is made, another member is asked,
   expect(await outcomes([at(1).join(host)])).toEqual(['joined']);
 });
 
-test('a request about invitations that is neither a use nor a question is refused', async () => {
+test('an invitation request of an unknown type is rejected', async () => {
   const handle = at(0).handle as Handler;
   const { signal } = new AbortController();
   for (const bytes of [new Uint8Array([0xf6]), new Uint8Array([0x01])])

@@ -1,4 +1,4 @@
-/** Two members and hosts that are invited: what each saw is shown by any of them. */
+/** Tests that the join progress seen by either of two members is shown by both. */
 import { beforeAll, beforeEach, expect, test } from 'vitest';
 import { hex } from '../../../crdt/ids.ts';
 import type { HostId, NodeId } from '../../../crdt/ids.ts';
@@ -16,7 +16,7 @@ import type { TestCluster, TestHost } from './cluster.ts';
 
 let cluster: TestCluster;
 let nowMs: number;
-/** Last fact of each member. */
+/** The latest status fact of each member. */
 let facts: Map<string, unknown>;
 let published: number;
 let ready: Set<string>;
@@ -93,7 +93,7 @@ function joinRequest(code: string, invite: string, host: TestHost, name = 'web-1
   };
 }
 
-test('a joining host is one row from its first request until it is ready, whichever member it speaks with', async () => {
+test('a joining host has one row from its first request until it is ready, whichever members it contacts', async () => {
   const [h1, h2] = [memberNamed('h1'), memberNamed('h2')];
   const made = cluster.invite({ isProven: true });
   h1.asked(made.id, '::ffff:10.0.0.7');
@@ -110,7 +110,7 @@ test('a joining host is one row from its first request until it is ready, whiche
   expect(JSON.stringify([...facts.values()])).not.toContain(made.code);
 });
 
-test('an earlier step, reported by a member with a fast clock, takes nothing back', async () => {
+test('an earlier step reported by a member with a fast clock does not undo progress', async () => {
   const [h1, h2] = [memberNamed('h1'), memberNamed('h2')];
   const made = cluster.invite({ isProven: true });
   nowMs += 60_000;
@@ -129,7 +129,7 @@ test('an earlier step, reported by a member with a fast clock, takes nothing bac
   ).toEqual(['asked', 'joined']);
 });
 
-test('a refusal says why and what to do, also for a code that is no longer good', async () => {
+test('a rejected join shows the reason and next step, even for a code that is no longer valid', async () => {
   const h1 = memberNamed('h1');
   const old = cluster.invite({ nowWallMs: Date.now() - 120_000 });
   await expect(h1.check(codeIn(old), '10.0.0.7')).rejects.toMatchObject({ code: 'INVITE_REFUSED' });
@@ -148,7 +148,7 @@ test('a refusal says why and what to do, also for a code that is no longer good'
     { step: 'refused', reason: 'a host named h1 exists already' },
   ]);
   expect(shown(made.id)[0]?.todo).toContain('trellis host remove h1');
-  // The installer of that host gives up, then is run again.
+  // The installer gives up on that host and is then run again.
   const trouble = 'this host is below the minimum';
   await h1.check({ ...codeIn(made), trouble }, '10.0.0.9');
   expect(shown(made.id).find(({ address }) => address === '10.0.0.9')).toMatchObject({
@@ -160,7 +160,7 @@ test('a refusal says why and what to do, also for a code that is no longer good'
   expect(shown(made.id)[0]).toMatchObject({ address: '10.0.0.9', step: 'checked', reason: null });
 });
 
-test('strangers leave no rows, and one code pushes out no host of another invitation', async () => {
+test('unknown codes create no rows, and one code cannot displace the hosts of another invitation', async () => {
   const h1 = memberNamed('h1');
   for (let i = 0; i < 100; i++) h1.asked('f'.repeat(32), '10.9.9.9');
   await expect(h1.check({ code: 'x' }, '10.9.9.9')).rejects.toThrow();
@@ -168,7 +168,7 @@ test('strangers leave no rows, and one code pushes out no host of another invita
   fireTimers();
   expect(published).toBe(0);
   const [mine, theirs] = [cluster.invite(), cluster.invite()];
-  // The flood was from elsewhere.
+  // The flood came from a different address, so this request is not rate-limited.
   h1.asked(mine.id, '10.0.0.7');
   expect(shown(mine.id)).toMatchObject([{ step: 'asked' }]);
   await h1.check(codeIn(mine), '10.0.0.7');
@@ -182,7 +182,7 @@ test('strangers leave no rows, and one code pushes out no host of another invita
   expect(shown(mine.id)).toEqual([]);
 });
 
-test('reports of a broken member that make no sense are left out', () => {
+test('invalid progress reports from a broken member are skipped', () => {
   const progress = progressOf('h1');
   const { id } = cluster.invite();
   progress.note({ address: '10.0.0.7', outcome: 'checked', reason: '', invite: id });

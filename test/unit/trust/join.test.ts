@@ -81,7 +81,7 @@ function removal(subject: 'member' | 'invite', id: string): Uint8Array {
 }
 
 describe('joining', () => {
-  test('makes a host a member by its code, with all that it needs to verify the others', async () => {
+  test('makes a host with a valid code a member, and gives it the records needed to verify the others', async () => {
     const made = cluster.invite({ roles: ['web', 'lb'], meta: { rack: 'r1' } });
     const check = await checkInvite({
       peers: [peer],
@@ -102,7 +102,7 @@ describe('joining', () => {
       roles: ['web', 'lb'],
       hostId: host.hostId,
     });
-    // Labels that a host gives itself decide nothing.
+    // Metadata supplied by the host itself is stored separately and has no effect.
     expect([joined.member.meta, joined.member['ownMeta']]).toEqual([
       { rack: 'r1' },
       { dc: 'east' },
@@ -121,13 +121,13 @@ describe('joining', () => {
     expect((await failure(joining(made.code))).message).toContain('as often as it may');
   });
 
-  test('gives a host without an id one', async () => {
+  test('assigns an ID to a host that has none', async () => {
     const joined = await joining(cluster.invite().code, { hostId: null });
     expect(joined.hostId).toMatch(/^[0-9a-f]{32}$/);
     expect(joined.member.hostId).toBe(joined.hostId);
   });
 
-  test('uses nothing up when it is repeated after a lost answer, and gives the same record', async () => {
+  test('returns the same record without consuming a use when retried after a lost response', async () => {
     const made = cluster.invite();
     const host = newHost();
     const first = await joining(made.code, {}, host);
@@ -137,7 +137,7 @@ describe('joining', () => {
     expect(await failure(joining(other.code, {}, host))).toMatchObject({ code: 'JOIN_REFUSED' });
   });
 
-  test('uses an invitation once, however many ask at the same time', async () => {
+  test("enforces an invitation's use limit under concurrent requests", async () => {
     const made = cluster.invite({ uses: 2 });
     const answers = await Promise.all(Array.from({ length: 6 }, () => failure(joining(made.code))));
     const codes = answers.map(({ code }) => code);
@@ -145,7 +145,7 @@ describe('joining', () => {
     expect(codes.filter((code) => code === 'INVITE_REFUSED')).toHaveLength(4);
   });
 
-  test('refuses a cloned host and a removed one with a reason', async () => {
+  test('rejects a cloned host and a removed host, with a reason', async () => {
     const host = newHost();
     const { name } = (await joining(cluster.invite().code, {}, host)).member;
     const clone: TestHost = { ...newHost(), hostId: host.hostId };
@@ -159,14 +159,14 @@ describe('joining', () => {
     cluster.roster.add(removal('member', hex(host.keys.publicKey)));
     const removed = await failure(joining(cluster.invite().code, {}, host));
     expect(removed.message).toContain('was removed');
-    // The place of a removed host, with what operators had set for it, goes only to a host that was invited for it.
+    // A removed host's ID and settings can be reused only by a host that was invited under its name.
     const unasked = await failure(joining(cluster.invite().code, {}, clone));
     expect(unasked.message).toContain(`was that of ${name}`);
     const invited = cluster.invite({ hostName: name });
     expect(await failure(joining(invited.code, {}, clone))).toMatchObject({ code: 'none' });
   });
 
-  test('refuses weird names, numbers those that are taken, and prefers the name of the invitation', async () => {
+  test('rejects invalid names, adds a suffix to taken ones, and prefers the name in the invitation', async () => {
     for (const name of ['', 'Big Host', 'a'.repeat(64), '../etc', '-x', 'ß', 'h1\n']) {
       expect([name, (await failure(joining(cluster.invite().code, { name }))).code]).toEqual([
         name,
@@ -183,7 +183,7 @@ describe('joining', () => {
     );
   });
 
-  test('gives a host fewer roles than its invitation has when it asks for that, and never others', async () => {
+  test("lets a host request a subset of its invitation's roles, but no others", async () => {
     const fewer = await joining(cluster.invite({ roles: ['web', 'db'] }).code, { roles: ['db'] });
     expect(fewer.member.roles).toEqual(['db']);
     expect((await failure(joining(cluster.invite().code, { roles: ['db'] }))).message).toContain(
@@ -192,8 +192,8 @@ describe('joining', () => {
   });
 });
 
-describe('the proof of the code', () => {
-  test('is made by the joining host, and without it no member can admit anybody', async () => {
+describe('the proof of possession of the code', () => {
+  test('is created by the joining host, and no member can admit a host without it', async () => {
     const { founding, host: member, roster } = cluster;
     const made = cluster.invite({ isProven: true, uses: 5 });
     const host = newHost();
@@ -214,7 +214,7 @@ describe('the proof of the code', () => {
     expect(roster.add(seal({ ...forged, proof }, sign))).toMatchObject({ kind: 'added' });
   });
 
-  test('is missing from a host of the first release, which sends the code itself', async () => {
+  test('is not required from a host of the first release, which sends the code itself', async () => {
     const made = cluster.invite({ isProven: true });
     const host = newHost();
     const { clusterId } = cluster.founding;
@@ -231,15 +231,15 @@ describe('the proof of the code', () => {
       addresses: [],
     };
     expect((await failure(cluster.admission().join(body, 'a'))).code).toBe('none');
-    // A stranger who finds the code later, with the ids of that host, gets nothing for it.
+    // An attacker who later finds the code and knows that host's IDs is rejected.
     const consent = Buffer.from(newHost().keys.sign(consentBytes(own))).toString('base64');
     const found = await failure(cluster.admission().join({ ...body, consent }, 'b'));
     expect(found.message).toContain('did not prove');
   });
 });
 
-describe('distrust between joining hosts and members', () => {
-  test('a host passes over members of other clusters, dead peers and wrong certificates, and asks the next peer', async () => {
+describe('mutual verification between joining hosts and members', () => {
+  test('a host skips members of other clusters, unreachable peers and wrong certificates, and tries the next peer', async () => {
     const foreign = await newCluster('shop');
     const stranger = await startWorld(foreign);
     try {
@@ -261,14 +261,14 @@ describe('distrust between joining hosts and members', () => {
     }
   });
 
-  test('garbage in the place of a certificate, peers or a code is refused before anything is sent', async () => {
+  test('an invalid certificate or peer list is rejected before anything is sent', async () => {
     const { code } = cluster.invite();
     expect((await failure(joining(code, { caPem: 'hello' }))).code).toBe('INVALID');
     expect((await failure(joining(code, { peers: ['http://x/y'] }))).code).toBe('INVALID');
     expect((await failure(joining(code, { peers: [] }))).code).toBe('INVALID');
   });
 
-  test("a request without the host's own consent is refused", async () => {
+  test("a request without the host's own consent signature is rejected", async () => {
     const made = cluster.invite();
     const host = newHost();
     const victim = newHost();
@@ -301,7 +301,7 @@ describe('distrust between joining hosts and members', () => {
     }
   });
 
-  test('strangers that guess are slowed down, and every attempt is noted', async () => {
+  test('clients that guess codes are rate-limited, and their attempts are recorded', async () => {
     const admission = cluster.admission();
     const codes: string[] = [];
     for (let i = 0; i < 12; i++)
@@ -313,7 +313,7 @@ describe('distrust between joining hosts and members', () => {
     expect((await failure(admission.check({ code }, '10.0.0.8'))).code).toBe('none');
   });
 
-  test('an admission that is still being told to others counts once', async () => {
+  test('an admission that is still being replicated counts as one use', async () => {
     const made = cluster.invite({ uses: 2 });
     const { clusterId } = cluster.founding;
     const bodyOf = (host: TestHost) => ({
@@ -350,7 +350,7 @@ describe('distrust between joining hosts and members', () => {
     expect(third.code).toBe('INVITE_REFUSED');
   });
 
-  test('an admission that could not be told to others leaves the use free', async () => {
+  test('an admission that could not be stored does not consume a use', async () => {
     const made = cluster.invite();
     const host = newHost();
     const failing = cluster.admission({ admit: () => Promise.reject(new Error('disk')) });
@@ -375,9 +375,9 @@ describe('distrust between joining hosts and members', () => {
 });
 
 describe('introductions', () => {
-  test('a member that was away takes a host whose chain leads to somebody it knows, and nothing from strangers', async () => {
+  test('a member that was offline accepts a host whose admission chain leads to a known member, and rejects other chains', async () => {
     const { founding, roster } = cluster;
-    // The member that was away knows the founding, but neither the invitation nor who came on it.
+    // The offline member has the cluster's initial records, but neither the invitation nor the host that used it.
     const away = { ...cluster, roster: rosterOf(founding.clusterId, founding.records) };
     const host = newHost();
     const joined = await joining(cluster.invite().code, { name: 'late' }, host);
@@ -413,7 +413,7 @@ describe('introductions', () => {
     expect(roster.membersEver().length).toBeGreaterThan(1);
   });
 
-  test('a host that was removed while it was off is told so, with proof, and no operator’s key', async () => {
+  test('a host that was removed while offline receives proof of its removal, without any operator key', async () => {
     const { founding, roster } = cluster;
     const host = newHost();
     const joined = await joining(cluster.invite().code, { name: 'gone' }, host);
@@ -426,7 +426,7 @@ describe('introductions', () => {
     expect(cluster.attempts.at(-1)).toMatchObject({ outcome: 'removed', node: self });
     for (const record of answer) off.add(record);
     expect(off.isRemoved('member', self)).toMatchObject({ id: self });
-    // A host that the removed one had admitted before is a member as ever.
+    // Other hosts remain members after the removal.
     const child = newHost();
     const later = await joining(cluster.invite().code, { name: 'child' }, child);
     const theirs = rosterOf(founding.clusterId, []);
@@ -461,7 +461,7 @@ describe('the API certificate', () => {
     });
   }
 
-  test('is kept over a restart, and renewed before a third is left, for a new address and when damaged', async () => {
+  test('is reused after a restart, and renewed when a third of its lifetime remains, an address changes or it is corrupt', async () => {
     const dir = mkdtempSync(joinPath(tmpdir(), 'trellis-cert-'));
     try {
       writeIssuingKey(dir, cluster.founding.certificates.keyPem);
@@ -484,7 +484,7 @@ describe('the API certificate', () => {
       writeFileSync(joinPath(dir, 'api.pem'), 'garbage');
       const repaired = await certificate(dir, now, ['10.0.0.2']).start();
       expect(readFileSync(joinPath(dir, 'api.pem'), 'utf8')).toBe(repaired.certPem);
-      // Damage in the second certificate of the chain, which Node's parser does not look at.
+      // Corrupt the second certificate in the chain, which the Node.js parser ignores.
       const at = repaired.certPem.lastIndexOf('-----BEGIN') + 200;
       const flipped = repaired.certPem.at(at) === 'A' ? 'B' : 'A';
       const damaged = repaired.certPem.slice(0, at) + flipped + repaired.certPem.slice(at + 1);

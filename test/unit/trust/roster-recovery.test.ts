@@ -1,4 +1,4 @@
-/** A host without a roster asks the members that it had addresses of. */
+/** Tests that a host that lost its roster recovers it from the members whose addresses it stored. */
 import { afterEach, expect, test } from 'vitest';
 import { openAs, seal } from '../../../crdt/records.ts';
 import type { AnyRecord, SignedBytes } from '../../../crdt/records.ts';
@@ -35,7 +35,7 @@ const removal: AnyRecord = {
 };
 const whole = [...old, operator.record, seal(removal, (bytes) => operator.keys.sign(bytes))];
 
-/** Timers that the test lets run out. */
+/** Fake timers that the test fires manually. */
 class Timers {
   readonly pending = new Map<object, { readonly ms: number; readonly act: () => void }>();
 
@@ -54,7 +54,7 @@ class Timers {
 const cluster = new TestCluster();
 afterEach(() => cluster.close());
 
-test('a host that lost its roster waits for all members: the first to answer may have been removed without knowing it', async () => {
+test('a host that lost its roster waits for all members, because the first to respond may not know that it was removed', async () => {
   for (const { node } of [lost, removed, member]) cluster.roster.add(node);
   const late: (() => void)[] = [];
   const start = async (index: number, records: readonly SignedBytes[], isLate: boolean) =>
@@ -91,7 +91,7 @@ test('a host that lost its roster waits for all members: the first to answer may
   });
   timers.runOut(1_000);
   await new Promise(setImmediate);
-  // The first limit ran out for the removed host, which has answered; the other one still has longer.
+  // The short timeout after the removed host's response has expired, but the other member still has time to respond.
   expect(timers.pending.size).toBeGreaterThan(0);
   late[0]?.();
   await eventually(isQuiet, { withinMs: 10_000, what: 'the other one has answered' });
