@@ -48,7 +48,7 @@ function codeOf(act: () => unknown): string {
 }
 
 describe('authority', () => {
-  test('the cluster id is derived from the key, and the record speaks for its certificate', () => {
+  test('the cluster ID is derived from the root key, and the authority record vouches for the CA certificate', () => {
     const { founding, roster } = cluster;
     const signed = founding.records[0] as Uint8Array;
     expect(openAuthority(signed, founding.caPem)?.record.clusterId).toBe(founding.clusterId);
@@ -56,7 +56,7 @@ describe('authority', () => {
     expect(roster.membersEver()).toHaveLength(1);
   });
 
-  test('a tampered record, another certificate and a record under another key are refused', async () => {
+  test('rejects a modified record, a different certificate and a record signed with another key', async () => {
     const { founding } = cluster;
     const other = await newCluster('other');
     const signed = founding.records[0] as Uint8Array;
@@ -71,7 +71,7 @@ describe('authority', () => {
     expect(openAuthority(forged)).toBeNull();
   });
 
-  test('the recovery key gives back the authority, and a mistyped one nothing', () => {
+  test('the recovery key restores the root key, and a mistyped one is rejected', () => {
     const { recovery, clusterId } = cluster.founding;
     const parsed = parseRecovery(
       ` ${recovery.toUpperCase().replace('TRELLIS-RECOVERY-1:SHOP', 'trellis-recovery-1:shop')}\n`,
@@ -84,14 +84,14 @@ describe('authority', () => {
     expect(parseRecovery('trellis-recovery-1:shop:')).toBeNull();
   });
 
-  test('no private seed is in any record', () => {
+  test('no record contains the private root key', () => {
     const seed = parseRecovery(cluster.founding.recovery)!.seed;
     for (const record of cluster.founding.records) expect(hex(record)).not.toContain(hex(seed));
   });
 });
 
 describe('passphrases', () => {
-  test('argon2 of Node and of hash-wasm give the same key', async () => {
+  test('the Node.js and hash-wasm implementations of argon2 derive the same key', async () => {
     const work = { iterations: 2, memoryKib: 1024, parallelism: 1 };
     const salt = new Uint8Array(16).fill(7);
     const password = Buffer.from('x');
@@ -100,7 +100,7 @@ describe('passphrases', () => {
     );
   });
 
-  test('generated ones are long, distinct and forgiving about how they are typed', async () => {
+  test('generated passphrases are long and unique, and ignore case and separators', async () => {
     const made = generatePassphrase();
     expect(made).toMatch(/^([0-9a-z]{5}-){3}[0-9a-z]{5}$/);
     expect(generatePassphrase()).not.toBe(made);
@@ -122,7 +122,7 @@ describe('passphrases', () => {
     'ada-shop-ada-shop',
     'letmein letmein letmein',
     'Trellis2026!Admin',
-  ])('%s is refused', (weak) => {
+  ])('%s is rejected', (weak) => {
     expect(codeOf(() => assertStrongPassphrase(weak, ['ada', 'shop']))).toBe('PASSPHRASE_WEAK');
   });
 
@@ -132,11 +132,11 @@ describe('passphrases', () => {
     'Ünbequeme Schönheit im Märzen',
     'tK9#vQ2!mZx7',
     generatePassphrase(),
-  ])('%s is taken', (strong) => {
+  ])('%s is accepted', (strong) => {
     expect(codeOf(() => assertStrongPassphrase(strong, ['ada', 'shop']))).toBe('none');
   });
 
-  test('init refuses a weak one before it makes anything', async () => {
+  test('init rejects a weak passphrase before creating anything', async () => {
     const host = newHost();
     const options = {
       name: 'x',
@@ -156,7 +156,7 @@ describe('passphrases', () => {
     await expect(founded).rejects.toMatchObject({ code: 'PASSPHRASE_WEAK' });
   });
 
-  test('a wrong passphrase, an unknown operator and a tampered box are refused alike', async () => {
+  test('a wrong passphrase, an unknown operator and a modified encrypted key are all rejected', async () => {
     const { roster } = cluster;
     await expect(unlockOperator(roster, { operator: 'ada', passphrase })).resolves.toMatchObject({
       name: 'ada',
@@ -196,7 +196,7 @@ describe('logins', () => {
     });
   }
 
-  test('a login survives a restart in the run directory, with a new session each time', async () => {
+  test('a login in the run directory survives a restart, with a new session each time', async () => {
     const runDir = join(dir, 'run1');
     const first = logins(runDir);
     const session = await first.login({ operator: 'ada', passphrase, isKept: true });
@@ -220,7 +220,7 @@ describe('logins', () => {
     expect(logins(runDir).resume()).toBe(0);
   });
 
-  test('a login ends after 12 h, for the running daemon and for the next', async () => {
+  test('a login expires after 12 hours, both in the running daemon and after a restart', async () => {
     const runDir = join(dir, 'run2');
     const now = { ms: Date.now() };
     const first = logins(runDir, () => now.ms);
@@ -232,7 +232,7 @@ describe('logins', () => {
     expect(logins(runDir, () => now.ms).resume()).toBe(0);
   });
 
-  test('damaged, foreign and forged login files are dropped', async () => {
+  test('login files that are corrupt, forged or from another cluster are discarded', async () => {
     const { founding } = cluster;
     const runDir = join(dir, 'run3');
     await logins(runDir).login({ operator: 'ada', passphrase, isKept: true });
@@ -261,7 +261,7 @@ describe('logins', () => {
     }
   });
 
-  test('a login over HTTPS leaves no file and is not what the socket uses', async () => {
+  test('a login over HTTPS creates no file and is not used for the Unix socket', async () => {
     const runDir = join(dir, 'run4');
     const held = logins(runDir);
     const session = await held.login({ operator: 'ada', passphrase, isKept: false });
@@ -270,7 +270,7 @@ describe('logins', () => {
     expect(logins(runDir).resume()).toBe(0);
   });
 
-  test('sessions of one process are bounded', () => {
+  test('the number of sessions per process is limited', () => {
     const { founding, host } = cluster;
     const keeper = new SessionKeeper({
       clusterId: founding.clusterId,
@@ -289,7 +289,7 @@ describe('logins', () => {
 describe('invitations', () => {
   const now = (): { nowWallMs: number } => ({ nowWallMs: Date.now() });
 
-  test('a code is known by its hash alone, and in any spelling', () => {
+  test("only a code's hash is stored, and the code is accepted in any case and format", () => {
     const made = cluster.invite();
     expect(made.code).toMatch(/^([0-9a-hjkmnp-tv-z]{4}-){7}[0-9a-hjkmnp-tv-z]{4}$/);
     const plain = made.code.replaceAll('-', '');
@@ -304,7 +304,7 @@ describe('invitations', () => {
     expect(hex(made.record)).not.toContain(secret);
   });
 
-  test('wrong, mistyped, foreign, expired and revoked codes are refused for reasons of their own', async () => {
+  test('malformed, mistyped, other-cluster, expired and revoked codes are each rejected with their own reason', async () => {
     const { roster, keeper, session, founding } = cluster;
     const check = (code: string, atMs = Date.now()): unknown => {
       const checked = checkCode(roster, { code }, { nowWallMs: atMs });
@@ -341,7 +341,7 @@ describe('invitations', () => {
     expect(inviteState(roster, record, Date.now())).toBe('revoked');
   });
 
-  test('base 32 gives back texts of every length', () => {
+  test('Base32 round-trips data of any length', () => {
     for (let length = 1; length < 40; length++) {
       const bytes = systemCrypto.sha256(new Uint8Array([length])).slice(0, Math.min(32, length));
       expect(unbase32(base32(bytes), bytes.length)).toEqual(bytes);
@@ -359,7 +359,7 @@ describe('names and limits', () => {
     expect(randomHostId()).toMatch(/^[0-9a-f]{32}$/);
   });
 
-  test('strangers are slowed down per address, and others are not', () => {
+  test('failed join attempts are rate-limited per address', () => {
     const clock = { ms: 0 };
     const limits = new StrangerLimits(() => clock.ms);
     for (let i = 0; i < 10; i++) {
@@ -372,7 +372,7 @@ describe('names and limits', () => {
     expect(codeOf(() => limits.enter('10.0.0.9'))).toBe('none');
   });
 
-  test('failed logins wait longer, a success forgets them, and the socket is apart', () => {
+  test('failed logins are throttled, a success resets the limit, and the Unix socket is counted separately', () => {
     const clock = { ms: 0 };
     const throttle = new LoginThrottle(() => clock.ms);
     const from = { address: '10.0.0.9', operator: 'ada' };
@@ -386,8 +386,8 @@ describe('names and limits', () => {
   });
 });
 
-describe('keys of a cluster that is founded without a terminal', () => {
-  test('the file has passphrase and recovery key, and no file of an earlier cluster is replaced', () => {
+describe('the key file of a cluster created without a terminal', () => {
+  test("contains the passphrase and recovery key, and never overwrites an earlier cluster's file", () => {
     const dir = mkdtempSync(join(tmpdir(), 'trellis-keys-'));
     const founding = { recovery: 'trellis-recovery-1:x:y', passphrase: 'correct horse' };
     expect(recoveryFileText({ operator: 'ada' }, founding)).toBe('trellis-recovery-1:x:y\n');
