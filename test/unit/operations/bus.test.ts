@@ -78,7 +78,7 @@ function busOf(
   return { bus, audited };
 }
 
-describe('rights', () => {
+describe('permissions', () => {
   const all = ['public', 'viewer', 'local', 'operator', 'admin'] as const;
   const { bus } = busOf(all.map((access) => operation(access)));
   const outcome = async (access: Access, caller: Caller, params: unknown = {}): Promise<string> => {
@@ -109,13 +109,13 @@ describe('rights', () => {
       expired,
       ['done', 'LOGIN_REQUIRED', 'LOGIN_REQUIRED', 'LOGIN_REQUIRED', 'LOGIN_REQUIRED'],
     ],
-  ] as const)('over the %s with session %o', async (via, held, expected) => {
+  ] as const)('are enforced for calls via %s with session %o', async (via, held, expected) => {
     const outcomes = [];
     for (const access of all) outcomes.push(await outcome(access, { via, session: held }));
     expect(outcomes).toEqual(expected);
   });
 
-  test('let a host act only in its own environment, whatever the request says', async () => {
+  test("are checked against the host's environment, regardless of the env parameter", async () => {
     const { bus: elsewhere } = busOf([operation('operator')], {
       host: { ...host, node: () => ({ ...node, env: 'test' }) as NodeApi },
     });
@@ -128,7 +128,7 @@ describe('rights', () => {
     );
   });
 
-  test('let an operator end his own login and still get the answer', async () => {
+  test('let an operator log out and still receive the response', async () => {
     const ending = new AbortController();
     const { bus } = busOf(
       [
@@ -146,7 +146,7 @@ describe('rights', () => {
     expect(await bus.run(call, { via: 'https', session })).toBe('ended');
   });
 
-  test('end with the login: work under it stops, and a short call leaves nothing behind', async () => {
+  test('are revoked with the login, which aborts running operations; finished calls stop watching it', async () => {
     const ended = new AbortController();
     let watched = 0;
     const { bus: watching } = busOf(
@@ -174,7 +174,7 @@ describe('rights', () => {
     expect(watched).toBe(0);
   });
 
-  test('tell nothing about parameters to somebody who may not act', async () => {
+  test('are checked before parameters, so unauthorized callers see no validation errors', async () => {
     expect(await outcome('operator', { via: 'https', session: null }, { nonsense: 1 })).toBe(
       'LOGIN_REQUIRED',
     );
@@ -182,9 +182,9 @@ describe('rights', () => {
   });
 });
 
-describe('running', () => {
+describe('running operations', () => {
   const caller: Caller = { via: 'socket', session };
-  test('an operation is cancelled by its caller and by its time limit, and its late failure harms nobody', async () => {
+  test('aborts an operation on cancellation or timeout, and ignores its later failure', async () => {
     const seen: string[] = [];
     const hanging = operation('public', {
       timeLimitMs: 30,
@@ -207,7 +207,7 @@ describe('running', () => {
     expect(bus.running).toBe(0);
   });
 
-  test('an operation may throw at once, and run on a host that has no blobs yet', async () => {
+  test('handles an operation that throws synchronously, and a host without a blob store', async () => {
     const blobs = (): Blobs => {
       throw new Error('none');
     };
@@ -228,7 +228,7 @@ describe('running', () => {
     expect(await bus.run({ ...call, command: 'viewer' }, caller)).toBe('done');
   });
 
-  test('an open stream ends with the reason when this host is removed; one that begins later does not', async () => {
+  test('closes open streams with the reason when this host is removed, but allows new ones', async () => {
     const fake = new FakeNode(['h1', 'h2']);
     const endless: Operation['run'] = ({ signal }) =>
       new Promise((_, no) => signal.addEventListener('abort', no));
@@ -250,7 +250,7 @@ describe('running', () => {
     expect(await later).toBe('done');
   });
 
-  test('too many operations at once are refused', async () => {
+  test('rejects calls beyond the concurrency limit', async () => {
     const gate = Promise.withResolvers<string>();
     const { bus } = busOf([operation('public', { run: () => gate.promise })]);
     const call = { group: 'test', command: 'public', params: {} };
@@ -260,7 +260,7 @@ describe('running', () => {
     await Promise.all(running);
   });
 
-  test('a call to this host runs here, and one to another host needs a session', async () => {
+  test('runs a remote call to the local host directly, and requires a session to call another host', async () => {
     const there: unknown[] = [];
     const operations = [
       operation('public', {
@@ -291,7 +291,7 @@ describe('running', () => {
     await expect(nobody).rejects.toMatchObject({ code: 'LOGIN_REQUIRED' });
   });
 
-  test('a dry run is not audited as done, and a refused call is audited', async () => {
+  test('audits rejected calls, but not successful dry runs', async () => {
     const params = z.strictObject({ dryRun: z.boolean().default(false) });
     const { bus, audited } = busOf([operation('operator', { params }), operation('public')]);
     const ask = (command: string, dryRun: boolean, held: EditSession | null = session) =>
@@ -306,7 +306,7 @@ describe('running', () => {
     expect(audited.map(({ outcome }) => outcome)).toEqual(['ok', 'LOGIN_REQUIRED', 'USAGE']);
   });
 
-  test('a login is audited for the operator it is about, not for somebody who was logged in there', async () => {
+  test('audits a login under the operator who logs in, not the one who was already logged in', async () => {
     const params = z.strictObject({ operator: z.string().optional() });
     let fault: Error | null = null;
     const run = async () => {
@@ -333,7 +333,7 @@ describe('running', () => {
     expect(shown).toContain('operator rm ben');
   });
 
-  test('audited parameters hold no secrets and no bulk', () => {
+  test('omits secrets and large values from audited parameters', () => {
     expect(
       auditedParams({
         passphrase: 'x',
@@ -396,7 +396,7 @@ describe('audit log', () => {
       onHead: (head) => heads.push(head),
     });
 
-  test('is chained over restarts, its head is published, and a change in the middle is found', async () => {
+  test('continues the hash chain across restarts, publishes its head, and detects a modified line', async () => {
     const heads: AuditHead[] = [];
     const first = openLog(heads);
     for (let i = 0; i < 5; i++) first.append(entry(`c${i}`));
@@ -416,7 +416,7 @@ describe('audit log', () => {
     expect(firstBrokenLine(text.split('\n').toSpliced(2, 1).join('\n'))).toBe(4);
   });
 
-  test('is compared with what other hosts have seen of it, so that changes, rewrites and cuts are found', async () => {
+  test('detects modification, rewriting and truncation by comparing with the heads that other hosts have seen', async () => {
     const first = openLog();
     const heads: AuditHead[] = [];
     for (let i = 0; i < 5; i++) {
@@ -429,7 +429,7 @@ describe('audit log', () => {
     const text = readFileSync(path, 'utf8');
     writeFileSync(path, text.replace('"c2"', '"cX"'));
     expect(await openLog().fault([])).toBe('line 4 was changed or taken out');
-    // A log without its last lines is whole in itself.
+    // A truncated log still has a valid hash chain, so only the heads from other hosts reveal the truncation.
     writeFileSync(path, text.split('\n').slice(0, 3).join('\n') + '\n');
     const short = openLog();
     expect(await short.fault([])).toBe(null);
@@ -440,7 +440,7 @@ describe('audit log', () => {
     short.close();
   });
 
-  test('counts refusals of strangers apart, however often they try', async () => {
+  test('aggregates rejected calls from unauthenticated clients in a separate, bounded log', async () => {
     const clock = new ManualClock();
     const log = new AuditLog({ dir, host: 'h1', clock, log: silentLog, onHead: () => {} });
     log.append(entry('kept'));
@@ -466,7 +466,7 @@ describe('audit log', () => {
     log.close();
   });
 
-  test('cuts a torn line off, and the chain goes on', () => {
+  test('discards a partially written last line and continues the chain', () => {
     const first = openLog();
     first.append(entry('a'));
     first.close();
@@ -479,7 +479,7 @@ describe('audit log', () => {
     expect(text.trim().split('\n')).toHaveLength(2);
   });
 
-  test('is limited: full files are rotated, and the oldest are removed', async () => {
+  test('rotates full files and deletes the oldest ones', async () => {
     const heads: AuditHead[] = [];
     const log = openLog(heads);
     for (let n = 1; n <= 8; n++) writeFileSync(join(dir, `audit.${n}.jsonl`), `old ${n}\n`);

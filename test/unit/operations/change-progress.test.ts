@@ -48,7 +48,7 @@ const revision = (image: string): string => {
   const service = world.node.envView().services.get('site') as Service;
   return revisionOf({ ...service, image }, null, (bytes) => systemCrypto.sha256(bytes));
 };
-/** 'site-0' to 'site-2' run these images, or as the test says. */
+/** Makes site-0 to site-2 report the given images, or the given instance status. */
 const runs = (...images: readonly (string | Partial<InstanceFact>)[]): void => {
   for (const [slot, said] of images.entries()) {
     const instance = `site-${slot}`;
@@ -56,7 +56,7 @@ const runs = (...images: readonly (string | Partial<InstanceFact>)[]): void => {
     world.node.setInstances(world.homeOf(instance), [{ instance, ...fact }]);
   }
 };
-/** An operator made the last edit 5 s after all instances had started. */
+/** Dates the last edit 5 s after all instances started. */
 const remember = (): void => {
   const { node } = world;
   const object = node.envView().services.get('site')?.id ?? 'names';
@@ -81,7 +81,7 @@ const goBack = (): void => record({ isBack: true });
 const progress = async (): Promise<ChangeAnswer | undefined> =>
   (await run<ChangeAnswer[]>('service/progress'))[0];
 
-describe('a change under way', () => {
+describe('a rollout in progress', () => {
   beforeEach(async () => {
     await run('desired/apply', { text: text('demo/site:2') });
     runs('demo/site:2', 'demo/site:1', 'demo/site:1');
@@ -89,7 +89,7 @@ describe('a change under way', () => {
     remember();
   });
 
-  test('is told of instance by instance, with who gives the turns and the way back', async () => {
+  test('is reported per instance, with the coordinating host and the rollback command', async () => {
     expect(await progress()).toMatchObject({
       service: 'site',
       what: 'image demo/site:1 → :2',
@@ -108,7 +108,7 @@ describe('a change under way', () => {
     expect(change?.state).toBe('going');
   });
 
-  test('shows in ps and status, and is no trouble', async () => {
+  test('appears in ps and status, and is not treated as a failure', async () => {
     const rows = await run<InstanceRow[]>('service/ps');
     expect(rows.map(({ condition, isDue }) => [condition, isDue])).toEqual([
       ['running', false],
@@ -124,7 +124,7 @@ describe('a change under way', () => {
     });
   });
 
-  test('is taken back by a plan that leaves alone the instances which it has not reached', async () => {
+  test('is rolled back by a plan that skips the instances it has not reached', async () => {
     const how = async (): Promise<string | undefined> =>
       (await run<EditAnswer>('service/rollback', { dryRun: true })).planned?.services?.[0]?.how;
     expect(await how()).toBe(
@@ -134,13 +134,13 @@ describe('a change under way', () => {
     expect(await how()).toBe('without a stop');
   });
 
-  test('is hurried by a plan that says what is replaced at once', async () => {
+  test('is sped up by --now, whose plan shows the instances replaced at once', async () => {
     const given = { service: 'site', now: true, dryRun: true };
     const { plan } = await run<ApplyAnswer>('service/update', given);
     expect(plan?.services).toMatchObject([{ name: 'site', how: '2 instances, all at once' }]);
   });
 
-  test('that is hurried knows of no turns', async () => {
+  test('has no coordinator or rollout steps after --now', async () => {
     await run('service/update', { service: 'site', now: true });
     const change = await progress();
     expect([change?.turnsFrom, change?.slots.map(({ state }) => state)]).toEqual([
@@ -149,7 +149,7 @@ describe('a change under way', () => {
     ]);
   });
 
-  test('is no younger for another number of instances', async () => {
+  test('keeps its start time when the service is scaled', async () => {
     const { node } = world;
     const [object, edit] = [node.envView().services.get('site')!.id, node.historyList[0]!];
     node.historyList.unshift({ ...edit, atWallMs: 9_000 });
@@ -159,7 +159,7 @@ describe('a change under way', () => {
     expect((await progress())?.since).toBe('1970-01-01T00:00:06.000Z');
   });
 
-  test('is over when all of it is there and the plan says so: until then a failure takes it back', async () => {
+  test('finishes only when all instances are replaced and the plan marks it as done', async () => {
     const steady = { revision: revision('demo/site:2'), sinceMs: 1 };
     runs(steady, steady, steady);
     turns(null);
@@ -178,7 +178,7 @@ describe('a change under way', () => {
     await wait();
   });
 
-  test('is waited for while an instance of the version before keeps ending, but not one of its own', async () => {
+  test('keeps --wait waiting if an old instance crash-loops, but fails it if a new one does', async () => {
     const serviceId = world.node.envView().services.get('site')!.id;
     const lastEnd = { atMs: 1, exitCode: 1, text: 'exit code 1', runsMs: [5, 5, 5, 5] };
     const reason = 'CRASH_LOOP: exit code 1; the engine starts it again';
@@ -193,7 +193,7 @@ describe('a change under way', () => {
     await expect(waitWith('demo/site:1')).rejects.toMatchObject({ code: 'TIMED_OUT' });
   }, 60_000);
 
-  test('whose service is stopped while somebody waits for it says so', async () => {
+  test('makes --wait report the service as stopped if it is stopped meanwhile', async () => {
     for (const { name } of world.node.hostList) world.node.setHostFact(name, {});
     const said: string[] = [];
     const given = { text: text('demo/site:2'), wait: true, watchMs: 0, timeoutMs: 30_000 };
@@ -214,7 +214,7 @@ describe('a change under way', () => {
     expect(await waiting).toMatchObject({ stopped: ['site'] });
   });
 
-  test('is over when all of it is there, where no host could write that into the plan', async () => {
+  test('finishes when all instances are replaced if no host can mark it as done in the plan', async () => {
     runs('demo/site:2', 'demo/site:2', 'demo/site:2');
     world.node.setFact('turns', 'h1', null);
     expect(await progress()).toMatchObject({ state: 'done', cause: null });
@@ -243,7 +243,7 @@ describe('a change under way', () => {
       'h1 gave the turns and does not',
     ],
     ['nothing is known', () => undefined, 'the next turn has yet to come'],
-  ])('says why it waits where %s', async (_what, happens, words) => {
+  ])('explains why it is waiting when %s', async (_what, happens, words) => {
     turns(null);
     happens();
     const change = await progress();
@@ -251,7 +251,7 @@ describe('a change under way', () => {
     expect(change?.cause).toContain(words);
   });
 
-  test('waits in a frozen environment because somebody wants it so, and alerts nobody', async () => {
+  test('pauses without an alert in a frozen environment', async () => {
     turns(null);
     const frozen = { object: 'settings' as const, pointer: '/frozen', value: true };
     world.node.doc.edit('5e'.repeat(16) as never, 'freeze', [frozen]);
@@ -270,13 +270,13 @@ describe('a change under way', () => {
   });
 });
 
-describe('a version that does not serve', () => {
+describe('a version that fails to become ready', () => {
   const refused = () => ({
     revision: revision('demo/site:1'),
     refused: { revision: revision('demo/site:2'), reason: '500 for /' },
   });
 
-  test('is planned anew when its `update` is corrected, from the version that runs', async () => {
+  test('is rolled out again from the running version when its `update` settings are corrected', async () => {
     await run('desired/apply', { text: text('demo/site:2') });
     runs(refused(), 'demo/site:1', 'demo/site:1');
     goBack();
@@ -287,7 +287,7 @@ describe('a version that does not serve', () => {
     ]);
   });
 
-  test('is taken back, which is said with the reason and the next command', async () => {
+  test('is rolled back, and reported with the reason and the next command', async () => {
     await run('desired/apply', { text: text('demo/site:2') });
     runs(refused(), 'demo/site:1', 'demo/site:1');
     goBack();
@@ -307,7 +307,7 @@ describe('a version that does not serve', () => {
     await expect(waiting).rejects.toThrow('site is back on :1');
   });
 
-  test('that every host has tried at once is not said to have spared any', async () => {
+  test('is not reported as having skipped any host if all hosts tried it at once', async () => {
     await run('desired/apply', { text: text('demo/site:2') });
     runs(refused(), 'demo/site:1', 'demo/site:1');
     record({ isBack: true, isNow: true });
@@ -315,7 +315,7 @@ describe('a version that does not serve', () => {
     expect((await progress())?.cause).toMatch(/did not serve on h\d \(500 for \/\)$/);
   });
 
-  test('fails a waiting apply at once, though every instance has run for long', async () => {
+  test('fails a waiting apply immediately, even if all instances have been up for a long time', async () => {
     await run('desired/apply', { text: text('demo/site:2') });
     const old = { revision: revision('demo/site:1'), sinceMs: 1 };
     runs({ ...refused(), sinceMs: 1 }, old, old);
@@ -324,7 +324,7 @@ describe('a version that does not serve', () => {
     await expect(run('desired/apply', given)).rejects.toThrow('site is back on :1');
   });
 
-  test('stays where it is with `onFailure: halt`', async () => {
+  test('halts the rollout with `onFailure: halt`', async () => {
     await run('desired/apply', { text: text('demo/site:2', 'update: { onFailure: halt }') });
     runs(refused(), 'demo/site:1', 'demo/site:1');
     expect(await progress()).toMatchObject({
@@ -334,7 +334,7 @@ describe('a version that does not serve', () => {
   });
 });
 
-test('a way back to a version that is refused too stands still, and says so', async () => {
+test('reports a rollout as halted if the rollback version also fails to become ready', async () => {
   await run('desired/apply', { text: text('demo/site:2') });
   goBack();
   const refused = { revision: revision('demo/site:1'), reason: '404 for /' };
@@ -344,7 +344,7 @@ test('a way back to a version that is refused too stands still, and says so', as
   expect(told?.cause).toContain(`and neither did :1 on ${world.homeOf('site-0')}`);
 });
 
-test('a version that does not serve, after one that never did, fails with its reason', async () => {
+test('fails with the reason when neither the new version nor any earlier one was ever ready', async () => {
   const serviceId = world.node.envView().services.get('site')!.id;
   const sick = { serviceId, revision: revision('demo/site:1'), health: 'unhealthy' } as const;
   runs(sick, sick, sick);
@@ -365,7 +365,7 @@ test('a version that does not serve, after one that never did, fails with its re
   );
 });
 
-test('a new instance that has turned unhealthy is shown with its own version', async () => {
+test('shows the new version for a replaced instance that has become unhealthy', async () => {
   await run('desired/apply', { text: text('demo/site:2') });
   const sick = { health: 'unhealthy', healthAnswer: '404 for /', isDue: true } as const;
   runs({ revision: revision('demo/site:2'), ...sick }, 'demo/site:1', 'demo/site:1');

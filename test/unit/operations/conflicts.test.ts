@@ -1,4 +1,6 @@
-/** Two sides of a partition have scaled one service: the fewest and the most are one number. */
+/**
+ * Tests conflicts from scaling one service on both sides of a partition, where min and max are treated as one value.
+ */
 import { beforeEach, expect, test } from 'vitest';
 import type { ConflictRow } from '../../../daemon/operations/history/history-answers.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
@@ -21,7 +23,9 @@ beforeEach(async () => {
   await run('desired/apply', { text });
 });
 
-/** `sides`: by edit what it wrote there, the one in force first. */
+/**
+ * Adds a conflict on `min` or `max`. `sides` maps each edit's hash to the value it wrote, with the active value first.
+ */
 function differ(end: 'min' | 'max', sides: Readonly<Record<string, number>>): void {
   node.conflictList.push({
     id: (end === 'min' ? 'a' : 'b').repeat(12),
@@ -43,18 +47,21 @@ const shown = async () =>
     ...values.map(({ value }) => value),
   ]);
 
-test.each(['aaaa', 'bbbb'])('one pick ends a conflict, by either of its ids: %s', async (id) => {
-  await run('service/scale', { service: 'site', count: 3 });
-  // Which of both is in force may differ from field to field.
-  differ('max', { left: 1, right: 3 });
-  differ('min', { right: 3, left: 1 });
-  expect(await shown()).toEqual([['a'.repeat(12), '/count/perRole', 3, 1]]);
-  await run('conflicts/pick', { id, choice: 2 });
-  expect(count()).toEqual({ min: 1, max: 1 });
-  expect(node.picked.toSorted()).toEqual(['a'.repeat(12), 'b'.repeat(12)]);
-});
+test.each(['aaaa', 'bbbb'])(
+  'resolves the min and max conflicts with one pick, given either ID: %s',
+  async (id) => {
+    await run('service/scale', { service: 'site', count: 3 });
+    // A different edit may win in each of the two fields.
+    differ('max', { left: 1, right: 3 });
+    differ('min', { right: 3, left: 1 });
+    expect(await shown()).toEqual([['a'.repeat(12), '/count/perRole', 3, 1]]);
+    await run('conflicts/pick', { id, choice: 2 });
+    expect(count()).toEqual({ min: 1, max: 1 });
+    expect(node.picked.toSorted()).toEqual(['a'.repeat(12), 'b'.repeat(12)]);
+  },
+);
 
-test('ranges are shown as people type them', async () => {
+test('shows ranges in the same format as the command line accepts', async () => {
   differ('min', { left: 1, right: 2 });
   differ('max', { left: 4, right: 2 });
   expect(await shown()).toEqual([['a'.repeat(12), '/count/perRole', '1-4', 2]]);
@@ -62,7 +69,7 @@ test('ranges are shown as people type them', async () => {
   expect(count()).toEqual({ min: 1, max: 4 });
 });
 
-test('when two edits differ in one end of a range, the other end follows where it must', async () => {
+test('adjusts the other bound of a range if the picked value would cross it', async () => {
   await run('service/scale', { service: 'site', count: '3-4' });
   differ('max', { left: 4, right: 1 });
   await run('conflicts/pick', { id: 'bbbb', choice: 2 });

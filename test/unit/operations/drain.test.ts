@@ -19,7 +19,7 @@ const all = [
 ];
 const dayMs = 86_400_000;
 
-/** Time passes whenever somebody waits for it. It begins on a Monday. */
+/** A fake clock that jumps ahead whenever a timer is set. It starts on a Monday. */
 let nowMs = 0;
 const clock: Clock = {
   monotonicMs: () => nowMs,
@@ -47,7 +47,7 @@ function run<T>(name: string, given: object = {}, options: RunOptions = {}): Pro
 const drain = (given: object = {}, options: RunOptions = {}): Promise<DrainAnswer> =>
   run('host/drain', { host: 'h2', ...given }, options);
 
-/** A service with an instance on each host. */
+/** Applies a service with one instance on each host. */
 async function applySite(fields = ''): Promise<void> {
   const text = `apiVersion: trellis/v1\nroles: { web: {} }\nservices:\n  site: { role: web, image: x, count: { perRole: 3 }${fields} }\n`;
   await run('desired/apply', { text });
@@ -60,7 +60,7 @@ const slotOnH2 = (): string => {
   return `site-${slot}`;
 };
 
-/** As the document has it, and as hosts see it then. */
+/** Returns the drain settings of h2 from the configuration document. */
 const terms = () => node.envView().hosts.get(node.host('h2').id);
 const remarks = (nowMs = 0) => {
   node.host('h2').isDrained = true;
@@ -68,10 +68,10 @@ const remarks = (nowMs = 0) => {
 };
 
 describe('draining a host', () => {
-  test('ends when nothing is left on it', async () => {
+  test('finishes when no instances are left on it', async () => {
     await applySite();
     const onChange = node.onChange.bind(node);
-    // Somebody who follows looks again at every change.
+    // With --follow, the drain rechecks on every change, so trigger one as soon as it subscribes.
     node.onChange = (listener) => {
       queueMicrotask(() => node.runEverything());
       return onChange(listener);
@@ -79,7 +79,7 @@ describe('draining a host', () => {
     expect((await drain({ follow: true })).left).toEqual([]);
   });
 
-  test('names what is on its way when the time is over, and where to', async () => {
+  test('lists the instances that are still moving, and their targets, when it times out', async () => {
     await applySite();
     const instance = slotOnH2();
     const said: string[] = [];
@@ -101,7 +101,7 @@ describe('draining a host', () => {
     ['the instance ends its connections', ['h2'], { isLeaving: true as const }],
     ['its successor waits for an image', ['h1', 'h3'], { state: 'pulling' as const }],
     ['its successor starts', ['h1', 'h3'], { health: 'starting' as const }],
-  ])('goes on while %s, however long that takes', async (_, hosts, more) => {
+  ])('keeps waiting while %s', async (_, hosts, more) => {
     await applySite();
     const instance = slotOnH2();
     for (const host of hosts) node.setInstances(host, [{ instance, ...more }]);
@@ -116,14 +116,14 @@ describe('draining a host', () => {
     expect(nowMs).toBeGreaterThanOrEqual(endsMs);
   });
 
-  test('says at once what stays there, and why', async () => {
+  test('reports immediately which instances stay, and why', async () => {
     await applySite(', relocatable: no');
     const stays = [{ instance: slotOnH2(), stays: true, reason: 'stays: it may not be moved' }];
     expect((await drain({ follow: true })).left).toEqual(stays);
     expect(remarks()).toEqual([`host h2 is drained, and ${slotOnH2()} stays: it may not be moved`]);
   });
 
-  test('waits for the maintenance window of careful services, unless it is to be now', async () => {
+  test('waits for the maintenance window of `relocatable: careful` services, unless --now is given', async () => {
     await applySite(', relocatable: careful');
     const instance = slotOnH2();
     await run('env/set', { key: 'window', value: 'Sun 02:00-05:00' });
@@ -135,7 +135,7 @@ describe('draining a host', () => {
     expect(terms()).toBeUndefined();
   });
 
-  test('until its next boot is refused where nobody would notice that', async () => {
+  test('until its next boot is rejected if the host is dead, because the reboot could not be detected', async () => {
     node.setHostFact('h2', { bootId: 'boot-1' });
     await drain({ untilBoot: true });
     expect(terms()).toMatchObject({ isDrained: true, drain: { boot: 'boot-1' } });
@@ -144,18 +144,18 @@ describe('draining a host', () => {
   });
 });
 
-test('status names a drain that may have been forgotten', async () => {
+test('status mentions a host that has been drained for more than a day', async () => {
   await drain();
   const sinceMs = terms()?.drain?.sinceMs ?? Number.NaN;
   expect(remarks(sinceMs + dayMs - 1)).toBeUndefined();
   const [line] = remarks(sinceMs + 3 * dayMs) ?? [];
   expect(line).toContain('host h2 has been drained for 3 days: `trellis host undrain h2`');
-  // To ask for it again does not begin it anew.
+  // Draining the host again does not reset the start time.
   await drain();
   expect(terms()?.drain?.sinceMs).toBe(sinceMs);
 });
 
-test('an instance that leaves is nothing to tell of, one that nobody ends is', async () => {
+test('status reports an unplanned instance, unless it is draining', async () => {
   await applySite();
   const extra = (more: object): readonly string[] => {
     node.setInstances('h1', [{ instance: 'site-9', ...more }]);
@@ -165,7 +165,7 @@ test('an instance that leaves is nothing to tell of, one that nobody ends is', a
   expect(extra({ isLeaving: true })).toEqual([]);
 });
 
-test('a host that is back gets its instances again when somebody asks for it', async () => {
+test('moves instances back to an undrained host only when `plan spread` is run', async () => {
   await applySite();
   node.host('h2').isDrained = true;
   await drain();

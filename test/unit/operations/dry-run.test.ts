@@ -1,4 +1,4 @@
-/** Answers before something is done. test/property/dry-run.test.ts shows that it is then done so. */
+/** Tests the output of dry runs. test/property/dry-run.test.ts checks that real runs match it. */
 import { beforeEach, describe, expect, test } from 'vitest';
 import { ClusterError } from '../../../daemon/errors.ts';
 import { allOperations } from '../../../daemon/operations/all-operations.ts';
@@ -36,7 +36,7 @@ function run(name: string, params: object, options: RunOptions = {}): Promise<Ed
 
 const heads = () => JSON.stringify([node.doc.heads(), node.committed?.pointerHash]);
 
-/** The lines of a dry run, which has touched nothing. */
+/** Runs an operation as a dry run, asserts that nothing changed, and returns the lines of its plan. */
 async function told(name: string, params: object): Promise<readonly string[]> {
   const before = heads();
   const answer = await run(name, { ...params, dryRun: true, wait: true });
@@ -45,7 +45,7 @@ async function told(name: string, params: object): Promise<readonly string[]> {
   return answer.plan ?? [];
 }
 
-test('removing a dead host announces which services had their only place there', async () => {
+test('removing a dead host lists the services that fit on no other host', async () => {
   const text = `apiVersion: trellis/v1
 services: { wiki: { role: web, image: x, placement: { where: { disk: fast } } } }`;
   node.host('h2').meta = { disk: 'fast' };
@@ -108,11 +108,11 @@ describe('a dry run', () => {
     ['service/scale', { service: 'mail', count: 3, noPlan: true }, ['scale mail to 3']],
     ['host/rename', { host: 'h1', name: 'web-1' }, ['rename host h1 to web-1']],
     ['env/set', { key: 'frozen', value: 'on' }, ['environment prod: frozen on']],
-  ])('says what %s would do with %j', async (name, params, lines) => {
+  ])('describes what %s would do with %j', async (name, params, lines) => {
     expect(await told(name, params)).toEqual(lines);
   });
 
-  test('names an instance that will have no place, with the reasons, once', async () => {
+  test('reports an instance that would become unplaceable once, with the reasons', async () => {
     await run('role/rm', { roles: ['web'], hosts: ['h2'] });
     const rm = { roles: ['web'], hosts: ['h1'] };
     const lines = await told('role/rm', rm);
@@ -124,7 +124,7 @@ describe('a dry run', () => {
     expect(await told('role/create', { role: 'db' })).toEqual(['create role db']);
   });
 
-  test('shows what comes of a choice between two values', async () => {
+  test('shows the effect of picking a value in a conflict', async () => {
     const value = { operator: 'ada', session: 's' as never, hash: 'h' as never, atWallMs: 0 };
     node.conflictList.push({
       id: 'abcdef012345',
@@ -142,7 +142,7 @@ describe('a dry run', () => {
     expect(node.picked).toEqual([]);
   });
 
-  test('looks at an image and does not pack it', async () => {
+  test('inspects an image without pushing it', async () => {
     const runtime: RunOptions['runtime'] = {
       localImageId: (image) => Promise.resolve(image === 'mail:1' ? 'sha256:1' : null),
       pushImage: () => Promise.reject(new Error('nothing is to be pushed')),
@@ -160,7 +160,7 @@ describe('a dry run', () => {
     await expect(look('none:1')).rejects.toMatchObject({ code: 'IMAGE_UNAVAILABLE' });
   });
 
-  test('is refused as the action itself would be', async () => {
+  test('is rejected for the same reasons as the real operation', async () => {
     const drain = { host: 'h1', dryRun: true };
     const nobody = run('host/drain', drain, { isLoggedOut: true });
     await expect(nobody).rejects.toMatchObject({ code: 'LOGIN_REQUIRED' });
@@ -169,7 +169,7 @@ describe('a dry run', () => {
   });
 });
 
-test('the answer of an action has its plan, too', async () => {
+test('includes the plan in the response of a real run', async () => {
   const { planned, dryRun } = await run('host/set', { host: 'h1', pairs: ['zone=a'] });
   expect([planned?.steps, dryRun]).toEqual([[], undefined]);
   expect(await run('host/remove', { host: 'h3', force: true })).toMatchObject({
@@ -178,18 +178,18 @@ test('the answer of an action has its plan, too', async () => {
   });
 });
 
-test('a plan of thousands of steps is summed up in a few lines', () => {
+test('truncates a plan with thousands of steps', () => {
   const step = { kind: 'start', service: 's', slot: '0', host: 'h1', reason: 'new' } as const;
   const steps = Array.from({ length: 3_000 }, () => step);
   const lines = stepLines({ ...propose(node).answer, steps, summary: 'all of it' }, null);
   expect([lines.length, ...lines.slice(-2)]).toEqual([202, 'and 2800 more', 'all of it']);
 });
 
-describe('a plan that an operator has seen', () => {
+describe('a plan that an operator has reviewed', () => {
   const seen = async (name: string, params: object): Promise<string> =>
     (await run(name, { ...params, dryRun: true })).planned?.id ?? '';
 
-  test('is the one that is carried out', async () => {
+  test('is the plan that is applied', async () => {
     const stop = { service: 'mail' };
     const seenPlan = await seen('service/stop', stop);
     const { planned } = await run('service/stop', { ...stop, seenPlan });
@@ -200,15 +200,18 @@ describe('a plan that an operator has seen', () => {
     ['service/stop', { service: 'mail' }],
     ['host/drain', { host: 'h1' }],
     ['host/remove', { host: 'h3', force: true }],
-  ])('%s does nothing when somebody has changed something since', async (name, params) => {
-    const seenPlan = await seen(name, params);
-    await run('service/scale', { service: 'mail', count: 2, noPlan: true });
-    const before = heads();
-    await expect(run(name, { ...params, seenPlan })).rejects.toMatchObject({ code: 'STALE' });
-    expect(heads()).toBe(before);
-  });
+  ])(
+    'makes %s fail without changes if the configuration was edited since',
+    async (name, params) => {
+      const seenPlan = await seen(name, params);
+      await run('service/scale', { service: 'mail', count: 2, noPlan: true });
+      const before = heads();
+      await expect(run(name, { ...params, seenPlan })).rejects.toMatchObject({ code: 'STALE' });
+      expect(heads()).toBe(before);
+    },
+  );
 
-  test('is compared for files as well', async () => {
+  test('is also checked when applying a file', async () => {
     const text = `apiVersion: trellis/v1
 services: { cache: { role: web, image: 'cache:1' } }
 `;
@@ -223,7 +226,7 @@ services: { cache: { role: web, image: 'cache:1' } }
   });
 });
 
-describe('a project as a whole', () => {
+describe('a project', () => {
   const text = `apiVersion: trellis/v1
 services:
   shop-web: { role: web, image: 'shop:1' }
@@ -232,7 +235,7 @@ services:
   const spec = (name: string) => node.envView().services.get(name);
   beforeEach(() => run('desired/apply', { text, source: '/srv/shop.yaml' }));
 
-  test('stops and starts in one edit, with one plan', async () => {
+  test('is stopped or started in one edit, with one plan', async () => {
     const stop = { project: '/srv/shop.yaml' };
     const { planned } = await run('project/stop', { ...stop, dryRun: true });
     expect(planned?.steps.map(({ service }) => service).toSorted()).toEqual([
@@ -249,7 +252,7 @@ services:
     expect(spec('shop-db')?.isEnabled).toBe(true);
   });
 
-  test('is listed with its hosts and what its services do', async () => {
+  test('is listed with its hosts and the status of its services', async () => {
     const rows = async () => (await run('project/ls', {})) as unknown as ProjectRow[];
     const [shop] = await rows();
     expect(shop).toEqual({
@@ -266,13 +269,13 @@ services:
     expect(after?.services.map(({ condition }) => condition)).toEqual(['stopped', 'running']);
   });
 
-  test('is restarted but for stopped services, and found by the last part of its path', async () => {
+  test('can be restarted by file name, which skips its stopped services', async () => {
     await run('service/stop', { service: 'shop-db' });
     await run('project/restart', { project: 'shop.yaml' });
     expect(['shop-web', 'shop-db', 'site'].map((name) => spec(name)?.restarts)).toEqual([1, 0, 0]);
   });
 
-  test('that does not exist is named in the error', async () => {
+  test('that does not exist causes NOT_FOUND', async () => {
     await expect(run('project/stop', { project: 'zoo' })).rejects.toMatchObject({
       code: 'NOT_FOUND',
     });

@@ -66,7 +66,7 @@ describe('env set voters', () => {
     expect((await run<EnvDetails>('env/show')).votersWanted).toEqual(voters);
   });
 
-  test('with auto takes the choice back', async () => {
+  test('returns to automatic selection with auto', async () => {
     await set('voters', ['h1,h2']);
     expect((await set('voters', 'auto')).changed).toBe(1);
     expect(node.envView().voters).toBe(null);
@@ -76,7 +76,7 @@ describe('env set voters', () => {
     expect(warnings?.join()).toContain('not waited for');
   });
 
-  test('says what a choice costs', async () => {
+  test('warns about the risks of the chosen voters', async () => {
     expect((await set('voters', 'h1,h2')).warnings?.join()).toContain(
       'nobody takes over by itself',
     );
@@ -94,26 +94,26 @@ describe('env set voters', () => {
     ['witness', 'nobody is named'],
     ['witness h1 h2', 'two are named'],
     [',', 'none'],
-  ])('%s is refused: %s', async (value) => {
+  ])('rejects %s because %s', async (value) => {
     await expect(set('voters', value)).rejects.toMatchObject({ code: 'INVALID' });
     expect(node.envView().voters).toBe(null);
   });
 
-  test('refuses unknown hosts', async () => {
+  test('rejects unknown hosts and hosts that have left', async () => {
     await expect(set('voters', 'h1,h9')).rejects.toMatchObject({ code: 'NOT_FOUND' });
     node.host('h3').liveness = 'left';
     await expect(set('voters', 'h1,h3')).rejects.toMatchObject({ code: 'INVALID' });
     expect((await set('voters', 'pair')).hash).not.toBe(null);
   });
 
-  test('refuses more than seven', async () => {
+  test('rejects more than seven voters', async () => {
     node = new FakeNode(['a', 'b', 'c', 'd', 'e', 'f', 'g', 'i']);
     leases = new FakeLeases(node, ['a']);
     await expect(set('voters', 'a,b,c,d,e,f,g,i')).rejects.toMatchObject({ code: 'INVALID' });
     expect((await set('voters', 'a,b,c,d')).warnings?.join()).toContain('no more losses than 3');
   });
 
-  test('--wait returns when the configuration is the wanted one', async () => {
+  test('--wait returns when the requested voters are active', async () => {
     leases.chosen = chosenOf(ids('h1'));
     const said: string[] = [];
     const onProgress = (text: string) => {
@@ -129,7 +129,7 @@ describe('env set voters', () => {
 });
 
 describe('env set with other keys', () => {
-  test('freezes the environment and thaws it', async () => {
+  test('freezes and unfreezes the environment', async () => {
     await set('frozen', 'on');
     expect(node.envView().isFrozen).toBe(true);
     expect((await run<EnvRow[]>('env/ls'))[0]).toMatchObject({ name: 'prod', frozen: true });
@@ -137,7 +137,7 @@ describe('env set with other keys', () => {
     expect(node.envView().isFrozen).toBe(false);
   });
 
-  test('switches automatic planning', async () => {
+  test('turns automatic planning off and on', async () => {
     await set('auto-apply', 'off');
     expect(node.envView().autoApply).toBe('off');
     await set('auto-apply', 'safe');
@@ -148,16 +148,16 @@ describe('env set with other keys', () => {
     ['frozen', 'maybe'],
     ['frozen', 'on off'],
     ['auto-apply', 'on'],
-  ])('%s %s is refused', async (key, value) => {
+  ])('rejects %s %s', async (key, value) => {
     await expect(set(key, value)).rejects.toMatchObject({ code: 'INVALID' });
   });
 
-  test('refuses an unknown key and a missing value', async () => {
+  test('rejects an unknown key and a missing value', async () => {
     await expect(set('colour', 'red')).rejects.toThrow();
     await expect(run('env/set', { key: 'frozen' })).rejects.toThrow();
   });
 
-  test('has a counterpart for hosts, which are frozen and thawed', async () => {
+  test('has an equivalent in host set, which freezes and unfreezes one host', async () => {
     await run('host/set', { host: 'h2', frozen: 'on' });
     expect(node.envView().hosts.get(node.host('h2').id)?.isFrozen).toBe(true);
     expect(await run('host/show', { host: 'h2' })).toMatchObject({ frozen: true });
@@ -168,7 +168,7 @@ describe('env set with other keys', () => {
 });
 
 describe('env show', () => {
-  test('shows the voters, which of them answer, how many losses they survive, and the chain', async () => {
+  test('shows the voters, their reachability, the failures they tolerate, and the voter chain', async () => {
     leases.chosen = chosenOf(ids('h1', 'h2', 'h3'), 9, 1);
     leases.setFact('h2', { held: [{ name: 'planner/prod', epoch: 12, state: 'active' }] });
     const shown = await run<EnvDetails>('env/show');
@@ -192,7 +192,7 @@ describe('env show', () => {
     });
   });
 
-  test('without a guard shows the facts of other hosts, and says so', async () => {
+  test('falls back to the facts of other hosts when the guard is unreachable, and adds a note', async () => {
     leases.isConnected = false;
     node.host('h3').liveness = 'dead';
     const { quorum } = await run<EnvDetails>('env/show');
@@ -205,11 +205,11 @@ describe('env show', () => {
     expect(quorum).toMatchObject({ hasQuorum: true, survives: 0 });
   });
 
-  test('refuses another environment', async () => {
+  test('rejects another environment', async () => {
     await expect(run('env/show', { name: 'uat' })).rejects.toMatchObject({ code: 'INVALID' });
   });
 
-  test('of two hosts shows every choice and what it loses', async () => {
+  test('lists the voter options and their risks for a two-host environment', async () => {
     node.host('h3').liveness = 'left';
     leases.chosen = chosenOf(ids('h1'));
     const { choices, quorum } = await run<EnvDetails>('env/show');
@@ -230,7 +230,7 @@ describe('env force-voters', () => {
     }
   });
 
-  test('says what it risks, and needs the name of the environment', async () => {
+  test('explains the risk, and requires the environment name as confirmation', async () => {
     const given = { voters: ['h1'], dead: ['h2,h3'] };
     const { plan } = (await force({ ...given, dryRun: true })) as { plan: string[] };
     expect(plan.join(' ')).toContain('two hosts may run it at once');
@@ -245,7 +245,7 @@ describe('env force-voters', () => {
     ]);
   });
 
-  test('needs no dead voter where voters have lost their memory, as these do not count as answering', async () => {
+  test('counts voters that lost their state as unreachable, so that none has to be declared dead', async () => {
     for (const name of ['h2', 'h3']) {
       node.host(name).liveness = 'alive';
       leases.deaf.delete(node.host(name).id);
@@ -259,7 +259,7 @@ describe('env force-voters', () => {
     ]);
   });
 
-  test('wants every present voter named, once, and is refused while a majority answers', async () => {
+  test('requires every current voter to be listed exactly once, and is rejected while there is a quorum', async () => {
     const confirm = 'prod';
     await expect(force({ voters: ['h1'], dead: ['h2'], confirm })).rejects.toMatchObject({
       code: 'VOTERS_REFUSED',
@@ -280,7 +280,7 @@ describe('env force-voters', () => {
     await expect(force({ voters: [], dead: ['h2'], confirm })).rejects.toThrow();
   });
 
-  test('runs on a survivor', async () => {
+  test('is forwarded to a surviving voter', async () => {
     node.host('h2').liveness = 'alive';
     const calls: unknown[] = [];
     const remote: RunOptions['remote'] = (host, call) => {
@@ -298,7 +298,7 @@ describe('env force-voters', () => {
 describe('the only voter', () => {
   const remedy = 'trellis env force-voters --voters h1';
 
-  /** Of three hosts one was removed; of the two that were left the other one voted. */
+  /** One of three hosts was removed. Of the remaining two, the remote host h3 is the only voter, and it is dead. */
   beforeEach(() => {
     leases.chosen = chosenOf(ids('h3'));
     for (const name of node.hostList.map((host) => host.name))
@@ -308,7 +308,7 @@ describe('the only voter', () => {
     node.hostList.splice(1, 1);
   });
 
-  /** Removes the voter, as somebody who insists would. */
+  /** Removes the voter from the cluster, as a forced `host remove` would, and returns its ID. */
   const removeVoter = (): string => {
     const { id, name } = node.host('h3');
     node.hostList.splice(1, 1);
@@ -316,7 +316,7 @@ describe('the only voter', () => {
     return id;
   };
 
-  test('that is gone is removed only after others vote, or when somebody insists', async () => {
+  test('that is dead can be removed only after the voters are replaced, or with --lose-majority', async () => {
     const removal = run('host/remove', { host: 'h3', dryRun: true });
     await expect(removal).rejects.toMatchObject({ code: 'CONFLICT' });
     await expect(removal).rejects.toThrow(`\`${remedy} --dead h3\``);
@@ -330,14 +330,14 @@ describe('the only voter', () => {
     expect(after?.[0]).toContain('remove host h3');
   });
 
-  test('that still answers has to hand its vote over before it is removed', async () => {
+  test('that is alive must hand over its vote before it is removed', async () => {
     node.host('h3').liveness = 'alive';
     leases.deaf.clear();
     const removal = run('host/remove', { host: 'h3', force: true });
     await expect(removal).rejects.toThrow('`trellis leave`');
   });
 
-  test('that is gone keeps other voters from being chosen, and a warning says so', async () => {
+  test('that is dead blocks a change of voters, with a warning', async () => {
     const { warnings } = await set('voters', 'h1');
     expect(warnings?.[0]).toContain('the voters stay as they are');
     expect(warnings?.[0]).toContain(`${remedy} --dead h3`);
@@ -350,7 +350,7 @@ describe('the only voter', () => {
     ['its name', () => ['h3']],
     ['its id', (id: string) => [id]],
     ['the beginning of its id', (id: string) => [id.slice(0, 12)]],
-  ])('that was removed counts as dead with %s', async (_, deadOf) => {
+  ])('that was removed counts as dead when --dead is given %s', async (_, deadOf) => {
     const id = removeVoter();
     const { remedy: told, voters } = await run<EnvDetails>('env/show');
     expect([told, voters]).toEqual([remedy, ['h3']]);
@@ -364,7 +364,7 @@ describe('the only voter', () => {
     ]);
   });
 
-  test('that was removed counts as lost, even when it was heard a moment ago', async () => {
+  test('that was removed counts as lost, even if it was reachable a moment ago', async () => {
     const id = removeVoter();
     leases.deaf.clear();
     const { remedy: told } = await run<EnvDetails>('env/show');
@@ -375,7 +375,7 @@ describe('the only voter', () => {
     ]);
   });
 
-  test('that was removed is no survivor, and a new host with its name is another one', async () => {
+  test('that was removed cannot be a survivor, and is distinct from a new host with the same name', async () => {
     const id = removeVoter();
     const force = (voters: string) =>
       run('env/force-voters', { voters: [voters], confirm: 'prod' });
@@ -389,7 +389,7 @@ describe('the only voter', () => {
   });
 });
 
-test('removing one of three hosts warns that one of the two left will vote alone', async () => {
+test('removing one of three hosts warns that only one of the remaining two will vote', async () => {
   node.host('h2').liveness = 'dead';
   const { plan } = await run<EditAnswer>('host/remove', { host: 'h2', dryRun: true });
   expect(plan?.[1]).toContain('two hosts are left, and one of them votes alone');
@@ -404,7 +404,7 @@ describe('doctor', () => {
       text: 'apiVersion: trellis/v1\nroles: { database: { minHosts: 1 } }\nservices:\n  db: { role: database, image: x, exclusive: true }\n',
     });
 
-  test('tests the gate for real, and fails for a fault where there is exclusive work', async () => {
+  test('tests the cgroup gate, and treats a problem as a failure only if there are exclusive services', async () => {
     expect(await check('gate')).toMatchObject({ result: 'ok' });
     leases.gateFault = 'a frozen process ran on';
     expect(await check('gate')).toMatchObject({
@@ -416,7 +416,7 @@ describe('doctor', () => {
     expect((await check('gate'))?.todo).toContain('refused on this host');
   });
 
-  test('does not miss an engine that answers now and did not when the inventory was taken', async () => {
+  test("uses the engine's current state instead of the state in the inventory", async () => {
     node.setFact('inventory', 'h1', {
       v: 1,
       cpu: { count: 4 },
@@ -436,7 +436,7 @@ describe('doctor', () => {
     expect((await found('absent'))?.detail).toContain('engine: have none');
   });
 
-  test('reports an engine that answers and cannot do all that is needed', async () => {
+  test('reports an engine that responds but is misconfigured', async () => {
     const faults = [{ text: 'it drops packets', todo: 'set it up otherwise' }];
     const runtime = {
       engine: () => Promise.resolve({ state: 'ok' as const, endpoint: 'unix:///x', faults }),
@@ -450,7 +450,7 @@ describe('doctor', () => {
     });
   });
 
-  test('looks at the engine by its command where the daemon does not use one yet', async () => {
+  test('checks the engine with `docker version` if the daemon is not connected to one yet', async () => {
     expect(await check('engine')).toEqual({
       name: 'engine',
       result: 'ok',
@@ -459,7 +459,7 @@ describe('doctor', () => {
     });
   });
 
-  test('reports a guard that is gone, old, or silent', async () => {
+  test('reports a guard that is unreachable, outdated or unresponsive', async () => {
     expect(await check('guard')).toMatchObject({ result: 'ok' });
     leases.silentMs = 4_200;
     expect((await check('guard'))?.detail).toContain('silent for 5 s');
@@ -473,7 +473,7 @@ describe('doctor', () => {
     expect((await check('gate'))?.detail).toContain('not tested');
   });
 
-  test('on a removed host says that it was removed, as everything else does there', async () => {
+  test('reports that this host was removed, as status and host show do', async () => {
     node.excluded = { how: 'removed', reason: 'removed by ada while dead' };
     node.hostList.splice(0, 1);
     const words = 'no member of cluster shop any more: removed by ada while dead';
@@ -489,7 +489,7 @@ describe('doctor', () => {
     await expect(run('host/show')).rejects.toMatchObject({ code: 'HOST_REMOVED' });
   });
 
-  test('tries the port of the guards of every member', async () => {
+  test('probes the guard port of every member', async () => {
     leases.setFact('h2', { leasePort: 7442 });
     leases.setFact('h3', { leasePort: 0 });
     expect((await check('ports'))?.detail).toContain('h2 10.0.0.2:7442 (refused)');
@@ -502,7 +502,7 @@ describe('doctor', () => {
     ]);
   });
 
-  test('tells two hosts without a choice of voters what each choice loses', async () => {
+  test('explains the voter options to a two-host environment that has not chosen one', async () => {
     expect(await check('voters')).toMatchObject({ result: 'ok' });
     node.host('h3').liveness = 'left';
     leases.chosen = chosenOf(ids('h1'));
@@ -517,7 +517,7 @@ describe('doctor', () => {
     expect(await check('voters')).toMatchObject({ result: 'fail' });
   });
 
-  test('checks cgroups and the tool of the traffic gate', async () => {
+  test('checks cgroups and nft, which the traffic gate needs', async () => {
     expect(await check('cgroups')).toMatchObject({ result: 'warn' });
     node.setFact('inventory', 'h1', { v: 1, kernel: { release: '6', cgroup: 'v2' } });
     expect(await check('cgroups')).toMatchObject({ result: 'ok', detail: 'v2' });
@@ -526,7 +526,7 @@ describe('doctor', () => {
     expect((await check('traffic gate'))?.todo).toContain('apt-get install nft');
   });
 
-  test('names packages that services need and that are missing, with the command that installs them', async () => {
+  test('lists missing packages that services need, with the install command', async () => {
     expect(await check('programs')).toMatchObject({ result: 'ok' });
     missing = ['conntrack', 'rsync'];
     expect(await check('programs')).toEqual({
@@ -547,7 +547,7 @@ describe('env set window', () => {
   const window = async (): Promise<string | undefined> =>
     (await run<EnvDetails>('env/show')).window;
 
-  test('keeps the times in one form, until it is off', async () => {
+  test('normalizes the window, and removes it with off', async () => {
     await set('window', ['sunday', '2:00-5:00', 'Europe/Berlin']);
     expect(await window()).toBe('Sun 02:00-05:00 Europe/Berlin');
     await set('window', 'off');
@@ -557,7 +557,7 @@ describe('env set window', () => {
   test.each([
     ['Sun', 'must be a time such as'],
     ['Sun 02:00-05:00 Europe/Berlim', 'there is no time zone Europe/Berlim'],
-  ])('refuses %s', async (text, words) => {
+  ])('rejects %s', async (text, words) => {
     await expect(set('window', text)).rejects.toThrow(words);
   });
 });

@@ -30,7 +30,7 @@ async function nodeWith(...projects: readonly string[]): Promise<FakeNode> {
 const exported = (node: FakeNode, given: object) =>
   runOperation(exportOperations, 'desired/export', { format: 'compose', ...given }, { node });
 
-test('the API exports the only project, or the one that is named, as a Compose file', async () => {
+test('the API exports the only project, or the named one, as a Compose file', async () => {
   const node = await nodeWith('shop');
   const only = await exported(node, {});
   expect(only).toEqual({
@@ -48,7 +48,7 @@ test('the API exports the only project, or the one that is named, as a Compose f
   });
 });
 
-test('the command prints the exported text', async () => {
+test('the export command prints the exported text', async () => {
   const node = await nodeWith('shop');
   const terminal = fakeTerminal({});
   const client = fakeClient({ 'desired/export': (given) => exported(node, given) as never });
