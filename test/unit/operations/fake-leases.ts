@@ -1,4 +1,7 @@
-/** LeaseApi in memory, at the port: a guard's status that the test writes, facts of all hosts, and commands as asked. */
+/**
+ * An in-memory LeaseApi. Tests set the guard's status and the lease facts of all hosts, and inspect the recorded
+ * commands.
+ */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { LeaseFact } from '../../../crdt/facts/lease-fact.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
@@ -25,14 +28,14 @@ export class FakeLeases implements LeaseApi {
   version = '0.1.0';
   silentMs = 0;
   chosen: ChosenConfig | null;
-  /** Voters that do not answer. */
+  /** Voters that are unreachable. */
   readonly deaf = new Set<HostId>();
-  /** Answers the next commands; nothing: yes. */
+  /** Produces the guard's reply to each command. By default, every command succeeds. */
   answer: (command: GuardCommand) => GuardReply = () => ({ isOk: true });
   readonly #node: FakeNode;
   readonly #listeners = new Set<() => void>();
 
-  /** Voters by name. */
+  /** `voters` lists the host names of the voters. */
   constructor(node: FakeNode, voters: readonly string[]) {
     this.#node = node;
     this.chosen = chosenOf(voters.map((name) => node.host(name).id));
@@ -49,7 +52,7 @@ export class FakeLeases implements LeaseApi {
     this.factList.set(owner, { ...before, ...changes });
   }
 
-  /** This host's guard holds it. */
+  /** Adds a lease that the local guard holds. */
   hold(name: string, epoch: number, changes: Partial<LeaseStatus> = {}): Mutable<LeaseStatus> {
     const lease = this.lease(name, {
       state: 'active',

@@ -1,6 +1,6 @@
 /**
- * NodeApi in memory, for tests of operations: a real document, real views, plans and diffs; hosts, facts and spread are
- * whatever the test says. No network, no disk, no signatures.
+ * An in-memory NodeApi for testing operations. The document, views, plans and diffs are real, while hosts, facts and
+ * replication state are set by the test. It uses no network, disk or signatures.
  */
 import { TrellisDocument } from '../../../crdt/document/document.ts';
 import { hex } from '../../../crdt/ids.ts';
@@ -68,7 +68,7 @@ export class FakeNode implements NodeApi {
   excluded: Exclusion | null = null;
   knocking: readonly string[] = [];
   readonly historyList: PastEdit[] = [];
-  /** Only which edits there were: there are no signed changes here. */
+  /** Lists past edits without their contents, because the fake node stores no signed changes. */
   readonly past: Past = {
     edits: () => this.historyList,
     edit: (hash) => this.historyList.find((edit) => edit.hash === hash) ?? null,
@@ -79,13 +79,13 @@ export class FakeNode implements NodeApi {
   readonly changeList: ChangeBy[] = [];
   readonly applied = new Map<string, Hash>();
   readonly created: { source: string; objects: ObjectId[] }[] = [];
-  /** Conflicts that edits settled. */
+  /** The IDs of the conflicts that edits have resolved. */
   readonly picked: string[] = [];
-  /** Hosts that do not have the newest edit yet. */
+  /** Hosts that have not received the newest edit yet. */
   missing: HostId[] = [];
   committed: CommittedPlan | null = null;
   readonly holders = new Map<string, Holder>();
-  /** Refuses the next edit with it. */
+  /** If set, the next edit fails with this error. */
   refusal: ClusterError | null = null;
   readonly #listeners = new Set<() => void>();
 
@@ -95,7 +95,7 @@ export class FakeNode implements NodeApi {
     if (first === undefined) throw new Error('a fake node needs a host');
     this.self = { node: first.node, host: first.id };
     for (const host of this.hostList) this.setHostFact(host.name, {});
-    // As `init` leaves it.
+    // Set the feature level, as `trellis init` does.
     this.doc.edit(session.id, 'level', [levelPut(knownLevel)]);
   }
 
@@ -145,7 +145,7 @@ export class FakeNode implements NodeApi {
     this.setFact('host', host, fact);
   }
 
-  /** Instances '<service>-<slot>' that run there, and nothing else. */
+  /** Replaces the instances that a host reports. Instance names have the form '<service>-<slot>'. */
   setInstances(
     host: string,
     instances: readonly (Partial<InstanceFact> & { instance: string })[],
@@ -169,11 +169,11 @@ export class FakeNode implements NodeApi {
         ...given,
       };
     });
-    // All have run for a minute, unless a test says since when.
+    // By default, every instance has been running for one minute.
     this.setFact('docker', host, { engine: { state: 'ok' }, instances: facts, atMs });
   }
 
-  /** Acts as every host would: runs what the plan says, healthily. */
+  /** Makes every host report its planned instances as running and healthy. */
   runEverything(): void {
     for (const host of this.hostList) {
       const here = this.effectivePlacements().filter((placement) => placement.host === host.id);
@@ -343,7 +343,7 @@ export class FakeNode implements NodeApi {
     };
   }
 
-  /** Every change under way is complete, as the holder of the planner's lease says it in a plan of its own. */
+  /** Marks every rollout as done, as the holder of the planner lease would in a follow-up plan. */
   completeChanges(): void {
     const { committed } = this;
     if (committed === null) return;
@@ -451,7 +451,7 @@ export interface RunOptions {
   readonly blobs?: Partial<Blobs>;
   readonly display?: Display;
   readonly node?: NodeApi | null;
-  /** Session of the caller; absent: `session`. */
+  /** The caller's session. Defaults to the exported `session`. */
   readonly session?: EditSession;
   readonly runtime?: Partial<ContainerRuntime>;
   readonly leases?: LeaseApi;
@@ -463,7 +463,10 @@ export interface RunOptions {
   readonly onProgress?: (text: string) => void;
 }
 
-/** Runs '<group>/<command>' as the bus would, after the schema of its parameters. The answer must be as described. */
+/**
+ * Runs the operation '<group>/<command>' as the bus would. Validates the parameters, and asserts that the response
+ * matches the API description.
+ */
 export async function runOperation(
   operations: readonly Operation[],
   name: string,
@@ -474,7 +477,7 @@ export async function runOperation(
   if (operation === undefined) throw new Error(`no operation ${name}`);
   const context = contextOf(options);
   const parsed = operation.params.parse(given);
-  // The test itself answers for other hosts.
+  // Skip the response check, because the test fakes the responses of other hosts.
   if (options.remote !== undefined) return operation.run(context, parsed);
   const io = context.io === null ? null : describedIo(name, context.io);
   const answer = await operation.run({ ...context, io }, parsed);
@@ -490,7 +493,7 @@ function describedIo(name: string, io: StreamIo): StreamIo {
   return { input: io.input, send };
 }
 
-/** An engine that has no say in what a test is about. */
+/** Default runtime methods that return no image information, for tests that do not depend on it. */
 const silentRuntime: Partial<ContainerRuntime> = {
   atRegistry: () => Promise.resolve(null),
   imagePlatform: () => Promise.resolve(null),

@@ -1,4 +1,4 @@
-/** Values and files from the command line to the view of a host, without containers. */
+/** Tests configuration values and files from the command line through to a host's desired state, without containers. */
 import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -70,7 +70,7 @@ function apply(text: string, flags: readonly string[] = [], answers?: string[]) 
   return cli(['apply', '-f', file, ...flags], answers === undefined ? {} : { answers });
 }
 
-/** As a merge leaves it: no operation has checked these writes together. */
+/** Writes fields without validation, as a merge of concurrent edits can. */
 async function merge(puts: readonly LeafPut[]): Promise<void> {
   const write = {
     ...filesOperations.find(({ command }) => command === 'unset'),
@@ -123,7 +123,7 @@ const withFile = (file: string, more = '') => `files: { one: ${file} }
 services: { shop: { role: web, image: "demo/shop:3", count: { perHost: 1 }, files: [{ file: one, mount: /etc/one }]${more} } }
 `;
 
-test('the plan of a file names what stays as another file has it', async () => {
+test('plan and apply note that a service belongs to another file', async () => {
   const shop = (more: string) => `services: { shop: { role: web, image: "demo/shop:3"${more} } }`;
   await apply(shop(', stopGrace: 3s'));
   const copy = join(directory, 'copy.yaml');
@@ -135,7 +135,7 @@ test('the plan of a file names what stays as another file has it', async () => {
 });
 
 describe('values', () => {
-  test('a missing one is refused with its line, and nothing is written', async () => {
+  test('rejects a missing value with its line number, and writes nothing', async () => {
     const { exit, stderr } = await apply(example);
     expect(exit).toBe(2);
     expect(stderr).toContain(
@@ -144,7 +144,7 @@ describe('values', () => {
     expect(node.envView().values.size).toBe(0);
   });
 
-  test('a terminal is asked for it once, and each host gets its variant', async () => {
+  test('prompts once for a missing value, and gives each host its file variant', async () => {
     const { exit, stderr } = await apply(example, [], ['a&b@example.com']);
     expect([exit, stderr]).toEqual([0, expect.stringContaining('shop.sender (address that')]);
     const port = node.envView().numbers.get('db/sql');
@@ -156,7 +156,7 @@ describe('values', () => {
     expect(decodePlanInputs(encode(node.committedPlan()?.inputs))).not.toBeNull();
   });
 
-  test('the change that one makes in a service is as old as its edit', async () => {
+  test('dates a rollout caused by a value at the edit of that value', async () => {
     await apply(example, sender);
     await run('config/set', { name: 'shop.currency', text: 'USD' });
     const object = node.envView().values.get('shop.currency')!.id;
@@ -165,7 +165,7 @@ describe('values', () => {
     expect(changesIn(node).get('shop')?.since).toBe('1970-01-01T00:00:06.000Z');
   });
 
-  test('get says where one comes from, and unset goes back to the default', async () => {
+  test('get shows the source of a value, and unset restores the default', async () => {
     await apply(example, sender);
     const get = async () => (await cli(['config', 'get', 'shop.currency'])).stdout;
     expect(await get()).toMatch(/^EUR\nthe default of .*site\.yaml/);
@@ -181,7 +181,7 @@ describe('values', () => {
     expect((await cli(['config', 'set', 'shop.curency', 'x'])).exit).toBe(4);
   });
 
-  test('in env and command one is text, also where it looks like a template', async () => {
+  test('inserts a value literally in env and command, even if it looks like a template', async () => {
     const text = `config: { word: {}, spare: { required: false } }
 services: { shop: { role: web, image: "demo/shop:3", count: { perHost: 1 }, env: { A: "{{config.word}}{{ config.spare }}" }, command: [say, "{{config.word}}"] } }`;
     await apply(text, ['--set', 'word={{host.name}} $(id)']);
@@ -193,7 +193,7 @@ services: { shop: { role: web, image: "demo/shop:3", count: { perHost: 1 }, env:
     expect(shopOn('h1').env['B']).toBe('{{host.name}} $(id)');
   });
 
-  test('after a merge that leaves one unset the running version stays, and the plan names it', async () => {
+  test('keeps the running version and warns in the plan when a merge leaves a value unset', async () => {
     await apply(example, sender);
     const before = shopOn('h1');
     const { values, services } = node.envView();
@@ -212,7 +212,7 @@ services: { shop: { role: web, image: "demo/shop:3", count: { perHost: 1 }, env:
     expect(shopOn('h1').image).toBe('demo/shop:4');
   });
 
-  test('a rollback brings back the former value and the former text', async () => {
+  test('restores the previous value and template on rollback', async () => {
     await apply(example, sender);
     const before = shopOn('h1').spec;
     await apply(example.replace('money =', 'cash ='), ['--set', 'shop.currency=USD']);
@@ -224,7 +224,7 @@ services: { shop: { role: web, image: "demo/shop:3", count: { perHost: 1 }, env:
 });
 
 describe('files', () => {
-  test('other content is shown, makes other containers, and is no news the second time', async () => {
+  test('shows a content change and recreates the containers, and changes nothing on a second apply', async () => {
     await apply(withFile('{ content: "a\\nb\\n" }'));
     const before = shopOn('h1').spec;
     const changed = withFile('{ content: "a\\nc\\n" }');
@@ -234,7 +234,7 @@ describe('files', () => {
     expect([again.hash, again.plan?.services]).toEqual([null, []]);
   });
 
-  test('content that is reloaded is no part of the container, and other services keep their hash', async () => {
+  test('does not recreate containers for reloadable content, and leaves other services unchanged', async () => {
     const other = 'services: { plain: { role: web, image: "demo/a:1", count: { perHost: 1 } } }';
     await run('desired/apply', { text: `apiVersion: trellis/v1\n${other}` });
     const [plain] = viewOf('h1').instances;
@@ -246,7 +246,7 @@ describe('files', () => {
     expect(viewOf('h1').instances).toContainEqual(plain);
   });
 
-  test('what is large goes ahead as a blob, which the plan keeps also for the way back', async () => {
+  test('uploads large content as a blob first, and keeps the blob for a rollback', async () => {
     writeFileSync(join(directory, 'big'), 'x'.repeat(70_000));
     const { opened } = await apply(withFile('{ content: { from: big } }'));
     const blob = opened[0]?.params['hash'];
@@ -255,7 +255,7 @@ describe('files', () => {
     expect(neededBlobs(node.committedPlan()!.inputs)).toContain(blob);
   });
 
-  test('an export reads back as the same', async () => {
+  test('exports files so that importing them again changes nothing', async () => {
     writeFileSync(join(directory, 'big'), Buffer.from([0xff, 0, 1]));
     const more = `files:
   logo: { content: { from: big }, mode: 600, owner: 33, drift: keep, path: /srv/logo, role: web }
@@ -276,13 +276,13 @@ describe('files', () => {
     ['UTF-8 with a mark and CRLF', Buffer.from('\ufeffä {{ host.name }}\r\n'), '644'],
     ['UTF-16', Buffer.from('\ufeffä {{ host.name }}\r\n', 'utf16le'), '0644'],
     ['plain UTF-8', Buffer.from('ä {{ host.name }}\n'), '0o644'],
-  ])('saved as %s gives the same', async (_how, bytes, mode) => {
+  ])('renders the same content from a template saved as %s', async (_how, bytes, mode) => {
     writeFileSync(join(directory, 'saved'), bytes);
     await apply(withFile(`{ template: { from: saved }, mode: ${mode} }`));
     expect(shopOn('h1').files?.files).toMatchObject([{ content: { text: 'ä h1\n' }, mode: 0o644 }]);
   });
 
-  test('a desired-state file with CRLF gives line feeds, and `exact` keeps the bytes of a file', async () => {
+  test("converts CRLF to LF in a desired-state file, and preserves a file's bytes with `exact`", async () => {
     await apply(example.replaceAll('\n', '\r\n'), sender);
     expect(contentOn('h1')).toEqual({ text: expect.stringMatching(/^[^\r]+com\n$/) });
     writeFileSync(join(directory, 'saved'), 'a\r\n');
@@ -291,7 +291,7 @@ describe('files', () => {
     expect([opened.length, contentOn('h1')]).toEqual([1, { blob }]);
   });
 
-  test('show fills one in for a host, and ls says where it is', async () => {
+  test('show renders a file for a host, and ls lists where it is mounted', async () => {
     await apply(example, sender);
     expect((await cli(['file', 'show', 'shop-ini', '--host', 'h2'])).stdout).toBe('west EUR\n');
     expect((await cli(['file', 'show', 'shop-ini'])).stdout).toContain('for hosts with dc=west');
@@ -301,25 +301,25 @@ describe('files', () => {
     expect(put.stderr).toContain('did you mean shop.currency?');
   });
 
-  test('texts that would make a plan too large for other hosts are refused', async () => {
+  test('rejects content that would make the plan too large to replicate', async () => {
     const service = '{ role: web, image: "demo/a:1", files: [{ file: one, mount: /one }] }';
     const services = Array.from({ length: 60 }, (_, i) => `s${i}: ${service}`).join(', ');
     const text = `files: { one: { content: ${'a'.repeat(60_000)} } }\nservices: { ${services} }`;
     expect((await apply(text)).stderr).toContain('more than 3 MB');
   });
 
-  test('a Compose file cannot say them, and its export tells so', async () => {
+  test('notes in a Compose export that files cannot be represented', async () => {
     await apply(withFile('{ content: a }'));
     const { text } = await run<{ text: string }>('desired/export', { format: 'compose' });
     expect(text).toMatch(/#.*files/);
   });
 
-  test('help knows the commands beside the fields of the desired-state file', async () => {
+  test('help covers both the file commands and the fields of the desired-state file', async () => {
     expect((await cli(['help', 'file', 'put'])).stdout).toContain('Usage: trellis file put');
     expect((await cli(['help', 'file', 'files.drift'])).stdout).toContain('changes by hand');
   });
 
-  test('a file that a service of another file uses is not pruned', async () => {
+  test('refuses to prune a file that a service from another source uses', async () => {
     await apply('files: { one: { content: a } }');
     const text = `apiVersion: trellis/v1\n${withFile('').replace(/^.*\n/, '')}`;
     await run('desired/apply', { text, source: 'other' });
@@ -364,25 +364,25 @@ test.each(
     ['config: { a: { secret: true, default: b } }', 'NOT_SUPPORTED'],
     ['config: { a: { default: 1 }, a.b: { default: 2 } }', 'cannot both be there'],
   ].map(([text = '', words = '']) => ({ text, words })),
-)('refused with its cause: $words', async ({ text, words }) => {
+)('rejects an invalid file or value with the cause: $words', async ({ text, words }) => {
   symlinkSync('/etc/passwd', join(directory, 'link'));
   writeFileSync(join(directory, 'latin'), Buffer.from('Käse', 'latin1'));
   expect((await apply(text)).stderr).toContain(words);
   expect(node.envView().configFiles.size + node.envView().values.size).toBe(0);
 });
 
-test('a daemon opens no path that a text names', async () => {
+test('the daemon never opens a path named in a submitted file', async () => {
   const text = `apiVersion: trellis/v1\n${withFile('{ content: { from: /etc/passwd } }')}`;
   await expect(run('desired/apply', { text })).rejects.toThrow('was not sent along');
 });
 
-test('a file that a typo has made is removed again', async () => {
+test('file rm removes a file that was created by mistake', async () => {
   await run('file/set', { name: 'x.cnf', text: 'x' });
   await run('file/rm', { name: 'x.cnf' });
   expect(node.envView().configFiles.size).toBe(0);
 });
 
-test('a plan speaks of a reload only for a file that asks for one', async () => {
+test('a plan mentions a reload only for files with `onChange: reload`', async () => {
   const mounts = '[{ file: told, mount: /a }, { file: quiet, mount: /b }]';
   const text = (told: string, quiet: string): string =>
     `files: { told: { content: ${told}, onChange: reload }, quiet: { content: ${quiet}, onChange: none } }
@@ -399,7 +399,7 @@ files: { key: { content: x, mode: '0600', ${more} } }
 services: { shop: { role: web, image: 'demo/shop:3', user: '${user}', files: [{ file: key, mount: /key }] } }
 `;
 
-test('a plan warns of a file that the user of its service cannot read', async () => {
+test("a plan warns about a file that the service's user cannot read", async () => {
   const warnings = async (text: string) =>
     (await run<ApplyAnswer>('desired/apply', { text, dryRun: true })).plan?.warnings;
   expect(await warnings(secretFor('1000'))).toEqual([
@@ -409,7 +409,7 @@ test('a plan warns of a file that the user of its service cannot read', async ()
   expect(await warnings(secretFor('0'))).toEqual([]);
 });
 
-test('a service that only passes to another file has no step', async () => {
+test('moving a service to another source file produces no plan steps', async () => {
   await run('desired/apply', { text: secretFor('0'), source: 'one.yaml' });
   const given = { text: secretFor('0'), source: 'two.yaml', overwrite: true };
   const { plan } = await run<ApplyAnswer>('desired/apply', given);

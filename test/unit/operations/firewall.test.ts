@@ -1,4 +1,4 @@
-/** `env set firewall` and `firewall allow | strike`: what they write, refuse and say. */
+/** Tests the writes, validation and output of `env set firewall`, `firewall allow` and `firewall close`. */
 import { expect, test } from 'vitest';
 import type { EditAnswer } from '../../../daemon/operations/edit-answers.ts';
 import type { EnvDetails } from '../../../daemon/operations/environments/env-answers.ts';
@@ -60,7 +60,7 @@ function cluster() {
   return { node, run, said };
 }
 
-test('policy and hosts are set together or apart, the defaults leave nothing behind, and other words are refused', async () => {
+test('sets policy and hosts together or separately, stores nothing for the defaults, and rejects other values', async () => {
   const { node, run } = cluster();
   const set = async (value: string): Promise<EnvDetails['settings']> => {
     await run('env/set', { key: 'firewall', value });
@@ -74,7 +74,7 @@ test('policy and hosts are set together or apart, the defaults leave nothing beh
     await expect(set(value)).rejects.toMatchObject({ code: 'INVALID' });
 });
 
-test('a dry run says what each host would refuse and take over, and which host cannot tell', async () => {
+test('a dry run lists what each host would block and keep open, and which hosts could not be checked', async () => {
   const { node, run } = cluster();
   const { warnings } = await run('env/set', { key: 'firewall', value: 'closed', dryRun: true });
   expect(warnings).toEqual([
@@ -86,7 +86,7 @@ test('a dry run says what each host would refuse and take over, and which host c
   expect([node.envView().firewall, node.committedPlan()]).toEqual([undefined, null]);
 });
 
-test('a word on all hosts overrules earlier ones on single hosts, and one that has no effect says so', async () => {
+test('a rule for all hosts replaces earlier per-host rules, and a rule without effect causes a warning', async () => {
   const { run, said } = cluster();
   const first = await run('firewall/allow', {
     port: '9100',
@@ -114,13 +114,13 @@ test.each([
   [{ port: '80', from: ['example.com'] }, 'INVALID'],
   [{ port: '80', host: 'h1', role: 'web' }, 'INVALID'],
   [{ port: '80', role: 'nobody' }, 'NOT_FOUND'],
-])('allow %j is refused', async (given, code) => {
+])('rejects allow %j', async (given, code) => {
   const { run, said } = cluster();
   await expect(run('firewall/allow', given)).rejects.toMatchObject({ code });
   expect(said()).toBeUndefined();
 });
 
-test('people see each port with who is let in, who asked, and the counts', () => {
+test('firewall show lists each port with its allowed sources, its origin and its counters', () => {
   expect(
     firewallViews['firewallShow']?.(answer as never, { style: makeStyle(false), params: {} }).split(
       '\n',

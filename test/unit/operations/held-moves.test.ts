@@ -1,4 +1,4 @@
-/** Moves that do not happen at once, as plans, drains, `status` and findings tell of them. */
+/** Tests how plans, drains, `status` and findings report moves that are delayed or blocked. */
 import { beforeEach, describe, expect, test } from 'vitest';
 import type { PlanInputs } from '../../../crdt/plan.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
@@ -27,7 +27,7 @@ const all = [
 const names = ['h1', 'h2', 'h3'];
 const mondayMs = Date.parse('2026-12-21T00:00:00Z');
 
-/** Time passes whenever somebody waits for it. */
+/** The time of a fake clock that jumps ahead whenever a timer is set. */
 let nowMs = 0;
 const clock: Clock = {
   monotonicMs: () => nowMs,
@@ -41,7 +41,7 @@ const clock: Clock = {
   },
 };
 
-/** A node whose hosts have 8 GiB. */
+/** A fake node whose hosts each have 8 GiB of memory. */
 class SizedNode extends FakeNode {
   override planInputs(...given: Parameters<FakeNode['planInputs']>): PlanInputs {
     const inputs = super.planInputs(...given);
@@ -82,7 +82,7 @@ function homeOf(service: string, slot = '0'): string {
   return node.hosts().find(({ id }) => id === place?.host)?.name ?? '';
 }
 
-/** Returns the host that holds its lease. */
+/** Applies the exclusive service `ex`, and returns the name of the host that holds its lease. */
 async function applyExclusive(fields = 'exclusive: true'): Promise<string> {
   await apply({ ex: fields });
   const [lease = ''] = leaseSubjects(node.planInputs()).keys();
@@ -94,7 +94,7 @@ async function applyExclusive(fields = 'exclusive: true'): Promise<string> {
 const status = () => statusOf(node, mondayMs);
 const findings = () => moveFindings(situationOf(node, mondayMs));
 
-describe('a drain whose successor fails', () => {
+describe('a drain whose replacement instance is unhealthy', () => {
   let [from, to] = ['', ''];
   beforeEach(async () => {
     await apply({ nv: 'count: { perRole: 1 }' });
@@ -104,7 +104,7 @@ describe('a drain whose successor fails', () => {
     node.setInstances(to, [{ instance: 'nv-0', health: 'unhealthy', healthAnswer: '404 for /' }]);
   });
 
-  test('is told with the successor and the next command', async () => {
+  test("is reported with the replacement's host and the next command", async () => {
     const serves = `serves until ${to} does (unhealthy: 404 for /)`;
     const todo = `look with \`trellis logs nv\`; \`trellis host undrain ${from}\` calls the move off`;
     expect(status().differences).toContain(`nv-0 on ${from} ${serves}: ${todo}`);
@@ -113,7 +113,7 @@ describe('a drain whose successor fails', () => {
     await expect(run('host/drain', { host: from, wait: true })).rejects.toThrow(todo);
   });
 
-  test('is called off by undrain, as its dry run says', async () => {
+  test('is canceled by undrain, as the dry run shows', async () => {
     const { planned } = await run<EditAnswer>('host/undrain', { host: from, dryRun: true });
     expect(planned?.steps).toMatchObject([
       { host: from, reason: expect.stringContaining('called off') as string },
@@ -122,14 +122,14 @@ describe('a drain whose successor fails', () => {
     expect(homeOf('nv')).toBe(from);
   });
 
-  test('is not called off once the successor serves', async () => {
+  test('is not canceled once the replacement is ready', async () => {
     node.setInstances(to, [{ instance: 'nv-0' }]);
     await run('host/undrain', { host: from });
     expect(homeOf('nv')).toBe(to);
   });
 });
 
-test('a plan warns when it leaves only instances that do not serve', async () => {
+test('a plan warns when it would leave only instances that are not ready', async () => {
   await apply({ sd: 'count: { perRole: 2 }' });
   const fewer = () =>
     run<PlanAnswer>('plan/show', { text: fileOf({ sd: 'count: { perRole: 1 }' }) });
@@ -143,14 +143,14 @@ test('a plan warns when it leaves only instances that do not serve', async () =>
 });
 
 describe('an exclusive service', () => {
-  test('moves and stands still in a plan without its holder', async () => {
+  test('moves and is briefly unavailable in a plan that excludes its holder', async () => {
     const without = await applyExclusive();
     const { steps, summary } = await run<PlanAnswer>('plan/show', { without });
     expect(steps).toMatchObject([{ service: 'ex', effect: 'move', from: without }]);
     expect(summary).toContain('ex stands still');
   });
 
-  test('stays on a drained host during a freeze, and everybody says so', async () => {
+  test('stays on a drained host during a freeze, as drain, status and findings all report', async () => {
     const host = await applyExclusive();
     await run('env/set', { key: 'frozen', value: 'on' });
     const { plan = [] } = await run<EditAnswer>('host/drain', { host, dryRun: true });
@@ -166,7 +166,7 @@ describe('an exclusive service', () => {
     await expect(run('host/drain', { host, wait: true })).rejects.toThrow(todo);
   });
 
-  test('waits for its window in the dry run of a drain, unless that is to be now', async () => {
+  test('waits for its maintenance window in the dry run of a drain, unless --now is given', async () => {
     const host = await applyExclusive();
     await run('env/set', { key: 'window', value: 'Sun 02:00-05:00' });
     const said = async (now: boolean) =>
@@ -179,7 +179,7 @@ describe('an exclusive service', () => {
     );
   });
 
-  test('fails a drain that is waited for when no other host can take it', async () => {
+  test('makes drain --wait fail when no other host can run it', async () => {
     const host = await applyExclusive();
     for (const other of names) if (other !== host) await run('host/drain', { host: other });
     const stays = 'ex-0 stays: no other host can take it';
@@ -188,13 +188,13 @@ describe('an exclusive service', () => {
   });
 });
 
-test('a drain that is waited for names what may not move, and does not fail for it', async () => {
+test('drain --wait lists instances that cannot be moved, and does not fail because of them', async () => {
   await apply({ pinned: 'count: { perRole: 1 }, relocatable: no' });
   const { left } = await run<DrainAnswer>('host/drain', { host: homeOf('pinned'), wait: true });
   expect(left).toMatchObject([{ instance: 'pinned-0', stays: true }]);
 });
 
-test('room that a careful service makes waits for its window, and everybody says so', async () => {
+test('evicting a `relocatable: careful` service waits for its window, as plan, status and findings all report', async () => {
   const r =
     "count: { perRole: 3 }, relocatable: careful, window: 'Sun 02:00-05:00', resources: { memory: 3Gi }";
   await apply({ r });
@@ -212,7 +212,7 @@ test('room that a careful service makes waits for its window, and everybody says
   expect(presentPlan(node, mondayMs).warnings).toEqual([text]);
 });
 
-test('an overbooked host is named by status and by the advice', async () => {
+test('status and plan advise report an overcommitted host', async () => {
   await apply({ big: 'count: { perRole: 1 }, resources: { memory: 7Gi }' });
   await apply({ big: 'count: { perRole: 1 }, resources: { memory: 14Gi }' });
   const text = expect.stringContaining(
@@ -222,7 +222,7 @@ test('an overbooked host is named by status and by the advice', async () => {
   expect(await run('plan/advise')).toMatchObject({ recommendations: [{ text }] });
 });
 
-test('instances that are spread move for that reason', async () => {
+test('plan spread gives the uneven distribution as the reason for a move', async () => {
   await run('host/drain', { host: 'h2' });
   await apply({ site: 'count: { perRole: 3 }' });
   await run('host/undrain', { host: 'h2' });
@@ -230,11 +230,11 @@ test('instances that are spread move for that reason', async () => {
   expect(steps).toMatchObject([{ reason: 'its new host has fewer instances of the service' }]);
 });
 
-test('an empty window is refused with the words for none', async () => {
+test('rejects an empty window and suggests off', async () => {
   await expect(run('env/set', { key: 'window', value: [''] })).rejects.toThrow("'off' for none");
 });
 
-test('a move that is called off waits for no window', async () => {
+test('canceling a move does not wait for a maintenance window', async () => {
   await apply({ r: "count: { perRole: 1 }, relocatable: careful, window: 'Sun 02:00-05:00'" });
   const host = homeOf('r');
   await run('host/drain', { host });
@@ -243,19 +243,19 @@ test('a move that is called off waits for no window', async () => {
   expect(JSON.stringify(planned)).not.toContain('window');
 });
 
-test('a freeze commits no edit that nobody has applied', async () => {
+test('freezing the environment does not commit unplanned edits', async () => {
   await apply({ first: '' });
   await run('desired/apply', { text: fileOf({ first: '', later: '' }), noPlan: true });
   await run('env/set', { key: 'frozen', value: 'on' });
   expect(node.committed?.inputs.services.map(({ name }) => name)).toEqual(['first']);
 });
 
-test('the advice names one host that is not needed, since the others are needed then', async () => {
+test('plan advise reports only one host as unneeded, because the others are needed once it is gone', async () => {
   await apply({ small: 'count: { perRole: 1 }' });
   expect(await run('plan/advise')).toMatchObject({ recommendations: [{}] });
 });
 
-test('the dry run of a drain says what becomes of a run under way', async () => {
+test('the dry run of a drain explains what happens to a running job', async () => {
   const host = await applyExclusive("run: '@daily'");
   const said = async (now: boolean) =>
     (await run<EditAnswer>('host/drain', { host, dryRun: true, now })).plan?.join();

@@ -1,4 +1,4 @@
-/** History with values, and undo, on real nodes: what `apply`, `service`, `role` and `host` have written. */
+/** Tests history and undo on real nodes, with edits made by the `apply`, `service`, `role` and `host` commands. */
 import { beforeEach, describe, expect, test } from 'vitest';
 import { hex } from '../../../crdt/ids.ts';
 import type { HostId, ObjectId } from '../../../crdt/ids.ts';
@@ -42,7 +42,7 @@ beforeEach(() => {
   world.converge({ withinMs: 10_000 });
 });
 
-/** Runs an operation as somebody who is logged in on that host. */
+/** Runs an operation as the operator who is logged in on the host with index `on`. */
 async function run<T = EditAnswer & { hash: string }>(
   name: string,
   params: object = {},
@@ -79,12 +79,12 @@ const undo = (hash: string, params: object = {}): Promise<UndoAnswer> =>
 const view = () => world.node(0).node.envView();
 
 describe('history of one object', () => {
-  test('offers no way back from a level', async () => {
+  test('does not offer to undo a feature level change', async () => {
     await run('env/set', { key: 'level', value: String(knownLevel) });
     expect(await history()).toMatchObject([{ changes: [{ stands: true }], standing: 0 }]);
   });
 
-  test('has old and new values, goes on from an edit or a time, and says what it leaves out', async () => {
+  test('shows old and new values, pages by edit or time, and counts the omitted changes', async () => {
     const made = await run('desired/apply', mail());
     const changed = await run('desired/apply', mail('mail:3.2'));
     const scaled = await run('service/scale', { service: 'mail', count: 2 });
@@ -104,7 +104,7 @@ describe('history of one object', () => {
       ['role', null, 'web'],
       ['image', null, 'mail:3.1'],
     ]);
-    // The role came with it.
+    // The same edit also created the role.
     expect(rows[2]?.more).toBe(1);
     const next = { object: 'service mail', before: scaled.hash.slice(0, 10), max: 1 };
     expect((await history(next)).map(({ hash }) => hash)).toEqual([changed.hash]);
@@ -115,7 +115,7 @@ describe('history of one object', () => {
     ]);
   });
 
-  test('calls a host that was removed by its name', async () => {
+  test('shows the name of a removed host', async () => {
     const [, two] = world.kitHosts;
     if (two === undefined) throw new Error('no second host');
     await run('host/set', { host: 'h2', pairs: ['zone=b'] });
@@ -136,7 +136,7 @@ describe('history of one object', () => {
     expect(await history({ object: 'host h2' })).toHaveLength(1);
   });
 
-  test('hides fields in which people write passwords, and cuts long values', async () => {
+  test('hides fields that may contain passwords, and truncates long values', async () => {
     const secrets = ', env: { KEY: hunter2 }, command: [serve, --password=hunter2]';
     await run('desired/apply', mail('mail:3.1', secrets));
     await run('host/set', { host: 'h1', pairs: ['api-token=hunter2', `note=${'n'.repeat(250)}`] });
@@ -155,7 +155,7 @@ describe('history of one object', () => {
     expect(changes.find(({ field }) => field === 'meta/note')?.to).toBe(`${'n'.repeat(200)}…`);
   });
 
-  test('has values for this environment only; edits of other documents are listed without them', async () => {
+  test('shows values only for this environment, and lists edits of other documents without values', async () => {
     await run('desired/apply', mail());
     const { node } = world.node(0);
     const puts = [{ object: 'settings', pointer: '/numbers/mail/http', value: 20_001 }] as const;
@@ -167,7 +167,7 @@ describe('history of one object', () => {
     await expect(undo(String(newest?.hash))).rejects.toMatchObject({ code: 'CONFLICT' });
   });
 
-  test('refuses unknown objects, edits and times with a reason', async () => {
+  test('rejects unknown objects, edits and times', async () => {
     await run('desired/apply', mail());
     const refused = async (params: object): Promise<unknown> =>
       history(params).then(
@@ -184,7 +184,7 @@ describe('history of one object', () => {
 });
 
 describe('undo', () => {
-  test('gives a field its value back, with a plan first; and is itself undone', async () => {
+  test("previews and restores a field's previous value, and can itself be undone", async () => {
     await run('desired/apply', mail());
     const { hash } = await run('desired/apply', mail('mail:3.2'));
     world.run({ forMs: 20_000 });
@@ -214,7 +214,7 @@ describe('undo', () => {
     expect(view().services.get('mail')?.image).toBe('mail:3.2');
   });
 
-  test('takes back one edit after the other, back to before the service was there', async () => {
+  test('reverts edits one by one until the service no longer exists', async () => {
     const made = await run('desired/apply', mail());
     const changed = await run('desired/apply', mail('mail:3.2'));
     const scaled = await run('service/scale', { service: 'mail', count: 2 });
@@ -224,7 +224,7 @@ describe('undo', () => {
     expect(view().services.size).toBe(0);
   });
 
-  test('leaves what somebody has changed since, and names that operator', async () => {
+  test('keeps a field that was changed later, and names the operator who changed it', async () => {
     await run('desired/apply', mail());
     const { hash } = await run('desired/apply', mail('mail:3.2', ', stopGrace: 5s'));
     const again = await run('desired/apply', mail('mail:3.3', ', stopGrace: 5s'));
@@ -246,7 +246,7 @@ describe('undo', () => {
     });
   });
 
-  test('removes what the edit had made; undone itself, it brings that back as it was', async () => {
+  test('removes the objects that the edit created, and restores them when the undo is undone', async () => {
     const { hash } = await run('desired/apply', mail('mail:3.1', ', env: { A: b }'));
     const done = await undo(hash);
     expect(done.changes.map(({ object, field }) => `${object} ${field}`)).toEqual([
@@ -263,7 +263,7 @@ describe('undo', () => {
     expect(view().problems).toEqual([]);
   });
 
-  test('keeps objects that others need: a service that another depends on, with its role', async () => {
+  test('keeps a service that another service depends on, and its role', async () => {
     const { hash } = await run('desired/apply', file('  db: { role: web, image: db }'));
     const other = {
       ...file('  site: { role: web, image: site, dependsOn: [{ service: db }] }'),
@@ -278,7 +278,7 @@ describe('undo', () => {
     ]);
   });
 
-  test('brings no object back beside another of its name', async () => {
+  test('does not restore an object whose name has been reused', async () => {
     await run('desired/apply', mail());
     const gone = await run('desired/apply', { ...file('  {}'), prune: true });
     await run('desired/apply', mail('mail:4'));
@@ -290,7 +290,7 @@ describe('undo', () => {
     expect(view().problems).toEqual([]);
   });
 
-  test('leaves a field that has two values from the same time to whoever chooses', async () => {
+  test('skips a field that is in conflict, and suggests `conflicts pick`', async () => {
     await run('desired/apply', mail());
     world.converge({ withinMs: 10_000 });
     world.isolate(1);
@@ -310,7 +310,7 @@ describe('undo', () => {
     );
   });
 
-  test('takes a role from a host again, and leaves settings of a host that is gone', async () => {
+  test('removes an added role from a host, and skips the settings of a removed host', async () => {
     await run('desired/apply', file('  mail: { role: extra, image: mail }'));
     const added = await run('role/add', { roles: ['extra'], hosts: ['h2'] });
     const host = () =>
@@ -344,7 +344,7 @@ describe('undo', () => {
     ]);
   });
 
-  test('leaves files where they are: a role stays on a host with files of its work, and so does the place where storage begins', async () => {
+  test('does not revert a role on a host that has service data, or the initial host of a storage', async () => {
     const added = await run('role/add', { roles: ['extra'], hosts: ['h2'] });
     const [data, db] = ['d'.repeat(16), 'e'.repeat(16)] as [ObjectId, ObjectId];
     const putsOf = (object: ObjectId, leaves: ReadonlyMap<string, LeafPut['value']>): LeafPut[] =>
@@ -375,7 +375,7 @@ describe('undo', () => {
     const [made] = await history({ max: 1 });
     write([begin(2)]);
     const [begun] = await history({ max: 1 });
-    // Plans and commits.
+    // Make an unrelated edit, so that a plan is committed.
     await run('host/set', { host: 'h1', pairs: ['zone=a'] });
     const reasonsOf = async (hash: string | undefined): Promise<readonly string[]> =>
       (await undo(String(hash), { dryRun: true })).plan ?? [];
@@ -385,13 +385,13 @@ describe('undo', () => {
     expect(await reasonsOf(begun?.hash)).toEqual([
       'storage data begin is said with `trellis storage begin`',
     ]);
-    // Storage that nobody has changed since goes, with where it began.
+    // Once the storage is back to its original settings, undo removes it together with its initial host.
     write([begin(1)]);
     const [storage, service] = await reasonsOf(made?.hash);
     expect([storage, service]).toEqual(['remove storage data', 'remove service db']);
   });
 
-  test('takes back the whole of a change that was written in several edits, by the id of any of them', async () => {
+  test('reverts all parts of a change that was split into several edits, given the ID of any part', async () => {
     const services = Array.from({ length: 200 }, (_, i) => `  s${i}: { role: web, image: x }\n`);
     await run('desired/apply', { ...file(services.join('')), noPlan: true });
     const rows = await history();
@@ -405,13 +405,13 @@ describe('undo', () => {
     expect([view().services.size, view().problems]).toEqual([0, []]);
   });
 
-  test('is refused for an unknown edit, and without a login', async () => {
+  test('rejects an unknown or malformed edit ID', async () => {
     await expect(undo('0123456789')).rejects.toMatchObject({ code: 'NOT_FOUND' });
     await expect(undo('xyz!')).rejects.toThrow();
   });
 });
 
-test('each edit says whether undo would change anything, and a restart is never repeated', async () => {
+test('history shows whether each edit can be undone, and a restart never can', async () => {
   await run('desired/apply', { ...mail(), source: 'command' });
   await run('service/scale', { service: 'mail', count: 2 });
   await run('service/scale', { service: 'mail', count: 3 });
@@ -426,7 +426,7 @@ test('each edit says whether undo would change anything, and a restart is never 
   await expect(undo(restarted.hash)).rejects.toThrow('are over, and cannot be taken back');
 });
 
-test('every edit answers with the id by which it can be undone', async () => {
+test('every edit returns the ID that undo accepts', async () => {
   const answers = [
     await run('desired/apply', mail()),
     await run('service/scale', { service: 'mail', count: 2 }),
@@ -446,7 +446,7 @@ test('every edit answers with the id by which it can be undone', async () => {
   expect(answers.map(({ hash }) => hash)).toEqual(rows.map(({ hash }) => hash).toReversed());
 });
 
-test('a service that was scaled on both sides of a partition has one number to choose', async () => {
+test('scaling a service on both sides of a partition causes a single conflict', async () => {
   const count = (on: number) => world.node(on).node.envView().services.get('mail')?.count.perRole;
   await run('desired/apply', mail());
   world.converge({ withinMs: 10_000 });
