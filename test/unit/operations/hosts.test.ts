@@ -57,7 +57,7 @@ async function states(): Promise<string[]> {
 }
 
 describe('hosts', () => {
-  test('have a state that comes from liveness first, then from what they say themselves', async () => {
+  test('get their state from liveness first, and then from their own status fact', async () => {
     expect(await states()).toEqual(['h1 ready', 'h2 ready', 'h3 ready']);
     node.host('h2').liveness = 'dead';
     node.setHostFact('h3', { isReady: false });
@@ -66,7 +66,7 @@ describe('hosts', () => {
     expect(await states()).toEqual(['h1 ready', 'h3 joining']);
   });
 
-  test('without roles are spare, and are listed with the promised fields', async () => {
+  test('are listed with the documented fields, and as spare if they have no roles', async () => {
     node.host('h1').roles = ['web'];
     const [first, second] = await run<HostRow[]>('host/ls');
     expect([first?.spare, second?.spare]).toEqual([false, true]);
@@ -85,7 +85,7 @@ describe('hosts', () => {
       expect(first).toHaveProperty(field);
   });
 
-  test('that are drained count as draining until everything that was moved away has ended there', async () => {
+  test('are shown as draining until all moved instances have stopped there', async () => {
     for (const name of ['h1', 'h2', 'h3']) node.host(name).roles = ['web'];
     await applySite();
     node.runEverything();
@@ -100,11 +100,11 @@ describe('hosts', () => {
     expect(await states()).toContain(`${name} ready`);
   });
 
-  test('are drained for a waiting caller as soon as the work runs elsewhere', async () => {
+  test('finish drain --wait as soon as their instances run elsewhere', async () => {
     for (const name of ['h1', 'h2', 'h3']) node.host(name).roles = ['web'];
     await applySite();
     node.runEverything();
-    // Two of the three have work; which ones follows from ids that are new in every run.
+    // Two of the three hosts run instances. Which two depends on IDs that are random in each test run.
     const placed = node.committed?.plan.placements[0];
     const from = node.hostList.find(({ id }) => id === placed?.host)?.name ?? '';
     for (const { name } of node.hostList) if (name !== from) node.setInstances(name, []);
@@ -119,7 +119,7 @@ describe('hosts', () => {
     await drain(5_000);
   });
 
-  test('have metadata that can be set and removed, also that of their invitation', async () => {
+  test('have metadata that can be set and removed, including metadata from their invitation', async () => {
     node.host('h2').meta = { dc: 'west' };
     await run('host/set', { host: 'h2', pairs: ['rack=4', 'dc='] });
     const rows = await run<HostRow[]>('host/ls');
@@ -129,7 +129,7 @@ describe('hosts', () => {
     });
   });
 
-  test('keep unique names', async () => {
+  test('must have unique names', async () => {
     await expect(run('host/rename', { host: 'h2', name: 'h1' })).rejects.toMatchObject({
       code: 'CONFLICT',
     });
@@ -138,7 +138,7 @@ describe('hosts', () => {
     await expect(run('host/show', { host: 'h2' })).rejects.toMatchObject({ code: 'NOT_FOUND' });
   });
 
-  test('keep work that is pinned to them, or prefers them, under a new name', async () => {
+  test('keep their pinned and preferred services when they are renamed', async () => {
     const text = `apiVersion: trellis/v1
 roles: { web: {} }
 services:
@@ -152,7 +152,7 @@ services:
     expect(hosts).toEqual([['web-1'], ['h1', 'web-1'], ['h1']]);
   });
 
-  test('that are alive are removed only with --force, and this one never', async () => {
+  test('need --force to be removed while alive, and can never remove themselves', async () => {
     await expect(run('host/remove', { host: 'h2' })).rejects.toMatchObject({ code: 'CONFLICT' });
     await expect(run('host/remove', { host: 'h1', force: true })).rejects.toMatchObject({
       code: 'CONFLICT',
@@ -167,19 +167,19 @@ services:
     expect(removed).toEqual([node.host('h2').id, node.host('h3').id]);
   });
 
-  test('can be waited for until they have a state, or until there is a reason against it', async () => {
+  test('can be waited for until they reach a state or the wait times out', async () => {
     node.setHostFact('h2', { isReady: false });
     const waiting = run('host/wait', { host: 'h2', state: 'ready', timeoutMs: 5_000 });
     node.setHostFact('h2', { isReady: true });
     expect(await waiting).toMatchObject({ host: 'h2', state: 'ready' });
     const never = run('host/wait', { host: 'h9', timeoutMs: 20 });
-    // As everywhere else: a script can tell a wrong name from a host that is late.
+    // The error code lets a script distinguish an unknown host from a timeout.
     await expect(never).rejects.toMatchObject({ code: 'NOT_FOUND' });
     const late = run('host/wait', { host: 'h2', state: 'drained', timeoutMs: 20 });
     await expect(late).rejects.toMatchObject({ code: 'TIMED_OUT' });
   });
 
-  test('are rescanned one by one, by name', async () => {
+  test('are rescanned individually by name', async () => {
     const calls: unknown[] = [];
     const remote: NonNullable<RunOptions['remote']> = (host, call) => {
       calls.push([host, call.group, call.command]);
@@ -195,7 +195,7 @@ services:
 });
 
 describe('roles', () => {
-  test('are given and taken, and a service follows at once', async () => {
+  test('can be added to and removed from hosts, and services are placed immediately', async () => {
     await applySite();
     expect(node.committed?.plan.placements).toEqual([]);
     await run('role/add', { roles: ['web'], hosts: ['h1', 'h2'] });
@@ -207,14 +207,14 @@ describe('roles', () => {
     expect(node.hosts()[1]?.roles).toEqual([]);
   });
 
-  test('are given to all other hosts with --all-but', async () => {
+  test('can all be added to a host, except for some, with --all-but', async () => {
     for (const role of ['web', 'lb', 'db']) await run('role/create', { role });
     await run('role/add', { allBut: ['lb'], hosts: ['h2'] });
     expect(node.hosts()[1]?.roles).toEqual(['db', 'web']);
     await expect(run('role/add', { hosts: ['h2'] })).rejects.toMatchObject({ code: 'USAGE' });
   });
 
-  test('that are dedicated stand alone on their host', async () => {
+  test('that are dedicated cannot share a host with other roles', async () => {
     await run('role/create', { role: 'lb', isDedicated: true });
     await run('role/create', { role: 'web' });
     await run('role/add', { roles: ['lb'], hosts: ['h1'] });
@@ -223,7 +223,7 @@ describe('roles', () => {
     });
   });
 
-  test('may be given before they are created, with a warning', async () => {
+  test('can be assigned before they are created, with a warning', async () => {
     const answer = await run<EditAnswer>('role/add', { roles: ['web'], hosts: ['h1'] });
     expect(answer.warnings?.join()).toContain('no role web');
     await expect(run('role/rm', { roles: ['wbe'], hosts: ['h1'] })).rejects.toMatchObject({
@@ -231,7 +231,7 @@ describe('roles', () => {
     });
   });
 
-  test.each(['add', 'rm'])('are not confused with hosts by `role %s`', async (command) => {
+  test.each(['add', 'rm'])('are not confused with host names by `role %s`', async (command) => {
     await expect(run(`role/${command}`, { roles: ['h2', 'web'] })).rejects.toMatchObject({
       code: 'USAGE',
       message: expect.stringContaining(`trellis role ${command} web --host h2`) as string,
@@ -241,7 +241,7 @@ describe('roles', () => {
     expect(node.hosts()[1]?.roles).toEqual(['h2']);
   });
 
-  test('in use are not deleted', async () => {
+  test('cannot be deleted while in use', async () => {
     await applySite();
     await expect(run('role/delete', { role: 'web' })).rejects.toMatchObject({ code: 'CONFLICT' });
     await run('role/create', { role: 'old' });
@@ -254,7 +254,7 @@ describe('roles', () => {
 describe('status and ps', () => {
   const status = (): StatusAnswer => statusOf(node, 1_000_000);
 
-  test('say that all is well only when every place has a healthy instance', async () => {
+  test('report ok only when every slot has a healthy instance', async () => {
     for (const name of ['h1', 'h2', 'h3']) node.host(name).roles = ['web'];
     expect(status()).toMatchObject({ ok: true, differences: [] });
     await applySite();
@@ -271,7 +271,7 @@ describe('status and ps', () => {
     ]);
   });
 
-  test('never claim that nothing runs where an engine does not answer', async () => {
+  test('report instances as unknown, not stopped, when their engine is unresponsive', async () => {
     node.host('h1').roles = ['web'];
     await applySite();
     node.runEverything();
@@ -282,7 +282,7 @@ describe('status and ps', () => {
     );
   });
 
-  test('show a dead host as a difference: its instances are unknown, and its successor counts', async () => {
+  test('show a dead host as a difference, mark its instances as unknown, and count their replacements', async () => {
     for (const name of ['h1', 'h2', 'h3']) node.host(name).roles = ['web'];
     await applySite();
     node.runEverything();
@@ -311,7 +311,7 @@ describe('status and ps', () => {
     ]);
   });
 
-  test('show a program that crashes again and again as a difference, also while it happens to run', async () => {
+  test('show a crash-looping service as a difference, even while it is briefly running', async () => {
     node.host('h1').roles = ['web'];
     await run('desired/apply', {
       text: 'apiVersion: trellis/v1\nservices: { crash: { role: web, image: x } }\n',
@@ -337,7 +337,7 @@ describe('status and ps', () => {
     expect(status()).toMatchObject({ ok: true, services: [{ condition: 'running', cause: null }] });
   });
 
-  test('name a UDP port as such, also where its name does not say it', async () => {
+  test('show the protocol of a UDP port', async () => {
     node.host('h1').roles = ['web'];
     const ports =
       'ports: [{ name: voice, container: 9, protocol: udp }, { name: web, container: 9 }]';
@@ -353,7 +353,7 @@ describe('status and ps', () => {
     expect(row?.ports).toEqual([{ ...port, name: 'voice', protocol: 'udp' }, said[1]]);
   });
 
-  test('show a service that runs while another program has its port as a difference', async () => {
+  test('show a difference when another process uses the port of a running service', async () => {
     node.host('h1').roles = ['web'];
     const text = 'apiVersion: trellis/v1\nservices: { site: { role: web, image: x } }\n';
     await run('desired/apply', { text });
@@ -368,7 +368,7 @@ describe('status and ps', () => {
     expect(status().ok).toBe(true);
   });
 
-  test('take a stopped service for right when nothing of it runs', async () => {
+  test('accept a stopped service once none of its instances run', async () => {
     node.host('h1').roles = ['web'];
     node.host('h2').roles = ['web'];
     await applySite();
@@ -386,7 +386,7 @@ describe('status and ps', () => {
     });
   });
 
-  test('show an exclusive service as running where its lease is held, and the others as standing by', async () => {
+  test('show an exclusive service as running on the lease holder and as standby elsewhere', async () => {
     for (const name of ['h1', 'h2', 'h3']) node.host(name).roles = ['web'];
     await run('desired/apply', {
       text: 'apiVersion: trellis/v1\nservices: { db: { role: web, image: x, exclusive: true } }\n',
@@ -394,11 +394,11 @@ describe('status and ps', () => {
     const lease = `service/prod/${node.envView().services.get('db')?.id ?? ''}`;
     const made = { instance: 'db-0', state: 'created' as const };
     for (const name of ['h1', 'h2', 'h3']) node.setInstances(name, [made]);
-    // The leases tell `status` who holds a service, and there are none here.
+    // Ignore the difference about the lease holder, because this test gives `status` no lease API.
     const differences = () =>
       status().differences.filter((text) => !text.startsWith('exclusive service'));
     expect(differences()).toEqual(['service db: 0 of 1 instances run']);
-    // Where it was tried and nobody holds it, `ps` says why, as `status` does.
+    // If the service failed to start and has no holder, `ps` shows the same cause as `status`.
     const lastEnd = { atMs: 1, exitCode: 3, text: 'exit code 3' };
     node.setInstances('h1', [{ ...made, state: 'exited', lastEnd }]);
     const cause = 'db-0 on h1 has ended: exit code 3';
@@ -432,7 +432,7 @@ describe('status and ps', () => {
     });
   });
 
-  test('name the holder of a lease in a plan, or no host where the lease has yet to decide', async () => {
+  test('describe plan steps for leased services without naming a host that the lease may not choose', async () => {
     for (const name of ['h1', 'h2', 'h3']) node.host(name).roles = ['web'];
     const text = (image: string): string => `apiVersion: trellis/v1
 services: { db: { role: web, image: ${image}, follows: shop } }
@@ -455,7 +455,7 @@ storage: { shop: { role: web, driver: sync, exclusive: true, path: /srv/shop } }
     ]);
   });
 
-  test('name the missing image of a project, and say nothing of its lease', async () => {
+  test("blame a project's missing image, and not its lease", async () => {
     for (const name of ['h1', 'h2', 'h3']) node.host(name).roles = ['web'];
     await run('desired/apply', {
       text: `apiVersion: trellis/v1
@@ -478,16 +478,16 @@ storage: { shop: { role: web, driver: sync, exclusive: true, path: /srv/shop } }
     ]);
     expect(serviceTroubles(node, null)).toMatchObject([{ service: 'web', text: cause }]);
     expect(serviceTroubles(node, null)[0]?.todo).toContain('trellis image push nginx:alpin`');
-    // So too while the one of before runs on.
+    // The advice is the same while the container of the previous image keeps running.
     for (const name of ['h1', 'h2', 'h3'])
       node.setInstances(name, [db, { ...web, image: 'nginx:1', state: 'failed', reason }]);
     expect(serviceTroubles(node, null)[0]?.todo).toContain('trellis image push nginx:alpin`');
-    // One that still fetches it may be the one that gets it.
+    // No cause is shown while one host is still pulling the image, because that pull may succeed.
     node.setInstances('h2', [db, { ...web, state: 'pulling' }]);
     expect(told()[1]).toBe('service web: 0 of 1 instances run');
   });
 
-  test('show storage that nobody holds as a difference; storage in use cannot be deleted', async () => {
+  test('show storage without a holder as a difference, and storage in use cannot be deleted', async () => {
     for (const name of ['h1', 'h2']) node.host(name).roles = ['db'];
     const text = (services: string, storage: string) =>
       `apiVersion: trellis/v1\nservices: {${services}}\nstorage: {${storage}}\n`;
@@ -518,7 +518,7 @@ storage: { shop: { role: web, driver: sync, exclusive: true, path: /srv/shop } }
     expect(node.committed?.inputs).not.toHaveProperty('storage');
   });
 
-  test('count alarms while they are new', () => {
+  test('count only recent alarms', () => {
     const alarm = {
       host: node.self.host,
       seq: 1,
@@ -529,14 +529,14 @@ storage: { shop: { role: web, driver: sync, exclusive: true, path: /srv/shop } }
     node.eventList.push({ ...alarm, atWallMs: 990_000 });
     expect(status().differences).toEqual(['alarm on h1: trouble']);
     expect(statusOf(node, 2_000_000).ok).toBe(true);
-    // The service that it was about is gone.
+    // An alarm about a service that no longer exists is ignored.
     node.eventList.length = 0;
     const details = { lease: 'service/prod/0123456789abcdef' };
     node.eventList.push({ ...alarm, atWallMs: 990_000, details });
     expect(status().ok).toBe(true);
   });
 
-  test('end an alarm about other hosts when these are back', () => {
+  test('clear an alarm about other hosts when they are back online', () => {
     const alarm = (kind: string, host = node.self.host) =>
       ({ host, seq: 1, kind, severity: 'alarm', text: kind, atWallMs: 990_000 }) as const;
     const h2 = node.host('h2').id;
@@ -549,7 +549,7 @@ storage: { shop: { role: web, driver: sync, exclusive: true, path: /srv/shop } }
     expect(status().alarms).toHaveLength(3);
   });
 
-  test('refuse an unknown service', async () => {
+  test('reject an unknown service', async () => {
     await expect(run('service/ps', { service: 'nope' })).rejects.toMatchObject({
       code: 'NOT_FOUND',
     });
@@ -589,13 +589,13 @@ describe('conflicts', () => {
     ['"y"', 'y'],
     ['=y', 'y'],
     ['1', 'x'],
-  ])('pick %s means %s', async (choice, image) => {
+  ])('pick %s selects %s', async (choice, image) => {
     await run('conflicts/pick', { id: 'abcdef', choice });
     expect(node.envView().services.get('site')?.image).toBe(image);
     expect(node.picked).toEqual(['abcdef012345']);
   });
 
-  test('hide a password that was picked from the history', async () => {
+  test('hide a picked password in the history', async () => {
     const [conflict] = node.conflictList;
     if (conflict === undefined) throw new Error('there is a conflict');
     node.conflictList[0] = { ...conflict, pointer: '/env/PASSWORD' };
@@ -603,7 +603,7 @@ describe('conflicts', () => {
     expect(node.historyList[0]?.message).toBe('pick "(hidden)" for service site /env/PASSWORD');
   });
 
-  test('accept only offered values', async () => {
+  test('accept only the offered values', async () => {
     await expect(run('conflicts/pick', { id: 'abcdef', choice: '3' })).rejects.toMatchObject({
       code: 'INVALID',
     });
@@ -613,7 +613,7 @@ describe('conflicts', () => {
   });
 });
 
-test('operations of a member are refused before there is a cluster, and for another environment', async () => {
+test('rejects member operations before the host is in a cluster, and for another environment', async () => {
   await expect(run('host/ls', {}, { node: null })).rejects.toMatchObject({
     code: 'NOT_INITIALISED',
   });

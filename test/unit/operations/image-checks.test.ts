@@ -23,7 +23,7 @@ beforeAll(() => {
 });
 afterAll(() => rmSync(dir, { recursive: true }));
 
-test('a project is told which of its images bring a health check, by the cluster and the engine', async () => {
+test('reports which project images have a built-in health check, from the cluster or the local engine', async () => {
   const node = new FakeNode(['h1']);
   node.host('h1').roles = ['web'];
   const pushed = { manifest, imageId: 'sha256:1', sizeBytes: 5, platform: null, layers: [] };

@@ -31,7 +31,7 @@ services:
   db: { role: web, image: demo/db:1, ports: [{ name: metrics, container: 9000, protocol: udp }] }
 `;
 
-test('ports that an image declares are written down once, with a number, and listed with the names of services', async () => {
+test("records an image's exposed ports once, assigns cluster ports, and lists them in names show", async () => {
   const node = new FakeNode(['h1', 'h2']);
   for (const name of ['h1', 'h2']) node.host(name).roles = ['web'];
   const pushed = { manifest, imageId: 'sha256:1', sizeBytes: 5, platform: null, layers: [] };
@@ -53,11 +53,11 @@ test('ports that an image declares are written down once, with a number, and lis
     { service: 'db', port: 'p5432', container: 5432, protocol: 'tcp', ownAddress: address },
   ];
   expect(await shown()).toMatchObject(expected);
-  // Hosts forward to each other by numbers, and take those from the plan.
+  // The cluster ports must be in the plan, because hosts use them to forward traffic to each other.
   expect(node.committed?.inputs.numbers.map(([key]) => key)).toEqual(['db/metrics', 'db/p5432']);
   expect((await apply()).changed).toBe(0);
 
-  // As an earlier release has left it.
+  // Delete the recorded ports, to simulate a document written by an older release.
   const entry = { object: 'settings', pointer: '/exposed/demo~1db:1', value: null } as const;
   node.doc.edit(session.id, 'as it was', [entry]);
   expect(await shown()).toMatchObject(expected.slice(0, 1));

@@ -1,4 +1,4 @@
-/** `invite watch` and `invite --wait`: a person follows a host from another terminal. */
+/** Tests `invite watch` and `invite --wait`, which show the progress of a joining host in another terminal. */
 import { beforeEach, expect, test } from 'vitest';
 import { hex } from '../../../crdt/ids.ts';
 import type { NodeId } from '../../../crdt/ids.ts';
@@ -39,7 +39,7 @@ function saw(invite: string, attempt: object): void {
   node.setFact(progressTopic, 'h2', { v: 1, attempts });
 }
 
-test('invite watch tells each step once, goes on after a refusal, and ends when the host is ready', async () => {
+test('invite watch reports each step once, continues after a rejected attempt, and returns when the host is ready', async () => {
   const made = cluster.invite();
   const watching = watch(made.id.slice(0, 6));
   saw(made.id, { step: 'refused', reason: 'port 7440: in use', todo: 'free it' });
@@ -78,7 +78,7 @@ test('invite watch tells each step once, goes on after a refusal, and ends when 
   ]);
 });
 
-test('an invitation that expires unused is an error, and waiting for one has a limit', async () => {
+test('invite watch fails for an expired or unknown invitation, and times out', async () => {
   const old = cluster.invite({ nowWallMs: Date.now() - 120_000 });
   await expect(watch(old.id)).rejects.toMatchObject({
     code: 'CONFLICT',
@@ -88,7 +88,7 @@ test('an invitation that expires unused is an error, and waiting for one has a l
   await expect(watch('ffff')).rejects.toMatchObject({ code: 'NOT_FOUND' });
 });
 
-test('invite --wait prints the line at once, and follows that invitation', async () => {
+test('invite --wait prints the join command immediately, and then watches the invitation', async () => {
   const made = {
     id: '3f2a'.repeat(8),
     command: '(c=CODE; …)',

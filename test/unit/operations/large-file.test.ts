@@ -1,4 +1,4 @@
-/** Long work is cut into pieces, done elsewhere or refused: meanwhile the daemon answers others. */
+/** Tests that large files are split, parsed in a worker or rejected, so that the daemon stays responsive. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { ObjectId } from '../../../crdt/ids.ts';
@@ -15,7 +15,7 @@ const node = new FakeNode(['h1', 'h2', 'h3']);
 
 const run = (name: string, params: object) => runOperation(applyOperations, name, params, { node });
 
-/** A file larger than any that is read where it arrives. */
+/** Builds a file with `count` services that is too large to be parsed on the main thread. */
 function fileOf(
   count: number,
   { letters = 60, more = '' }: { letters?: number; more?: string } = {},
@@ -27,7 +27,7 @@ function fileOf(
   return { text: `apiVersion: trellis/v1\nservices:\n${services}${more}`, source: 'large.yaml' };
 }
 
-/** Names of operations in the order in which they ended. */
+/** Returns the names of the operations in the order in which they finished. */
 async function orderOf(work: Readonly<Record<string, Promise<unknown>>>): Promise<string[]> {
   const ended: string[] = [];
   await Promise.allSettled(
@@ -36,7 +36,7 @@ async function orderOf(work: Readonly<Record<string, Promise<unknown>>>): Promis
   return ended;
 }
 
-test('a file that is too large for any apply is refused with the limit, and others are answered before that', async () => {
+test('rejects an oversized file with the limit, and handles other requests in the meantime', async () => {
   const before = node.doc.heads();
   const refused = run('desired/apply', fileOf(60, { letters: 2_000 }));
   const order = await orderOf({ refused, answered: run('desired/export', {}) });
@@ -48,7 +48,7 @@ test('a file that is too large for any apply is refused with the limit, and othe
   expect(node.doc.heads()).toEqual(before);
 });
 
-test('a large file is written in pieces, each with whole services, and is no difference afterwards', async () => {
+test('writes a large file as several edits of complete services, and shows no diff afterward', async () => {
   const count = 160;
   const large = fileOf(count);
   const { changed } = (await run('desired/apply', { ...large, noPlan: true })) as ApplyAnswer;
@@ -64,7 +64,7 @@ test('a large file is written in pieces, each with whole services, and is no dif
   await expect(faulty).rejects.toThrow(`line ${count + 3}`);
 });
 
-test('the pieces hold all writes in their order, and never part an object from its name', () => {
+test('splitting an edit preserves the order of writes, and never separates an object from its name', () => {
   const objects = fc.array(fc.integer({ min: 1, max: 9 }), { maxLength: 40 });
   fc.assert(
     fc.property(objects, fc.integer({ min: 1, max: 30 }), (sizes, size) => {

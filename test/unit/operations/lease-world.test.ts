@@ -44,14 +44,14 @@ beforeEach(async () => {
   await run('desired/apply', { text: file });
 });
 
-test("a host that does not vote names the holder also while the holder's daemon is dead", async () => {
+test("a non-voting host shows the lease holder even while the holder's daemon is dead", async () => {
   const name = `service/prod/${node.envView().services.get('db')?.id ?? ''}`;
   const owner = { host: node.host('h2').id, session: 's' };
   const known = leases.lease(name, { epoch: 3, holder: { owner, state: 'active', remainMs: 0 } });
   const row = async () => (await run<LeaseRow[]>('lease/ls')).find((one) => one.name === name);
   expect(await row()).toMatchObject({ holder: null });
   leases.chosen = chosenOf([node.host('h2').id]);
-  // A daemon that runs reports its held leases itself.
+  // The holder is not shown yet, because a live daemon would report its own leases.
   expect(await row()).toMatchObject({ holder: null });
   node.host('h2').liveness = 'dead';
   expect(await row()).toMatchObject({ holder: 'h2', epoch: 3, state: 'active', expiresInMs: null });
@@ -59,7 +59,7 @@ test("a host that does not vote names the holder also while the holder's daemon 
   expect(await row()).toMatchObject({ holder: null });
 });
 
-test('work that a guard holds is shown as running while the daemon of its host is dead', async () => {
+test("shows a service as running while its host's guard holds the lease but its daemon is dead", async () => {
   const name = `service/prod/${node.envView().services.get('db')?.id ?? ''}`;
   node.setInstances('h2', [{ instance: 'db-0' }]);
   node.setInstances('h3', [{ instance: 'db-0', state: 'created' }]);
@@ -79,13 +79,13 @@ test('work that a guard holds is shown as running while the daemon of its host i
     ['h3', 'standby', null],
   ]);
   expect(counted()).toEqual([[1, 1]]);
-  // With the guard the whole host is gone.
+  // Once the guard is gone too, the whole host is down.
   known.holder = null;
   expect(await rows()).toEqual([['h3', 'standby', null]]);
   expect(counted()).toEqual([[0, 1]]);
 });
 
-test('facts of another environment about leases, voters and alerts count only for that one', async () => {
+test('ignores lease, voter and alert facts from another environment', async () => {
   node.host('h3').env = 'staging';
   leases.chosen = chosenOf([node.host('h1').id, node.host('h2').id]);
   const theirs = chosenOf([node.host('h3').id], 9, 1);
@@ -115,7 +115,7 @@ test('facts of another environment about leases, voters and alerts count only fo
   expect(await run<AlertRow[]>('alert/ls')).toEqual([]);
 });
 
-test('a switch to the present holder stops nothing, and asks for no confirmation', async () => {
+test('a switch to the current holder stops nothing and needs no confirmation', async () => {
   const name = `service/prod/${node.envView().services.get('db')?.id ?? ''}`;
   leases.hold(name, 3, { title: 'service db', candidates: node.hostList.map(({ id }) => id) });
   const plan = async (to: string) =>
@@ -124,7 +124,7 @@ test('a switch to the present holder stops nothing, and asks for no confirmation
   expect(await plan('h2')).toEqual(['stop db on h1 in order, and start on h2']);
 });
 
-test('a release says whether any host may take the lease', async () => {
+test('lease release reports whether another host can acquire the lease', async () => {
   const name = `service/prod/${node.envView().services.get('db')?.id ?? ''}`;
   leases.hold(name, 3, { title: 'service db', candidates: node.hostList.map(({ id }) => id) });
   const outlook = async () =>
@@ -134,7 +134,7 @@ test('a release says whether any host may take the lease', async () => {
   expect(await outlook()).toContain('no other candidate may take it now');
 });
 
-test('the way to thaw a lease is told for the lease and for the environment', async () => {
+test('a switch in a frozen environment fails with the command that unfreezes the environment', async () => {
   const name = `service/prod/${node.envView().services.get('db')?.id ?? ''}`;
   leases.hold(name, 3, { title: 'service db', candidates: node.hostList.map(({ id }) => id) });
   await run('env/set', { key: 'frozen', value: 'on' });
@@ -144,14 +144,14 @@ test('the way to thaw a lease is told for the lease and for the environment', as
   });
 });
 
-test('a guard that has just started does not doubt voters that it does not know yet', async () => {
+test('does not report a lost quorum when the guard has just started and does not know the voters yet', async () => {
   leases.chosen = null;
   expect(leases.status()).toMatchObject({ hasQuorum: false, voters: [] });
   const { voters, quorum } = await run<EnvDetails>('env/show');
   expect([voters, quorum.hasQuorum]).toEqual([['h1', 'h2', 'h3'], true]);
 });
 
-test('a project whose port is taken on every possible host is told so, with the port and its owner', async () => {
+test("names the port and its owner when a project's port is taken on every eligible host", async () => {
   for (const name of ['h2', 'h3']) node.host(name).roles = [];
   const project = (name: string) => `
 apiVersion: trellis/v1

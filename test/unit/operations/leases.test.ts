@@ -56,7 +56,7 @@ function holdDb(epoch = 7) {
 }
 
 describe('lease ls', () => {
-  test('has the promised fields, with what this guard knows first-hand', async () => {
+  test("returns the documented fields, using the local guard's own state", async () => {
     holdDb();
     const rows = await run<LeaseRow[]>('lease/ls');
     expect(rows.find(({ name }) => name === db)).toMatchObject({
@@ -75,7 +75,7 @@ describe('lease ls', () => {
     expect(rows.map(({ title }) => title)).toEqual(['planner prod', 'service db']);
   });
 
-  test('takes the claim with the highest epoch; a dead host claims nothing unless it has parked', async () => {
+  test("uses the claim with the highest epoch, and ignores a dead host's claim unless the lease is parked", async () => {
     leases.setFact('h2', { held: [{ name: db, epoch: 4, state: 'active' }] });
     leases.setFact('h3', { held: [{ name: db, epoch: 5, state: 'active' }] });
     const holder = async () =>
@@ -87,7 +87,7 @@ describe('lease ls', () => {
     expect(await holder()).toBe('h3');
   });
 
-  test('shows the time left by what the guard heard of another holder', async () => {
+  test('shows the remaining time of another holder as last seen by the local guard', async () => {
     const owner = { host: node.host('h2').id, session: 's' };
     leases.lease(db, {
       title: 'service db',
@@ -98,7 +98,7 @@ describe('lease ls', () => {
     expect(row).toMatchObject({ holder: 'h2', epoch: 3, expiresInMs: 900 });
   });
 
-  test('shows a park that the voters know of, though its host never said so', async () => {
+  test('shows a lease as parked if the voters know it, even if the holder never published that', async () => {
     const owner = { host: node.host('h2').id, session: 's' };
     leases.lease(db, { epoch: 3, holder: { owner, state: 'parked', remainMs: 0 } });
     leases.setFact('h2', { held: [{ name: db, epoch: 3, state: 'active' }] });
@@ -107,7 +107,7 @@ describe('lease ls', () => {
     expect(row).toMatchObject({ holder: 'h2', epoch: 3, state: 'parked' });
   });
 
-  test('shows the epoch of the holder, and not one that another host tried in vain', async () => {
+  test("shows the holder's epoch, not that of another host's failed attempt", async () => {
     const owner = { host: node.host('h2').id, session: 's' };
     const holder = { owner, state: 'active', remainMs: 900 } as const;
     leases.lease(db, { title: 'service db', epoch: 4, holder });
@@ -116,7 +116,7 @@ describe('lease ls', () => {
     expect(row).toMatchObject({ holder: 'h2', epoch: 3, state: 'frozen', expiresInMs: 900 });
   });
 
-  test('without a guard shows what other hosts say', async () => {
+  test('falls back to the facts of other hosts when the guard is unreachable', async () => {
     leases.isConnected = false;
     leases.setFact('h2', { held: [{ name: db, epoch: 4, state: 'active' }] });
     const row = (await run<LeaseRow[]>('lease/ls')).find(({ name }) => name === db);
@@ -125,20 +125,20 @@ describe('lease ls', () => {
   });
 });
 
-describe('names of leases', () => {
+describe('lease names', () => {
   test.each([['db'], ['service db'], ['service/db'], [['service', 'db']]])(
-    'may be %j for the lease of the service',
+    'accepts %j for the lease of a service',
     async (name) => {
       expect((await run<LeaseDetails>('lease/show', { name })).name).toBe(db);
     },
   );
 
-  test('may be the whole name, or the word planner for the lease of the planner', async () => {
+  test('accepts the full lease name, and planner for the planner lease', async () => {
     expect((await run<LeaseDetails>('lease/show', { name: db })).title).toBe('service db');
     expect((await run<LeaseDetails>('lease/show', { name: 'planner' })).name).toBe('planner/prod');
   });
 
-  test('that several leases have are answered with a list', async () => {
+  test('lists the matching leases for an ambiguous name', async () => {
     leases.lease('lock/db', { title: 'lock db' });
     await expect(run('lease/show', { name: 'db' })).rejects.toMatchObject({
       code: 'AMBIGUOUS',
@@ -147,7 +147,7 @@ describe('names of leases', () => {
     expect((await run<LeaseDetails>('lease/show', { name: 'lock db' })).name).toBe('lock/db');
   });
 
-  test('that are unknown, or of a service that is not exclusive, are refused', async () => {
+  test('rejects unknown names, and services or storage that are not exclusive', async () => {
     await expect(run('lease/show', { name: 'nope' })).rejects.toMatchObject({
       code: 'LEASE_UNKNOWN',
     });
@@ -163,7 +163,7 @@ describe('names of leases', () => {
     );
   });
 
-  test('a host with a stale copy is listed with its reason, and is no target of a switch', async () => {
+  test('lists a host with a stale replica with the reason, and rejects it as a switch target', async () => {
     await run('desired/apply', {
       text: `${file.replace('exclusive: true', 'exclusive: true, follows: data')}storage:\n  data: { role: database, driver: sync, path: /srv/db, exclusive: true }\n`,
     });
@@ -192,7 +192,7 @@ describe('names of leases', () => {
     });
   });
 
-  test('may be those of services that follow the storage', async () => {
+  test('resolves a service name to the lease of the storage that it follows', async () => {
     await run('desired/apply', {
       text: `${file.replace('exclusive: true', 'exclusive: true, follows: data')}storage:\n  data: { role: database, driver: local, path: /srv/db, exclusive: true }\n`,
     });
@@ -203,7 +203,7 @@ describe('names of leases', () => {
 });
 
 describe('lease show', () => {
-  test('shows who holds it since when, in which order others may take over, timing and quorum', async () => {
+  test('shows the holder, the acquisition time, the failover order, the timing and the quorum', async () => {
     holdDb();
     const shown = await run<LeaseDetails>('lease/show', { name: 'db' });
     expect(shown).toMatchObject({
@@ -227,7 +227,7 @@ describe('lease show', () => {
     ]);
   });
 
-  test('shows every reason against a candidate', async () => {
+  test('shows every reason why a candidate is ineligible', async () => {
     holdDb();
     const reasons = async (host: string) =>
       (await run<LeaseDetails>('lease/show', { name: 'db' })).candidates
@@ -254,7 +254,7 @@ describe('lease show', () => {
     expect(await reasons('h2')).toEqual(['lease-frozen']);
   });
 
-  test('lists a host that has the role and is no candidate with what keeps it out', async () => {
+  test('lists a host that has the role but is not a candidate, with the reason', async () => {
     const held = holdDb();
     held.candidates = held.candidates.slice(0, 2);
     node.host('h3').liveness = 'dead';
@@ -269,7 +269,7 @@ describe('lease show', () => {
     expect(third).toMatchObject({ place: null, mayTake: false, reasons: [{ code: 'dead' }] });
   });
 
-  test('asks the holder, and answers from here when that is not possible', async () => {
+  test('queries the holder, and falls back to local information', async () => {
     leases.setFact('h2', { held: [{ name: db, epoch: 4, state: 'active' }] });
     const asked: unknown[] = [];
     const remote: RunOptions['remote'] = (host, call) => {
@@ -284,8 +284,8 @@ describe('lease show', () => {
   });
 });
 
-describe('moving leases', () => {
-  test('tells the guard on the holder, shows the steps, and answers with the new holder', async () => {
+describe('moving a lease', () => {
+  test("sends the command to the holder's guard, shows progress, and returns the new holder", async () => {
     holdDb();
     const h2 = node.host('h2').id;
     const said: string[] = [];
@@ -313,7 +313,7 @@ describe('moving leases', () => {
     expect(said).toEqual(['service db: h1 handing-over, epoch 7, gate open here']);
   });
 
-  test('is passed on to the holder from elsewhere, once', async () => {
+  test('is forwarded to the holder at most once', async () => {
     leases.setFact('h2', { held: [{ name: db, epoch: 4, state: 'active' }] });
     const calls: unknown[] = [];
     const remote: RunOptions['remote'] = (host, call) => {
@@ -335,7 +335,7 @@ describe('moving leases', () => {
     expect(calls.length).toBe(1);
   });
 
-  test('is refused before anything is asked of the guard where it cannot work', async () => {
+  test('is rejected without contacting the guard if it cannot succeed', async () => {
     await expect(run('lease/switch', { name: 'db' })).rejects.toMatchObject({
       code: 'LEASE_NOT_HELD',
     });
@@ -353,7 +353,7 @@ describe('moving leases', () => {
     expect(await to('h1')).toMatchObject({ from: 'h1', to: 'h1', tookMs: 0 });
   });
 
-  test('does not happen while the lease is frozen', async () => {
+  test('is rejected while the lease is frozen', async () => {
     holdDb();
     await run('lease/freeze', { name: 'db' });
     await expect(run('lease/switch', { name: 'db', to: 'h2' })).rejects.toMatchObject({
@@ -363,7 +363,7 @@ describe('moving leases', () => {
     expect(node.envView().services.get('db')?.lease?.isFrozen ?? false).toBe(false);
   });
 
-  test('keeps the code of a refusal by the guard, with names for people', async () => {
+  test("keeps the guard's error code, and replaces IDs with names", async () => {
     holdDb();
     leases.answer = () => ({
       isOk: false,
@@ -380,7 +380,7 @@ describe('moving leases', () => {
     await expect(none).rejects.toMatchObject({ code: 'GUARD_UNREACHABLE' });
   });
 
-  test('waits for a guard that was replaced a moment ago, and not for long for one that is gone', async () => {
+  test('waits for a guard that is restarting, and times out quickly if it is gone', async () => {
     holdDb();
     const clock = new ManualClock();
     const said: string[] = [];
@@ -411,7 +411,7 @@ describe('moving leases', () => {
     }
   });
 
-  test('asks again when the guard is replaced during a switch, but does not repeat a release', async () => {
+  test('retries a switch when the guard restarts, but does not retry a release', async () => {
     holdDb();
     let isLost = true;
     leases.answer = () => {
@@ -428,7 +428,7 @@ describe('moving leases', () => {
     });
   });
 
-  test('asks a guard again for a moment that has not heard yet which leases it has', async () => {
+  test('retries for a short time if the guard has not received its leases yet', async () => {
     holdDb();
     const clock = new ManualClock();
     const isNew = (): GuardReply => ({ isOk: false, code: 'GUARD_UNREACHABLE', details: {} });
@@ -449,7 +449,7 @@ describe('moving leases', () => {
   test.each([
     ['whose guard is said to be away', () => ({ leasePort: 0 })],
     ['that would not a moment ago', () => ({ unfit: [{ name: db, why: 'it is not made yet' }] })],
-  ])('lets the holder ask a target %s', async (_words, fact) => {
+  ])('lets the holder try a target %s', async (_words, fact) => {
     holdDb();
     leases.setFact('h2', fact());
     leases.answer = () => ({
@@ -463,7 +463,7 @@ describe('moving leases', () => {
     });
   });
 
-  test('reports every step, and again when one takes long', async () => {
+  test('reports every step, and repeats a step that takes a long time', async () => {
     const lease = holdDb();
     const clock = new ManualClock();
     const said: string[] = [];
@@ -490,7 +490,7 @@ describe('moving leases', () => {
     expect(clock.pending()).toEqual([]);
   });
 
-  test('by a release says first what stops', async () => {
+  test('with lease release first shows which services will stop', async () => {
     holdDb();
     const { plan } = await run<MoveAnswer>('lease/release', { name: 'db', dryRun: true });
     expect(plan?.[0]).toBe('stop db on h1 and give service db up');
@@ -503,7 +503,7 @@ describe('moving leases', () => {
     expect(leases.commands).toEqual([{ kind: 'release', name: db, reason: 'released by ada' }]);
   });
 
-  test('hands copied storage to a host that is ready, so that nothing is lost', async () => {
+  test('with lease release hands replicated storage to a ready host, so that no writes are lost', async () => {
     await run('desired/apply', {
       text: `${file.replace('exclusive: true', 'exclusive: true, follows: data')}storage:\n  data: { role: database, driver: sync, path: /srv/db, exclusive: true }\n`,
     });
@@ -526,15 +526,15 @@ describe('moving leases', () => {
     expect(leases.commands.map(({ kind }) => kind)).toEqual(['switch', 'switch', 'release']);
   });
 
-  test('is prevented by a freeze, which only leases with settings can have', async () => {
+  test('cannot be blocked by freezing the planner lease, which has no settings', async () => {
     await expect(run('lease/freeze', { name: 'planner' })).rejects.toMatchObject({
       code: 'INVALID',
     });
   });
 });
 
-describe('maintenance and force', () => {
-  test('park covers everything here, one lease where it is held, or everything of another host', async () => {
+describe('parking and forcing leases', () => {
+  test('park applies to all local leases, one lease on its holder, or all leases of another host', async () => {
     holdDb();
     expect(await run('lease/park')).toEqual({ host: 'h1', leases: [], parked: true });
     expect(await run('lease/unpark', { name: 'db' })).toEqual({
@@ -558,7 +558,7 @@ describe('maintenance and force', () => {
     });
   });
 
-  test('force needs the name of the lease as a second confirmation, and says what it risks', async () => {
+  test('force-active requires the lease name as confirmation, and explains the risk', async () => {
     leases.setFact('h2', { held: [{ name: db, epoch: 4, state: 'parked' }] });
     const plan = (await run<MoveAnswer>('lease/force-active', { name: 'db', dryRun: true })).plan;
     expect(plan?.join(' ')).toContain('if h2 still runs db, two hosts run it at once');
@@ -575,13 +575,13 @@ describe('maintenance and force', () => {
     expect(leases.commands).toEqual([{ kind: 'force-active', name: db, of: node.host('h2').id }]);
   });
 
-  test('force is about the host that people were shown, not about one that took over meanwhile', async () => {
+  test('force-active applies only to the holder that the user confirmed, not to one that took over since', async () => {
     const force = (of: string) => run('lease/force-active', { name: 'db', confirm: 'db', of });
     leases.setFact('h3', { held: [{ name: db, epoch: 5, state: 'active' }] });
     await expect(force('h2')).rejects.toMatchObject({ code: 'LEASE_BUSY' });
     expect(leases.commands).toEqual([]);
     await force('h3');
-    // Nobody was known: the guard sees for itself.
+    // If no holder was known, the guard checks for one itself.
     await force('');
     expect(leases.commands).toEqual([
       { kind: 'force-active', name: db, of: node.host('h3').id },
@@ -593,7 +593,7 @@ describe('maintenance and force', () => {
 describe('status', () => {
   const status = (): StatusAnswer => statusOf(node, 1_000, leases);
 
-  test('shows an exclusive service without a holder, and trouble with voters, as differences', () => {
+  test('shows an exclusive service without a holder, and a lost quorum, as differences', () => {
     expect(status().differences.join('\n')).toContain('exclusive service db has no holder');
     holdDb();
     expect(status().differences.join('\n')).not.toContain('has no holder');
@@ -601,7 +601,7 @@ describe('status', () => {
     expect(status().differences.join('\n')).toContain('no majority of 3 voters answers');
   });
 
-  test('with --redundancy counts the losses that both voters and candidates survive', () => {
+  test('with --redundancy counts the host failures that both voters and candidates tolerate', () => {
     const row = () => status().exclusive[0];
     expect(row()).toMatchObject({ service: 'db', survives: -1, limit: 'nobody holds it' });
     holdDb();
@@ -615,7 +615,7 @@ describe('status', () => {
     expect(row()?.limit).toContain('h2: no freezer');
   });
 
-  test('with two voters survives only the loss of the other one', () => {
+  test('shows that a pair of voters tolerates no arbitrary host failure', () => {
     leases = new FakeLeases(node, ['h1', 'h2']);
     holdDb();
     expect(status().exclusive[0]).toMatchObject({ survives: 0 });
@@ -623,7 +623,7 @@ describe('status', () => {
   });
 });
 
-test('lock prepare says where the guard is, and makes a lease that any member may have', async () => {
+test("lock prepare returns the guard's socket and a lease that any member can acquire", async () => {
   const ticket = await run<LockTicket>('lock/prepare', { name: 'back.up-1', profile: 'wan' });
   expect(ticket.socket).toBe('/run/x/guard/guard.sock');
   expect(ticket.lease).toMatchObject({

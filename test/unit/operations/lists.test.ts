@@ -1,4 +1,6 @@
-/** Lists that no other test asks for; `runOperation` compares each answer with the description of the API. */
+/**
+ * Covers the list operations that no other test calls. `runOperation` checks each response against the API description.
+ */
 import { expect, test } from 'vitest';
 import { pointerOf } from '../../../crdt/document/pointer.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
@@ -45,7 +47,7 @@ roles: { web: {} }
 services: { site: { role: web, image: 'demo/site:1', ports: [{ name: http, container: 80 }] } }
 `;
 
-test('audit, conflicts, images, names and volumes are listed as the API describes them', async () => {
+test('audit, conflicts, images, names and volumes match the API description', async () => {
   const node = new FakeNode(['h1', 'h2']);
   for (const host of node.hostList) host.roles = ['web'];
   const run = (name: string, given: object = {}): Promise<unknown> =>

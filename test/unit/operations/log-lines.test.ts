@@ -1,4 +1,4 @@
-/** Output line by line: read backwards, by tries, and followed over their ends. */
+/** Tests line-based logs: paging backward, selecting a run, and following across process exits. */
 import { beforeEach, expect, test } from 'vitest';
 import { ClusterError } from '../../../daemon/errors.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
@@ -19,7 +19,7 @@ const run = (begin: number, end: number | null): InstanceRun => ({
   text: end === null ? '' : 'exit code 1',
 });
 
-/** Three tries with two lines each; the last one runs. */
+/** Three runs with two lines each. The last one is still running. */
 const lines = [1, 2, 11, 12, 21, 22].map(line);
 const runs = [run(0, 5), run(10, 15), run(20, null)];
 
@@ -41,7 +41,7 @@ const runtime: NonNullable<RunOptions['runtime']> = {
     ),
 };
 
-/** Seconds of lines, and of ends with a minus before them. */
+/** Requests logs and returns the timestamp of each message in seconds, negated for process exits. */
 async function ask(given: object, options: RunOptions = {}): Promise<unknown> {
   const sent: unknown[] = [];
   const io = {
@@ -61,11 +61,11 @@ async function ask(given: object, options: RunOptions = {}): Promise<unknown> {
   return messages.map((one) => Number(one.at.slice(17, 19)) * ('ended' in one ? -1 : 1));
 }
 
-test('a page of lines reads backwards from any moment, and shows where a run has ended', async () => {
+test('pages backward through lines from any time, and shows where each run exited', async () => {
   expect(await ask({})).toEqual([1, 2, -5, 11, 12, -15, 21, 22]);
   expect(await ask({ tail: 2 })).toEqual([21, 22]);
   expect(await ask({ tail: 2, before: at(21) })).toEqual([11, 12, -15]);
-  // The oldest that the page got is not sent again, a line or an end.
+  // The oldest entry of the previous page, whether a line or an exit, is not sent again.
   expect(await ask({ tail: 2, before: at(15) })).toEqual([11, 12]);
   expect(await ask({ tail: 2, before: at(11) })).toEqual([1, 2, -5]);
   expect(await ask({ tail: 2, before: at(1) })).toEqual([]);
@@ -73,7 +73,7 @@ test('a page of lines reads backwards from any moment, and shows where a run has
   expect(await ask({ tail: 0 })).toEqual([]);
 });
 
-test('one run of a program can be read alone, with its end', async () => {
+test('reads a single run of a process, including its exit', async () => {
   expect(await ask({ attempt: 0 })).toEqual([21, 22]);
   expect(await ask({ attempt: 1 })).toEqual([11, 12, -15]);
   expect(await ask({ attempt: 2 })).toEqual([1, 2, -5]);
@@ -81,25 +81,25 @@ test('one run of a program can be read alone, with its end', async () => {
   expect(await ask({ attempt: 3 })).toMatchObject([
     { instance: 'site-0', reason: expect.stringContaining('h1 remembers 3 tries of site-0') },
   ]);
-  // A host that has just learned to remember.
+  // A host that has no recorded runs yet returns all lines.
   const young = { ...runtime, runs: () => [] };
   expect(await ask({ attempt: 0 }, { runtime: young })).toEqual([1, 2, 11, 12, 21, 22]);
 });
 
-test('output of a removed container can be read while there is no new one', async () => {
+test('reads the logs of a removed container while it has no replacement', async () => {
   const reason = 'IMAGE_UNAVAILABLE: image x is not to be had';
   node.setInstances('h1', [{ instance: 'site-0', containerId: '', state: 'failed', reason }]);
   expect(await ask({ attempt: 1 })).toEqual([11, 12, -15]);
 });
 
-test('lines can be read as bytes instead of text', async () => {
+test('returns lines as bytes instead of text', async () => {
   const given = { service: 'site', attempt: 0, timestamps: true };
   const answer = await runOperation(logsOperations, 'service/logs', given, { node, runtime });
   const [, first] = (answer as { messages: { bytes: string }[] }).messages;
   expect(Buffer.from(first?.bytes ?? '', 'base64').toString()).toBe(`${at(21)} line 21\n`);
 });
 
-test('other hosts are asked for lines that they have, and one of an earlier release says that it cannot', async () => {
+test('requests lines from other hosts, and reports hosts whose release is too old', async () => {
   node.setInstances('h1', []);
   node.setInstances('h2', [{ instance: 'site-0' }]);
   const asked: unknown[] = [];
@@ -126,14 +126,14 @@ test('other hosts are asked for lines that they have, and one of an earlier rele
   await expect(ask({ follow: true, attempt: 1 })).rejects.toMatchObject({ code: 'INVALID' });
 });
 
-test('a reader that was away goes on after its newest line, also where a container was recreated', async () => {
+test("resumes after the client's newest line, even if the container was recreated", async () => {
   const since: unknown[] = [];
   const known = [...runs];
   const later: RunOptions['runtime'] = {
     ...runtime,
     runs: () => known,
     startedAt: () => Promise.resolve(at(20)),
-    // The engine has the present container alone, and gives lines of that very moment again.
+    // The engine has only the current container, and repeats the lines at exactly the `since` time.
     lines: async function* (_, options) {
       since.push(options.since);
       yield* [line(21), line(22), line(23)].filter((one) => one.at >= (options.since ?? ''));
@@ -143,14 +143,14 @@ test('a reader that was away goes on after its newest line, also where a contain
   const asked = { follow: true, tail: 100, after: { 'h1/site-0': at(11), 'h2/site-0': at(1) } };
   expect(await ask(asked, { runtime: later })).toEqual([12, -15, 21, 22, 23, -25]);
   expect(since).toEqual([at(22)]);
-  // A gap is told, here as the line that follows it.
+  // A gap is reported with the timestamp of the line that follows it.
   known.splice(2, 1, run(20, null));
   expect(await ask({ ...asked, tail: 1 }, { runtime: later })).toEqual([22, -15, 22, 23, -25]);
   expect(await ask({ after: at(12), before: at(22) })).toEqual([-15, 21]);
   expect(await ask({ after: { 'h1/site-0': at(21) } })).toEqual([22]);
 });
 
-test('followed lines go on over the ends of runs, and no line comes twice', async () => {
+test('follows logs across process exits without repeating lines', async () => {
   const text = 'apiVersion: trellis/v1\nservices: { site: { role: web, image: x } }\n';
   await runOperation(applyOperations, 'desired/apply', { text }, { node });
   node.setInstances('h1', [{ instance: 'site-0' }]);
@@ -162,7 +162,7 @@ test('followed lines go on over the ends of runs, and no line comes twice', asyn
   const live: RunOptions['runtime'] = {
     runs: () => known,
     startedAt: () => Promise.resolve(startedAt),
-    // Engines may keep the last words of a program that ends.
+    // An engine may leave the last lines of an exiting process out of the followed stream.
     lines: async function* (_, options) {
       since.push(options.since ?? options.tail);
       yield* log.filter(
@@ -187,7 +187,7 @@ test('followed lines go on over the ends of runs, and no line comes twice', asyn
   await eventually(() => sent.length === 4, { withinMs: 5_000 });
   end();
   await eventually(() => since.length === 1, { withinMs: 5_000 });
-  // The engine tells of the end after the last line, and of the start after the first.
+  // The engine reports the exit after the last line, and the next start after the first line.
   known.splice(1, 1, run(10, 15), run(20, null));
   startedAt = at(20);
   log.push({ ...line(14), text: 'bye' }, line(19));
@@ -204,7 +204,7 @@ test('followed lines go on over the ends of runs, and no line comes twice', asyn
   expect(since).toEqual([9, at(15)]);
 });
 
-test('an instance may stand where a service is asked for, by the name that ps shows', async () => {
+test('accepts an instance name from ps in place of a service name', async () => {
   node.setInstances('h1', [{ instance: 'site-0' }, { instance: 'site-1' }]);
   const asked = { service: 'site-1', text: true };
   const data = await runOperation(logsOperations, 'service/logs', asked, { node, runtime });
