@@ -244,7 +244,7 @@ export class Logins {
     const known = roster.session(session.id);
     const isTold = isKept || roster.sessions().some(({ id }) => id === session.id);
     if (known === null || !isTold || roster.endOf(session.id) !== null) return;
-    const reason = `${session.operator} logged out or the login expired`;
+    const reason = `the login of ${session.operator} is over`;
     const sign = (bytes: Uint8Array): Uint8Array => keys.sign(bytes);
     const ending = { by: session.id, reason, sign };
     const end = isBeside

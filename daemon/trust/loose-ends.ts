@@ -32,7 +32,7 @@ export function looseEnds(
   },
 ): readonly SignedBytes[] {
   const { session, sign, nowWallMs } = options;
-  const ending: Ending = { by: session, reason: 'no longer in use', sign };
+  const ending: Ending = { by: session, reason: 'it was over', sign };
   const isStale = ({ expiresAtWallMs, host }: RosterSession): boolean =>
     expiresAtWallMs + graceMs < nowWallMs && options.isHeard(host);
   const codes = roster.mayEndLoginsOf(session, '') ? codesToEnd(roster, nowWallMs) : [];
