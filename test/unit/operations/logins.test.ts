@@ -1,4 +1,6 @@
-/** Logins of two hosts, each with its own roster: a login that has signed nothing is known to its own host alone. */
+/**
+ * Tests logins on two hosts with separate rosters. A login that has not signed anything is known only to its own host.
+ */
 import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -30,14 +32,14 @@ interface Host {
   readonly name: string;
   readonly roster: RosterAccess;
   readonly logins: Logins;
-  /** Records of sessions that were made here. */
+  /** The records of the sessions that were created on this host. */
   readonly met: readonly SignedBytes[];
   liveness: 'alive' | 'dead';
 }
 
 let h1: Host;
 let h2: Host;
-/** The refusal that the other host answers with; null: it does what it is asked. */
+/** The error that remote calls fail with, or null if they succeed. */
 let refusal: ClusterError | null;
 
 beforeEach(async () => {
@@ -119,7 +121,7 @@ function call<T>(
 const shown = (view: 'logout' | 'operatorLogins', data: unknown): string =>
   views[view]?.(data as never, { style: makeStyle(false), params: {} }) ?? '';
 
-test("an admin can end somebody else's login on another host, though only that host knows it", async () => {
+test("an admin can revoke another operator's login that is known only to a remote host", async () => {
   const anna = await h2.logins.login({ operator: 'anna', passphrase: annas, isKept: true });
   const { logins } = await call<LoginsAnswer>(h1, 'logins');
   const id = logins.find(({ host }) => host === 'h2')?.id;
@@ -131,7 +133,7 @@ test("an admin can end somebody else's login on another host, though only that h
   await expect(call(h1, 'logout', { login: id }, ada)).rejects.toMatchObject({ code: 'NOT_FOUND' });
 });
 
-test('a viewer may not end the login of an admin, and with --all ends only his own', async () => {
+test("a viewer cannot revoke an admin's login, and --all revokes only their own logins", async () => {
   const ada = await h2.logins.login({ operator: 'ada', passphrase, isKept: true });
   const anna = h1.logins.current('anna');
   await expect(call(h1, 'logout', { login: ada.id }, anna)).rejects.toMatchObject({
@@ -141,7 +143,7 @@ test('a viewer may not end the login of an admin, and with --all ends only his o
   expect(h2.logins.current()).toEqual(ada);
 });
 
-test('with --all his own login ends last, so that the ends that it signs for the others count', async () => {
+test("--all revokes the caller's current login last, so that the revocations it signs are valid", async () => {
   const signed = (on: Host): void => {
     const { id } = on.logins.current('ada') as EditSession;
     for (const one of [h1, h2]) for (const record of on.met) one.roster.add(record);
@@ -156,7 +158,7 @@ test('with --all his own login ends last, so that the ends that it signs for the
   expect(h1.roster.endOf(ada.id)).toMatchObject({ reason: 'ended by ada' });
 });
 
-test('the list of logins says which hosts did not answer, and why', async () => {
+test('the list of logins shows which hosts did not respond, and why', async () => {
   await h2.logins.login({ operator: 'anna', passphrase: annas, isKept: true });
   refusal = new ClusterError('FORBIDDEN', { operator: 'anna', action: 'look' });
   const closed = await call<LoginsAnswer>(h1, 'logins');
@@ -172,7 +174,7 @@ test('the list of logins says which hosts did not answer, and why', async () => 
   expect(nobody).toContain('Only this host was looked at; run `trellis login`');
 });
 
-test('a logout says whose login is used from now on, and refuses a name that is not logged in', async () => {
+test('logout reports whose login is used next, and rejects an operator who is not logged in', async () => {
   const out = await call(h1, 'logout', { operator: 'anna' });
   expect(out).toEqual({ operators: ['anna'], next: 'ada' });
   expect(shown('logout', out)).toContain('commands on this host now use the login of ada');

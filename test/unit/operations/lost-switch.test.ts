@@ -18,7 +18,7 @@ storage: { shop: { role: db, driver: sync, exclusive: true, path: /srv/shop } }
 let node: FakeNode;
 let leases: FakeLeases;
 let lease: string;
-/** Calls of other hosts. */
+/** The calls made to other hosts. */
 let calls: unknown[];
 
 const remote: RunOptions['remote'] = (host, { command, params }) => {
@@ -39,7 +39,7 @@ function say(host: string, changes: object): void {
   node.setFact('storage', host, { v: 1, storage: [{ ...row, ...changes }] });
 }
 
-/** h2 had the original; h1 is the host that is asked. */
+/** h2 is the primary and has lost its directory. The commands run on h1. */
 beforeEach(async () => {
   calls = [];
   node = new FakeNode(['h1', 'h2', 'h3']);
@@ -53,8 +53,8 @@ beforeEach(async () => {
   say('h3', { state: 'replica', version: 7, isInSync: false, lagMs: 45_100 });
 });
 
-describe('lease switch of storage whose original is gone', () => {
-  test('says first how old the newest copy is, and asks nobody for it', async () => {
+describe('lease switch for storage whose primary data is lost', () => {
+  test('shows the age of the newest replica in a dry run, without contacting other hosts', async () => {
     const { plan } = await run<MoveAnswer>('lease/switch', { name: 'shop', dryRun: true });
     expect(plan).toEqual([
       'the original on h2 is gone; the newest copy, on h3, is of 45 s before it was last written: it goes on with that',
@@ -63,7 +63,7 @@ describe('lease switch of storage whose original is gone', () => {
     expect(calls).toEqual([]);
   });
 
-  test('stops the work where it is, once the host with the copy is ready to take it', async () => {
+  test("stops the services on the primary only once the replica's host is ready to take over", async () => {
     const answer = await run<MoveAnswer>('lease/switch', { name: 'shop' });
     expect(answer).toMatchObject({ from: 'h2', to: 'h3' });
     const lost = node.host('h2').id;
@@ -74,7 +74,7 @@ describe('lease switch of storage whose original is gone', () => {
     ]);
   });
 
-  test('goes on with an older copy where its host is named, and says that another one is newer', async () => {
+  test('uses an older replica if its host is named, and notes that a newer one exists', async () => {
     const to = { name: 'shop', to: 'h1' };
     const { plan } = await run<MoveAnswer>('lease/switch', { ...to, dryRun: true });
     expect(plan?.[0]).toContain('the copy, on h1, is of 60 s before');
@@ -88,7 +88,7 @@ describe('lease switch of storage whose original is gone', () => {
     ]);
   });
 
-  test('is possible also when nobody holds the lease any more', async () => {
+  test('also works when the lease has no holder', async () => {
     leases.setFact('h2', { held: [] });
     await run('lease/switch', { name: 'shop' });
     expect(calls).toMatchObject([
@@ -97,7 +97,7 @@ describe('lease switch of storage whose original is gone', () => {
     ]);
   });
 
-  test('leaves everything as it is where no other host has a copy, and says how to begin', async () => {
+  test('changes nothing if no other host has a replica, and explains how to start over', async () => {
     for (const host of ['h1', 'h3']) say(host, { state: 'absent', epoch: 0, version: 0 });
     await expect(run('lease/switch', { name: 'shop' })).rejects.toThrow(
       /the original on h2 is gone.*put \/srv\/shop back on h2, or begin with nothing there: `mkdir \/srv\/shop`/,
@@ -105,7 +105,7 @@ describe('lease switch of storage whose original is gone', () => {
     expect(calls).toEqual([]);
   });
 
-  test('is accepted only from a host that says itself that its original is gone', async () => {
+  test('is accepted only if the primary itself reports its data as lost', async () => {
     const take = (lost: string) => run('lease/switch', { name: 'shop', lost, here: true });
     await expect(take('h3')).rejects.toMatchObject({ code: 'CONFLICT' });
     say('h2', { state: 'active', isInSync: true });
@@ -113,14 +113,14 @@ describe('lease switch of storage whose original is gone', () => {
     expect(leases.commands).toEqual([]);
   });
 
-  test('hands over in order when the copy is in sync', async () => {
+  test('performs a normal handover if the replica is in sync', async () => {
     say('h3', { state: 'replica', isInSync: true });
     await run('lease/switch', { name: 'shop' });
     expect(calls).toEqual([['h2', 'switch', { name: lease, here: true }]]);
   });
 });
 
-test('storage ls says that the directory is gone', async () => {
+test("storage ls reports that the primary's directory is missing", async () => {
   const storage = storageOperations({} as HostTools);
   const rows = (await runOperation(storage, 'storage/ls', {}, { node, leases })) as StorageRow[];
   const original = rows[0]?.hosts.find(({ host }) => host === 'h2');
@@ -131,20 +131,20 @@ describe('lease force-active', () => {
   const force = (given: object = {}) =>
     run<MoveAnswer>('lease/force-active', { name: 'shop', dryRun: true, ...given });
 
-  test('names the switch while the host without its original holds the lease', async () => {
+  test('suggests lease switch while the primary that lost its data still holds the lease', async () => {
     await expect(force()).rejects.toThrow(
       /h2 answers and holds storage shop, though its original is gone.*`trellis lease switch shop`/,
     );
   });
 
-  test('never calls an original that is gone newer than a copy', async () => {
+  test('never treats a lost primary as newer than a replica', async () => {
     leases.setFact('h2', { held: [] });
     await expect(force({ host: 'h2' })).rejects.toThrow(/h2 has nothing of it.*`--host h3`/);
     const { plan } = await force({ host: 'h3' });
     expect(plan?.join()).not.toContain('h2 has');
   });
 
-  test('says what to do when the host that was declared dead renews the lease', async () => {
+  test('suggests a next step when the host that was declared dead renews the lease', async () => {
     say('h2', { state: 'active', isInSync: true });
     leases.answer = () => ({
       isOk: false,

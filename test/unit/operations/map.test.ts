@@ -43,7 +43,7 @@ beforeEach(async () => {
   node.holders.set(lease, { host: node.host('h1').id, epoch: 3 });
 });
 
-test('hosts, services and storage have places on the map, and links to what they need', async () => {
+test('places hosts, services and storage on the map, with links to their dependencies', async () => {
   const map = await run();
   expect(map).toMatchObject({ cluster: 'shop', env: 'prod', seenBy: 'h1' });
   expect(map.lanes.map(({ name }) => name)).toEqual(['10.0.0.0/24', 'role database', 'role web']);
@@ -60,7 +60,7 @@ test('hosts, services and storage have places on the map, and links to what they
     expect(links).toContain(link);
 });
 
-test('a silent host keeps its place and is told apart', async () => {
+test('keeps an unreachable host in its position and marks it as absent', async () => {
   const before = boxOf(await run(), 'host/h2');
   node.host('h2').liveness = 'dead';
   const after = boxOf(await run(), 'host/h2');
@@ -69,7 +69,7 @@ test('a silent host keeps its place and is told apart', async () => {
   expect(after?.state).toMatch(/^dead: not heard since \d\d:\d\d UTC$/);
 });
 
-test('the map can be a picture, or pages of paper', async () => {
+test('renders the map as SVG or PDF', async () => {
   const svg = await run<MapFile>({ format: 'svg', theme: 'dark', select: 'db' });
   expect(svg).toMatchObject({
     format: 'svg',
@@ -80,7 +80,7 @@ test('the map can be a picture, or pages of paper', async () => {
   expect(Buffer.from(pdf.base64, 'base64').toString('latin1')).toMatch(/^%PDF-1\.7\n[^]*%%EOF\n$/);
 });
 
-test('unknown names are refused with a reason', async () => {
+test('rejects unknown and ambiguous names with a reason', async () => {
   await expect(run({ lane: '10.9.9.0/24' })).rejects.toMatchObject({ code: 'NOT_FOUND' });
   await expect(run({ select: 'nobody' })).rejects.toMatchObject({ code: 'NOT_FOUND' });
   await expect(run({ by: 'floor' })).rejects.toMatchObject({
@@ -96,7 +96,7 @@ test('unknown names are refused with a reason', async () => {
   expect((await run({ select: 'host/db' })).links.every(({ to }) => to === 'host/db')).toBe(true);
 });
 
-test('a removed host draws no map, as it hears nobody', async () => {
+test('refuses to draw a map on a removed host', async () => {
   node.excluded = { how: 'removed', reason: 'sold' };
   await expect(run()).rejects.toMatchObject({ code: 'HOST_REMOVED' });
 });

@@ -1,4 +1,4 @@
-/** Events of a span, and everything around a time. */
+/** Tests listing the events in a time range, and the timeline around a point in time. */
 import { beforeEach, expect, test } from 'vitest';
 import type { Hash } from '../../../crdt/ids.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
@@ -26,7 +26,7 @@ beforeEach(() => {
     });
 });
 
-test('events of a span of time are listed', async () => {
+test('lists the events in a time range', async () => {
   const ask = async (given: object): Promise<unknown> => {
     const rows = await runOperation(eventsOperations, 'events/ls', given, { node });
     return (rows as { text: string }[]).map(({ text }) => Number(text.split(' ')[1]));
@@ -46,7 +46,7 @@ const ended = (s: number, more: Partial<InstanceRun> = {}): InstanceRun => ({
   ...more,
 });
 
-test('events before a moment are listed backwards, and the newest stay', async () => {
+test('lists the events before a given time, and keeps the newest when truncating', async () => {
   const ask = async (given: object): Promise<unknown> => {
     const options = { node, runtime: { runs: () => [] } };
     const answer = await runOperation(momentOperations, 'cluster/moment', given, options);
@@ -59,7 +59,7 @@ test('events before a moment are listed backwards, and the newest stay', async (
   expect(await ask({ ...given, spanMs: 50_000 })).toEqual([[-10, 10], 0, at(40)]);
 });
 
-test('all that happened around a moment is listed: events, edits and ends of programs on all hosts, oldest first', async () => {
+test('lists events, edits and process exits from all hosts around a given time, oldest first', async () => {
   node.setInstances('h1', [{ instance: 'site-0' }]);
   node.setInstances('h2', [{ instance: 'site-1' }]);
   const lastEnd = { atMs: noonMs + 2_000, exitCode: 7, text: 'exit code 7' };
@@ -108,7 +108,7 @@ test('all that happened around a moment is listed: events, edits and ends of pro
   });
   const { unheard } = await ask({ isLoggedOut: true });
   expect(unheard.map(({ reason }) => reason)).toEqual(['was not asked', 'was not asked']);
-  // A host that hangs holds up nobody.
+  // A host that hangs does not block the response.
   const clock: RunOptions['clock'] = {
     monotonicMs: () => 0,
     wallMs: () => noonMs,

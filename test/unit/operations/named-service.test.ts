@@ -31,7 +31,7 @@ function refusal(node: FakeNode, name: string): string {
   }
 }
 
-test('a service of a Compose project is found by the names of its file, where one project has it', async () => {
+test('finds a Compose service by its short name or alias if only one project has it', async () => {
   const node = await withProjects();
   expect(findService(node, 'web').name).toBe('shop-web');
   expect(findService(node, 'my.page').name).toBe('blog-page');
@@ -40,11 +40,11 @@ test('a service of a Compose project is found by the names of its file, where on
     'CONFLICT several projects have a service db: blog-db, shop-db; say which by that name',
   );
   expect(serviceNamed(node, 'page')).toBe('blog-page');
-  // Instances of a deleted service may still be there.
+  // An unknown name is returned unchanged, because instances of a deleted service may still exist.
   expect(serviceNamed(node, 'gone')).toBe('gone');
 });
 
-test('a service in the network of its host is found by its name in the file as well', async () => {
+test('finds a host-network service by its name in the Compose file', async () => {
   const node = await withProjects();
   const text =
     'apiVersion: trellis/v1\nstorage: { home: { role: web, path: /srv/trellis/home } }\n' +
@@ -53,7 +53,7 @@ test('a service in the network of its host is found by its name in the file as w
   expect(findService(node, 'hub_a').name).toBe('home-hub-a');
 });
 
-test('an unknown name is answered with a similar one', async () => {
+test('suggests a similar name for an unknown service', async () => {
   const node = await withProjects();
   expect(refusal(node, 'shop')).toContain(
     'NOT_FOUND shop is a project, and its services are shop-db, shop-web; name one of them',
@@ -66,7 +66,7 @@ test('an unknown name is answered with a similar one', async () => {
   );
 });
 
-test('actions on a service are done, and written down, under its full name', async () => {
+test("applies an action to the service's full name when given its short name", async () => {
   const node = await withProjects();
   await runOperation(serviceOperations, 'service/stop', { service: 'web' }, { node });
   expect(node.envView().services.get('shop-web')?.isEnabled).toBe(false);

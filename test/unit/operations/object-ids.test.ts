@@ -5,7 +5,7 @@ import { FakeNode, session } from './fake-node.ts';
 
 const caller = { via: 'socket', session } as const;
 
-test('the same login gives the same id until there is an object with it', () => {
+test('generates the same ID for a login until an object with that ID exists', () => {
   const node = new FakeNode(['h1']);
   const newId = () => objectIds({ caller }, node)('service', 'site');
   const first = newId();
@@ -15,12 +15,12 @@ test('the same login gives the same id until there is an object with it', () => 
   write('site');
   const second = newId();
   expect(second).not.toBe(first);
-  // As when all that a login did is taken back: hosts may still have containers and volumes of that id.
+  // The ID is not reused even after a revert, because hosts may still have containers and volumes with that ID.
   write(null);
   expect(newId()).toBe(second);
 });
 
-test('another login, kind or name gives another id', () => {
+test('generates a different ID for another login, kind or name', () => {
   const node = new FakeNode(['h1']);
   const other = { ...caller, session: { ...session, id: '6f'.repeat(16) as typeof session.id } };
   const ids = [

@@ -1,4 +1,7 @@
-/** Operators come by a code, get rights, choose passphrases, and go: with the real roster and real keys. */
+/**
+ * Tests adding operators by code, granting permissions, changing passphrases and removal, with a real roster and real
+ * keys.
+ */
 import { mkdtempSync, readdirSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -100,7 +103,7 @@ async function addBen(rights: object = {}): Promise<string> {
 }
 
 describe('a new operator', () => {
-  test('chooses a passphrase with a code that is good once; the daemon of an admin closes the code then', async () => {
+  test("chooses a passphrase with a single-use code, which an admin's daemon then revokes", async () => {
     const code = await addBen({ right: 'operator', env: 'prod' });
     expect(await call('ls')).toMatchObject([
       { name: 'ada', state: 'active', rights: [{ right: 'admin', env: null }] },
@@ -121,7 +124,7 @@ describe('a new operator', () => {
     });
   });
 
-  test('is refused with an old, mistyped or missing code, and with a weak passphrase', async () => {
+  test('is rejected with an expired, mistyped or malformed code, or with a weak passphrase', async () => {
     const code = await addBen({ ttlMs: 60_000 });
     const refusal = async (text: string, given = bens): Promise<unknown> =>
       call('enter', { code: text, passphrase: given }).catch((error: unknown) => error);
@@ -135,8 +138,8 @@ describe('a new operator', () => {
   });
 });
 
-describe('one name of an operator', () => {
-  test('belongs to one person: a new code ends the former one, and none is good once the name is taken', async () => {
+describe('an operator name', () => {
+  test('belongs to one person: a new code revokes the previous one, and no code works once the name is taken', async () => {
     const first = await addBen({ right: 'viewer' });
     expect(await call('add', { name: 'ben', right: 'admin' })).toMatchObject({ isReplaced: true });
     await expect(call('enter', { code: first, passphrase: bens })).rejects.toMatchObject({
@@ -152,7 +155,7 @@ describe('one name of an operator', () => {
     await expect(call('add', { name: 'ben' }, ada)).rejects.toMatchObject({ code: 'CONFLICT' });
   });
 
-  test('that two have after a partition is removed with both keys and all codes', async () => {
+  test('that is duplicated after a partition is removed with both keys and all codes', async () => {
     await addBen();
     const ada = logins.current('ada') as EditSession;
     for (const _ of [1, 2]) await enterApart(codeFor('ben', ada));
@@ -164,7 +167,7 @@ describe('one name of an operator', () => {
   });
 });
 
-test('an unused code is withdrawn with rm, and grant says how to change it', async () => {
+test('rm withdraws an unused code, and grant explains how to change its permission', async () => {
   const code = await addBen();
   await expect(call('grant', { name: 'ben', right: 'admin' })).rejects.toMatchObject({
     message: expect.stringContaining('trellis operator add ben --right RIGHT'),
@@ -180,7 +183,7 @@ test('an unused code is withdrawn with rm, and grant says how to change it', asy
   await expect(call('rm', { name: 'ben' })).rejects.toMatchObject({ code: 'NOT_FOUND' });
 });
 
-test('rights only grow, and an operator who has all of one kind is listed with that alone', async () => {
+test('grant only adds permissions, and a broader permission replaces the ones it includes', async () => {
   const code = await addBen({ right: 'viewer', env: 'staging' });
   await call('enter', { code, passphrase: bens });
   const ada = logins.current('ada');
@@ -194,7 +197,7 @@ test('rights only grow, and an operator who has all of one kind is listed with t
   });
 });
 
-test('an operator who is no admin is told how he gets a new key', async () => {
+test('tells an operator who is not an admin how to get a new key', async () => {
   await call('enter', { code: await addBen(), passphrase: bens });
   const asked = call('passwd', { passphrase: bens, newKey: true }, logins.current('ben'));
   await expect(asked).rejects.toMatchObject({
@@ -203,7 +206,7 @@ test('an operator who is no admin is told how he gets a new key', async () => {
   });
 });
 
-test('a right in an unknown environment is refused with those that exist', async () => {
+test('rejects a permission for an unknown environment, and lists the existing ones', async () => {
   await addBen();
   for (const command of ['add', 'grant'])
     await expect(call(command, { name: 'carl', env: 'stagin' })).rejects.toMatchObject({
@@ -211,7 +214,7 @@ test('a right in an unknown environment is refused with those that exist', async
     });
 });
 
-test('a removed operator is out with his logins and codes, and the last admin stays', async () => {
+test('removing an operator revokes their logins and codes, and the last admin cannot be removed', async () => {
   const code = await addBen({ right: 'admin' });
   await call('enter', { code, passphrase: bens });
   const [ada, ben] = [logins.current('ada'), logins.current('ben')];
@@ -230,7 +233,7 @@ test('a removed operator is out with his logins and codes, and the last admin st
   });
 });
 
-test('a new passphrase replaces the old one; a new key ends all logins with the old', async () => {
+test('a new passphrase replaces the old one, and a new key revokes all logins made with the old key', async () => {
   await logins.login({ operator: 'ada', passphrase, isKept: true });
   const before = logins.current() as EditSession;
   await call('passwd', { passphrase, newPassphrase: bens });
@@ -250,7 +253,7 @@ test('a new passphrase replaces the old one; a new key ends all logins with the 
   });
 });
 
-test('the recovery key makes a new admin, ends others, and can be checked', async () => {
+test('the recovery key can be verified, create a new admin, and remove other operators', async () => {
   const { recovery } = cluster.founding;
   expect(await call('recover', { recovery, check: true }, null)).toMatchObject({ cluster: 'shop' });
   await expect(call('recover', { recovery: `${recovery}x` }, null)).rejects.toMatchObject({
@@ -266,7 +269,7 @@ test('the recovery key makes a new admin, ends others, and can be checked', asyn
   expect(await call('login', { passphrase: bens })).toMatchObject({ operator: 'ada' });
 });
 
-test('an operator cannot take back the changes of his present login', async () => {
+test('an operator cannot revert the changes of their current login', async () => {
   const { id } = await ada();
   const mine = { name: 'ada' };
   for (const meant of [
@@ -278,7 +281,7 @@ test('an operator cannot take back the changes of his present login', async () =
   expect(await call('revert', { ...mine, dryRun: true })).toMatchObject({ changes: [] });
 });
 
-test('when two operators removed each other, the owner of the recovery key says which of them counts', async () => {
+test('the owner of the recovery key decides who stays when two operators have removed each other', async () => {
   const { recovery } = cluster.founding;
   const { code } = await call<{ code: string }>(
     'add',
@@ -304,8 +307,8 @@ test('when two operators removed each other, the owner of the recovery key says 
   expect(names()).toEqual(['ada', 'carl']);
 });
 
-describe('the end of a login', () => {
-  test('is signed at logout and at expiry, also when the daemon was off then', async () => {
+describe('revoking a login', () => {
+  test('happens at logout and at expiry, even if the daemon was not running at the time', async () => {
     const isOver = (session: EditSession): boolean => cluster.roster.endOf(session.id) !== null;
     await logins.login({ operator: 'ada', passphrase, isKept: true });
     const first = logins.current() as EditSession;
@@ -334,7 +337,7 @@ describe('the end of a login', () => {
     expect(readdirSync(runDir)).toEqual([]);
   });
 
-  test('does not come from an edit that found no room: only that session is given up, and the next one goes on', async () => {
+  test('does not happen when an edit cannot be stored; only that session is retired, and a new one continues', async () => {
     const { id } = await ada();
     logins.retire(id);
     expect([logins.sessions.get(id), logins.isOver(id)]).toEqual([null, false]);
@@ -344,7 +347,7 @@ describe('the end of a login', () => {
     expect(logins.isOver(next.id)).toBe(true);
   });
 
-  test('over HTTPS leaves no record when nothing was signed', async () => {
+  test('leaves no record for an HTTPS login that signed nothing', async () => {
     const records = cluster.roster.records().size;
     const session = await logins.login({ operator: 'ada', passphrase, isKept: false });
     logins.sessions.close(session.id);
@@ -358,7 +361,7 @@ function keyOf(session: EditSession): string {
   return cluster.roster.session(session.id)?.operatorKey ?? '';
 }
 
-/** A code as another host makes it that has not heard of any other. */
+/** Creates an operator code as another host would, without checking for existing codes for that name. */
 function codeFor(name: string, session: EditSession): string {
   const made = makeOperatorCode({
     clusterId: cluster.founding.clusterId,
@@ -372,7 +375,7 @@ function codeFor(name: string, session: EditSession): string {
   return made.code;
 }
 
-/** Enters an operator on a host that has not heard of another one of that name. */
+/** Redeems a code on a host that does not know about any other operator with that name. */
 async function enterApart(code: string): Promise<void> {
   const { roster, founding, host } = cluster;
   const apart = new Logins({

@@ -33,13 +33,13 @@ test.each<[z.input<typeof schema> | object, string]>([
   [{ hosts: ['a', 'b'] }, 'must have at most 1 entry'],
   [{ hosts: [undefined] }, 'is missing'],
   [{ wait: 'yes' }, 'must be true or false'],
-])('parameters %j are refused: %s', (params, words) => {
+])('rejects the parameters %j with the message: %s', (params, words) => {
   const [issue] = schema.safeParse(params).error?.issues ?? [];
   if (issue === undefined) throw new Error('nothing is wrong with it');
   expect(wordsOf(issue, valueAt(params, issue.path))).toBe(words);
 });
 
-test('a code without the certificate is refused with the missing flag, and with the easy way', () => {
+test('join with a code but no certificate names the missing flag and suggests --code-file', () => {
   const operations = clusterOperations({} as InviteDeps);
   const join = operations.find(({ command }) => command === 'join');
   const given = { code: 'c', peers: ['10.0.0.1'] };
@@ -49,7 +49,7 @@ test('a code without the certificate is refused with the missing flag, and with 
   expect(words).toMatch(/^is missing: .*--ca-file FILE; easier: .*--code-file FILE$/);
 });
 
-test('a refused name is answered with what a name may have', () => {
+test('lists the allowed characters when a name is rejected', () => {
   const [issue] = nameSchema.safeParse('Carl').error?.issues ?? [];
   expect(issue && wordsOf(issue, 'Carl')).toContain('small letters, digits and dashes');
 });

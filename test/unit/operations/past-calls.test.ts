@@ -14,7 +14,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(dir, { recursive: true, force: true }));
 
-/** Each boot counts from 0. */
+/** Simulates a boot at the wall time `wallMs`. The monotonic clock starts at 0 on every boot. */
 function callsAt(wallMs: number): { calls: PastCalls; wait: (ms: number) => void } {
   let nowMs = 0;
   const clock = { monotonicMs: () => nowMs, wallMs: () => wallMs + nowMs };
@@ -22,7 +22,7 @@ function callsAt(wallMs: number): { calls: PastCalls; wait: (ms: number) => void
   return { calls, wait: (ms) => void (nowMs += ms) };
 }
 
-test('a call is remembered after a restart for as long as before', () => {
+test('remembers a call across a restart for the rest of its retention time', () => {
   const before = callsAt(1_000_000);
   before.calls.add('aa');
   before.wait(keepMs / 2);
@@ -31,13 +31,13 @@ test('a call is remembered after a restart for as long as before', () => {
   expect([calls.has('aa'), calls.has('bb'), calls.has('cc')]).toEqual([true, true, false]);
   wait(keepMs / 2 + 1);
   expect([calls.has('aa'), calls.has('bb')]).toEqual([false, true]);
-  // A clock that was set back keeps none for longer.
+  // Setting the clock back does not extend the retention time.
   const early = callsAt(0);
   early.wait(keepMs + 1);
   expect(early.calls.has('bb')).toBe(false);
 });
 
-test('the file of past calls does not grow with the years, and lines that cannot be read do no harm', () => {
+test('keeps the file of past calls bounded, and ignores corrupt lines', () => {
   writeFileSync(file, '\n\0\0\nab 17');
   callsAt(1_000_000).calls.add('cd');
   expect(callsAt(1_000_000).calls.has('cd')).toBe(true);
@@ -50,7 +50,7 @@ test('the file of past calls does not grow with the years, and lines that cannot
   expect(callsAt(1_000_000 + 25 * keepMs).calls.has((24_999).toString(16))).toBe(true);
 });
 
-test('calls are accepted also where the file of past calls cannot be written', () => {
+test('accepts calls even if the file of past calls cannot be written', () => {
   file = join(dir, 'gone', 'past-calls');
   const { calls } = callsAt(0);
   calls.add('aa');

@@ -4,7 +4,7 @@ import type { PastEdit } from '../../../daemon/node-api.ts';
 import { piecesWith } from '../../../daemon/operations/history/past-edits.ts';
 import { FakeNode, session } from './fake-node.ts';
 
-test('pieces of one edit are put together, whatever the session wrote between them', () => {
+test('groups the parts of a split edit, even if the session made other edits between them', () => {
   const node = new FakeNode(['h1']);
   const messages = [
     'apply a (part 1 of 2)',

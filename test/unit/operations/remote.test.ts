@@ -36,7 +36,7 @@ beforeEach(() => {
 });
 afterEach(async () => hosts.close());
 
-/** The session's own record, as the roster keeps it. */
+/** Returns the signed record of the test session from the roster. */
 function sessionRecord(): SignedBytes {
   const signed = [...cluster.roster.records().values()].find(
     (one) => openAs('session', one) !== null,
@@ -124,7 +124,7 @@ async function pair(): Promise<{ caller: RemoteCaller; seen: { isAborted: boolea
     log: silentLog,
   });
   const { clusterId, records } = cluster.founding;
-  // The target has not heard of the session yet: the call brings it along.
+  // The target's roster does not contain the session yet, so the call has to include its record.
   const roster = rosterOf(clusterId, records);
   serveRemoteCalls({
     clusterId,
@@ -146,7 +146,7 @@ async function pair(): Promise<{ caller: RemoteCaller; seen: { isAborted: boolea
   return { caller, seen, bus };
 }
 
-test("an operation runs on another host, with data both ways, under the operator's own session", async () => {
+test("runs an operation on another host under the operator's session, and streams data both ways", async () => {
   const { caller } = await pair();
   const got: unknown[] = [];
   async function* input(): AsyncGenerator<unknown> {
@@ -169,7 +169,7 @@ test("an operation runs on another host, with data both ways, under the operator
   expect(notes).toEqual(['adding']);
 });
 
-test('errors arrive with code, words and fields; unknown hosts are reported', async () => {
+test('passes on remote errors with code, message and details, and reports unknown hosts', async () => {
   const { caller } = await pair();
   const call = (command: string, given: unknown = {}): Promise<unknown> =>
     caller.call(target, { group: 'test', command, params: given }, cluster.session, {});
@@ -189,7 +189,7 @@ test('errors arrive with code, words and fields; unknown hosts are reported', as
   ).rejects.toMatchObject({ code: 'NOT_FOUND' });
 });
 
-test('input is asked for only when the other host has accepted the call, so that a refusal comes first', async () => {
+test('reads input only after the other host has accepted the call, so that errors come first', async () => {
   const { caller } = await pair();
   const asked: string[] = [];
   const call = (command: string): Promise<unknown> => {
@@ -211,7 +211,7 @@ test('input is asked for only when the other host has accepted the call, so that
   expect(asked).toEqual(['sum']);
 });
 
-test('a caller that goes away ends the operation at the target', async () => {
+test('aborts the remote operation when the caller disconnects', async () => {
   const { caller, seen, bus } = await pair();
   const gone = new AbortController();
   const begun = Promise.withResolvers<void>();
@@ -267,7 +267,7 @@ function callBytes(
   return encode([signed, sessionRecord()]);
 }
 
-test('a call runs once, at its target, in time, signed by a session that lives', () => {
+test('accepts a call only once, on its target host, within the time limit, and signed by a valid session', () => {
   const why = (bytes: Uint8Array, guard = guardAt()): string => {
     try {
       return guard.check(bytes).caller.session?.operator ?? '';
@@ -310,7 +310,7 @@ test('a call runs once, at its target, in time, signed by a session that lives',
   }
 });
 
-test('a removed session may not call any more', () => {
+test('rejects calls from a revoked session', () => {
   const { clusterId, records } = cluster.founding;
   const roster = rosterOf(clusterId, [...records, sessionRecord()]);
   const guard = new CallGuard({

@@ -1,4 +1,4 @@
-/** A host that was removed gives one answer, whatever it is asked. */
+/** Tests that a removed host responds to every request by reporting its removal. */
 import { beforeEach, expect, test } from 'vitest';
 import { alertOperations } from '../../../daemon/operations/overview/alert.ts';
 import type { StatusAnswer } from '../../../daemon/operations/overview/overview-answers.ts';
@@ -58,14 +58,14 @@ test.each([
   ['operator/login', { passphrase: 'p' }],
   ['operator/enter', { code: 'c' }],
   ['cluster/join', { peers: ['10.0.0.2'], caPem: 'pem', code: 'c' }],
-])('%s says that it was removed, and the way back', async (name, given) => {
+])('%s reports that the host was removed, and suggests `trellis leave`', async (name, given) => {
   putOut();
   const asked = run(name, given);
   await expect(asked).rejects.toMatchObject({ code: 'HOST_REMOVED' });
   await expect(asked).rejects.toThrow(/removed by ada while alive.*`trellis leave`/);
 });
 
-test('status and info say that the host was removed, and nothing of hosts that it does not hear', async () => {
+test('status and info report that the host was removed, and omit the other hosts', async () => {
   putOut();
   const words = expect.stringContaining('no member of cluster shop any more') as string;
   const status = (await run('cluster/status')) as StatusAnswer;
@@ -73,7 +73,7 @@ test('status and info say that the host was removed, and nothing of hosts that i
   expect(await run('cluster/info')).toMatchObject({ isMember: false, trouble: words });
 });
 
-test('a caller who waits for another host is told at once', async () => {
+test('host wait fails immediately when the local host is removed', async () => {
   const waiting = run('host/wait', { host: 'h9' });
   putOut();
   await expect(waiting).rejects.toMatchObject({ code: 'HOST_REMOVED' });

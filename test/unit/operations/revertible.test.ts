@@ -1,4 +1,4 @@
-/** Changes that can be taken back, and those that cannot, with real documents. */
+/** Tests which of an operator's changes can be reverted, using real documents. */
 import { objectToLeaves } from '../../../crdt/kinds/object.ts';
 import { expect, test } from 'vitest';
 import type { ObjectId } from '../../../crdt/ids.ts';
@@ -34,7 +34,7 @@ const greeting = (value: string): readonly LeafPut[] => [
   { object: site, pointer: '/env/GREETING', value },
 ];
 
-/** Edits one after the other, each a second later; then everything of `by` since second `since` is taken back. */
+/** Applies the edits one second apart, and then reverts all edits that `by` made from second `since` on. */
 async function left(
   steps: readonly (readonly [who: 'ann' | 'eve', puts: readonly LeafPut[]])[],
   { by = 'eve', since = 0 }: { by?: 'ann' | 'eve'; since?: number } = {},
@@ -67,7 +67,7 @@ async function left(
   return { peer, take, value: (object, at) => documents.document(doc).leaf(object, at) };
 }
 
-test('values from before the chosen time come back, and a second time changes nothing', async () => {
+test('restores the values from before the given time, and changes nothing when repeated', async () => {
   const { value, take } = await left(
     [
       ['ann', service(site, 'site')],
@@ -81,7 +81,7 @@ test('values from before the chosen time come back, and a second time changes no
   expect(value(site, '/env/GREETING')).toBe('Hello');
 });
 
-test('objects that he made are removed with their names, unless others have worked on them since', async () => {
+test('removes the objects that the operator created, unless others have edited them since', async () => {
   const alone = await left([['eve', service(miner, 'miner')]]);
   expect([alone.value(miner, '/kind'), alone.value('names' as ObjectId, '/service/miner')]).toEqual(
     [null, null],
@@ -94,7 +94,7 @@ test('objects that he made are removed with their names, unless others have work
   expect(shared.value('names' as ObjectId, '/service/site')).toBe(site);
 });
 
-test('a restart by somebody else does not count as work on an object', async () => {
+test('does not count a restart by another operator as an edit of the object', async () => {
   const restarted = [{ object: miner, pointer: '/restarts', value: 1 }];
   const { peer } = await left([
     ['eve', service(miner, 'miner')],
@@ -104,7 +104,7 @@ test('a restart by somebody else does not count as work on an object', async () 
   expect([...leaves.values()].every((value) => value === null)).toBe(true);
 });
 
-test('a role that the work of others needs stays, and so do the hosts that have it', async () => {
+test("keeps a role that other operators' services need, and its host assignments", async () => {
   const role = 'c'.repeat(16) as ObjectId;
   const spare = 'd'.repeat(16) as ObjectId;
   const roleNamed = (object: ObjectId, name: string): readonly LeafPut[] => [
@@ -120,7 +120,7 @@ test('a role that the work of others needs stays, and so do the hosts that have 
   expect([value(spare, '/kind'), value('settings' as ObjectId, at('spare'))]).toEqual([null, null]);
 });
 
-test('objects that he deleted are there again, but not beside another of the same name', async () => {
+test('restores objects that the operator deleted, unless their name has been reused', async () => {
   const steps = [
     ['ann', service(site, 'site')],
     ['eve', gone(site, 'site')],
@@ -131,7 +131,7 @@ test('objects that he deleted are there again, but not beside another of the sam
   expect(taken.value('names' as ObjectId, '/service/site')).toBe(miner);
 });
 
-test('objects that commands removed do not come back beside another of the same name either', async () => {
+test('restores objects that were removed by a command, unless their name has been reused', async () => {
   const removed: readonly LeafPut[] = [
     { object: site, pointer: '/deleted', value: true },
     { object: 'names', pointer: '/service/site', value: null },
@@ -146,7 +146,7 @@ test('objects that commands removed do not come back beside another of the same 
   expect(taken.value('names' as ObjectId, '/service/site')).toBe(miner);
 });
 
-test('a service on which the work of others depends stays, with everything that it depends on itself', async () => {
+test("keeps a service that other operators' services depend on, and its own dependencies", async () => {
   const db = 'e'.repeat(16) as ObjectId;
   const { value } = await left([
     ['eve', [...service(db, 'db'), ...service(miner, 'miner')]],
@@ -156,7 +156,7 @@ test('a service on which the work of others depends stays, with everything that 
   expect([value(miner, '/kind'), value(db, '/kind')]).toEqual(['service', 'service']);
 });
 
-test('the level of an environment is never lowered', async () => {
+test('never lowers the feature level of an environment', async () => {
   const { value } = await left([['eve', [levelPut(2)]]]);
   expect(value('settings' as ObjectId, '/needs')).toBe(2);
 });

@@ -24,7 +24,7 @@ const operations = [
 ];
 const run = <T>(name: string, given: object): Promise<T> =>
   runOperation(operations, name, given, { node: world.node, leases: world.leases }) as Promise<T>;
-/** Everything runs as it is wanted, and the plan says so. */
+/** Marks all instances as running and all rollouts as done. */
 const settle = (): void => {
   world.settle();
   world.node.completeChanges();
@@ -37,7 +37,7 @@ const imageOf = (name: string): string | undefined =>
   world.node.envView().services.get(name)?.image;
 
 describe('service rollback', () => {
-  test('needs no version, keeps the count, and once more goes forward again', async () => {
+  test('restores the previous version and keeps the instance count, and a second rollback undoes the first', async () => {
     await update('site', { image: 'demo/site:2', variables: { LOG: 'debug' } });
     await run('service/scale', { service: 'site', count: '2' });
     const told = await run<EditAnswer>('service/rollback', { service: 'site', dryRun: true });
@@ -63,7 +63,7 @@ describe('service rollback', () => {
     });
   });
 
-  test('the file that brought the bad version is refused unchanged, and applied with a newer one', async () => {
+  test('makes apply reject the file with the bad version, but accept a newer version', async () => {
     const file = (version: number) => ({
       text: `apiVersion: trellis/v1
 services: { site: { role: web, image: "demo/site:${version}", count: { perRole: 3 } } }
@@ -82,7 +82,7 @@ services: { site: { role: web, image: "demo/site:${version}", count: { perRole: 
     await expect(run('desired/apply', file(5))).rejects.toMatchObject({ code: 'STALE' });
   });
 
-  test('without a name takes back all that changed last', async () => {
+  test('without a service name rolls back all services of the latest rollout', async () => {
     await update('db', { image: 'demo/db:2' });
     await run('desired/apply', {
       text: `apiVersion: trellis/v1
@@ -102,7 +102,7 @@ services:
     ]);
   });
 
-  test('names the next command where there is no former version', async () => {
+  test('suggests a next command if there is no previous version', async () => {
     await expect(run('service/rollback', { service: 'site' })).rejects.toThrow(
       'there is no former version of site; look at what was changed with `trellis history service site`',
     );
@@ -113,7 +113,7 @@ services:
     });
   });
 
-  test('leads past restarts, with or without a name', async () => {
+  test('skips restarts, with or without a service name', async () => {
     await update('agent', { image: 'demo/agent:2' });
     await update('site', { image: 'demo/site:2' });
     for (const service of ['site', 'site', 'agent']) {
@@ -126,7 +126,7 @@ services:
     expect(imageOf('agent')).toBe('demo/agent:1');
   });
 
-  test('lets the name of an image lead to the former one again', async () => {
+  test('points an image name back to the previous image', async () => {
     const push = (digit: string): void => {
       const value = [digit.repeat(64) as Hash, `sha256:${digit}`, 5];
       const put = { object: 'settings' as const, pointer: '/images/demo~1site:1', value };
@@ -143,7 +143,7 @@ services:
   });
 });
 
-describe('changes at once', () => {
+describe('rollouts with --now', () => {
   const isNow = (): readonly unknown[] =>
     (world.node.committed?.inputs.changes ?? []).map((change) => change.isNow);
 
@@ -156,7 +156,7 @@ describe('changes at once', () => {
         text: 'apiVersion: trellis/v1\nservices: { site: { role: web, image: demo/site:2, count: { perRole: 3 } } }',
       },
     ],
-  ])('%s lets every host replace its instances by itself, and says so', async (name, given) => {
+  ])('%s replaces all instances at once, and shows that in the plan', async (name, given) => {
     const answer = await run<EditAnswer & ApplyAnswer>(name, { ...given, now: true, dryRun: true });
     const { services = [] } = answer.planned ?? answer.plan ?? {};
     expect(services.map(({ how }) => how)).toEqual(['3 instances, all at once']);
@@ -166,12 +166,12 @@ describe('changes at once', () => {
     expect(isNow()).toEqual([true]);
   });
 
-  test('an update that says nothing is refused', async () => {
+  test('rejects an update that changes nothing', async () => {
     await expect(run('service/update', { service: 'site' })).rejects.toThrow('--image');
   });
 });
 
-test('a run that was asked for does not outlast a stop of its job', async () => {
+test('stopping a job cancels its requested run', async () => {
   const text =
     "apiVersion: trellis/v1\nservices: { backup: { role: web, image: x, run: '@daily' } }";
   await run('desired/apply', { text, source: 'jobs' });
@@ -183,7 +183,7 @@ test('a run that was asked for does not outlast a stop of its job', async () => 
   expect(world.node.envView().services.get('backup')?.runAsked).toBeUndefined();
 });
 
-test('service update leaves all else as it is, and takes variables away', async () => {
+test('service update removes variables and leaves all other settings unchanged', async () => {
   await update('site', { variables: { A: '1', B: '2' } });
   await update('site', { variables: { A: null } });
   expect(world.node.envView().services.get('site')).toMatchObject({
@@ -194,7 +194,7 @@ test('service update leaves all else as it is, and takes variables away', async 
   });
 });
 
-test('service update knows services of every kind', async () => {
+test('service update supports every kind of service', async () => {
   const text = `apiVersion: trellis/v1
 services:
   app:
