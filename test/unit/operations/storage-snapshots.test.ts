@@ -35,7 +35,7 @@ let node: FakeNode;
 let leases: FakeLeases;
 let id: string;
 let stored: Record<string, ListedSnapshot[]>;
-/** Changes that the plugins were asked for, in order. */
+/** The changes requested from the storage plugins, in order. */
 let calls: string[];
 let progress: string[];
 let convert: () => Promise<void>;
@@ -78,7 +78,7 @@ function pluginOn(host: string): Partial<RunningStorage> {
   };
 }
 
-/** Runs an operation as `host`, which cannot pass it on unless the operator is logged in there. */
+/** Runs an operation on `host`. Only h1, where the operator is logged in, can forward calls to other hosts. */
 async function runAs(host: string, name: string, given: unknown): Promise<unknown> {
   const self = { node: node.host(host).node, host: node.host(host).id };
   const tools = { plugin: () => pluginOn(host) } as unknown as HostTools;
@@ -146,14 +146,14 @@ describe('storage snapshots', () => {
     ['snapshot', {}],
     ['snapshot', { rm: 'v1' }],
     ['rollback', { to: 'v1' }],
-  ])('%s %o refuses rsync storage and names the conversion', async (command, given) => {
+  ])('%s %o rejects rsync storage and suggests converting it', async (command, given) => {
     say('h2', { method: undefined });
     await expect(run(command, given)).rejects.toThrow('run `trellis storage convert shop`');
   });
 });
 
 describe('storage snapshot', () => {
-  test('takes it on the primary, and passes on a refusal', async () => {
+  test('takes the snapshot on the primary, and passes on errors', async () => {
     expect(shown('storageSnapshot', await run('snapshot', { label: 'v2' }))).toBe(
       'took snapshot 20260105T150000.000Z (v2) of shop on h2',
     );
@@ -194,7 +194,7 @@ describe('storage rollback', () => {
     );
   });
 
-  test('confirms one snapshot, and then uses exactly that one', async () => {
+  test('asks for confirmation of one snapshot, and then uses exactly that one', async () => {
     const client = { call: (_call: string, params: object) => run('rollback', params) };
     const cli = { client, command: {}, params: { to: '2026-01-05T13:00Z' } } as unknown as Run;
     const { lines, params } = await whatRollbackReplaces(cli);
@@ -209,7 +209,7 @@ describe('storage rollback', () => {
     ['v7', 'no snapshot named v7'],
     // The ID of an expired snapshot is not read as a time.
     ['20260105T140000.000Z', 'no snapshot named'],
-  ])('refuses --to %s', async (to, message) => {
+  ])('rejects --to %s', async (to, message) => {
     await expect(run<RollbackAnswer>('rollback', { to })).rejects.toThrow(message);
     expect(calls).toEqual([]);
   });
@@ -220,7 +220,7 @@ describe('storage convert', () => {
     for (const host of hosts) say(host, { method: 'rsync' });
   });
 
-  test('forwards progress, and names the previous files', async () => {
+  test('forwards progress, and reports where the old files are kept', async () => {
     // An earlier failure on the primary must not block the next attempt.
     say('h2', { method: 'rsync', snapshotProblem: 'the disk was full' });
     convert = async () => {
@@ -237,7 +237,7 @@ describe('storage convert', () => {
     expect(calls).toEqual(['h2 convert snapshots']);
   });
 
-  test('refuses if a host cannot use snapshots, or the level is too low', async () => {
+  test('fails if a host cannot use snapshots, or the feature level is too low', async () => {
     say('h3', { method: 'rsync', snapshotProblem: 'the kernel has no loop devices' });
     await expect(run('convert')).rejects.toThrow('h3: the kernel has no loop devices');
     node.doc.edit(session.id, 'level', [levelPut(6)]);
@@ -246,7 +246,7 @@ describe('storage convert', () => {
   });
 });
 
-test('storage ls shows the method and the progress of a copy', async () => {
+test('storage ls shows the replication method and the progress of an initial copy', async () => {
   say('h3', { state: 'absent', epoch: 0, progress: 'initial copy: 1 GB of about 4 GB' });
   const table = shown('storageLs', await runAs('h1', 'storage/ls', {}));
   expect(table).toMatch(/shop +snapshots +h1[^]*h3 .*initial copy: 1 GB of about 4 GB/);
@@ -259,7 +259,7 @@ describe('plan', () => {
     noteLines(await plan(given), style, '').join('\n');
   const fresh = { text: text.replaceAll('shop', 'wiki').replace('pg', 'web') };
 
-  test('names the method, and why it is not snapshots', async () => {
+  test('shows the replication method, and why snapshots are not used', async () => {
     expect(await notes({})).toBe('storage shop: replicated with snapshots');
     expect(await notes(fresh)).toMatch(
       /^storage wiki: will be replicated with snapshots; existing/,
@@ -272,14 +272,14 @@ describe('plan', () => {
     expect(await notes(fresh)).toContain('`trellis env set level 7`');
   });
 
-  test('says that network volumes are not replicated', async () => {
+  test('notes that network volumes are not replicated', async () => {
     const volumes = "image: x, networkVolumes: { /media: ':/media nfs addr=192.0.2.3' }";
     expect(await notes({ text: text.replace('image: x', volumes) })).toContain(
       'storage shop: replicated with snapshots; files on NFS and CIFS volumes are not replicated',
     );
   });
 
-  test('checks the space that the method needs', async () => {
+  test('checks the disk space that the replication method needs', async () => {
     const warnings = async (gigabytes: number, poolGigabytes?: number): Promise<string> => {
       const root = { mount: '/', freeBytes: gigabytes * 1e9 + 2 ** 30, totalBytes: 1e11 };
       const freeBytes = (poolGigabytes ?? 0) * 1e9;
@@ -308,7 +308,7 @@ test('doctor reports why this host cannot use snapshots, with the fix', () => {
   expect(check().todo).toMatch(/^apt install btrfs-progs; .*storage convert/);
 });
 
-test('leave says where the files of a primary stay', () => {
+test('leave reports where the files of a primary remain', () => {
   expect(onlyHere(node, node.host('h1'))).toEqual([]);
   expect(onlyHere(node, node.host('h2')).join()).toMatch(
     /in \/srv\/shop, which \/etc\/fstab mounts/,

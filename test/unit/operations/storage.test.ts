@@ -24,7 +24,7 @@ import { FakeLeases } from './fake-leases.ts';
 import { FakeNode, runOperation, session } from './fake-node.ts';
 import type { RunOptions } from './fake-node.ts';
 
-/** Calls that this host's storage tools got. */
+/** The calls made to the local host's storage tools. */
 const asked: string[] = [];
 const tools = {
   acceptStorage: async (id) => void asked.push(`accept ${id}`),
@@ -47,7 +47,7 @@ storage:
   dbdata: { role: db, driver: sync, exclusive: true, path: /srv/db }
 `;
 
-test('storage ls shows which host has the original, and how far each copy is', async () => {
+test('storage ls shows the primary and the lag of each replica', async () => {
   const node = new FakeNode(['h1', 'h2', 'h3', 'h4']);
   for (const host of node.hostList.slice(0, 3)) host.roles = ['db'];
   const leases = new FakeLeases(node, ['h1', 'h2', 'h3']);
@@ -74,7 +74,7 @@ test('storage ls shows which host has the original, and how far each copy is', a
   ]);
 });
 
-test('apply says where a copy would not fit, before a host dies', async () => {
+test('apply warns about hosts with too little space for a replica', async () => {
   const node = new FakeNode(['h1', 'h2', 'h3']);
   for (const host of node.hostList) host.roles = ['db'];
   const leases = new FakeLeases(node, ['h1', 'h2', 'h3']);
@@ -98,7 +98,7 @@ test('apply says where a copy would not fit, before a host dies', async () => {
   ]);
 });
 
-test('data that was set aside is used again where it lies, once nothing writes to the storage', async () => {
+test('restores quarantined data on its host once nothing writes to the storage', async () => {
   asked.length = 0;
   const node = new FakeNode(['h1', 'h2']);
   for (const host of node.hostList) host.roles = ['db'];
@@ -132,10 +132,10 @@ test('data that was set aside is used again where it lies, once nothing writes t
   expect(asked).toEqual([`restore ${id} aside-copy-3-41`]);
 });
 
-describe('work that waits for a dead host with its files', () => {
+describe('a service whose data is on a dead host', () => {
   const says = async (driver: 'sync' | 'local', other: object | null) => {
     const node = new FakeNode(['h1', 'h2']);
-    // Only there when it is planned, so that it is planned there.
+    // Only h1 has the role during planning, so that the service is placed there.
     node.host('h1').roles = ['db'];
     const leases = new FakeLeases(node, ['h1', 'h2']);
     const text = `${file.replace('driver: sync', `driver: ${driver}`)}services:
@@ -156,10 +156,10 @@ describe('work that waits for a dead host with its files', () => {
     return { service, rows, troubles: serviceTroubles(node, leases) };
   };
 
-  test('is explained by status, ps and alerts with the host, the path, the age of the newest copy and the next command', async () => {
+  test('is explained by status, ps and alerts with the host, path, age of the newest replica and next command', async () => {
     const { service, rows, troubles } = await says('sync', { lagMs: 180_000, isInSync: false });
     expect(service).toMatchObject({
-      // With two hosts neither knows what the other one does.
+      // With only two hosts, neither can tell whether the other is down or partitioned.
       condition: 'unknown',
       cause:
         'pg-0 waits for h1, which does not answer and has its files (/srv/db); the newest copy elsewhere is on h2: a copy of epoch 3, 3 min behind',
@@ -169,7 +169,7 @@ describe('work that waits for a dead host with its files', () => {
     expect(troubles).toMatchObject([{ text: service?.cause, todo: service?.todo }]);
   });
 
-  test('is explained also where nobody has a copy, or copies are not made', async () => {
+  test('is also explained if no replica exists or the storage is not replicated', async () => {
     const copied = await says('sync', null);
     expect(copied.service?.todo).toContain('force-active dbdata --host HOST --empty');
     const { service: local } = await says('local', { lagMs: null, hasFiles: false });
@@ -177,14 +177,14 @@ describe('work that waits for a dead host with its files', () => {
     expect(local?.todo).toContain('`trellis storage begin dbdata --on HOST`');
   });
 
-  test('does not wait when a copy may take over', async () => {
+  test('is not reported as waiting if a replica can take over', async () => {
     const { service, rows } = await says('sync', { lagMs: 300, isInSync: true });
     expect(service?.cause).toContain('no other host has taken it over');
     expect(rows).toEqual([]);
   });
 });
 
-describe('files that are on one host', () => {
+describe('files that exist on only one host', () => {
   let node: FakeNode;
   let leases: FakeLeases;
 
@@ -219,7 +219,7 @@ storage: { data: { role: db, path: /srv/pg${more} } }
     const host = node.committed?.plan.placements[0]?.host;
     return node.hostList.find(({ id }) => id === host)?.name;
   };
-  /** Hosts that have something under the path before any storage is there. */
+  /** Makes the given hosts report existing files at the storage path. */
   const having = (...hosts: readonly string[]): RunOptions => ({
     remote: (id) =>
       Promise.resolve({
@@ -227,12 +227,15 @@ storage: { data: { role: db, path: /srv/pg${more} } }
       }),
   });
 
-  test.each(['h1', 'h2', 'h3'])('make apply begin there: %s', async (host) => {
-    await run('desired/apply', { text: yaml() }, having(host));
-    expect(placeOf()).toBe(host);
-  });
+  test.each(['h1', 'h2', 'h3'])(
+    'make apply initialize the storage on that host: %s',
+    async (host) => {
+      await run('desired/apply', { text: yaml() }, having(host));
+      expect(placeOf()).toBe(host);
+    },
+  );
 
-  test('make apply refuse when several hosts have some, until one of them is named', async () => {
+  test('make apply fail if several hosts have files, until one host is named', async () => {
     await expect(run('desired/apply', { text: yaml() }, having('h1', 'h3'))).rejects.toThrow(
       'h1 and h3 have files in /srv/pg, where storage data is to begin; say whose files count with `--begin-on HOST`',
     );
@@ -241,7 +244,7 @@ storage: { data: { role: db, path: /srv/pg${more} } }
     expect(placeOf()).toBe('h3');
   });
 
-  test('keep a storage that was removed, and applied again, waiting for that host while it is off', async () => {
+  test('make a removed and reapplied storage wait for that host while it is offline', async () => {
     const source = 'a.yaml';
     await run('desired/apply', { text: yaml(), source }, having('h2'));
     const id = idOf('data');
@@ -250,7 +253,7 @@ storage: { data: { role: db, path: /srv/pg${more} } }
     const takeAway = () => run('desired/apply', { text: nothing, source, prune: true });
     await takeAway();
     expect(idOf('data')).toBe('');
-    // Everybody answers: what they have now counts.
+    // All hosts respond, so the storage is initialized from their current files.
     await run('desired/apply', { text: yaml(), source }, having());
     expect(idOf('data')).not.toBe(id);
     await takeAway();
@@ -262,7 +265,7 @@ storage: { data: { role: db, path: /srv/pg${more} } }
     expect([idOf('data') === id, placeOf()]).toEqual([false, 'h1']);
   });
 
-  test('count for less than the host that an operator names, unless that one has no files', async () => {
+  test('are overridden by the host that an operator names, unless that host has no files', async () => {
     node.setFact('storage-epochs', 'h2', { v: 1, epochs: {}, uses: { ['ab'.repeat(8)]: 4 } });
     await expect(
       run('desired/apply', { text: yaml(), beginOn: 'h2' }, having('h3')),
@@ -273,7 +276,7 @@ storage: { data: { role: db, path: /srv/pg${more} } }
     expect(node.envView().storage.get('data')?.begin).toEqual({ host: node.host('h3').id, use: 5 });
   });
 
-  test('prevent a drain, and the refusal says what to do, unless only the rest is to leave', async () => {
+  test('block a drain with advice on what to do, unless --partly is given', async () => {
     await run('desired/apply', { text: yaml() }, having('h2'));
     await expect(run('host/drain', { host: 'h2' })).rejects.toThrow(
       /the files of pg \(\/srv\/pg\) are on h2 alone; stop it while h2 is away \(`trellis service stop pg`\), or leave it there with --partly; .*`driver: sync`.*`shared: true`/,
@@ -289,7 +292,7 @@ storage: { data: { role: db, path: /srv/pg${more} } }
     await run('host/drain', { host: 'h2' });
   });
 
-  test('make storage without a lease active where work ran on it last', async () => {
+  test('make storage without a lease active on the host that used it last', async () => {
     await run('desired/apply', { text: yaml() }, having());
     says('h1', { use: 3, hasFiles: true });
     says('h2', { use: 1, hasFiles: true });
@@ -297,7 +300,7 @@ storage: { data: { role: db, path: /srv/pg${more} } }
     expect(row?.hosts.map(({ state }) => state)).toEqual(['active', 'absent', 'unknown']);
   });
 
-  test('are mentioned with changes that concern them, and not with every other change', async () => {
+  test('cause a warning only for changes that affect them', async () => {
     await run('desired/apply', { text: yaml() }, having('h2'));
     const warns = (answer: { plan: { warnings: readonly string[] } | null }) =>
       answer.plan?.warnings.join() ?? '';
@@ -309,7 +312,7 @@ storage: { data: { role: db, path: /srv/pg${more} } }
     expect((await run<EditAnswer>('service/restart', { service: 'other' })).warnings).toEqual([]);
   });
 
-  test('prevent a drain also when they were written into a volume of an image', async () => {
+  test('also block a drain if they are in a volume declared by the image', async () => {
     const text = `apiVersion: trellis/v1
 roles: { db: {} }
 services: { pg: { role: db, image: x } }
@@ -329,7 +332,7 @@ services: { pg: { role: db, image: x } }
     await expect(run('role/rm', { roles: ['db'], hosts: [host] })).rejects.toThrow(
       `pg runs on ${host}, and its files are in /data, a volume of its image there alone`,
     );
-    // And when its host is dead, that is what it waits for.
+    // If that host dies, the service is reported as waiting for it.
     node.host(host).liveness = 'dead';
     const [row] = await run<{ cause: string; todo: string }[]>('service/ls');
     expect(row).toMatchObject({
@@ -338,7 +341,7 @@ services: { pg: { role: db, image: x } }
     });
   });
 
-  test('prevent a switch, and the refusal says what to do', async () => {
+  test('block a lease switch with advice on what to do', async () => {
     await run('desired/apply', { text: yaml(', exclusive: true', true) }, having());
     const lease = `storage/prod/${idOf('data')}`;
     const { id } = node.host('h1');
@@ -354,7 +357,7 @@ services: { pg: { role: db, image: x } }
     expect(leases.commands).toEqual([]);
   });
 
-  test('count on the host that `storage begin` names, which says what becomes of the rest', async () => {
+  test('are taken from the host named in `storage init`, which explains what happens to the others', async () => {
     await run('desired/apply', { text: yaml() }, having('h2'));
     says('h2', { use: 4, hasFiles: true });
     says('h1', { use: 0, hasFiles: true });
@@ -382,7 +385,7 @@ services: { pg: { role: db, image: x } }
     });
   });
 
-  test('are listed with their size when they were set aside, also those of removed storage, and discarded by name', async () => {
+  test('are listed with their size when quarantined, even for removed storage, and can be discarded by name', async () => {
     await run('desired/apply', { text: yaml() }, having());
     const aside = { name: 'aside-3', atMs: 1_700_000_000_000, bytes: 5_000_000 };
     const asides = [
@@ -413,7 +416,7 @@ services: { pg: { role: db, image: x } }
     expect(asked).toEqual(['remove /srv/pg aside-3', 'remove /srv/old aside-3']);
   });
 
-  test('are listed where they stay when their storage was removed, until its path is used again', async () => {
+  test('are still listed after their storage is removed, until the path is reused', async () => {
     says('h1', {}, { left: [{ storage: 'gone', path: '/srv/pg' }, { path: 7 }] });
     const rows = await run<StorageRow[]>('storage/ls');
     expect(rows).toMatchObject([
@@ -427,7 +430,7 @@ services: { pg: { role: db, image: x } }
     expect((await run<StorageRow[]>('storage/ls')).map(({ name }) => name)).toEqual(['data']);
   });
 
-  test('are named when that host leaves the cluster', async () => {
+  test('are reported when that host leaves the cluster', async () => {
     await run<ApplyAnswer>('desired/apply', {
       text: yaml(', exclusive: true, driver: sync', true),
     });
@@ -441,7 +444,7 @@ services: { pg: { role: db, image: x } }
     ]);
   });
 
-  test('are listed by force-active with their age, which begins with less, or nothing, only when told to', async () => {
+  test('are listed with their age by force-active, which uses older or no data only on request', async () => {
     await run('desired/apply', { text: yaml(', exclusive: true, driver: sync', true) });
     const copy = { state: 'replica', hasFiles: true, isInSync: false };
     says('h1', { use: 0, hasFiles: false });

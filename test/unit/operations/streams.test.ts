@@ -35,7 +35,7 @@ async function* output(words: string) {
   yield { stream: 'stdout' as const, bytes: Buffer.from(words) };
 }
 
-test('logs come from this host and from the owners of the others', async () => {
+test('collects logs from the local host and from the hosts of the other instances', async () => {
   const io = ioOf();
   const runtime: RunOptions['runtime'] = { logs: (id) => output(`here ${id}\n`) };
   const remote: NonNullable<RunOptions['remote']> = async (host, call, remoteIo) => {
@@ -53,7 +53,7 @@ test('logs come from this host and from the owners of the others', async () => {
   expect(io.sent.slice(1).map(text)).toEqual(['here id-site-0\n', 'there\n']);
 });
 
-test('a host that does not answer does not hide the logs of the others', async () => {
+test('returns the remaining logs when one host does not respond', async () => {
   const io = ioOf();
   const said: string[] = [];
   const runtime: RunOptions['runtime'] = { logs: () => output('here\n') };
@@ -69,7 +69,7 @@ test('a host that does not answer does not hide the logs of the others', async (
   expect(await ask()).toEqual({ failed: [] });
 });
 
-test('logs that are followed on another host end with the login, once nothing of this host is left to follow', async () => {
+test('stops following remote logs when the login expires and no local instance is left', async () => {
   await runOperation(
     applyOperations,
     'desired/apply',
@@ -93,7 +93,7 @@ test('logs that are followed on another host end with the login, once nothing of
   expect(asked).toEqual(['logs']);
 });
 
-test('a container that cannot start has no logs and runs no command, for the reason that `status` gives', async () => {
+test('logs and exec fail with the cause from `status` if the container cannot start', async () => {
   for (const name of ['h1', 'h2']) node.host(name).roles = ['web'];
   const file = (more: string) =>
     `apiVersion: trellis/v1\nservices: { talk: { role: web, image: x${more} } }\n`;
@@ -119,7 +119,7 @@ test('a container that cannot start has no logs and runs no command, for the rea
   await expect(ask('exec', { cmd: ['ls'] })).rejects.toThrow('talk is a job, and done');
 });
 
-test('followed output goes on with the next run, the next container and the next host, and no line comes twice', async () => {
+test('follows logs across restarts, recreated containers and moves without repeating lines', async () => {
   for (const name of ['h1', 'h2']) node.host(name).roles = ['web'];
   const text1 = 'apiVersion: trellis/v1\nservices: { talk: { role: web, image: x } }\n';
   await runOperation(applyOperations, 'desired/apply', { text: text1 }, { node });
@@ -171,19 +171,19 @@ test('followed output goes on with the next run, the next container and the next
   const hears = (count: number) =>
     eventually(() => io.sent.length === count + 1, { withinMs: 5_000 });
   await hears(1);
-  // The engine starts the same container again, before anybody hears of its end.
+  // The engine restarts the same container before its exit is reported.
   end();
   started = 'two';
   await hears(2);
   expect(said).toEqual(['talk-0 on h1 was started again']);
-  // An update makes another one.
+  // An update creates a new container.
   started = null;
   end();
   node.setInstances('h1', [{ ...talk, containerId: '', state: 'pulling' }]);
   started = 'three';
   node.setInstances('h1', [{ ...talk, containerId: 'b' }]);
   await hears(3);
-  // The instance moves, and for a while it is nowhere.
+  // The instance moves, and for a while runs on no host.
   end();
   node.setInstances('h1', []);
   looks = 0;
@@ -197,20 +197,20 @@ test('followed output goes on with the next run, the next container and the next
     ['b', 'all'],
     { instance: 'talk-0', follow: true, timestamps: false },
   ]);
-  // Nothing more is to be expected of a service that is stopped.
+  // Stopping the service closes the stream.
   await runOperation(serviceOperations, 'service/stop', { service: 'talk' }, { node });
   await following;
   gone.abort();
 });
 
-test('output of a host that was cut off for a moment goes on with the lines that were written meanwhile', async () => {
+test('resumes following a briefly unreachable host, including the lines written meanwhile', async () => {
   const file =
     'apiVersion: trellis/v1\nroles: { web: {} }\nservices: { site: { role: web, image: x } }\n';
   await runOperation(applyOperations, 'desired/apply', { text: file }, { node });
   const io = ioOf();
   const gone = new AbortController();
   const clock: RunOptions['clock'] = {
-    // Never a whole number, as on a real host; and nobody waits for the next try.
+    // The clock returns fractional values, as on a real host, and runs fast so that retries are not delayed.
     monotonicMs: () => performance.now() * 50.01,
     wallMs: () => Date.now(),
     setTimer: (_, fire) => {
@@ -241,7 +241,7 @@ test('output of a host that was cut off for a moment goes on with the lines that
   await following;
 });
 
-test('following ends with the reason when this host is removed, and no error escapes', async () => {
+test('stops following with the reason, and without unhandled errors, when this host is removed', async () => {
   for (const name of ['h1', 'h2']) node.host(name).roles = ['web'];
   const text1 = 'apiVersion: trellis/v1\nservices: { talk: { role: web, image: x } }\n';
   await runOperation(applyOperations, 'desired/apply', { text: text1 }, { node });
@@ -258,7 +258,7 @@ test('following ends with the reason when this host is removed, and no error esc
   const given = { service: 'talk', follow: true };
   const following = runOperation(logsOperations, 'service/logs', given, { node, runtime, io });
   await eventually(() => io.sent.length === 2, { withinMs: 5_000 });
-  // The removed host stops its work.
+  // The removed host stops its containers.
   node.excluded = { how: 'removed', reason: 'removed by ada while alive' };
   node.hostList.shift();
   stopped.resolve();
@@ -268,7 +268,7 @@ test('following ends with the reason when this host is removed, and no error esc
   });
 });
 
-test('output of a program that begins and ends between two looks is followed too, here and where it moves', async () => {
+test('follows the output of a process that starts and exits between two polls, locally and after a move', async () => {
   for (const name of ['h1', 'h2']) node.host(name).roles = ['web'];
   const file = 'apiVersion: trellis/v1\nservices: { talk: { role: web, image: x } }\n';
   await runOperation(applyOperations, 'desired/apply', { text: file }, { node });
@@ -293,7 +293,7 @@ test('output of a program that begins and ends between two looks is followed too
   );
   const said = () => io.sent.slice(1).map(text).filter(Boolean);
   const hears = (count: number) => eventually(() => said().length === count, { withinMs: 5_000 });
-  // Known only after its output was read: behind a gate nobody says when it was started.
+  // The start time becomes known only after the output was read, because it is not reported for a gated container.
   await eventually(() => looks > 1, { withinMs: 5_000 });
   started = '2020-01-01T00:00:00Z';
   looks = 0;
@@ -313,7 +313,7 @@ test('output of a program that begins and ends between two looks is followed too
   await following;
 });
 
-test('without following, the newest messages are given, with the number of earlier ones', async () => {
+test('returns the newest messages and the number of dropped ones when not following', async () => {
   async function* many() {
     for (let line = 0; line < 10_010; line++) yield* output(`${line}\n`);
   }
@@ -324,7 +324,7 @@ test('without following, the newest messages are given, with the number of earli
   expect((answer as { messages: unknown[] }).messages).toHaveLength(10_000);
 });
 
-test('the name of a project stands for all of its services, for output and for instances', async () => {
+test('logs and ps accept a project name for all of its services', async () => {
   const apply = (source: string, names: readonly string[]) => {
     const services = names.map((name) => `  ${name}: { role: web, image: x }`).join('\n');
     const given = { text: `apiVersion: trellis/v1\nservices:\n${services}\n`, source };
@@ -360,7 +360,7 @@ test('the name of a project stands for all of its services, for output and for i
   expect(rows.map(({ instance }) => instance)).toEqual(['site-0', 'talk-0']);
 });
 
-test('exec passes input, sizes and the exit code on', async () => {
+test('exec forwards input, terminal sizes and the exit code', async () => {
   const typed: string[] = [];
   const sizes: number[][] = [];
   let ended!: () => void;
@@ -415,7 +415,7 @@ test('exec passes input, sizes and the exit code on', async () => {
   ]);
 });
 
-test('exec runs on the host of the instance that is named', async () => {
+test('exec runs on the host of the named instance', async () => {
   const calls: unknown[] = [];
   const remote: NonNullable<RunOptions['remote']> = (host, call) => {
     calls.push([host, call]);
@@ -429,7 +429,7 @@ test('exec runs on the host of the instance that is named', async () => {
       { group: 'instance', command: 'exec', params: { instance: 'site-1', cmd: ['ls'] } },
     ],
   ]);
-  // Named to other hosts only when given: those of an earlier release refuse what they do not know.
+  // Optional parameters are sent only when given, because hosts with an older release reject unknown ones.
   expect((calls[0] as [unknown, { params: object }])[1].params).not.toHaveProperty('user');
   const older: NonNullable<RunOptions['remote']> = () =>
     Promise.reject(
@@ -449,7 +449,7 @@ test('exec runs on the host of the instance that is named', async () => {
   ).rejects.toMatchObject({ code: 'CONFLICT' });
 });
 
-test('events are followed without gaps or repeats', async () => {
+test('follows events without gaps or duplicates', async () => {
   const io = ioOf();
   const gone = new AbortController();
   node.emit({ kind: 'a.b', severity: 'info', text: 'one' });
@@ -468,7 +468,7 @@ test('events are followed without gaps or repeats', async () => {
   expect(io.sent).toMatchObject([{ text: 'one', host: 'h1' }, { text: 'two' }, { text: 'three' }]);
 });
 
-test('doctor names what fails and what to do', async () => {
+test('doctor lists the failed checks, each with a remedy', async () => {
   let disks: readonly DataDisk[] = [];
   const tools = {
     tryProgram: () => Promise.resolve('not found'),
@@ -503,12 +503,12 @@ test('doctor names what fails and what to do', async () => {
   const failed = answer.checks.filter(({ result }) => result === 'fail');
   expect([answer.ok, failed.map(({ name }) => name)]).toEqual([false, ['iptables', 'ports']]);
   for (const check of failed) expect(check.todo).not.toBe('');
-  // The disk of the engine counts, too.
+  // The disk check includes the engine's data directory.
   expect(answer.checks.find(({ name }) => name === 'disk')).toMatchObject({
     result: 'warn',
     detail: '10240 MiB free for state, 1024 MiB for images in /srv/docker',
   });
-  // So do those on which services write.
+  // The disk check also includes the disks that services write to.
   const mib = 2 ** 20;
   const disk = { isReadOnly: false, isOutOfFiles: false, hasState: false, totalBytes: 24 * mib };
   disks = [

@@ -7,7 +7,10 @@ import type { OperationsDeps } from '../../../daemon/operations/all-operations.t
 const operations = allOperations({ clock: { monotonicMs: () => 0 } } as unknown as OperationsDeps);
 const names = operations.map(({ group, command }) => `${group}/${command}`);
 
-/** Asked only by other hosts, by the web page, or by a handler that does more than ask. */
+/**
+ * Operations without their own CLI command. They are called only by other hosts, the web UI or a custom command
+ * handler.
+ */
 const internal = new Set([
   'audit/seen',
   'cluster/moment',
@@ -28,7 +31,7 @@ const internal = new Set([
   'project/ground',
   'storage/look',
 ]);
-/** Flags that the client itself uses up before it calls. */
+/** Flags that the CLI handles itself and does not send to the daemon. */
 const clientFlags = new Set([
   'file put --exact',
   'passphrase-file',
@@ -57,20 +60,22 @@ const clientFlags = new Set([
   'around',
 ]);
 
-test('every command leads to an operation, and every operation has a command', () => {
+test('every command maps to an operation, and every operation has a command', () => {
   expect(new Set(names).size).toBe(names.length);
   const called = new Set(commands.flatMap((command) => command.call ?? []));
   expect([...called].filter((call) => !names.includes(call))).toEqual([]);
   expect(names.filter((name) => !called.has(name) && !internal.has(name))).toEqual([]);
 });
 
-/** Groups of what runs where. */
+/** The operation groups that can change which services run on which hosts. */
 const plannedGroups =
   'conflicts desired env history host image lease role service storage volume'.split(' ');
-/** A program that somebody runs, and what changes nothing until its host is switched off. */
+/**
+ * Operations without a dry run: `exec` runs a user's command, and the others have no effect until the host shuts down.
+ */
 const unseen = ['service/exec', 'lease/park', 'lease/unpark', 'lease/yield'];
 
-test('every command that changes what runs can be looked at first', () => {
+test('every command that changes what runs supports a dry run', () => {
   const isSeen = ({ params }: (typeof operations)[number]): boolean =>
     'dryRun' in (params as unknown as { shape: object }).shape;
   const nameOf = ({ group, command }: (typeof operations)[number]) => `${group}/${command}`;
@@ -82,11 +87,11 @@ test('every command that changes what runs can be looked at first', () => {
   const flagless = commands.filter(
     ({ call = '', flags = [] }) => seen.has(call) && !flags.some(({ name }) => name === 'dry-run'),
   );
-  // `leave` says what is lost, and asks.
+  // `leave` needs no flag, because it shows what would be lost and asks for confirmation.
   expect(flagless.map(({ words }) => words.join(' '))).toEqual(['leave']);
 });
 
-test('every flag and positional of a command is a parameter of its operation', () => {
+test('every flag and positional argument of a command is a parameter of its operation', () => {
   for (const command of commands) {
     const operation = operations.find(
       ({ group, command: name }) => `${group}/${name}` === command.call,

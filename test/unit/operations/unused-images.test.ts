@@ -54,7 +54,7 @@ function release(versions: Readonly<Record<string, number>>): Promise<unknown> {
 
 const held = (): string[] => [...world.node.envView().images.keys()].toSorted();
 
-test('updates remove old images, except those of other services, of the rollback, and those pushed for later', async () => {
+test('updates remove old images, except those used by other services, needed for rollback, or pushed in advance', async () => {
   await run('image/push', { image: 'app:9' });
   for (const site of [1, 2, 3, 4, 5, 6]) await release({ site, worker: 2 });
   expect(held()).toEqual(['app:2', 'app:5', 'app:6', 'app:9']);
@@ -65,7 +65,7 @@ test('updates remove old images, except those of other services, of the rollback
   ]);
 });
 
-test('image rm removes unused images and refuses needed ones', async () => {
+test('image rm removes unused images and rejects images in use', async () => {
   await release({ site: 1, worker: 7 });
   await release({ site: 2 });
   await run('image/push', { image: 'app:9' });

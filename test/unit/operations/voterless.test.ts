@@ -1,11 +1,11 @@
-/** Reports about exclusive work on a host that hears too few voters. */
+/** Tests how a host without a quorum reports exclusive services. */
 import { expect, test } from 'vitest';
 import { findingsIn } from '../../../daemon/live/findings.ts';
 import { serviceOperations } from '../../../daemon/operations/services/service.ts';
 import { Trouble } from '../live/troubled.ts';
 import { runOperation } from './fake-node.ts';
 
-test('exclusive work that a silent host had last may run anywhere by now, whoever asks', async () => {
+test('reports the status of an exclusive service on an unreachable host as unknown in every view', async () => {
   const trouble = await Trouble.make();
   const { node, leases } = trouble;
   trouble.hold('db', 'h2');
@@ -20,7 +20,7 @@ test('exclusive work that a silent host had last may run anywhere by now, whoeve
   expect(rows).toContainEqual(expect.objectContaining({ name: 'db', cause: said }));
 });
 
-test('a host with too few voters does not guess whether or where that work runs, and judges the rest as ever', async () => {
+test('does not guess whether an exclusive service runs without a quorum, and evaluates other services as usual', async () => {
   const trouble = await Trouble.make();
   trouble.hold('db', null);
   for (const name of ['h2', 'h3', 'h4', 'h5']) trouble.node.kill(name);

@@ -32,7 +32,7 @@ const end = (text: string, why?: 'memory' | 'no-program') => ({
   ...(why === undefined ? {} : { why }),
 });
 
-describe('an instance', () => {
+describe('instance condition', () => {
   test.each<[string, Partial<SeenInstance>, string, string | null, boolean | 'perhaps']>([
     ['runs', {}, 'running', null, false],
     ['ended once, long ago', { lastEnd: end('exit code 1'), restarts: 1 }, 'running', null, false],
@@ -210,14 +210,14 @@ describe('an instance', () => {
       'nobody can say whether site-0 on h1 runs: no answer within 10 s',
       'perhaps',
     ],
-  ])('%s', (_, changes, state, cause, isLasting) => {
+  ])('evaluates an instance that %s', (_, changes, state, cause, isLasting) => {
     const judged = judgeInstance(seen(changes));
     expect([judged.state, judged.cause, judged.isLasting]).toEqual([state, cause, isLasting]);
-    // A lasting trouble always comes with advice.
+    // Every persistent problem must come with advice.
     expect(judged.todo !== null || isLasting === false).toBe(true);
   });
 
-  test('may come up once others do, when its program has ended and is started again', () => {
+  test('treats an exited process that will be restarted as still retrying', () => {
     const ended = { state: 'exited', lastEnd: end('exit code 1') };
     expect(judgeInstance(seen(ended)).isTrying).toBe(true);
     expect(judgeInstance(seen({ ...ended, isOnce: true })).isTrying).toBe(false);
@@ -225,7 +225,7 @@ describe('an instance', () => {
     expect(judgeInstance(seen({ ...ended, lastEnd })).isTrying).toBe(false);
   });
 
-  test('that never began has no output to look at', () => {
+  test('does not suggest the logs of an instance that never started', () => {
     const todo = (changes: Partial<SeenInstance>) =>
       judgeInstance(seen({ state: 'failed', ...changes })).todo;
     const failed = 'START_FAILED: site-0 did not start: ';
@@ -237,7 +237,7 @@ describe('an instance', () => {
     expect(todo({ reason: `${failed}no`, lastEnd: end('exit code 1') })).toBe(logs);
   });
 
-  test('comes with advice that depends on how it ended', () => {
+  test('gives advice that depends on how the process exited', () => {
     const todo = (lastEnd: SeenInstance['lastEnd']) =>
       judgeInstance(seen({ state: 'exited', lastEnd })).todo;
     expect(todo(end('killed', 'memory'))).toContain('resources.memory');
@@ -253,7 +253,7 @@ describe('an instance', () => {
   });
 });
 
-describe('the places of a service', () => {
+describe('service slots', () => {
   const slot = (changes: Partial<SeenSlot> = {}): SeenSlot => ({
     instance: 'site-0',
     host: { name: 'h1', isGone: false },
@@ -262,12 +262,12 @@ describe('the places of a service', () => {
     ...changes,
   });
 
-  test('do well with one healthy instance each', () => {
+  test('count as running if they have at least one healthy instance', () => {
     const instances = [seen({ health: 'unhealthy' }), seen({ host: 'h2' })];
     expect(judgeSlot(slot({ instances })).state).toBe('running');
   });
 
-  test('without an instance say why: the host is gone, it fits nowhere, or it is about to start', () => {
+  test('without an instance give the reason: the host is gone, no host is eligible, or it is starting', () => {
     const states = [
       slot({ instances: [], host: { name: 'h1', isGone: true } }),
       slot({ instances: [], host: { name: 'h1', isGone: true }, isUnheard: true }),
@@ -283,14 +283,14 @@ describe('the places of a service', () => {
     expect(states[2]?.todo).toBe('give it to one: `trellis role add web --host HOST`');
   });
 
-  test('make the service as bad as the worst of them; without any it is as it should be', () => {
+  test('give the service the condition of the worst slot, or running if there are none', () => {
     const bad = slot({ instance: 'site-1', instances: [seen({ health: 'unhealthy' })] });
     expect(judgeService([slot(), bad, slot({ instances: [] })]).state).toBe('unhealthy');
     expect(judgeService([]).state).toBe('running');
   });
 });
 
-test('a host without room for an image is told to make some, and not to correct its name', () => {
+test('advises freeing disk space, not fixing the image name, when a host has no space for an image', () => {
   const reason = 'IMAGE_UNAVAILABLE: image x:1 is not to be had: no space is left for it';
   const { cause, todo } = judgeInstance(seen({ host: 'h2', state: 'failed', reason }));
   expect(cause).toContain('no space is left for it');
@@ -299,7 +299,7 @@ test('a host without room for an image is told to make some, and not to correct 
   );
 });
 
-test('for a missing image the advice is to correct the tag, or to take the change back while the old one runs', () => {
+test('advises fixing the tag of a missing image, or rolling back if the old version still runs', () => {
   const reason = 'IMAGE_UNAVAILABLE: image wiki:11 is not to be had: no host has it';
   const image = 'wiki:11';
   const old = judgeInstance(seen({ isDue: true, image, reason }));
@@ -308,7 +308,7 @@ test('for a missing image the advice is to correct the tag, or to take the chang
     'correct its name or tag, or build it on one host and run `trellis image push wiki:11` there; or go back with `trellis service rollback site`',
   ]);
   expect(judgeInstance(seen({ state: 'failed', image, reason })).todo).not.toContain('history');
-  // Nobody can build an image that was named by its digest.
+  // An image that is referenced by digest cannot be built, so the advice omits that option.
   const exact = `redis:8@sha256:${'a1'.repeat(32)}`;
   expect(judgeInstance(seen({ state: 'failed', image: exact, reason })).todo).toBe(
     'correct its name or digest',
@@ -317,7 +317,7 @@ test('for a missing image the advice is to correct the tag, or to take the chang
   expect(message).toMatch(/: unknown; correct its name or digest$/);
 });
 
-test('an image that no host has is certain as soon as all have said so, and is no end of the program', () => {
+test('reports a host path that is missing on all hosts as a start failure, not as a process exit', () => {
   const rows = ['h1', 'h2'].map((host) => {
     const reason = `CONFLICT: ${host} has no /run/dbus`;
     return seen({ host, state: 'failed', reason });
@@ -331,7 +331,7 @@ test('an image that no host has is certain as soon as all have said so, and is n
   });
 });
 
-test('a reason that keeps an image from several hosts is named once', () => {
+test('reports the same image error on several hosts once', () => {
   const fault = 'image x:1 is not to be had: registry r.test cannot be reached';
   const slot = (number: number, host: string): SeenSlot => ({
     instance: `site-${number}`,

@@ -6,7 +6,7 @@ import { runText, totalsText, workClass } from '../../../daemon/operations/servi
 
 const conditions = ['running', 'stopped', 'done', 'stopping', 'starting', 'failing', 'unheard-of'];
 
-test('a stopped service is neither right nor wrong, on the map and in `status`', () => {
+test('counts stopped services separately from healthy and failing ones, on the map and in `status`', () => {
   const totals = '2 right, 2 under way, 1 stopped, 2 wrong';
   expect(totalsText(conditions.map(workClass))).toBe(totals);
   const services = conditions.map((condition) => ({ condition, hostsMax: 1 }) as KnownService);
@@ -17,7 +17,7 @@ test('a stopped service is neither right nor wrong, on the map and in `status`',
   expect(text).toContain(`; 7 services: ${totals}; `);
 });
 
-test('a service that is being stopped has no wanted number to count against', () => {
+test('shows no desired count for a service that is stopping', () => {
   const stopping = { condition: 'stopping', running: 1, desired: 0 } as const;
   expect(runText(stopping)).toBe('is being stopped');
   expect(serviceWords(stopping as KnownService)).toBe('is being stopped');
