@@ -1,9 +1,10 @@
 /**
- * A host without its programs: two clocks, power, a disk for the guard, one gate per lease, the kernel's traffic gate, and
- * a container engine that is late.
+ * Simulates a host without its processes: two clocks, power, a disk for the guard process, one cgroup gate per lease,
+ * the kernel's traffic gate and a slow container engine.
  *
- * Real time is the simulator's. Both clocks of a host run at `rate` against it (1 ± ρ); `mono` stands still while the host
- * sleeps, `authority` does not, and is read in steps of 10 ms once the host has slept, as /proc/uptime is.
+ * "Real time" is the simulator's time. Both host clocks run at `rate` (1 ± ρ) relative to it. The `mono` clock stops
+ * while the host is suspended, and the `authority` clock does not. After a suspend, `authority` has a resolution of 10
+ * ms, like /proc/uptime.
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { CoreStart, DurableRecord, LinkMark } from '../../../daemon/lease/core-api.ts';
@@ -11,36 +12,45 @@ import type { GuardDesired } from '../../../daemon/lease/guard-api.ts';
 import type { Epoch, LeaseName } from '../../../daemon/lease/model.ts';
 import { compareRefs } from '../../../daemon/lease/chain/voter-config.ts';
 
-/** Records of a log before it is rewritten. */
+/** The number of records after which the guard's log is compacted. */
 const historyMax = 300;
 
-/** A workload in a gate. It reads its epoch from the lease directory at each write, as a good workload does. */
+/**
+ * A workload inside a cgroup gate. Like a well-behaved workload, it reads its epoch from the lease directory before
+ * each write.
+ */
 export interface SimProcess {
   readonly startedMs: number;
-  /** Epoch of the lease file when it began, or under which it was let go on. */
+  /** The epoch in the lease file when the process started or was last thawed. */
   epoch: Epoch;
-  /** False while it has only ever been frozen: not one instruction of it was carried out. */
+  /** False if the process has been frozen since it was created, so that it has never executed an instruction. */
   hasRun: boolean;
 }
 
-/** One lease on one host, as its kernel and engine know it. Survives the guard and the daemon, not the power. */
+/**
+ * The kernel and container engine state of one lease on one host. It survives restarts of the guard and the daemon, but
+ * not a power loss.
+ */
 export class SimGate {
   readonly name: LeaseName;
   isFrozen = true;
   process: SimProcess | null = null;
-  /** Of the lease directory. */
+  /** The epoch written to the lease directory. */
   fileEpoch: Epoch = 0;
   fileUntilMs: number | null = null;
-  /** Real time of the last change of the file. */
+  /** When the lease file last changed, in real time. */
   fileAtMs = 0;
-  /** On the authority clock. */
+  /** When the traffic gate closes, on the authority clock. */
   trafficUntilMs = 0;
-  /** The engine's: a start that was asked for and has not happened. Goes up to void older ones at a power cut. */
+  /**
+   * Whether the container engine has a start request pending. A power loss increments `startGeneration`, which cancels
+   * older requests.
+   */
   startPending = false;
   startGeneration = 0;
-  /** The kernel refused a freeze: nothing is claimed of this gate until one succeeds. */
+  /** Whether the kernel refused a freeze. No invariant applies to this gate until a freeze succeeds. */
   isBroken = false;
-  /** Operations that wait for the one in progress. */
+  /** Gate operations that are queued behind the one in progress. */
   readonly queue: { readonly act: GateAct; readonly token: number; readonly life: number }[] = [];
   isBusy = false;
 
@@ -60,11 +70,11 @@ export class Machine {
   readonly id: HostId;
   isUp = true;
   isAsleep = false;
-  /** Declared dead by an operator: does not come back while faults last. */
+  /** Whether an operator declared the host dead. It then stays off until fault injection ends. */
   isKeptOff = false;
-  /** Goes up at every boot: voids what was scheduled for an earlier one. */
+  /** Incremented at every boot, which cancels events scheduled during earlier boots. */
   boot = 0;
-  /** The boot in which a guard has started last. */
+  /** The most recent boot during which a guard process started. */
   startedInBoot = 0;
   rate: number;
   #rawBaseMs = 0;
@@ -73,17 +83,19 @@ export class Machine {
   #asleepSinceRawMs = 0;
   readonly gates = new Map<LeaseName, SimGate>();
   readonly gateList: SimGate[] = [];
-  /** The guard's log, synced part only; compacted, because the last of a kind and key wins. */
+  /** The synced part of the guard's log, compacted to the last record of each kind and key. */
   durable = new Map<string, DurableRecord>();
-  /** Every record since the last rewrite, as the log has them: damage keeps what stands before it. */
+  /**
+   * Every log record since the last compaction, in order. Corruption preserves the records before the damaged position.
+   */
   #history: DurableRecord[] = [];
-  /** In a file of its own, as the guard keeps it. */
+  /** Marks the newest voter configuration. Like the real guard, the simulator stores it separately from the log. */
   #mark: LinkMark | null = null;
-  /** The last wish that the guard kept. */
+  /** The last desired state that the guard process saved. */
   desiredFile: GuardDesired | null = null;
-  /** tmpfs: of this boot; null: absent. */
+  /** The guard's state on tmpfs for the current boot, or null if there is none. */
   volatile: unknown = null;
-  /** How long the host had slept as far as the guard that wrote it had noticed. */
+  /** The total suspend time that the guard process had noticed when it wrote its tmpfs state. */
   #volatileSleptMs = 0;
 
   constructor(index: number, id: HostId, rate: number, rawMs: number) {
@@ -152,14 +164,14 @@ export class Machine {
     this.#volatileSleptMs = sleptMs;
   }
 
-  /** Memory as the guard reads it: state from before a sleep does not count. */
+  /** Reads the tmpfs state as the guard process does, discarding state from before a suspend. */
   readVolatile(): unknown {
     if (this.#sleptMs - this.#volatileSleptMs > 500) this.volatile = null;
-    // The state as it was written: anything that does not survive that is not there.
+    // Round-trip through JSON, so that anything that cannot be serialized is lost.
     return JSON.parse(JSON.stringify(this.volatile)) as unknown;
   }
 
-  /** Everything that is not on a disk is gone. */
+  /** Simulates a power loss, which discards everything that is not on disk. */
   cutPower(): void {
     this.isUp = false;
     this.isAsleep = false;
@@ -186,7 +198,7 @@ export class Machine {
     this.#sleptMs = 0;
   }
 
-  /** State that a starting guard finds. */
+  /** Returns the state that a guard process finds when it starts. */
   startOf(env: string, isFreshBoot: boolean): CoreStart {
     return {
       self: this.id,
@@ -213,17 +225,17 @@ export class Machine {
 
   #apply(record: DurableRecord): void {
     const key = keyOf(record);
-    // The last of a kind wins, and comes last.
+    // A record replaces the previous one with the same key and moves to the end.
     this.durable.delete(key);
     this.durable.set(key, record);
   }
 
   /**
-   * The log has lost what stands behind some place, and its guard will see it. `kept`: of its records, from 0 to 1; of the links that
-   * a world began with, one.
+   * Truncates the guard's log in a way that the guard will detect. `kept` is the fraction of records to keep, from 0 to
+   * 1. The initial voter configuration is always kept.
    */
   damageLog(kept: number, isFounded: boolean): void {
-    // Nothing was promised yet.
+    // The host has not promised anything yet, so there is nothing to lose.
     if (this.#mark === null) return;
     const least = isFounded ? 1 + this.#history.findIndex(({ kind }) => kind === 'chosen') : 0;
     const records = this.#history.slice(0, Math.max(least, this.#history.length * kept));
@@ -240,7 +252,7 @@ function keyOf(record: DurableRecord): string {
     : record.kind;
 }
 
-/** 'a', 'b', ... and zeros: 32 characters that differ at the first. */
+/** Returns a 32-character host ID that consists of 'a', 'b', ... followed by zeros. */
 export function hostIdOf(index: number): HostId {
   return (String.fromCodePoint(97 + index) + '0'.repeat(31)) as HostId;
 }

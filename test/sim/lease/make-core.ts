@@ -1,4 +1,4 @@
-/** The production core. */
+/** Creates the production lease core for the simulator. */
 import { GuardCore } from '../../../daemon/lease/core.ts';
 import type { CoreFactory } from './core-port.ts';
 

@@ -1,20 +1,22 @@
 /**
- * The leases with one rule broken: each has to be caught by a law, so that a law which sees nothing is noticed. `npm run sim --
- * --mutants` runs them all. A text that is not found exactly once is an error: the mutant has to follow the source.
+ * Mutants of the lease code, each with one rule broken. An invariant must catch every mutant, which reveals invariants
+ * that check nothing. Run them with `npm run sim -- --mutants`. Each search pattern must occur exactly once in the
+ * source, so update the mutant when the source changes.
  *
- * `falls`: the laws that may catch it. `hunt.first`: seeds that are known to find it fast; `count`: seeds to try after them;
- * `script`: a schedule that finds it, where random search hardly does.
+ * `falls` lists the invariants that may catch the mutant. `hunt.first` lists seeds that are known to catch it quickly,
+ * and `count` is the number of seeds to try after those. `script` names a scripted scenario for bugs that a random
+ * search rarely finds.
  */
 import { calmLinks, serviceLease } from './options.ts';
 import type { LeaseWorldOptions } from './options.ts';
 
 export interface Mutant {
   readonly name: string;
-  /** The rule of the specification. */
+  /** The rule of the specification that this mutant breaks. */
   readonly breaks: string;
   readonly file: string;
   readonly edits: readonly {
-    /** Default: the mutant's. */
+    /** The file to edit. Defaults to the mutant's `file`. */
     readonly file?: string;
     readonly find: string;
     readonly replace: string;
@@ -45,7 +47,7 @@ const giver = 'daemon/lease/holder/giver.ts';
 
 const safety = ['I1', 'I2', 'I5', 'I6', 'I8', 'I9'];
 
-/** Changes of voters all the time. */
+/** Options for runs in which the voter set changes constantly. */
 const changing: Partial<LeaseWorldOptions> = {
   acts: ['voters', 'voters', 'voters', 'switch'],
   actEveryMs: 1_200,
@@ -53,7 +55,7 @@ const changing: Partial<LeaseWorldOptions> = {
   forMs: 60_000,
 };
 
-/** A disk that damages its guard's log, and voters that change. */
+/** Options for runs in which a disk corrupts the guard's log while the voter set changes. */
 const damaging: Partial<LeaseWorldOptions> = {
   ...changing,
   hostCount: 4,
@@ -62,7 +64,7 @@ const damaging: Partial<LeaseWorldOptions> = {
   faultEveryMs: 4_000,
 };
 
-/** Operators force voters all the time, and messages arrive late. */
+/** Options for runs in which operators constantly force the voter set and messages are delayed. */
 const forcing: Partial<LeaseWorldOptions> = {
   hostCount: 3,
   voterCount: 3,

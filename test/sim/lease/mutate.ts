@@ -1,6 +1,6 @@
 /**
- * Runs the hunt for every mutant (`mutants.ts`): a copy of the sources with one rule broken has to be caught by a law. Prints
- * the table; answers whether all were caught. The copy lies in a directory of its own, the hunt runs in a child process.
+ * Runs mutation tests and prints a table of the results. Each mutant is applied to a temporary copy of the sources, and
+ * a child process then searches for an invariant violation.
  */
 import { spawnSync } from 'node:child_process';
 import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -12,7 +12,7 @@ import { turnsMutants } from '../turns/mutants.ts';
 import { mutants, type Mutant } from './mutants.ts';
 
 const root = fileURLToPath(new URL('../../..', import.meta.url));
-/** A hunt that takes longer has failed. */
+/** Time limit for catching one mutant. */
 const huntMsMax = 120_000;
 
 export interface Hunted {
@@ -25,7 +25,7 @@ export interface Hunted {
   readonly detail: string;
 }
 
-/** True when every mutant was caught. `only`: names to run. */
+/** Returns true if every mutant was caught. `only` restricts the run to the named mutants. */
 export function runMutants(only: readonly string[] | null, print: (line: string) => void): boolean {
   const directory = mkdtempSync(join(tmpdir(), 'trellis-mutants-'));
   let missed = 0;
@@ -69,7 +69,10 @@ function copySources(directory: string): void {
   symlinkSync(join(root, 'node_modules'), join(directory, 'node_modules'));
 }
 
-/** Throws when a text to find is not there exactly once: the mutant has to be brought up to date. File -> its new text. */
+/**
+ * Returns the mutated contents of each edited file. Throws if a search pattern does not occur exactly once, which means
+ * that the mutant is out of date.
+ */
 export function applyMutant(mutant: Mutant, read: (file: string) => string): Map<string, string> {
   const texts = new Map<string, string>();
   for (const { file = mutant.file, find, replace } of mutant.edits) {

@@ -1,8 +1,8 @@
 /**
- * Directed links between guards: loss, repetition, reordering, cuts, and *parking*. Parking holds back every message of one
- * class (kind, destination, ballot) for up to three times the silence of an acceptor, so that it arrives after restarts,
- * releases and re-acquisitions; uniform delays hardly ever reach that deep. Source: PaxosLease Revisited, and section 3.2.2
- * of the design.
+ * Simulates directed links between guard processes, with loss, duplication, reordering, partitions and *parking*.
+ * Parking delays every message of one class (kind, destination and ballot) for up to three times an acceptor's
+ * quarantine period, so that it arrives after restarts, releases and reacquisitions. Uniform delays almost never reach
+ * those cases. See "PaxosLease Revisited" and section 3.2.2 of the design.
  */
 import type { Message } from '../../../daemon/lease/wire/messages.ts';
 import type { Scheduler } from '../scheduler.ts';
@@ -13,19 +13,19 @@ export interface LinkOptions {
   jitterMs: number;
   loss: number;
   duplicate: number;
-  /** Chance that a message takes ten times as long. */
+  /** Probability that a message takes ten times as long. */
   slow: number;
-  /** Chance that a class of messages is parked. */
+  /** Probability that all messages of one class are held back ("parked"). */
   park: number;
   parkMsMax: number;
 }
 
-/** Classes that are remembered; then all are forgotten. */
+/** Maximum number of message classes to track. The table is cleared when it is full. */
 const classesMax = 4_000;
-/** Messages under way; beyond it they are lost. */
+/** Maximum number of messages in flight. Further messages are dropped. */
 const underWayMax = 5_000;
 
-/** A look at each message; false: it is lost. For scripted schedules. */
+/** Decides whether a message is delivered, dropped or held back. Used by scripted scenarios. */
 export type MessageRule = (from: number, to: number, message: Message) => 'pass' | 'drop' | 'hold';
 
 export class LeaseNetwork {
@@ -55,7 +55,7 @@ export class LeaseNetwork {
     this.#cut = new Uint8Array(options.count * options.count);
   }
 
-  /** One direction only. */
+  /** Cuts or restores the link in one direction only. */
   setCut(from: number, to: number, isCut: boolean): void {
     this.#cut[from * this.#count + to] = isCut ? 1 : 0;
   }
@@ -93,7 +93,7 @@ export class LeaseNetwork {
     if (duplicate > 0 && this.#random.next() < duplicate) this.#travel(from, to, message);
   }
 
-  /** Delivers now what a rule held back and `which` picks; the rest stays. */
+  /** Delivers the held-back messages that `which` selects, and keeps holding the rest. */
   release(which: (from: number, to: number, message: Message) => boolean = () => true): number {
     const out = this.#held.filter(({ from, to, message }) => which(from, to, message));
     const rest = this.#held.filter(({ from, to, message }) => !which(from, to, message));
@@ -116,7 +116,7 @@ export class LeaseNetwork {
     this.#underWay++;
     this.#scheduler.after(delayMs, () => {
       this.#underWay--;
-      // A message on its way through a link that is cut meanwhile may still arrive: delays know no bound.
+      // A message in flight is delivered even if its link has since been cut, because delays are unbounded.
       this.#deliver(from, to, message);
     });
   }

@@ -1,4 +1,4 @@
-/** Options of one seed's world. Everything is drawn; many small worlds find more than one big one. */
+/** Generates random options for one lease simulation. Many small simulations find more bugs than one large one. */
 import type { OnLoss, ProfileName } from '../../../daemon/lease/model.ts';
 import { clockRateError, profiles } from '../../../daemon/lease/profiles.ts';
 import type { SimRandom } from '../sim-random.ts';
@@ -56,18 +56,21 @@ export interface LeaseSpec {
 
 export interface LeaseWorldOptions {
   readonly hostCount: number;
-  /** Hosts that are voters at the beginning: the first so many. */
+  /** The number of initial voters, counted from host 0. */
   readonly voterCount: number;
   readonly witness: number | null;
-  /** False: nothing is known at first, and host 0 is the founder. */
+  /** If false, no voter configuration exists at first, and host 0 creates it. */
   readonly isFounded: boolean;
   readonly ttlMsMax: number;
   readonly leases: readonly LeaseSpec[];
-  /** Indexes of candidates per lease, best first. */
+  /** For each lease, the indexes of its candidate hosts in order of preference. */
   readonly candidates: readonly (readonly number[])[];
   readonly rates: readonly number[];
   readonly links: LinkOptions;
-  /** tmpfs as of the last turn that sent something, to the letter; else as of the kill (cheaper). */
+  /**
+   * If true, tmpfs contains exactly the state of the last step that sent a message. Otherwise it contains the state at
+   * the time of the kill, which is cheaper to simulate.
+   */
   readonly exactVolatile: boolean;
   readonly syncMsMax: number;
   readonly lateMsMax: number;
@@ -77,18 +80,18 @@ export interface LeaseWorldOptions {
   readonly freezeFails: number;
   readonly engineStartMsMax: number;
   readonly daemonAnswers: number;
-  /** How often a daemon brings the newest voters along. */
+  /** Probability that a daemon passes the newest voter configuration to its guard process. */
   readonly gossip: number;
   readonly faults: readonly LeaseFault[];
   readonly acts: readonly OperatorAct[];
   readonly faultEveryMs: number;
   readonly actEveryMs: number;
   readonly faultForMsMax: number;
-  /** Restarts of killed guards come this fast. */
+  /** Maximum delay before a killed guard process restarts. */
   readonly restartMsMax: number;
   readonly resumeOrder: 'timer-first' | 'messages-first' | 'reversed';
   readonly forMs: number;
-  /** As in `CoreStart`. */
+  /** The maximum number of concurrent lease attempts, as in `CoreStart`. */
   readonly attemptsMax: number;
 }
 
@@ -112,7 +115,7 @@ export const serviceLease: LeaseSpec = {
   fence: 'none',
 };
 
-/** A quiet world: scripted schedules begin here. */
+/** Options without any faults. Scripted scenarios start from these. */
 export const calm: LeaseWorldOptions = {
   hostCount: 3,
   voterCount: 3,
@@ -144,7 +147,7 @@ export const calm: LeaseWorldOptions = {
   attemptsMax: 32,
 };
 
-/** `fixed` stands, and the drawn options are made to fit it. */
+/** Generates random options and adjusts them to be consistent with the `fixed` ones. */
 export function optionsOf(
   random: SimRandom,
   fixed: Partial<LeaseWorldOptions> = {},
@@ -154,7 +157,7 @@ export function optionsOf(
   const isHost = (index: number): boolean => index < hostCount && index !== options.witness;
   return {
     ...options,
-    // See the fault budget in `checkers/checks.ts`.
+    // The fault model in `checkers/checks.ts` excludes log corruption when voters are forced.
     faults: options.faults.filter((one) => one !== 'log-damage' || !acts.includes('force-voters')),
     voterCount: Math.min(options.voterCount, hostCount),
     witness: witness !== null && witness < hostCount ? witness : null,
@@ -173,7 +176,7 @@ function drawOptions(random: SimRandom): LeaseWorldOptions {
   const leases = drawLeases(random);
   const slowest = Math.max(...leases.map(({ profile }) => profiles[profile].exclusionMs));
   const ttlMsMax = random.pick([slowest, slowest, slowest, Math.max(slowest, 5_000)]);
-  // In a third of the worlds little goes wrong, so that handovers, parks and changes of voters come to their end.
+  // A third of the runs have few faults, so that handovers, parking and voter changes get to complete.
   const isMild = random.chance(0.35);
   const everyMs = isMild ? random.pick([4_000, 15_000]) : random.pick([150, 400, 1_500, 6_000]);
   const witness = hostCount >= 3 && random.chance(0.15) ? Math.min(2, voterCount - 1) : null;
@@ -213,7 +216,7 @@ function drawOptions(random: SimRandom): LeaseWorldOptions {
     restartMsMax: isMild ? random.pick([80, 300]) : random.pick([80, 300, 3_000]),
     resumeOrder: random.pick(['timer-first', 'messages-first', 'reversed'] as const),
     forMs: random.pick([20_000, 40_000, 80_000]),
-    // Drawn last: what is drawn before stays as it was for every seed.
+    // Generated last, so that the earlier random values stay the same for existing seeds.
     attemptsMax: random.pick([1, 1, 32]),
   };
 }

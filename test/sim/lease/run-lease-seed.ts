@@ -1,4 +1,7 @@
-/** One seed of leases: safety with faults, then faults stop and everything has to have one holder again. */
+/**
+ * Runs one lease simulation. Checks safety while injecting faults, then stops the faults and checks that every lease
+ * gets exactly one holder.
+ */
 import type { HostId } from '../../../crdt/ids.ts';
 import { majorityOf } from '../../../daemon/lease/model.ts';
 import { compareRefs } from '../../../daemon/lease/chain/voter-config.ts';
@@ -15,18 +18,21 @@ export interface LeaseOutcome {
   readonly simulatedMs: number;
   readonly convergedMs: number;
   readonly traceHash: string;
-  /** The law that was broken, 'L1' when it did not converge, 'crash' for any other error; null: none. */
+  /** The violated invariant, 'L1' if the run did not converge, 'crash' for any other error, or null on success. */
   readonly law: string | null;
   readonly failure: string | null;
   readonly options: LeaseWorldOptions;
   readonly counters: Readonly<Record<string, number>>;
 }
 
-/** Silence, exclusion, retries with backoff, a handover that nobody finishes, a clear that fails; engines take their time besides. */
+/**
+ * Allows for voter quarantine, lease expiry, retries with backoff, an abandoned handover and a failure to clear a gate.
+ * Container start time is added separately.
+ */
 const convergeWithinMs = 60_000;
-/** Two changes of voters, or a force, and what they may have to wait for. */
+/** Time for two voter changes or one forced change, including their waits. */
 const restoreMs = 40_000;
-/** Hosts that were declared dead come back this much later: see `faults.ts`. */
+/** Delay before hosts that were declared dead come back (see `faults.ts`). */
 const declaredDeadMs = 80_000;
 
 export function runLeaseSeed(
@@ -73,7 +79,7 @@ export function runLeaseSeed(
   };
 }
 
-/** Runs without faults until nothing is pending; throws what is still pending after the limit. */
+/** Runs without faults until the leases converge. Throws with the unmet condition if the time limit passes. */
 export function converge(world: LeaseWorld): number {
   if (world.machines.some(({ isUp, isKeptOff }) => !isUp && isKeptOff)) {
     const untilMs = world.nowMs + declaredDeadMs;
@@ -82,9 +88,9 @@ export function converge(world: LeaseWorld): number {
       revive(world, world.nowMs % 2_000 < 250);
     }
   }
-  // The first vote of a voter that lost memory comes back after waits of its own: see `restoreVoters`.
+  // Restoring a voter that lost its log takes extra time (see `restoreVoters`).
   const restoredByMs = world.nowMs + 3 * world.options.ttlMsMax + restoreMs;
-  // A guard sees what its disk lost when it is back.
+  // A guard process detects log corruption only after it restarts.
   world.run({ forMs: 250 });
   while (world.nowMs < restoredByMs && hasForgotten(world)) {
     world.run({ forMs: 250 });
@@ -100,7 +106,7 @@ export function converge(world: LeaseWorld): number {
     if (pending === null) return world.nowMs - startMs;
     revive(world, (world.nowMs - startMs) % 2_000 < 250);
     if ((world.nowMs - startMs) % 3_000 < 250) restoreVoters(world);
-    // Operators look again at what did not start.
+    // Simulate an operator retrying workloads that failed to start.
     if ((world.nowMs - startMs) % 15_000 < 250) tryAgain(world);
   }
   throw new Breach('L1', `not converged within ${withinMs} ms: ${pending}`);
@@ -119,7 +125,10 @@ function tryAgain(world: LeaseWorld): void {
   for (const daemon of world.daemons) daemon.refresh();
 }
 
-/** Operators see to voters that lost memory: removed and added by the others, or forced where those are no majority. */
+/**
+ * Restores voters that lost their log, as an operator would: removes and adds them again, or forces the voter set if
+ * the others have no majority.
+ */
 function restoreVoters(world: LeaseWorld): void {
   const statuses = world.guards.map((guard) => guard.core?.status(guard.now()) ?? null);
   const lost = statuses.flatMap((status) => (status?.hasForgotten === true ? [status.self] : []));
@@ -138,7 +147,7 @@ function restoreVoters(world: LeaseWorld): void {
   for (const daemon of world.daemons) daemon.refresh();
 }
 
-/** Guards and daemons that were down when the faults stopped, or asleep. */
+/** Restarts guards and daemons that were down or suspended when the faults stopped. */
 function revive(world: LeaseWorld, areUnparked: boolean): void {
   for (const { index, isUp, isAsleep } of world.machines) {
     if (isAsleep) continue;
@@ -149,8 +158,8 @@ function revive(world: LeaseWorld, areUnparked: boolean): void {
 }
 
 /**
- * Says what is missing: every lease with a candidate needs one holder, with its workload running, and every guard has to hear
- * voters. Null: nothing.
+ * Describes why the leases have not converged, or returns null if they have. Every lease with a candidate needs one
+ * holder that runs its workload, and every guard must reach a quorum.
  */
 export function pendingOf(world: LeaseWorld): string | null {
   for (const machine of world.machines) {
