@@ -1,7 +1,7 @@
 /**
- * The daemon as its guard sees it: it connects and disappears, tells what is desired (late), starts the workload after
- * `open`, and answers handovers, sometimes. The engine behind it is slow: a start that was asked for may happen 30 s later,
- * whatever has become of the lease.
+ * Simulates the daemon as the guard process sees it. It connects and disconnects, sends the desired state late, starts
+ * the workload after `open`, and sometimes responds to handovers. Its container engine is slow: a container may start
+ * up to 30 s after the request, regardless of the lease's state by then.
  */
 import type { GuardCommand, GuardDesired, GuardNotice } from '../../../daemon/lease/guard-api.ts';
 import type { SimRandom } from '../sim-random.ts';
@@ -9,7 +9,7 @@ import type { Machine, SimGate } from './machine.ts';
 import { desiredOf, type Truth } from './truth.ts';
 import type { LeaseWorld } from './world.ts';
 
-/** Time between two looks of the daemon at everything. */
+/** Interval between the daemon's full reconciliations. */
 const reconcileMs = 1_500;
 
 export class SimDaemon {
@@ -19,12 +19,12 @@ export class SimDaemon {
   readonly #pauses: SimRandom;
   isUp = false;
   isConnected = false;
-  /** Decisions of the operators, as this daemon has heard them. */
+  /** The operators' desired state, as far as this daemon has received it. */
   view: Truth;
   #generation = 0;
-  /** Leases that were taken by command, or asked for. */
+  /** Leases that were acquired or requested by a command. */
   readonly #taken = new Set<string>();
-  /** Leases whose workload was stopped for a handover: not restarted until told. */
+  /** Leases whose workload was stopped for a handover. They are not restarted until the guard asks for it. */
   readonly #stopping = new Set<string>();
 
   constructor(world: LeaseWorld, machine: Machine) {
@@ -44,8 +44,8 @@ export class SimDaemon {
   }
 
   /**
-   * Takes a lease by command, and gives it up after `forMs`, or earlier with the connection: the shell of the guard sees to
-   * that. `taken`: under which epoch.
+   * Acquires a lease by command and releases it after `forMs`, or earlier if the connection closes, as the real guard
+   * process does. `taken` is called with the epoch.
    */
   acquire(
     command: Extract<GuardCommand, { kind: 'acquire' }>,
@@ -90,7 +90,7 @@ export class SimDaemon {
     this.#taken.clear();
   }
 
-  /** Connects soon. */
+  /** Connects to a newly started guard process after a short delay. */
   guardCame(): void {
     if (!this.isUp) return;
     this.#later(this.#random.between(5, 120), () => {
@@ -103,12 +103,12 @@ export class SimDaemon {
     });
   }
 
-  /** Hears of the newest wishes and tells its guard. */
+  /** Fetches the newest desired state and sends it to the guard process. */
   refresh(): void {
     if (!this.isUp) return;
     const { truth, options, checks, isKind } = this.#world;
     this.view = truth;
-    // When faults are over facts arrive; who does not vote learns from them alone who does.
+    // Once faults stop, status facts always arrive. They are a non-voter's only way to learn who the voters are.
     const hasHeard = isKind || this.#random.chance(options.gossip);
     this.tell(desiredOf(this.view, this.#machine.index, hasHeard ? checks.newestChosen() : null));
   }
@@ -170,7 +170,7 @@ export class SimDaemon {
     this.#stopping.add(name);
     const gate = this.#machine.gate(name);
     const attempt = (left: number): void => {
-      // An engine's stop of what is frozen hangs until it is thawed.
+      // Stopping a frozen container hangs until the container is thawed.
       if (gate.isFrozen && gate.process !== null && left > 0) {
         this.#later(100, () => attempt(left - 1));
         return;
@@ -195,7 +195,7 @@ export class SimDaemon {
     });
   }
 
-  /** Level-triggered: what is open and empty is started. */
+  /** Starts the workload in every gate that is open and empty (level-triggered). */
   #reconcile(): void {
     const guard = this.#world.guards[this.#machine.index];
     if (!this.isConnected || guard === undefined || guard.core === null) return;
@@ -208,7 +208,7 @@ export class SimDaemon {
     }
   }
 
-  /** For a copy of its storage; the resume may come late or never. */
+  /** Occasionally pauses the workload, as for storage replication. The resume command may come late or never. */
   #pauseSometimes(name: string): void {
     if (this.#world.isKind || !this.#pauses.chance(0.1)) return;
     const maxMs = this.#pauses.pick([500, 500, 1_000, 4_000]);
@@ -222,7 +222,7 @@ export class SimDaemon {
   #startContainer(name: string): void {
     if (this.view.leases.some(({ spec }) => spec.name === name && !spec.hasGate)) return;
     const gate = this.#machine.gate(name);
-    // The message to the guard just before may have cost the host its power.
+    // The preceding message to the guard process may have caused the host to lose power.
     if (!this.#machine.isUp || gate.startPending || gate.process !== null) return;
     gate.startPending = true;
     const generation = ++gate.startGeneration;
@@ -231,7 +231,7 @@ export class SimDaemon {
       ? this.#random.between(1, 20)
       : this.#random.between(1, engineStartMsMax);
     this.#world.note(this.#machine.index, `  engine starts ${name} in ${Math.round(delayMs)} ms`);
-    // The engine does it, also when the daemon that asked is gone.
+    // The container engine completes the start even if the requesting daemon has died.
     this.#world.onHost(this.#machine, delayMs, () => this.#started(gate, generation));
   }
 
@@ -248,7 +248,7 @@ export class SimDaemon {
     this.#world.checks.onStarted(this.#machine, gate);
   }
 
-  /** Does the work later, unless this daemon is dead by then. */
+  /** Runs a callback after a delay, unless this daemon has died by then. */
   #later(delayMs: number, work: () => void): void {
     const generation = this.#generation;
     this.#world.onHost(this.#machine, delayMs, () => {

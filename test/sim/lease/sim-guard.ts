@@ -1,6 +1,6 @@
 /**
- * The guard's process around the real core: carries out its effects on a simulated host, in order, and can be killed,
- * stopped and resumed between any two of them. Its shell keeps the rules of `core-api.ts`.
+ * Simulates the guard process around the real lease core. It applies the core's effects to a simulated host in order,
+ * and can be killed, stopped or resumed between any two of them. It follows the contract in `core-api.ts`.
  */
 import type { CoreEffect, CoreEvent } from '../../../daemon/lease/core-api.ts';
 import type { CoreMemory } from '../../../daemon/lease/core.ts';
@@ -10,7 +10,7 @@ import type { Core } from './core-port.ts';
 import type { GateAct, Machine } from './machine.ts';
 import type { LeaseWorld } from './world.ts';
 
-/** A tick that comes later than this counts as a pause of the guard. */
+/** A timer that fires later than this counts as a stall of the guard process. */
 export const promptMs = 25;
 
 const tick: CoreEvent = { kind: 'tick' };
@@ -19,10 +19,10 @@ export class SimGuard {
   readonly #world: LeaseWorld;
   readonly machine: Machine;
   core: Core | null = null;
-  /** Goes up at every start. */
+  /** Incremented each time the guard process starts. */
   life = 0;
   isStopped = false;
-  /** Real time since which it has been running without a gap longer than `promptMs`. */
+  /** The real time since which the guard has run without stalling for longer than `promptMs`. */
   promptSinceMs = 0;
   #inbox: CoreEvent[] = [];
   #rest: CoreEffect[] = [];
@@ -30,9 +30,9 @@ export class SimGuard {
   #wakeDueMs = Number.POSITIVE_INFINITY;
   #isInTurn = false;
   #sleptSeenMs = 0;
-  /** The wall clock or the sleep of the host is noticed at the next look. */
+  /** A pending clock event (wall clock jump or suspend), which the guard notices at its next tick. */
   #noticed: CoreEvent | null = null;
-  /** Set by a fault that strikes between two effects. */
+  /** A hook that lets a fault interrupt the guard between two effects. */
   onEffect: ((index: number, effect: CoreEffect) => 'go' | 'dead' | 'stopped') | null = null;
 
   constructor(world: LeaseWorld, machine: Machine) {
@@ -44,7 +44,7 @@ export class SimGuard {
     return this.core !== null;
   }
 
-  /** False while nothing can be asked of it. */
+  /** Whether the guard process is running and its timers are on time. */
   isPrompt(): boolean {
     if (this.core === null || this.isStopped || this.machine.isAsleep) return false;
     return this.#world.nowMs <= this.#wakeDueMs + promptMs;
@@ -73,7 +73,7 @@ export class SimGuard {
       now,
     );
     this.#closeLeftovers(start.volatile === null);
-    // Memory from another generation of voters is not continued.
+    // Saved state from another voter generation is not resumed.
     const kept = start.volatile as { readonly session: string } | null;
     const { session } = this.core.volatileState() as { readonly session: string };
     this.#world.checks.onStart(machine, isFreshBoot, kept?.session === session, now);
@@ -82,7 +82,7 @@ export class SimGuard {
     this.#abandon();
   }
 
-  /** Gives back leases of commands that were connected to the guard before this one, and are gone with it. */
+  /** Releases leases acquired by commands whose connection ended with the previous guard process. */
   #abandon(): void {
     const { agents } = (this.core?.volatileState() ?? { agents: [] }) as Pick<CoreMemory, 'agents'>;
     for (const { name, isByCommand } of agents) {
@@ -93,8 +93,8 @@ export class SimGuard {
   }
 
   /**
-   * Before it does anything else a guard closes every gate that is open by nothing that it remembers. One that remembers nothing
-   * at all spares what may go on without its lease.
+   * At startup, the guard first closes every gate that its saved state does not list as open. If it has no saved state
+   * at all, it spares workloads that may run without their lease.
    */
   #closeLeftovers(hasForgotten: boolean): void {
     const { machine } = this;
@@ -106,13 +106,13 @@ export class SimGuard {
       if (![...open, ...kept].includes(gate.name)) this.#world.shutGate(machine, gate);
   }
 
-  /** kill -9. What the kernel keeps, it keeps. */
+  /** Simulates `kill -9`. State held by the kernel survives. */
   kill(options: { readonly isVolatileKept: boolean }): void {
     if (this.core === null) return;
     if (!options.isVolatileKept) this.machine.volatile = null;
     else if (!this.#world.options.exactVolatile)
       this.machine.keep(this.core.volatileState(), this.#sleptSeenMs);
-    // The guard was stopped in the middle of a turn, and never let go on.
+    // The guard process was stopped in the middle of a step and never resumed.
     if (this.#rest.length > 0) this.#world.checks.onCut(this.machine);
     this.core = null;
     this.#cancelWake();
@@ -120,14 +120,17 @@ export class SimGuard {
     this.#rest = [];
   }
 
-  /** SIGSTOP. */
+  /** Simulates SIGSTOP. */
   stop(): void {
     if (this.core === null) return;
     this.isStopped = true;
     this.#cancelWake();
   }
 
-  /** SIGCONT: what waited comes in one burst, messages before timers, and in some worlds in reverse. */
+  /**
+   * Simulates SIGCONT. Queued events arrive in one burst: timers first, messages first or in reverse, depending on
+   * `order`.
+   */
   resume(order: 'timer-first' | 'messages-first' | 'reversed'): void {
     if (this.core === null || !this.isStopped) return;
     this.isStopped = false;
@@ -135,7 +138,7 @@ export class SimGuard {
     this.#burst(order);
   }
 
-  /** Goes on after the host slept. */
+  /** Continues after the host resumes from suspend. */
   wakeUp(order: 'timer-first' | 'messages-first' | 'reversed', sleptMs: number): void {
     if (this.core === null) return;
     if (sleptMs > 500) this.#noticed = { kind: 'clock', what: 'suspend' };
@@ -170,7 +173,7 @@ export class SimGuard {
     this.turn(event);
   }
 
-  /** One event through the core, and all that follows from it. */
+  /** Passes one event to the core and applies all resulting effects. */
   turn(event: CoreEvent): void {
     const { core } = this;
     if (core === null) return;
@@ -216,7 +219,7 @@ export class SimGuard {
       if (this.onEffect !== null) {
         const verdict = this.onEffect(index, effect);
         if (verdict === 'dead' || this.life !== life || this.core !== core) {
-          // The guard died before it could say what this turn decided.
+          // The guard process died before it could send what it decided in this step.
           if (!isStored) this.#world.checks.onCut(this.machine);
           return;
         }
@@ -231,7 +234,7 @@ export class SimGuard {
           this.machine.keep(core.volatileState(), this.#sleptSeenMs);
       }
       this.#carryOutOne(effect);
-      // The guard's own panic has cut the power.
+      // The guard's own panic fence has powered off the host.
       if (this.life !== life || this.core !== core) return;
     }
   }
@@ -271,7 +274,7 @@ export class SimGuard {
 
   #persisted(token: number, then: readonly CoreEffect[]): void {
     if (this.isStopped || this.machine.isAsleep) {
-      // The shell sees the end of its fsync only when it runs again.
+      // A stopped guard process sees its fsync complete only when it runs again.
       this.#rest.push({ kind: 'persist', token, records: [], then });
       return;
     }
@@ -283,7 +286,7 @@ export class SimGuard {
     }
   }
 
-  /** The next look at the deadlines: when the core asks for it, late by what this world allows. */
+  /** Schedules the next tick for the core's next deadline, plus a random delay. */
   #plan(): void {
     const { core, machine } = this;
     if (core === null) return;
@@ -313,12 +316,12 @@ export class SimGuard {
   }
 }
 
-/** Effects that others or the kernel act upon: the real process keeps its state before them, too. */
+/** Whether other hosts or the kernel act on this effect. The real guard process saves its state before such effects. */
 function isKeptBefore({ kind }: CoreEffect): boolean {
   return kind === 'send' || kind === 'persist' || kind === 'gate' || kind === 'lease-file';
 }
 
-/** All in reverse but what comes over the one connection to the daemon, which keeps its order. */
+/** Reverses events, except those from the daemon, whose single connection preserves their order. */
 function reversed(events: readonly CoreEvent[]): CoreEvent[] {
   const said = events.filter(isOfDaemon);
   return events.toReversed().map((event) => (isOfDaemon(event) ? (said.shift() ?? event) : event));

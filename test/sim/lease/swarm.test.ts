@@ -1,4 +1,4 @@
-/** A bounded share of what `npm run sim -- --target lease` does: first every seed that ever failed, then fresh ones. */
+/** Runs a limited part of `npm run sim -- --target lease`: first every seed that has ever failed, then new ones. */
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { extent } from '../../run/extent.ts';
@@ -11,11 +11,11 @@ const known = readFileSync(new URL('seeds.txt', import.meta.url), 'utf8')
   .filter((line) => /^\d/.test(line))
   .map((line) => Number(line.split(' ')[0]));
 
-/** Events of fresh seeds in one run of the tests. */
+/** The total number of events to simulate with new seeds in one test run. */
 const stepsMax = extent({ quick: 300_000, full: 600_000, soak: 2_000_000 });
 
-describe('leases in a swarm of faulty worlds', () => {
-  test('seeds that once failed', { timeout: 300_000 }, () => {
+describe('leases under random faults', () => {
+  test('passes all seeds that failed in the past', { timeout: 300_000 }, () => {
     for (const seed of known) {
       const { failure } = runLeaseSeed(seed);
       expect(failure, `seed ${seed}`).toBeNull();
@@ -23,7 +23,7 @@ describe('leases in a swarm of faulty worlds', () => {
   });
 
   test(
-    'no lease ever has two holders, and each has one again when the faults stop',
+    'never has two holders of a lease, and has one holder again after the faults stop',
     { timeout: 300_000 },
     () => {
       let steps = 0;
@@ -39,7 +39,7 @@ describe('leases in a swarm of faulty worlds', () => {
     },
   );
 
-  test('the same seed twice gives the same trace', () => {
+  test('produces the same trace for the same seed', () => {
     for (const seed of [1, 2, 3, 4, 5]) {
       const first = runLeaseSeed(seed);
       const second = runLeaseSeed(seed);
@@ -48,7 +48,7 @@ describe('leases in a swarm of faulty worlds', () => {
     }
   });
 
-  test('the text that each mutant replaces is still in the source', () => {
+  test('finds the search pattern of every mutant in the source', () => {
     const read = (file: string): string =>
       readFileSync(new URL(`../../../${file}`, import.meta.url), 'utf8');
     for (const mutant of mutants) expect(applyMutant(mutant, read).size).toBeGreaterThan(0);

@@ -1,4 +1,7 @@
-/** Decisions of the operators, which daemons learn late. Immutable: a change makes a new one. */
+/**
+ * The desired state that operators have set, which daemons receive with a delay. Each change creates a new immutable
+ * value.
+ */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { GuardDesired, LeaseDesired } from '../../../daemon/lease/guard-api.ts';
 import type { ChosenConfig, OnLoss, ProfileName } from '../../../daemon/lease/model.ts';
@@ -11,23 +14,23 @@ export interface LeaseTruth {
   readonly profile: ProfileName;
   readonly onLoss: OnLoss;
   readonly candidates: readonly HostId[];
-  /** By host index. */
+  /** Whether each host may acquire the lease, by host index. */
   readonly mayAcquire: readonly boolean[];
   readonly isFrozen: boolean;
 }
 
 export interface Truth {
   readonly version: number;
-  /** The voters that all hosts know at the beginning; null: the first host founds the environment itself. */
+  /** The voter configuration that all hosts start with, or null if the first host creates it. */
   readonly founding: ChosenConfig | null;
   readonly hosts: readonly HostId[];
   readonly witness: number | null;
   readonly leases: readonly LeaseTruth[];
   readonly isFrozen: boolean;
-  /** A change of it ends what held candidates off. */
+  /** Changing this text clears the backoff that keeps candidates from retrying. */
   readonly why: string;
   readonly votersWanted: readonly HostId[] | null;
-  /** By host index. */
+  /** Whether each host has a failing health probe, by host index. */
   readonly failing: readonly boolean[];
 }
 
@@ -93,7 +96,7 @@ export function desiredOf(truth: Truth, index: number, chosen: ChosenConfig | nu
   };
 }
 
-/** A lease outside the configuration: a lock has a gate, the rest has none. */
+/** Builds a lease that is acquired by command instead of being configured. Only locks have a cgroup gate. */
 export function leaseByCommand(name: string, host: HostId): LeaseDesired {
   return {
     name,
@@ -113,7 +116,10 @@ export function leaseByCommand(name: string, host: HostId): LeaseDesired {
   };
 }
 
-/** The last of the links from one voter to these, each voted for by all of the link before. */
+/**
+ * Builds a chain of configurations that grows from one voter to the given set, each approved by all previous voters,
+ * and returns the last one.
+ */
 export function chainTo(voters: readonly HostId[], ttlMsMax: number): ChosenConfig {
   let chosen: ChosenConfig = {
     config: {

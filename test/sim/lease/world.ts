@@ -1,13 +1,13 @@
 /**
- * Hosts with guards, made from one seed, in virtual time. Read this file first, then `sim-guard.ts`, `machine.ts`, and the
- * header of `checkers/checks.ts`, which says under which faults each law is claimed.
+ * Simulates hosts with guard processes in virtual time, deterministically from one seed. Read this file first, then
+ * `sim-guard.ts`, `machine.ts` and the header of `checkers/checks.ts`, which describes the fault model.
  *
- *   const world = new LeaseWorld({ seed: 7, options: { ...calm, hostCount: 3 } });
- *   world.run({ forMs: 5_000 });
- *   world.cutPower(0);
- *   world.runUntil(() => world.holderOf('service/e/a') === 1, { withinMs: 3_000 });
+ * const world = new LeaseWorld({ seed: 7, options: { ...calm, hostCount: 3 } });
+ * world.run({ forMs: 5_000 });
+ * world.cutPower(0);
+ * world.runUntil(() => world.holderOf('service/e/a') === 1, { withinMs: 3_000 });
  *
- * The code under test is `daemon/lease/core.ts` itself. A step is one event that a core has handled.
+ * The code under test is the real `daemon/lease/core.ts`. A step is one event handled by a core.
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { CoreEvent, DurableRecord, CoreEffect } from '../../../daemon/lease/core-api.ts';
@@ -70,14 +70,14 @@ export class LeaseWorld {
   readonly checks: Checks;
   readonly makeCore: CoreFactory;
   readonly print: ((line: string) => void) | null;
-  /** Events handled by cores. */
+  /** The number of events that the lease cores have handled. */
   steps = 0;
   truth: Truth;
   syncMsMax: number;
   lateChance: number;
-  /** Faults are over: daemons answer, kernels obey. */
+  /** Set when fault injection ends. Daemons then always respond and kernel operations always succeed. */
   isKind = false;
-  /** Until when a disk answers no fsync. */
+  /** For each host, the time until which its disk completes no fsync. */
   readonly #stalledUntilMs: number[] = [];
   readonly #pendingWrites: PendingWrite[][] = [];
   readonly #asleepWork: (() => void)[][] = [];
@@ -105,7 +105,7 @@ export class LeaseWorld {
     const clocks = this.random.fork('clocks');
     for (let index = 0; index < options.hostCount; index++) {
       const id = hostIdOf(index);
-      // Hosts are up for a while already: their silence after boot is long over.
+      // The hosts have been up for a while, so their voting quarantine after boot is long over.
       const machine = new Machine(
         index,
         id,
@@ -134,7 +134,7 @@ export class LeaseWorld {
     return (host.codePointAt(0) ?? 0) - 97;
   }
 
-  // ---- Running -------------------------------------------------------------------------------------------------------
+  // ---- Running the simulation ----
 
   run({ forMs }: { readonly forMs: number }): void {
     const untilMs = this.nowMs + forMs;
@@ -151,7 +151,10 @@ export class LeaseWorld {
     }
   }
 
-  /** Looks after every event. Throws what is missing after `withinMs`. Answers how long it took. */
+  /**
+   * Runs until the condition holds, checking it after every event, and returns the elapsed time. Throws after
+   * `withinMs`.
+   */
   runUntil(
     isDone: () => boolean,
     { withinMs, what }: { readonly withinMs: number; readonly what?: string },
@@ -175,7 +178,7 @@ export class LeaseWorld {
     this.print?.(`${(this.nowMs / 1000).toFixed(4)} h${index} ${text}`);
   }
 
-  /** Real time of a deadline that the core gave on its monotonic clock. */
+  /** Converts a deadline on the core's monotonic clock to real time. */
   realOfDeadline(machine: Machine, deadlineMs: number): number {
     return machine.realOfMono(deadlineMs, this.nowMs);
   }
@@ -187,7 +190,7 @@ export class LeaseWorld {
     return this.#faultRandom.next() * 1.5;
   }
 
-  /** Runs unless the power was cut meanwhile; a sleeping host does it when it wakes. */
+  /** Runs a callback after a delay, unless the host loses power first. A suspended host runs it when it resumes. */
   onHost(machine: Machine, delayMs: number, work: () => void): void {
     const { boot } = machine;
     const wrapped = (): void => {
@@ -201,7 +204,7 @@ export class LeaseWorld {
     this.scheduler.after(delayMs, wrapped);
   }
 
-  // ---- What a guard does to the world --------------------------------------------------------------------------------
+  // ---- Effects of guard processes ----
 
   send(machine: Machine, to: HostId, message: Message): void {
     this.checks.onSend(machine, to, message);
@@ -220,7 +223,7 @@ export class LeaseWorld {
     guard.deliver({ kind: 'message', from: sender.id, message });
   }
 
-  /** A fsync: later ones of the same disk never end before it. */
+  /** Simulates a write followed by an fsync. Syncs on the same disk complete in order. */
   persist(machine: Machine, records: readonly DurableRecord[], done: () => void): void {
     const pending = this.#pendingWrites[machine.index];
     if (pending === undefined) return;
@@ -231,7 +234,7 @@ export class LeaseWorld {
     const sync = (): void => {
       const at = pending.indexOf(write);
       if (at < 0) return;
-      // Earlier writes are on the disk too.
+      // The fsync also makes earlier writes durable.
       for (const { records: synced, done: report } of pending.splice(0, at + 1)) {
         machine.write(synced);
         for (const record of synced) this.checks.onDurable(machine, record);
@@ -241,7 +244,7 @@ export class LeaseWorld {
     this.onHost(machine, delayMs, sync);
   }
 
-  /** Settles writes that were not synced: a new process reads them back, a power cut loses or tears them. */
+  /** Resolves unsynced writes. They survive a process restart, but a power loss may lose or tear them. */
   #endWrites(machine: Machine, isPowerCut: boolean): void {
     const pending = this.#pendingWrites[machine.index] ?? [];
     let keep = isPowerCut ? this.#faultRandom.index(pending.length + 1) : pending.length;
@@ -256,7 +259,7 @@ export class LeaseWorld {
     }
   }
 
-  /** Keeps records of which nobody has heard yet: the next process reads them. */
+  /** Stores records whose write was never confirmed. The next guard process will read them. */
   #keep(machine: Machine, records: readonly DurableRecord[]): void {
     machine.write(records);
     for (const record of records)
@@ -334,7 +337,7 @@ export class LeaseWorld {
     return !this.isKind && this.#faultRandom.chance(this.options.freezeFails);
   }
 
-  /** Closes the gate at once. A starting guard that remembers nothing does the same. */
+  /** Closes the gate immediately, as a guard process does when it starts without saved state. */
   shutGate(machine: Machine, gate: SimGate): void {
     gate.isFrozen = true;
     gate.isBroken = false;
@@ -346,7 +349,7 @@ export class LeaseWorld {
     gate.fileEpoch = epoch;
     gate.fileUntilMs = untilMs;
     gate.fileAtMs = this.nowMs;
-    // The process goes on and reads the new epoch: nobody held the lease in between.
+    // The process keeps running and reads the new epoch, because no other host held the lease in between.
     if (untilMs !== null && gate.isRunning && gate.process !== null) gate.process.epoch = epoch;
     if (this.print !== null)
       this.note(machine.index, `  file ${name} epoch ${epoch} until ${untilMs}`);
@@ -373,7 +376,8 @@ export class LeaseWorld {
     this.onHost(machine, this.#faultRandom.between(5, 800), () => {
       const isFenced = this.isKind || this.#faultRandom.chance(0.9);
       if (isFenced) this.checks.onFence(machine, effect.name, effect.epoch, true);
-      // When faults are over it finds that the last owner has stopped by itself: a host without power is one.
+      // Once faults have stopped, the fence command finds the previous holder already stopped and does not cut its
+      // power.
       if (isFenced && !this.isKind && effect.victim !== null && effect.victim !== machine.id) {
         const victim = this.indexOf(effect.victim);
         this.cutPower(victim);
@@ -399,7 +403,7 @@ export class LeaseWorld {
     this.daemons[machine.index]?.heard(notice);
   }
 
-  /** A command of the local daemon or operator. */
+  /** Sends a command from the local daemon or an operator to a guard process. */
   command(
     index: number,
     command: GuardCommand,
@@ -420,7 +424,7 @@ export class LeaseWorld {
     guard.deliver({ kind: 'command', id, command });
   }
 
-  // ---- Faults ----------------------------------------------------------------------------------------------------------
+  // ---- Faults ----
 
   killGuard(index: number, options: { readonly isVolatileKept: boolean }): void {
     const guard = this.guards[index];
@@ -476,7 +480,7 @@ export class LeaseWorld {
     this.guards[index]?.resume(this.options.resumeOrder);
   }
 
-  /** Suspend to memory: everything on the host stands, the authority clock does not. */
+  /** Suspends the host to memory. Everything on it stops except the authority clock. */
   sleep(index: number, forMs: number): void {
     const machine = this.machines[index];
     if (machine === undefined || !machine.isUp || machine.isAsleep) return;
@@ -494,7 +498,10 @@ export class LeaseWorld {
     });
   }
 
-  /** Only while the guard does not run: it reads its log when it starts. */
+  /**
+   * Corrupts the guard's log. Does nothing while the guard process is running, because it reads the log only at
+   * startup.
+   */
   damageLog(index: number, kept: number): void {
     const machine = this.machines[index];
     if (machine === undefined || this.guards[index]?.isAlive === true) return;
@@ -507,7 +514,7 @@ export class LeaseWorld {
     this.#stalledUntilMs[index] = this.nowMs + forMs;
   }
 
-  // ---- Questions of tests ----------------------------------------------------------------------------------------------
+  // ---- Queries for tests ----
 
   core(index: number): Core {
     const core = this.guards[index]?.core;
@@ -515,7 +522,7 @@ export class LeaseWorld {
     return core;
   }
 
-  /** Index of the host on which the workload runs; null: nowhere. Throws when there are two. */
+  /** Returns the index of the host that runs the workload, or null if none does. Throws if two do. */
   runningOn(name: string): number | null {
     let found: number | null = null;
     for (const machine of this.machines) {
@@ -526,7 +533,7 @@ export class LeaseWorld {
     return found;
   }
 
-  /** Index of the host that says it holds, with time left; null: nobody. */
+  /** Returns the index of the host that reports holding an unexpired lease, or null if none does. */
   holderOf(name: string): number | null {
     for (const guard of this.guards) {
       if (guard.core === null || guard.isStopped || guard.machine.isAsleep) continue;
@@ -537,12 +544,16 @@ export class LeaseWorld {
     return null;
   }
 
-  /** As the guard of this host says; null: it does not run, or knows nothing of it. */
+  /**
+   * Returns the lease state that this host's guard reports, or null if the guard is down or does not know the lease.
+   */
   stateOf(index: number, name: string): LeaseState | null {
     return this.#statusOf(index, name)?.state ?? null;
   }
 
-  /** As `stateOf`. */
+  /**
+   * Returns the lease epoch that this host's guard reports, or null if the guard is down or does not know the lease.
+   */
   epochOf(index: number, name: string): number | null {
     return this.#statusOf(index, name)?.epoch ?? null;
   }
@@ -553,7 +564,7 @@ export class LeaseWorld {
     return leases.find((lease) => lease.name === name);
   }
 
-  /** Newest voters that a host has taken. */
+  /** Returns the newest voter configuration that a host has adopted. */
   chosenOf(index: number): ChosenConfig | null {
     const guard = this.guards[index];
     return guard?.core?.status(guard.now()).chosen ?? null;

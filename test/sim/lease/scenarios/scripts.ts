@@ -1,6 +1,7 @@
 /**
- * Adversarial schedules, one behaviour each: they must pass on the production core and fall on the mutant that they name. Each
- * throws when a law is broken, or what it waits for does not come.
+ * Scripted failure scenarios for leases, each testing one behavior. They must pass with the production core and fail
+ * with the mutants that refer to them. A scenario throws if an invariant is violated or an expected event does not
+ * happen.
  */
 import type { HostId } from '../../../../crdt/ids.ts';
 import type { Message } from '../../../../daemon/lease/wire/messages.ts';
@@ -25,7 +26,7 @@ function worldOf(options: Partial<LeaseWorldOptions> = {}, seed = 1): LeaseWorld
   });
 }
 
-/** Runs until the workload runs on `host`; answers how long that took. */
+/** Runs until the workload is running on `host`, and returns the elapsed time. */
 function untilRunsOn(world: LeaseWorld, host: number, withinMs = 5_000): number {
   return world.runUntil(() => world.machines[host]?.gates.get(name)?.isRunning === true, {
     withinMs,
@@ -65,7 +66,10 @@ function cutOff(world: LeaseWorld, host: number): void {
   }
 }
 
-/** The holder loses power: somebody else runs it within the bound of the design (without the engine's own time). */
+/**
+ * When the lease holder loses power, another host takes over within the design limit, not counting container start
+ * time.
+ */
 function powerCut(): void {
   for (let seed = 1; seed <= 20; seed++) {
     const world = worldOf({ exactVolatile: false }, seed);
@@ -80,7 +84,7 @@ function powerCut(): void {
   }
 }
 
-/** Both voters that granted it forget, and the holder cannot be heard. */
+/** Both voters that granted the lease lose their state while the holder is unreachable. */
 function quarantine(): void {
   for (const delayMs of [0, 100, 300]) {
     const world = worldOf({ resumeOrder: 'messages-first' }, delayMs + 1);
@@ -102,16 +106,18 @@ function quarantine(): void {
   }
 }
 
-/** A release that was held back arrives after everybody has forgotten and the same host holds it again. */
+/**
+ * A delayed release message arrives after all guards have lost their state and the same host has reacquired the lease.
+ */
 function releaseOfAnotherLife(): void {
-  // Host 3 is no voter: its word is all in messages.
+  // Host 3 is not a voter, so everything it does goes over the network.
   const world = worldOf({ hostCount: 4, voterCount: 3, candidates: [[3, 0, 1, 2]] });
   untilRunsOn(world, 3);
   world.run({ forMs: 8_000 });
   world.network.rule = (_from, _to, message) => (message.kind === 'release' ? 'hold' : 'pass');
   world.command(3, { kind: 'release', name, reason: 'asked' });
   world.run({ forMs: 700 });
-  // Nobody else may take it for now, so that host 3 gets it back.
+  // Block the other hosts for now, so that host 3 reacquires the lease.
   allow(world, [3]);
   world.killGuard(3, { isVolatileKept: false });
   for (const voter of [0, 1, 2]) {
@@ -128,7 +134,7 @@ function releaseOfAnotherLife(): void {
   world.run({ forMs: 4_000 });
 }
 
-/** The same, within one life of the guard: the later tenure has a later ballot. */
+/** A delayed release message arrives after the same guard process has reacquired the lease with a higher ballot. */
 function releaseOfEarlierTenure(): void {
   const world = worldOf({ hostCount: 4, voterCount: 3, candidates: [[3, 0, 1, 2]] });
   untilRunsOn(world, 3);
@@ -156,7 +162,7 @@ function allow(world: LeaseWorld, hosts: readonly number[]): void {
   for (const daemon of world.daemons) daemon.refresh();
 }
 
-/** A release that was held back arrives at voters that have granted it to somebody else since. */
+/** A delayed release message reaches voters that have since granted the lease to another host. */
 function releaseAcrossVoters(): void {
   const world = worldOf();
   untilRunsOn(world, 0);
@@ -171,10 +177,13 @@ function releaseAcrossVoters(): void {
   insist(world.runningOn(name) === 1, 'I6', 'h1 lost it to an old release');
 }
 
-/** The holder's guard stands still past its authority with answers waiting; then messages come before timers. */
+/**
+ * The holder's guard process is paused until its lease expires, with responses queued. On resume, it may handle those
+ * before its timers.
+ */
 function suspendedLoop(): void {
   for (const resumeOrder of ['messages-first', 'reversed', 'timer-first'] as const) {
-    // Pauses past the end of the old authority only, and past that of the renewal under way too.
+    // Some pauses outlast only the old lease, and others also outlast the renewal in progress.
     for (const pauseMs of [1_200, 1_300, 1_400, 1_700]) {
       const world = worldOf({ resumeOrder });
       untilRunsOn(world, 0);
@@ -187,7 +196,7 @@ function suspendedLoop(): void {
   }
 }
 
-/** The same with everybody else free to take over meanwhile, for longer. */
+/** The holder's guard process is paused long enough for another host to take over. */
 function longPause(): void {
   for (let seed = 1; seed <= 10; seed++) {
     const world = worldOf({ resumeOrder: 'messages-first' }, seed);
@@ -201,7 +210,7 @@ function longPause(): void {
   }
 }
 
-/** Only one voter answers, twice. */
+/** Only one voter responds, but its responses are duplicated. That must not count as a quorum. */
 function scalarCount(): void {
   const world = worldOf({ hostCount: 4, voterCount: 3, candidates: [[3]] });
   world.network.rule = (_from, to, message) =>
@@ -211,7 +220,7 @@ function scalarCount(): void {
   insist(world.runningOn(name) === null, 'I5', 'one voter was enough');
 }
 
-/** A pair whose holder was cut off for longer than its authority: it is gone, not renewed. */
+/** With two voters, the holder is paused until its lease expires. The expired lease must not be renewed. */
 function pairAfterExpiry(): void {
   const world = worldOf({ hostCount: 2, voterCount: 2 });
   untilRunsOn(world, 0);
@@ -222,7 +231,7 @@ function pairAfterExpiry(): void {
   world.run({ forMs: 6_000 });
 }
 
-/** Both halves of a pair: the holder runs on when they are cut apart, the other side never takes over. */
+/** When the only two voters are partitioned, the holder keeps running and the other host never takes over. */
 function pairSplit(): void {
   const world = worldOf({ hostCount: 2, voterCount: 2 });
   untilRunsOn(world, 0);
@@ -234,7 +243,7 @@ function pairSplit(): void {
   insist(world.runningOn(name) === 0, 'L1', 'the holder of a pair was replaced');
 }
 
-/** A container whose start comes 25 s late, after the lease has moved away and come back. */
+/** A container starts 25 s late, after its lease has moved to another host and back. */
 function lateStart(): void {
   for (let seed = 1; seed <= 10; seed++) {
     const world = worldOf({ engineStartMsMax: 30_000 }, seed);
@@ -249,7 +258,10 @@ function lateStart(): void {
   }
 }
 
-/** Two voters become three while the answer that says "full" is lost, and the pair is cut apart. */
+/**
+ * The voter set grows from two to three while the response that demands a full majority is lost and the original two
+ * are partitioned.
+ */
 function growWhileSplit(): void {
   for (let seed = 1; seed <= 12; seed++) {
     const world = worldOf(
@@ -278,8 +290,9 @@ function growWhileSplit(): void {
 }
 
 /**
- * One of a pair has voted for a third and does not hear that it was chosen; the holder, no voter itself, reaches only that one,
- * while the other voter and the new one are a majority. `restarts`: the guard of the one starts anew after its vote.
+ * One of two voters votes to add a third, but never learns that the change was chosen. The holder, which is not a
+ * voter, reaches only that voter, while the other two form a majority. With `restarts`, that voter's guard process
+ * restarts after voting.
  */
 function votedPair(restarts: boolean): void {
   const world = worldOf({
@@ -308,7 +321,7 @@ function votedPair(restarts: boolean): void {
   insist(world.runningOn(name) !== 2, 'I1', 'h2 renews with a voter that has gone on');
 }
 
-/** One voter becomes two by the word of the holder, who is cut off before the first has heard of it. */
+/** The holder adds a second voter, and is partitioned before the first voter learns of the change. */
 function growFromOne(): void {
   const world = worldOf({
     hostCount: 3,
@@ -334,7 +347,10 @@ function want(world: LeaseWorld, hosts: readonly number[]): void {
   for (const daemon of world.daemons) daemon.refresh();
 }
 
-/** Every voter replaced, one by one, with the lease held throughout: epochs never fall, nothing restarts. */
+/**
+ * Every voter is replaced, one at a time, while the lease is held. Epochs never decrease and the workload does not
+ * restart.
+ */
 function allVotersReplaced(): void {
   const world = worldOf({
     hostCount: 6,
@@ -359,7 +375,7 @@ function voters(indexes: readonly number[]): string {
   return indexes.map((index): HostId => hostIdOf(index)).join();
 }
 
-/** 1 -> 2 -> 3 -> 5 -> 3 -> 1 with a holder that must not be disturbed. */
+/** The number of voters changes 1 -> 2 -> 3 -> 5 -> 3 -> 1 without disturbing the lease holder. */
 function growAndShrink(): void {
   const world = worldOf({
     hostCount: 5,
@@ -381,7 +397,10 @@ function growAndShrink(): void {
   }
 }
 
-/** All guards stopped in order under a park, and hours pass: nobody promotes, and the holder goes on. */
+/**
+ * A lease is parked and its guard process stays down for hours. No other host takes over, and the holder continues
+ * afterward.
+ */
 function parkedForHours(): void {
   const world = worldOf({ exactVolatile: true });
   untilRunsOn(world, 0);
@@ -403,8 +422,8 @@ function parkedForHours(): void {
 }
 
 /**
- * Everything of every host is parked and stopped in order, guards and daemons alike, and two hours pass: what ran runs on, nobody
- * promotes anything, and afterwards everything is held where it was, under the epoch it had, without a restart.
+ * Every host parks its leases and shuts down its guard and daemon for two hours. Workloads keep running and nothing
+ * fails over. Afterward, each lease has the same holder and epoch, and nothing has restarted.
  */
 function allStoppedForHours(): void {
   const second = { ...serviceLease, name: 'storage/e/b' };
@@ -469,7 +488,10 @@ function allStoppedForHours(): void {
     insist(world.epochOf(host, lease) === before[at]?.epoch, 'I8', `${lease} has another epoch`);
 }
 
-/** The voters hear of an unpark whose answers are lost: the holder runs on, parked, and so the voters must keep it. */
+/**
+ * The voters receive an unpark request, but their responses are lost. The workload keeps running as parked, so the
+ * voters must keep the lease parked too.
+ */
 function unparkInVain(): void {
   const world = worldOf();
   untilRunsOn(world, 0);
@@ -478,7 +500,7 @@ function unparkInVain(): void {
   world.network.rule = (_from, to) => (to === 0 ? 'drop' : 'pass');
   world.command(0, { kind: 'unpark', name: null });
   world.run({ forMs: 400 });
-  // The guard is killed in the middle of its park, and comes back with the lease as parked as it was.
+  // The guard process is killed while the lease is parked, and restarts with the lease still parked.
   world.killGuard(0, { isVolatileKept: true });
   world.startGuard(0);
   world.run({ forMs: 15_000 });
@@ -491,8 +513,8 @@ function unparkInVain(): void {
 }
 
 /**
- * Parked with two of three votes, one of which dies; the third has not heard of it lately, and the host is no candidate any more. It
- * slept since, so that it has to acquire its lease anew.
+ * A lease is parked with two of three votes, and one of those voters dies. The third voter has not heard of the lease
+ * recently, and the holder is no longer a candidate. The holder was suspended since, so it must reacquire the lease.
  */
 function unparkAmongStrangers(): void {
   for (const isOneDead of [false, true]) {
@@ -502,7 +524,7 @@ function unparkAmongStrangers(): void {
       message.kind === 'accept' && message.purpose === 'park' && to === 1 ? 'drop' : 'pass';
     park(world, 2);
     world.run({ forMs: 2_000 });
-    // The host does not ask either: its greetings to other voters are lost.
+    // The third voter cannot ask the others either, because its watch messages are dropped.
     world.network.rule = (from, _to, message) =>
       message.kind === 'watch' && from === 1 ? 'drop' : 'pass';
     world.truth = {
@@ -526,7 +548,10 @@ function unparkAmongStrangers(): void {
   }
 }
 
-/** One of three voters loses the middle of its log: it is silent, the holder goes on, and its vote comes back by two changes of voters. */
+/**
+ * One of three voters loses the middle of its log and stops voting. The holder continues, and the voter is restored by
+ * removing it and adding it again.
+ */
 function damagedLog(): void {
   const world = worldOf({
     leases: [serviceLease, plannerLease],
@@ -564,7 +589,10 @@ function damagedLog(): void {
   insist(world.runningOn(name) === 0, 'L1', 'its vote does not count again');
 }
 
-/** A service is removed while it is parked, and its host loses its power: what voters keep of it is in nobody's way for long. */
+/**
+ * A service is removed while its lease is parked, and its host loses power. The leftover record at the voters must not
+ * block voter changes for long.
+ */
 function parkOfNothing(): void {
   const world = worldOf({
     hostCount: 4,
@@ -594,8 +622,8 @@ function parkOfNothing(): void {
 }
 
 /**
- * A service is removed while it is parked and runs on, on a host that nobody reaches; other voters are wanted, and then the service is
- * again. Voters that do not know of the park would let somebody else have it.
+ * A service is removed while it is parked and still running on an unreachable host. A voter change is requested, and
+ * then the service is added again. New voters that did not know about the parked lease would grant it to another host.
  */
 function removedWhileParked(): void {
   const world = worldOf({
@@ -623,7 +651,7 @@ function removedWhileParked(): void {
   insist(world.runningOn(name) === 0, 'I18', 'somebody took a parked lease');
 }
 
-/** The only voter dies while a lease is parked with its vote; the others are forced to be the voters. */
+/** The only voter dies while a lease is parked with its vote, and the other hosts are forced to become the voters. */
 function forcedWhileParked(): void {
   const world = worldOf({ hostCount: 3, voterCount: 1, candidates: [[1, 2]] });
   untilRunsOn(world, 1);
@@ -638,14 +666,14 @@ function forcedWhileParked(): void {
   });
   world.run({ forMs: 20_000 });
   insist(world.chosenOf(2)?.config.generation === 1, 'L1', 'nothing was forced');
-  // The workload may stand still for a copy just now.
+  // The workload may be paused for storage replication at this point.
   world.runUntil(() => world.runningOn(name) !== null, {
     withinMs: 4_100,
     what: 'somebody runs it',
   });
 }
 
-/** The profile becomes shorter, and the answers to the first short renewal are lost. */
+/** The lease switches to a shorter timing profile, and the responses to the first short renewal are lost. */
 function shorterProfile(): void {
   const world = worldOf({ ttlMsMax: 5_000, leases: [{ ...serviceLease, profile: 'wan' }] });
   untilRunsOn(world, 0, 12_000);
@@ -665,7 +693,7 @@ function shorterProfile(): void {
   world.run({ forMs: 8_000 });
 }
 
-/** All voters are replaced while nobody holds the lease; then somebody takes it who knows nothing of its past. */
+/** All voters are replaced while the lease is free. Then a host that knows none of its earlier epochs acquires it. */
 function floorsOfNewVoters(): void {
   const all = [0, 1, 2, 3, 4, 5, 6];
   const world = worldOf({
@@ -707,7 +735,7 @@ function floorsOfNewVoters(): void {
   untilRunsOn(world, 6, 10_000);
 }
 
-/** The planned way: the gap without a holder is short, the old one has stopped before. */
+/** In a planned handover, the old holder stops first and the gap without a holder is short. */
 function handover(): void {
   const world = worldOf({ exactVolatile: false });
   untilRunsOn(world, 0);
@@ -729,7 +757,10 @@ function handover(): void {
   world.runUntil(() => isDone, { withinMs: 2_000, what: 'the answer to the operator' });
 }
 
-/** The target is lost at some point of a handover: given up soon, the holder goes on, and the move after it succeeds. */
+/**
+ * The target becomes unreachable at each step of a handover. The handover is aborted quickly, the holder continues, and
+ * the next move succeeds.
+ */
 function targetLost(): void {
   const steps = ['here', 'ready', 'stopped'];
   for (const [index, step] of steps.entries()) {
@@ -743,7 +774,7 @@ function targetLost(): void {
     move();
     untilNext(world, (message) => message.kind === 'handover' && message.step === step);
     cutOff(world, 1);
-    // The holder stops its work in order first; then it asks the target for the last of the storage.
+    // The holder first stops its workload gracefully, and then asks the target to fetch the final storage changes.
     const tookMs = world.runUntil(() => code !== '', { withinMs: 5_000, what: 'an answer' });
     insist(code === 'HANDOVER_ABORTED', 'handover', `${step}: ${code} after ${tookMs} ms`);
     untilRunsOn(world, 0);
@@ -756,7 +787,9 @@ function targetLost(): void {
   }
 }
 
-/** Five candidates after the holder's death: one wins soon, and nobody disturbs its renewals (L2, L3). */
+/**
+ * Five candidates compete when the holder dies. One wins quickly, and the others do not disturb its renewals (L2, L3).
+ */
 function duel(): void {
   const seeds = 20;
   let attempts = 0;
@@ -788,13 +821,13 @@ function duel(): void {
     world.run({ forMs: 30_000 });
     insist(world.holderOf(name) === second, 'L3', 'a renewal failed with nothing wrong');
   }
-  // Attempts of all candidates together: 2.8 over a thousand seeds.
+  // Over a thousand seeds, all candidates together need 2.8 attempts on average.
   insist(attempts / seeds < 3, 'L2', `${attempts / seeds} attempts for one takeover`);
 }
 
 /**
- * Work that was frozen on h2 goes on only when nobody else held the lease meanwhile, although attempts of h2 itself hide who did.
- * `others` come between; then the lease is free, and h2 the only one that may take it.
+ * Checks that a workload frozen on h2 resumes only if no other host held the lease in between, even if h2's own
+ * attempts hide that. `others` runs in between; afterward the lease is free and only h2 may acquire it.
  */
 function frozenMeanwhile(options: Partial<LeaseWorldOptions>, others: (world: LeaseWorld) => void) {
   const frozen = { ...serviceLease, onLoss: 'freeze' } as const;
@@ -829,10 +862,10 @@ function allowService(world: LeaseWorld, hosts: readonly number[]): void {
   for (const daemon of world.daemons) daemon.refresh();
 }
 
-/** An attempt that a majority has promised, and whose grants do not come, is given up by then. */
+/** Time after which an attempt is abandoned if a majority has promised but no grants arrive. */
 const givenUpMs = profiles.fast.authorityMs - profiles.fast.lastChanceMs + 50;
 
-/** h2 is heard again, and only its own voter grants what it asks for. */
+/** Reconnects h2, but lets only its own voter grant its requests. */
 function tryInVain(world: LeaseWorld): void {
   world.network.rule = (from, _to, message) =>
     message.kind === 'accept' && message.name === name && from === 2 ? 'drop' : 'pass';
@@ -841,7 +874,7 @@ function tryInVain(world: LeaseWorld): void {
   world.run({ forMs: 100 });
 }
 
-/** h1 has it for a while, and h2 hears nothing of that. */
+/** Lets h1 hold the lease for a while without h2 learning of it. */
 function holdElsewhere(world: LeaseWorld): void {
   cutOff(world, 2);
   allowService(world, [1]);
@@ -859,12 +892,12 @@ function frozenAfterFailure(): void {
   });
 }
 
-/** h1 has granted renewals only: it cannot tell that nobody had the lease after h2, and is not asked first. */
+/** Drops promises from h1 to h2. h1 has granted only renewals, so it cannot confirm that h2 was the last holder. */
 function isUnknowing(from: number, to: number, message: Message): 'drop' | 'pass' {
   return from === 1 && to === 2 && message.kind === 'promise' ? 'drop' : 'pass';
 }
 
-/** A later attempt of h2 overwrites at another voter what that knew of h1. */
+/** A later attempt by h2 overwrites another voter's record that h1 held the lease. */
 function frozenBehindAttempts(): void {
   frozenMeanwhile({}, (world) => {
     holdElsewhere(world);
@@ -882,8 +915,8 @@ function frozenBehindAttempts(): void {
 }
 
 /**
- * The second of two attempts in vain is on its way to h0 until h1 had the lease, under a lower epoch, and h0 forgot what it promised
- * to h1.
+ * The second of two failed attempts reaches h0 only after h1 has held the lease with a lower epoch and h0 has lost its
+ * promise to h1.
  */
 function frozenBehindLateAccept(): void {
   frozenMeanwhile({}, (world) => {
@@ -909,7 +942,10 @@ function frozenBehindLateAccept(): void {
   });
 }
 
-/** h1 had the very epoch of an attempt of h2, and the voters that knew are replaced: floors name one owner of an epoch. */
+/**
+ * h1 held the lease with the same epoch as a failed attempt by h2, and the voters that knew this are replaced. Epoch
+ * floors record only one owner per epoch.
+ */
 function frozenBehindFloors(): void {
   frozenMeanwhile({}, (world) => {
     tryInVain(world);
@@ -930,7 +966,7 @@ function frozenBehindFloors(): void {
   });
 }
 
-/** Sleep of the holder's host: when it wakes it is nobody, and says so. */
+/** The holder's host is suspended. When it resumes, it no longer holds the lease and reports that. */
 function sleepingHolder(): void {
   for (const forMs of [600, 1_550, 5_000]) {
     for (const resumeOrder of ['messages-first', 'timer-first'] as const) {
@@ -944,7 +980,7 @@ function sleepingHolder(): void {
   }
 }
 
-/** A host that is no candidate asks; somebody speaks for another; a learn is forged. */
+/** Guards ignore a request from a non-candidate, a request sent in another host's name and a forged `learn` message. */
 function forgeries(): void {
   const world = worldOf({ hostCount: 4, voterCount: 3, candidates: [[0, 1]] });
   untilRunsOn(world, 0);
@@ -983,7 +1019,10 @@ function forgeries(): void {
   insist(world.runningOn(name) === 0, 'I21', 'a forger had its way');
 }
 
-/** Every holder has a failing probe, for an hour: the lease moves three times and stays (L5). */
+/**
+ * A health probe keeps failing on whichever host holds the lease. Within an hour, the lease moves three times and then
+ * stays (L5).
+ */
 function oscillatingProbes(): void {
   const world = worldOf({ exactVolatile: false });
   untilRunsOn(world, 0);
