@@ -1,4 +1,7 @@
-/** The thinnest node around `Membership`: its own frames, one timer. Lets the failure detector run alone. */
+/**
+ * A minimal node that wraps `Membership` with message framing and one timer, so that the failure detector can be
+ * simulated alone.
+ */
 import { decode, encode } from '../../crdt/codec.ts';
 import type { NodeId } from '../../crdt/ids.ts';
 import { defaultConfig, type Config } from '../../daemon/config.ts';
@@ -7,7 +10,7 @@ import type { Timer } from '../../daemon/ports.ts';
 import { World, type SimNode, type SimPorts, type WorldOptions } from './world.ts';
 
 export interface SeenChange extends StatusChange {
-  /** Simulated time, the same for all nodes. */
+  /** When the change was observed, in simulated time, which all nodes share. */
   readonly atMs: number;
   readonly by: number;
 }
@@ -76,7 +79,7 @@ export class MembershipWorld extends World<MembershipNode> {
   constructor(
     options: Omit<WorldOptions<MembershipNode>, 'factory' | 'pending'> & {
       config?: Config;
-      /** One per life; sees every change of status as it happens and throws on a breach. */
+      /** Creates a checker each time a node starts. The checker sees every status change and throws on a violation. */
       makeChecker?: () => { onChange(change: StatusChange): void };
     },
   ) {
@@ -105,7 +108,7 @@ export class MembershipWorld extends World<MembershipNode> {
     return this.node(by).membership.statusOf(this.ids[about] as NodeId);
   }
 
-  /** Changes to one status about one node, whoever saw them. */
+  /** Returns the changes to the given status that any node observed, optionally only those about one node. */
   changesTo(status: string, about?: number): readonly SeenChange[] {
     const node = about === undefined ? undefined : this.ids[about];
     return this.changes.filter(
@@ -114,7 +117,10 @@ export class MembershipWorld extends World<MembershipNode> {
   }
 }
 
-/** Everybody who runs sees everybody who runs alive, and all others dead or left; else the first that does not. */
+/**
+ * Describes the first incorrect membership status, or returns null if every running node sees the running nodes as
+ * alive and the others as dead or left.
+ */
 export function disagreement(world: World<MembershipNode>): string | null {
   for (const by of world.up()) {
     for (let about = 0; about < world.nodeCount; about++) {

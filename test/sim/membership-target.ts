@@ -2,7 +2,7 @@ import { IncarnationChecker } from './checkers/incarnations.ts';
 import { MembershipWorld } from './membership-node.ts';
 import type { Target } from './target.ts';
 
-/** The failure detector alone: cheap, so it gets many seeds. */
+/** Simulates only the failure detector, which is cheap enough to run with many seeds. */
 export const membershipTarget: Target = {
   name: 'membership',
   nodesMin: 1,

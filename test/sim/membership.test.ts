@@ -1,4 +1,4 @@
-/** The failure detector alone, in the simulator: quick to see a dead host, and calm about a living one. */
+/** Tests in the simulator that the failure detector notices dead hosts quickly and rarely declares live ones dead. */
 import { describe, expect, test } from 'vitest';
 import type { NodeId } from '../../crdt/ids.ts';
 import { disagreement, MembershipWorld } from './membership-node.ts';
@@ -13,7 +13,7 @@ function settled(seed: number, nodeCount: number, network: object = {}): Members
   return world;
 }
 
-/** Milliseconds from the cut until every other node had declared the last one dead. */
+/** Isolates the last node and returns the milliseconds until every other node declares it dead. */
 function detectionMs(world: MembershipWorld, withinMs: number): number {
   const [victim, sinceMs] = [world.nodeCount - 1, world.nowMs];
   world.isolate(victim);
@@ -25,8 +25,8 @@ function detectionMs(world: MembershipWorld, withinMs: number): number {
   return world.nowMs - sinceMs;
 }
 
-describe('the failure detector', () => {
-  test('a cluster of one is content and says nothing', () => {
+describe('failure detector', () => {
+  test('has no peers and nothing pending in a single-node cluster', () => {
     const world = new MembershipWorld({ seed: 1, nodeCount: 1 });
     world.run({ forMs: 60_000 });
     expect(world.node(0).membership.list()).toEqual([]);
@@ -38,7 +38,7 @@ describe('the failure detector', () => {
     [3, 5_000],
     [5, 5_500],
   ])(
-    'one of %i nodes that is silently cut off is dead for all within %i ms, in about 3 s, and refutes that on its return',
+    'declares an isolated node out of %i dead everywhere within %i ms, typically 3 s, and the node refutes that when it returns',
     (nodeCount, withinMs) => {
       const took = seeds(25).map((seed) => {
         const world = settled(seed, nodeCount);
@@ -56,17 +56,14 @@ describe('the failure detector', () => {
   test.each([
     [20, 7_000],
     [50, 8_000],
-  ])(
-    'one of %i nodes that is silently cut off is dead for all within %i ms',
-    (nodeCount, withinMs) => {
-      const world = settled(3, nodeCount);
-      detectionMs(world, withinMs);
-      world.heal();
-      world.converge({ withinMs: 10_000 });
-    },
-  );
+  ])('declares an isolated node out of %i dead everywhere within %i ms', (nodeCount, withinMs) => {
+    const world = settled(3, nodeCount);
+    detectionMs(world, withinMs);
+    world.heal();
+    world.converge({ withinMs: 10_000 });
+  });
 
-  test('a killed process is noticed as fast, and its next life begins with incarnation 0', () => {
+  test('detects a killed process just as fast, and accepts it again after a restart with a higher incarnation', () => {
     const world = settled(4, 3);
     world.crash(2);
     expect(world.runUntil(() => world.pending() === null, { withinMs: 4_000 })).toBe(true);
@@ -76,7 +73,7 @@ describe('the failure detector', () => {
     expect(world.node(2).membership.incarnation).toBeGreaterThan(0);
   });
 
-  test('a restart within two seconds is no death', () => {
+  test('does not declare a node dead if it restarts within two seconds', () => {
     const world = settled(5, 5);
     world.crash(2);
     world.run({ forMs: 500 });
@@ -85,7 +82,7 @@ describe('the failure detector', () => {
     expect(world.changesTo('dead', 2)).toEqual([]);
   });
 
-  test('a member that leaves counts as left at once, not as dead, and may come back', () => {
+  test('immediately marks a member that shuts down as left instead of dead, and lets it return', () => {
     const world = settled(6, 4);
     world.stop(3);
     world.run({ forMs: 300 });
@@ -96,7 +93,7 @@ describe('the failure detector', () => {
     world.converge({ withinMs: 3_000 });
   });
 
-  test('a one-way cut between two of four members kills neither: the others vouch for both', () => {
+  test('keeps both members alive during a one-way partition, because the other two reach them', () => {
     const world = settled(7, 4);
     world.partition([0], [1], { bothWays: false });
     world.run({ forMs: 120_000 });
@@ -105,7 +102,7 @@ describe('the failure detector', () => {
     expect(world.status(1, 0)).toBe('alive');
   });
 
-  test('two halves of a cluster see each other as dead, and nobody of their own', () => {
+  test('marks only the other half as dead when the cluster splits in two', () => {
     const world = settled(8, 6);
     world.partition([0, 1, 2], [3, 4, 5]);
     world.run({ forMs: 40_000 });
@@ -117,7 +114,7 @@ describe('the failure detector', () => {
     world.converge({ withinMs: 5_000 });
   });
 
-  test('a flapping link settles as soon as it stops, and incarnations stay small', () => {
+  test('converges as soon as a link stops flapping, and keeps incarnation numbers small', () => {
     const world = settled(9, 5);
     for (let i = 0; i < 20; i++) {
       world.isolate(4);
@@ -135,7 +132,7 @@ describe('the failure detector', () => {
     ).toBe(true);
   });
 
-  test('a paused node accuses nobody because of the time that it slept through', () => {
+  test('does not declare peers dead because the local node was paused', () => {
     for (const seed of seeds(20)) {
       const world = settled(seed, 5);
       world.pause(2, { forMs: 20_000 });
@@ -152,7 +149,7 @@ describe('the failure detector', () => {
     }
   });
 
-  test('a node that is starved again and again harms nobody but itself', () => {
+  test('does not declare other nodes dead when one node is repeatedly starved of CPU', () => {
     const world = settled(10, 5);
     for (let i = 0; i < 30; i++) {
       world.pause(1, { forMs: 1_500 });
@@ -161,7 +158,7 @@ describe('the failure detector', () => {
     expect(world.changesTo('dead').filter((change) => change.node !== world.ids[1])).toEqual([]);
   });
 
-  test('10 % loss causes no false death in 20 node-hours', () => {
+  test('declares no live node dead in 20 node-hours with 10% packet loss', () => {
     for (const nodeCount of [2, 3, 5]) {
       const world = settled(nodeCount, nodeCount, { loss: 0.1, jitterMs: 20 });
       world.run({ forMs: 2 * 3_600_000 });
@@ -169,7 +166,7 @@ describe('the failure detector', () => {
     }
   });
 
-  test('with 30 % loss, duplicates and reordering false deaths are rare and never last, and real ones are still seen', () => {
+  test('rarely and only briefly declares live nodes dead with 30% loss, duplicates and reordering, and still detects real failures', () => {
     const rough = { loss: 0.3, duplicate: 0.3, reorder: 0.3, jitterMs: 20 };
     for (const seed of seeds(5)) {
       const world = settled(seed, 5, rough);
@@ -182,7 +179,7 @@ describe('the failure detector', () => {
     }
   });
 
-  test('an idle member of ten sends about two short messages a second', () => {
+  test('sends about two short messages per second from each idle member of ten', () => {
     const world = settled(12, 10);
     const before = world.ids.map((id) => ({ ...world.network.traffic(id) }));
     world.run({ forMs: 60_000 });
@@ -195,7 +192,7 @@ describe('the failure detector', () => {
     }
   });
 
-  test('strangers are neither answered nor listed', () => {
+  test('ignores nodes that are not in the roster', () => {
     const world = settled(13, 2);
     const stranger = 'ab'.repeat(32) as NodeId;
     const { membership } = world.node(0);

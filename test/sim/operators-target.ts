@@ -1,6 +1,6 @@
 /**
- * Several operators who edit, log out and remove each other on hosts that fail and are cut off. At the end all hosts agree on what
- * counts, and nobody who was removed is back.
+ * Simulates operators who make edits, log out and remove each other while hosts crash and are partitioned. In the end,
+ * all hosts must agree on who is authorized, and no removed operator may regain access.
  */
 import { seal } from '../../crdt/records.ts';
 import type { AnyRecord } from '../../crdt/records.ts';
@@ -14,7 +14,7 @@ import type { Target } from './target.ts';
 import { worldFor } from './trellis-world.ts';
 import type { TrellisWorld } from './trellis-world.ts';
 
-/** '' is the first operator, as the simulated nodes have it. */
+/** The simulated nodes use '' as the name of the first operator. */
 const names = ['', 'ben', 'carl'] as const;
 const actsMax = 60;
 const settleEveryMs = 3_000;
@@ -39,7 +39,7 @@ export const operatorsTarget: Target = {
 class Workload {
   readonly #world: TrellisWorld;
   readonly #random: SimRandom;
-  /** Removals that are durable where they were made, with the operator who made them. */
+  /** Removals that are durably stored on the host where they were made, with the operator who made them. */
   readonly #removed: { readonly by: string; readonly whom: string }[] = [];
   #acts = 0;
 
@@ -101,7 +101,7 @@ class Workload {
     simulated.leave(name);
   }
 
-  /** Decides with the recovery key, for as long as somebody disputes. */
+  /** Keeps resolving disputes between operators with the recovery key until none remain. */
   #decide(): void {
     const [index] = this.#world.up();
     const replica = index === undefined ? null : this.#world.node(index).node.replica;
@@ -159,7 +159,7 @@ class Workload {
     const by = simulated.session(operator);
     const signer = by === null ? null : simulated.node.replica.roster.signer(by.session.id);
     if (by === null || signer === null) return;
-    // The daemon asks before it signs.
+    // Like the real daemon, check permissions before signing.
     const need = { right: 'admin', env: null } as const;
     if (!simulated.node.replica.roster.standing().mayAct(signer, need)) return;
     simulated.node.addRecord(signed(make(by.session.id), by.keys), (error) => {

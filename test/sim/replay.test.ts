@@ -1,4 +1,4 @@
-/** Seeds are replayed: every seed that ever failed, and a few twice to show that a seed decides everything. */
+/** Replays every seed that has ever failed, and runs a few seeds twice to show that the simulation is deterministic. */
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { runSeed } from './run-seed.ts';
@@ -9,8 +9,8 @@ const known = readFileSync(new URL('seeds.txt', import.meta.url), 'utf8')
   .filter((line) => /^[a-z]/.test(line))
   .map((line) => line.split(/\s+/));
 
-describe('seeds that once failed', () => {
-  test('the list of seeds is readable', () => {
+describe('seeds that failed in the past', () => {
+  test('lists a valid target and seed on each line of seeds.txt', () => {
     for (const [target, seed] of known) {
       expect(targetNamed(target ?? '').name).toBe(target);
       expect(Number.isSafeInteger(Number(seed))).toBe(true);
@@ -25,7 +25,7 @@ describe('seeds that once failed', () => {
 });
 
 describe.each(targets.map((target) => [target.name, target] as const))('%s', (_, target) => {
-  test('the same seed twice gives the same trace', () => {
+  test('produces the same trace for the same seed', () => {
     for (const seed of [1, 2, 3]) {
       const { traceHash } = runSeed(target, seed);
       expect(runSeed(target, seed).traceHash).toBe(traceHash);

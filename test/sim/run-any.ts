@@ -1,4 +1,4 @@
-/** One seed of any target, of either kind of world. */
+/** Runs one seed of any simulation target, including the lease and storage simulators. */
 import { runLeaseSeed } from './lease/run-lease-seed.ts';
 import { runSeed, type Outcome } from './run-seed.ts';
 import { runStorageSeed } from './storage/run-storage-seed.ts';
@@ -10,7 +10,7 @@ export const targetNames: readonly string[] = [
   'storage',
 ];
 
-/** Lines of a failing world of leases that are shown. */
+/** The number of log lines to show when a lease simulation fails. */
 const linesMax = 80;
 
 export function runAny(
@@ -28,7 +28,7 @@ export function runAny(
   const outcome = runLeaseSeed(seed, options);
   const lines: string[] = [];
   if (outcome.failure !== null && options.print === undefined) {
-    // The same again, this time with its lines: they are not kept in a run that passes.
+    // Run the seed again to collect its log, which the first run does not record.
     runLeaseSeed(seed, {
       print: (line) => {
         lines.push(line);

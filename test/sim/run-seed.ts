@@ -1,4 +1,7 @@
-/** One seed: safety with faults, then faults stop and it must converge, then the target judges what is left. */
+/**
+ * Runs one seed: checks safety while injecting faults, then stops the faults, waits for convergence and lets the target
+ * validate the final state.
+ */
 import type { LeaseWorldOptions } from './lease/options.ts';
 import { SimRandom } from './sim-random.ts';
 import { FaultInjector, swarmOptions, type SwarmOptions } from './swarm.ts';
@@ -10,16 +13,16 @@ export interface Outcome {
   readonly nodeCount: number;
   readonly simulatedMs: number;
   readonly traceHash: string;
-  /** Length of the liveness phase. */
+  /** How long the cluster took to converge after the faults stopped. */
   readonly convergedMs: number;
   readonly failure: string | null;
-  /** For a failure: the newest log lines. */
+  /** The most recent log lines if the run failed. */
   readonly lines: readonly string[];
   readonly swarm:
     | SwarmOptions
     | LeaseWorldOptions
     | { readonly hostCount: number; readonly starts: number };
-  /** Events handled, where they are counted. */
+  /** The number of events handled, if the target counts them. */
   readonly steps?: number;
 }
 

@@ -1,4 +1,7 @@
-/** Virtual time: a binary heap ordered by (`atMs`, sequence). What is due at one moment runs in the order it was asked for. */
+/**
+ * An event in virtual time. Events are kept in a binary heap ordered by `atMs` and sequence number, so simultaneous
+ * events run in the order in which they were scheduled.
+ */
 export interface ScheduledEvent {
   readonly atMs: number;
   readonly sequence: number;
@@ -9,19 +12,19 @@ export class Scheduler {
   #heap: ScheduledEvent[] = [];
   #sequence = 0;
   #nowMs = 0;
-  /** Events that have run. */
+  /** The number of events that have run. */
   steps = 0;
 
   get nowMs(): number {
     return this.#nowMs;
   }
 
-  /** Events waiting, cancelled ones included. */
+  /** The number of queued events, including canceled ones. */
   get size(): number {
     return this.#heap.length;
   }
 
-  /** Never in the past: an earlier `atMs` means now. */
+  /** Schedules an event. If `atMs` is in the past, the event is due now. */
   at(atMs: number, fire: () => void): ScheduledEvent {
     const event: ScheduledEvent = {
       atMs: atMs > this.#nowMs ? atMs : this.#nowMs,
@@ -40,7 +43,9 @@ export class Scheduler {
     event.fire = null;
   }
 
-  /** Runs one event that is due at or before `untilMs`; false when there is none (time then stands at `untilMs`). */
+  /**
+   * Runs the next event that is due by `untilMs`. If there is none, advances the time to `untilMs` and returns false.
+   */
   step(untilMs: number): boolean {
     for (;;) {
       const first = this.#heap[0];

@@ -1,16 +1,16 @@
 /**
- * Clock of one life of one host: it drifts by the host's rate, stands in no relation to other hosts' clocks, and starts
- * anew with each life (as `performance.now()` does). Only the wall clock jumps.
+ * The clock of one simulated process. It drifts at the host's rate, is unrelated to other hosts' clocks, and resets
+ * when the process restarts, like `performance.now()`. Only the wall clock can jump.
  */
 import type { Clock, Timer } from '../../daemon/ports.ts';
 import type { Life, SimHost } from './sim-host.ts';
 import type { Scheduler } from './scheduler.ts';
 import { traceKind, type Trace } from './trace.ts';
 
-/** 2026-11-20T00:00:00Z: where simulated wall clocks begin, before their offsets. */
+/** The start time of simulated wall clocks before per-host offsets: 2026-11-20T00:00:00Z. */
 export const wallStartMs = 1_795_132_800_000;
 
-/** No event loop is quicker than this; it also keeps fractions lost in sums from making a timer early. */
+/** Minimum timer delay. No real event loop is faster, and it keeps rounding errors from making a timer fire early. */
 const latenessMs = 0.02;
 
 export class SimClock implements Clock {
@@ -59,7 +59,7 @@ export class SimClock implements Clock {
     let isCancelled = false;
     const arm = (): void => {
       const left = (dueMs - this.monotonicMs()) / this.#host.rate;
-      // The rate may change and division rounds: look again rather than fire early.
+      // The clock rate may change and the division rounds, so check the time again instead of firing early.
       this.#scheduler.after(Math.max(left, 0), () => {
         if (!isCancelled && this.#life.isAlive) this.#host.deliver('timer', this.#life, due);
       });

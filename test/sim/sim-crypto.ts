@@ -1,6 +1,7 @@
 /**
- * Real SHA-256, and a keyed hash in place of Ed25519: same shapes, deterministic, about fifty times cheaper. Anybody who
- * knows a public key could forge it, which no simulated node tries; any changed byte is still refused.
+ * Fast cryptography for the simulator: real SHA-256, and a keyed hash instead of Ed25519. Keys and signatures have the
+ * same sizes, are deterministic and are about fifty times cheaper. Anyone with the public key could forge a signature,
+ * which simulated nodes never try, but modified data is still rejected.
  */
 import { hash } from 'node:crypto';
 import { equalBytes } from '../../crdt/codec.ts';

@@ -1,8 +1,9 @@
 /**
- * The container engine of one simulated host, with the plugin that works on it. Containers outlive the daemon, and after a power cut
- * come back as restart policy `unless-stopped` has it; decisions are only made while a daemon runs. Starting takes a while.
+ * Simulates a host's container engine together with the Docker plugin. Containers outlive the daemon and restart after
+ * a power loss, as with the `unless-stopped` restart policy. Decisions are made only while a daemon is running, and
+ * starting a container takes time.
  *
- * Replacements go as `Replacement` in `plugins/api.ts` says: a second container beside the old one, or the old one first.
+ * Containers are replaced as `Replacement` in `plugins/api.ts` describes: either start-first or stop-first.
  */
 import type { ObjectId } from '../../crdt/ids.ts';
 import type { InstanceFact, InstancesFact } from '../../crdt/facts/instances-fact.ts';
@@ -15,68 +16,71 @@ interface Container {
   readonly of: DesiredInstance;
   readonly number: number;
   state: 'created' | 'running';
-  /** The program passes its check. */
+  /** Whether the container passes its health check. */
   isWell: boolean;
-  /** The program will not serve any more by itself. */
+  /** Whether the container has failed and will not become ready again on its own. */
   hasFailed: boolean;
-  /** Counts starts and stops: what was to follow from the one before does not happen. */
+  /** Counts starts and stops, so that events scheduled by an earlier start are ignored. */
   starts: number;
   sinceMs: number;
 }
 
-/** The way in which an instance that does not fit is replaced: see `#look`. */
+/** The phase of replacing an outdated instance (see `#look`). */
 type Work = 'beside' | 'leaving' | 'trial';
 
 type Refusal = NonNullable<InstanceFact['refused']>;
 
 interface Place {
   wanted: DesiredInstance;
-  /** The container that gets the traffic. */
+  /** The container that receives traffic. */
   main: Container;
-  /** The next one, while it is watched; or the former one, stopped, while the new one is on trial. */
+  /**
+   * The new container while it is monitored (start-first), or the stopped previous container while the new one is on
+   * trial (stop-first).
+   */
   other: Container | null;
   work: Work | null;
   workSinceMs: number;
   refused: Refusal | null;
-  /** Before its replacement began. */
+  /** Whether the instance was ready before its replacement started. */
   hasServed: boolean;
-  /** The instance served, and does not because it is replaced. */
+  /** Whether the instance was ready and is now unavailable because it is being replaced. */
   isMissing: boolean;
 }
 
 export interface EngineChange {
   readonly atMs: number;
   readonly host: number;
-  /** '<service>-<slot>'. */
+  /** The instance name, as '<service>-<slot>'. */
   readonly instance: string;
   readonly isRunning: boolean;
 }
 
-/** An instance as it truly is, whatever its host has said of it. */
+/** The actual state of an instance, regardless of what its host has reported. */
 export interface TrueInstance {
   readonly instance: string;
   readonly serviceId: ObjectId;
   readonly slot: string;
-  /** Revision that gets the traffic. */
+  /** The revision that receives traffic. */
   readonly revision: string;
   readonly isServing: boolean;
-  /** The instance served, and does not because it is replaced. */
+  /** Whether the instance was ready and is now unavailable because it is being replaced. */
   readonly isMissing: boolean;
-  /** Revision that was tried here and did not serve. */
+  /** A revision that was tried on this host and did not become ready. */
   readonly refused: string | null;
-  /** Revisions of all containers that run. */
+  /** The revisions of all running containers of the instance. */
   readonly running: readonly { readonly revision: string; readonly isWell: boolean }[];
 }
 
-/** Needs of a simulated host of its engine. */
+/** The container engine interface that a simulated host uses. */
 export interface Engine {
-  /** The daemon of this life; told when something started or died. */
+  /** The running daemon's callback for container starts and exits. */
   listener: (() => void) | null;
-  /** Names of what runs now. */
+  /** Returns the names of the running containers. */
   running(): readonly string[];
-  /** Names of all containers. */
+  /** Returns the names of all containers. */
   names(): readonly string[];
-  /** Called at every look for all that is wanted, also for what is there. */
+  /** Called in every reconciliation for each desired instance, including those that already exist. */
   start(name: string, wanted: DesiredInstance): void;
   remove(name: string): void;
   powerOff(): void;
@@ -89,16 +93,19 @@ export interface EngineOptions {
   readonly scheduler: Scheduler;
   readonly random: SimRandom;
   onChange(change: EngineChange): void;
-  /** Anything about an instance is otherwise than before. */
+  /** Called whenever the actual state of any instance changes. */
   readonly onTruth?: () => void;
-  /** Everything takes so many times as long. Absent: 1. */
+  /** Multiplier for the container start time. Defaults to 1. */
   readonly slowness?: number;
 }
 
-/** An instance that has served for less may be replaced as one that does not: its daemon has not seen it yet. */
+/**
+ * An instance that has been ready for less than this may be replaced as if it were not ready, because its daemon has
+ * not noticed yet.
+ */
 const noticedMs = 100;
 
-/** Of instances that do not say how they are replaced. */
+/** Replacement settings for instances that specify none. */
 const atOnce: Replacement = {
   mayBegin: true,
   isNewFirst: false,
@@ -160,7 +167,7 @@ export class SimEngine implements Engine {
     this.#change(name, () => void this.#places.delete(name));
   }
 
-  /** The program of an instance begins again in its container, and passes its check after `forMs`. */
+  /** Restarts the process in an instance's container. It passes its health check after `forMs`. */
   warmUp(name: string, forMs: number): void {
     const main = this.#places.get(name)?.main;
     if (main === undefined) throw new Error(`no instance ${name}`);
@@ -180,7 +187,7 @@ export class SimEngine implements Engine {
     this.#boots++;
     this.isOn = false;
     for (const place of this.#places.values()) {
-      // The instance would have served until now.
+      // Without the replacement, the instance would have been ready until this power loss.
       if (place.work === 'leaving') place.isMissing = false;
       const { main, other } = place;
       for (const container of [main, ...(other === null ? [] : [other])]) {
@@ -192,7 +199,7 @@ export class SimEngine implements Engine {
     this.#truthChanged();
   }
 
-  /** A daemon begins, after a power cut on a host that has just been switched on. */
+  /** Called when a daemon starts. After a power loss, also restarts the containers. */
   powerOn(): void {
     for (const place of this.#places.values()) {
       if (place.work === 'leaving') place.work = null;
@@ -260,7 +267,7 @@ export class SimEngine implements Engine {
     }));
   }
 
-  /** Goes on with an instance as its newest description says, and asks to be called again when a time is over. */
+  /** Advances an instance toward its newest spec, and schedules another check for the next timeout. */
   #look(name: string): void {
     const place = this.#places.get(name);
     if (place === undefined || this.listener === null || !this.isOn) return;
@@ -294,7 +301,7 @@ export class SimEngine implements Engine {
     this.#later(leaveMs, () => this.#stopFirst(name, place));
   }
 
-  /** The old one has no connections left, or no time. */
+  /** Stops the old container after its connections have drained or the drain has timed out. */
   #stopFirst(name: string, place: Place): void {
     if (this.#places.get(name) !== place || place.work !== 'leaving') return;
     const { wanted, main } = place;
@@ -313,14 +320,17 @@ export class SimEngine implements Engine {
     this.listener?.();
   }
 
-  /** Makes the container anew, with the former one kept beside it. */
+  /** Creates the new container and keeps the previous one for rollback. */
   #try(name: string, place: Place): void {
     place.main = this.#make(place.wanted);
     this.#work(place, 'trial');
     this.#runSoon(name, place.main);
   }
 
-  /** New first: the next one serves for as long as it is to be watched, or is given up. */
+  /**
+   * In a start-first update, promotes the new container once it has been ready for the monitoring period, or discards
+   * it if it fails.
+   */
   #watchNext(name: string, place: Place): void {
     const { wanted, other } = place;
     if (other === null || other.of.spec !== wanted.spec) {
@@ -335,7 +345,10 @@ export class SimEngine implements Engine {
     }
   }
 
-  /** Old first: the new one has all the traffic, and gives way to the former one when it does not serve. */
+  /**
+   * In a stop-first update, monitors the new container, which receives all traffic, and restores the previous one if it
+   * fails.
+   */
   #watchTrial(name: string, place: Place): void {
     const { wanted, main, other } = place;
     if (main.of.spec !== wanted.spec) {
@@ -362,7 +375,7 @@ export class SimEngine implements Engine {
     return !container.isWell && this.#isOver(name, place.workSinceMs, healthTimeoutMs);
   }
 
-  /** Else the instance is looked at again when it is. */
+  /** Returns whether the period has elapsed. If not, schedules a check of the instance for when it has. */
   #isOver(name: string, sinceMs: number, forMs = 0): boolean {
     const leftMs = sinceMs + forMs - this.#scheduler.nowMs;
     if (leftMs <= 0.001) return true;
@@ -407,7 +420,7 @@ export class SimEngine implements Engine {
       set(startMs + this.#random.between(50, 900), { isWell: false, hasFailed: true });
   }
 
-  /** Work of the plugin: it ends with its daemon. */
+  /** Schedules work of the Docker plugin, which is canceled if the daemon stops. */
   #later(afterMs: number, act: () => void): void {
     const { listener } = this;
     this.#inThisBoot(afterMs, () => {

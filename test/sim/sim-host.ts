@@ -1,6 +1,6 @@
 /**
- * One simulated machine: it outlives the processes that run on it. A `Life` is one process, from start to crash; every
- * port is bound to a life and goes silent when it ends, so that a crashed node cannot act as a ghost.
+ * A simulated machine, which outlives its processes. A `Life` is one process from start to crash. Every I/O port
+ * belongs to one `Life` and stops working when it ends, so a crashed node has no further effects.
  */
 import type { NodeId } from '../../crdt/ids.ts';
 import type { Scheduler } from './scheduler.ts';
@@ -21,9 +21,9 @@ export class SimHost {
   readonly id: NodeId;
   life: Life | null = null;
   isPaused = false;
-  /** Added to the wall clock; changed by jumps. */
+  /** The offset added to the wall clock. Clock jumps change it. */
   wallOffsetMs = 0;
-  /** Local milliseconds per simulated one. */
+  /** The clock rate, in local milliseconds per simulated millisecond. */
   rate = 1;
   #lives = 0;
   #held: Held[] = [];
@@ -51,14 +51,14 @@ export class SimHost {
     this.#held = [];
   }
 
-  /** Runs `fire` now, when the pause ends, or never when that life is over. */
+  /** Runs `fire` immediately, or when a paused host resumes. Drops it if the process has exited. */
   deliver(kind: 'timer' | 'io', life: Life, fire: () => void): void {
     if (!life.isAlive) return;
     if (this.isPaused) this.#held.push({ kind, life, fire });
     else fire();
   }
 
-  /** As the event loop does: first the timers that are due, then what waits in the sockets. */
+  /** Resumes the host. Like the real event loop, it runs due timers first and then queued I/O. */
   resume(): void {
     this.isPaused = false;
     const held = this.#held;

@@ -1,11 +1,11 @@
-/** Images of the simulated engine: their names say how their programs behave. */
+/** The behavior of a simulated container image, which is encoded in the image name. */
 export type Quality =
   | 'good'
-  /** Ends again and again. */
+  /** The container exits repeatedly. */
   | 'exits'
-  /** Runs, and never serves. */
+  /** The container runs but never becomes ready. */
   | 'deaf'
-  /** Serves for less than a second. */
+  /** The container is ready for less than a second and then fails. */
   | 'turns';
 
 export const badQualities = ['exits', 'deaf', 'turns'] as const satisfies readonly Quality[];

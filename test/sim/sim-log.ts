@@ -1,4 +1,7 @@
-/** Counts log events, so that a test can prove it reached the line it is about, and keeps the newest for a failure report. */
+/**
+ * Counts log events, so that a test can verify that it reached a code path, and keeps the most recent ones for failure
+ * reports.
+ */
 import type { Log } from '../../daemon/ports.ts';
 
 export interface LogLine {
@@ -17,7 +20,9 @@ export class SimLog {
   readonly #print: ((line: string) => void) | null;
   readonly #nowMs: () => number;
 
-  /** `print` gets every line as it is written (`--log full`); null keeps them for a failure only. */
+  /**
+   * `print` receives every line as it is logged (`--log full`). If it is null, lines are only kept for failure reports.
+   */
   constructor(nowMs: () => number, print: ((line: string) => void) | null) {
     this.#nowMs = nowMs;
     this.#print = print;
@@ -40,7 +45,7 @@ export class SimLog {
     return this.#counts.get(event) ?? 0;
   }
 
-  /** Events seen so far with their counts, sorted. */
+  /** Returns the logged event names with their counts, sorted by name. */
   counts(): readonly (readonly [string, number])[] {
     return [...this.#counts].sort(([a], [b]) => (a < b ? -1 : 1));
   }
@@ -57,7 +62,9 @@ export class SimLog {
   }
 }
 
-/** `   12.345 n3 info  membership.dead node=ab12cd34 …`: seconds, node, level, event, values. */
+/**
+ * Formats a log line as seconds, node, level, event and values: `   12.345 n3 info  membership.dead node=ab12cd34 …`.
+ */
 function formatLine(line: LogLine): string {
   const values = Object.entries(line.values ?? {})
     .map(([key, value]) => `${key}=${shortValue(value)}`)

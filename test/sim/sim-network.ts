@@ -1,11 +1,12 @@
 /**
- * Directed links between simulated hosts, and the connections over them.
+ * Simulates directed links between hosts and the connections over them.
  *
- * A frame takes the link's latency and may be lost, repeated or overtaken; bytes are copied when sent. A cut is silent:
- * frames vanish at once, but each end believes in its connection until its own time limit has passed (as TCP does), and
- * a redial succeeds only when both directions work. A killed process resets its connections, a power-cut does not.
+ * A frame is delayed by the link's latency and may be lost, duplicated or reordered. Its bytes are copied when it is
+ * sent. A partition drops frames immediately, but as with TCP, each side considers the connection open until its own
+ * timeout. Reconnecting requires both directions to work. Killing a process resets its connections, but a power loss
+ * does not.
  *
- * Harsher than TCP on purpose: loss and repetition also happen inside a living connection.
+ * This is deliberately harsher than TCP: frames are also lost and duplicated within an open connection.
  */
 import type { NodeId } from '../../crdt/ids.ts';
 import type { Network } from '../../daemon/ports.ts';
@@ -16,20 +17,20 @@ import { traceKind, type Trace } from './trace.ts';
 
 export interface LinkOptions {
   readonly latencyMs: number;
-  /** Added to the latency, uniform from 0. */
+  /** The maximum random delay added to the latency, uniformly distributed. */
   readonly jitterMs: number;
   readonly loss: number;
   readonly duplicate: number;
-  /** How often a frame may be overtaken by later ones, by up to `reorderMsMax`. */
+  /** Probability that a frame is delayed by up to `reorderMsMax`, so that later frames overtake it. */
   readonly reorder: number;
   readonly reorderMsMax: number;
 }
 
 export interface NetworkOptions extends LinkOptions {
-  /** An end gives up a silent connection after this long. */
+  /** The range of timeouts after which one side closes an unresponsive connection. */
   readonly breakMsMin: number;
   readonly breakMsMax: number;
-  /** From the moment that both directions work to a new connection. */
+  /** The range of delays before reconnecting once both directions work again. */
   readonly redialMsMin: number;
   readonly redialMsMax: number;
   readonly frameBytesMax: number;
@@ -58,13 +59,13 @@ export interface Traffic {
 
 interface Link {
   isCut: boolean;
-  /** Frames wait here while clogged, bounded by `cloggedFramesMax`; the oldest are dropped. */
+  /** Frames queued while the link is congested. Beyond `cloggedFramesMax`, the oldest are dropped. */
   clogged: (() => void)[] | null;
   newestAtMs: number;
   readonly random: SimRandom;
 }
 
-/** One end of a connection: what `from` believes about `to`. */
+/** The state of a connection as one side sees it. */
 interface End {
   isConnected: boolean;
   breakEvent: ScheduledEvent | null;
@@ -121,7 +122,7 @@ export class SimNetwork {
     }
   }
 
-  /** The port of one life of one host. */
+  /** Creates the network interface for one process on a host. */
   port(host: SimHost, life: Life): Network {
     const handlers: Handlers = { life, frame: null, peer: null };
     this.#handlers[host.index] = handlers;
@@ -137,7 +138,7 @@ export class SimNetwork {
     };
   }
 
-  /** Frames from `from` to `to` vanish, and with `bothWays` (the default) also the other way. */
+  /** Drops all frames from `from` to `to` and, unless `bothWays` is false, in the opposite direction. */
   partition(
     from: readonly NodeId[],
     to: readonly NodeId[],
@@ -153,7 +154,7 @@ export class SimNetwork {
     this.reassess();
   }
 
-  /** Ends every cut and clog. */
+  /** Ends all partitions and congestion. */
   heal(): void {
     for (const link of this.#links) {
       link.isCut = false;
@@ -162,7 +163,7 @@ export class SimNetwork {
     this.reassess();
   }
 
-  /** Frames of this direction wait until `unclog` or `heal`, then all arrive at once. */
+  /** Queues the frames in one direction until `unclog` or `heal` delivers them all at once. */
   clog(from: NodeId, to: NodeId): void {
     this.#link(this.#index(from), this.#index(to)).clogged ??= [];
   }
@@ -179,12 +180,14 @@ export class SimNetwork {
     return this.#end(this.#index(from), this.#index(to)).isConnected;
   }
 
-  /** Does nothing arrive, in one direction at least? By index. */
+  /** Whether the link between two hosts, given by index, is cut in at least one direction. */
   isCut(a: number, b: number): boolean {
     return this.#link(a, b).isCut || this.#link(b, a).isCut;
   }
 
-  /** After any change of links, pauses or processes: plans what will break and what will be redialled. */
+  /**
+   * Schedules connection timeouts and reconnects. Call it whenever a link changes or a process starts, pauses or exits.
+   */
   reassess(): void {
     const count = this.#hosts.length;
     for (let a = 0; a < count; a++) {
@@ -192,7 +195,7 @@ export class SimNetwork {
     }
   }
 
-  /** The process of `index` is gone; `kill` lets the operating system reset its connections. */
+  /** Handles the exit of a host's process. With `kill`, the operating system resets its connections. */
   ended(index: number, how: 'kill' | 'power'): void {
     for (let peer = 0; peer < this.#hosts.length; peer++) {
       if (peer === index) continue;
@@ -239,7 +242,7 @@ export class SimNetwork {
       [a, b],
       [b, a],
     ] as const) {
-      // An end that had not noticed the break learns of both at once.
+      // A side that had not noticed the disconnect may see it immediately before the reconnect.
       if (this.#end(from, to).isConnected && this.#random.chance(0.5))
         this.#setConnected(from, to, false);
       this.#setConnected(from, to, true);

@@ -1,8 +1,9 @@
 /**
- * Seeded randomness: sfc32, 32-bit integer arithmetic only, so a seed gives the same stream on every machine.
+ * A seeded random number generator (sfc32). It uses only 32-bit integer arithmetic, so a seed produces the same
+ * sequence on every machine.
  *
- * `fork(label)` depends on the seed and the label, never on how much was drawn: adding a draw in one node, link or
- * disk cannot change what another one sees. Streams are never shared between nodes.
+ * `fork(label)` depends only on the seed and the label, not on how many numbers were generated. Using an extra number
+ * in one node, link or disk therefore cannot affect another. Nodes never share a generator.
  */
 import type { Random } from '../../daemon/ports.ts';
 
@@ -34,17 +35,17 @@ export class SimRandom implements Random {
     return sum >>> 0;
   }
 
-  /** Uniform in [0, 1), a multiple of 2^-32. */
+  /** Returns a uniformly distributed number in [0, 1) that is a multiple of 2^-32. */
   next(): number {
     return this.uint32() / 0x1_0000_0000;
   }
 
-  /** Uniform in [min, max). */
+  /** Returns a uniformly distributed number in [min, max). */
   between(min: number, max: number): number {
     return min + (max - min) * this.next();
   }
 
-  /** Uniform integer in [0, count). */
+  /** Returns a uniformly distributed integer in [0, count). */
   index(count: number): number {
     return Math.floor(this.next() * count);
   }

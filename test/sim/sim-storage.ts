@@ -1,9 +1,9 @@
 /**
- * The disk of one simulated host (`SimDisk`), and the storage port of one life on it.
+ * Simulates a host's disk (`SimDisk`) and the storage interface of one process on it.
  *
- * Every write is an operation in its file's queue until it is synced, a few milliseconds later and in order. A crash
- * keeps some prefix of the queue (what the kernel happened to write), may tear the append after it, and loses the rest;
- * whole-file replacement is atomic: old or new. Faults beyond that (`flipByte`, `lose`, `isFull`) are asked for by tests.
+ * Each write waits in its file's queue and is synced in order a few milliseconds later. A crash keeps a random prefix
+ * of the queue, may tear the next append, and loses the rest. Replacing a whole file is atomic. Other faults
+ * (`flipByte`, `lose`, `isFull`) happen only when a test requests them.
  */
 import type { Damage, Storage } from '../../daemon/ports.ts';
 import type { Life, SimHost } from './sim-host.ts';
@@ -14,10 +14,10 @@ import { traceKind, type Trace } from './trace.ts';
 export interface StorageOptions {
   readonly syncMsMin: number;
   readonly syncMsMax: number;
-  /** A neighbour writes a lot: now and then a sync takes up to `stallMsMax`. */
+  /** Probability that a sync takes up to `stallMsMax`, as when another process writes heavily to the disk. */
   readonly stallChance: number;
   readonly stallMsMax: number;
-  /** How often a crash with an unsynced append leaves half a record. */
+  /** Probability that a crash during an unsynced append leaves a partial record. */
   readonly tornChance: number;
 }
 
@@ -35,10 +35,10 @@ type Operation =
 
 interface DiskFile {
   records: Uint8Array[];
-  /** Written, not yet synced; oldest first. */
+  /** Writes that have not been synced yet, oldest first. */
   unsynced: Operation[];
   damage: Damage | null;
-  /** When the newest operation will be synced: later ones never overtake it. */
+  /** When the newest write will be synced. Later writes never complete before it. */
   syncedAtMs: number;
 }
 
@@ -46,7 +46,7 @@ export class SimDisk {
   readonly #files = new Map<string, DiskFile>();
   readonly #random: SimRandom;
   readonly options: StorageOptions;
-  /** Writes fail while set; nothing of them is kept. */
+  /** While this is set, writes fail and store nothing. */
   isFull = false;
   #setAsides = 0;
 
@@ -55,12 +55,12 @@ export class SimDisk {
     this.options = options;
   }
 
-  /** Names of what exists, logs as 'log/<name>' and files as 'file/<name>'. */
+  /** Lists the stored logs as 'log/<name>' and the files as 'file/<name>'. */
   names(): readonly string[] {
     return [...this.#files.keys()].sort();
   }
 
-  /** The process died: what had not been synced survives in part. */
+  /** Simulates a crash, which only some of the unsynced writes survive. */
   crash(): void {
     for (const name of this.names()) {
       const file = this.#file(name);
@@ -80,12 +80,12 @@ export class SimDisk {
     }
   }
 
-  /** A bit turned while nobody looked: found by checksum at the next read. False when there is nothing to damage. */
+  /** Corrupts a record, which the next read detects by checksum. Returns false if the file has no records. */
   flipByte(name: string): boolean {
     const file = this.#files.get(name);
     if (file === undefined || file.records.length === 0) return false;
     const at = this.#random.index(file.records.length);
-    // Records after the damage may be found again, or be lost.
+    // Records after the corrupted one may be recovered or lost.
     const after = this.#random.chance(0.5) ? file.records.slice(at + 1) : [];
     file.records = [...file.records.slice(0, at), ...after];
     file.damage = {
@@ -97,22 +97,22 @@ export class SimDisk {
     return true;
   }
 
-  /** The file is gone, without a trace. */
+  /** Deletes a file without leaving any sign that it existed. */
   lose(name: string): boolean {
     return this.#files.delete(name);
   }
 
-  /** A new disk. */
+  /** Erases everything, as if the disk had been replaced. */
   wipe(): void {
     this.#files.clear();
   }
 
-  /** Records that a power cut now could not take, for checkers. */
+  /** Returns the records that would survive a power loss now. Used by invariant checkers. */
   synced(name: string): readonly Uint8Array[] {
     return this.#files.get(name)?.records ?? [];
   }
 
-  /** Damage is told once, to the next reader. */
+  /** Reads a file's records. Corruption is reported only to the first reader. */
   read(name: string): { records: Uint8Array[]; damage: Damage | null } {
     const file = this.#files.get(name);
     if (file === undefined) return { records: [], damage: null };
@@ -123,7 +123,7 @@ export class SimDisk {
     return { records: view.records.map((record) => record.slice()), damage };
   }
 
-  /** Returns when it will be synced, and what to do then. */
+  /** Queues a write. Returns when it will be synced and the function to call at that time. */
   write(name: string, operation: Operation, nowMs: number): { atMs: number; commit: () => void } {
     const file = this.#file(name);
     file.unsynced.push(operation);
@@ -141,7 +141,7 @@ export class SimDisk {
     return { atMs, commit };
   }
 
-  /** When a write that does not fit is answered: after those before it. */
+  /** Returns when a write to a full disk fails, which is after the earlier writes complete. */
   refuse(name: string, nowMs: number): number {
     const file = this.#file(name);
     file.syncedAtMs = Math.max(file.syncedAtMs, nowMs + this.options.syncMsMin);

@@ -4,7 +4,9 @@ import { SimRandom } from './sim-random.ts';
 import { Scheduler } from './scheduler.ts';
 import { World, type SimNode, type SimPorts } from './world.ts';
 
-/** Counts what it hears, remembers numbers on disk, and talks to everybody every 100 ms. */
+/**
+ * A test node that counts received frames, appends numbers to its disk and sends a frame to every peer every 100 ms.
+ */
 class ChattyNode implements SimNode {
   readonly heard = new Map<NodeId, number>();
   readonly peers: [NodeId, boolean][] = [];
@@ -63,13 +65,13 @@ function roughRun(seed: number): string {
   return world.traceHash();
 }
 
-describe('the simulator itself', () => {
-  test('the same seed twice gives the same trace, another seed another one', () => {
+describe('simulator', () => {
+  test('produces the same trace for the same seed and a different trace for another seed', () => {
     expect(roughRun(11)).toBe(roughRun(11));
     expect(roughRun(11)).not.toBe(roughRun(12));
   });
 
-  test('events of one moment run in the order they were asked for', () => {
+  test('runs simultaneous events in the order in which they were scheduled', () => {
     const scheduler = new Scheduler();
     const order: number[] = [];
     for (const [atMs, name] of [
@@ -85,14 +87,14 @@ describe('the simulator itself', () => {
     expect(scheduler.nowMs).toBe(10);
   });
 
-  test('a fork of a random stream does not depend on what was drawn before', () => {
+  test('forks a random generator independently of the numbers generated so far', () => {
     const drawn = new SimRandom(1);
     drawn.next();
     expect(drawn.fork('x').next()).toBe(new SimRandom(1).fork('x').next());
     expect(new SimRandom(1).fork('x').next()).not.toBe(new SimRandom(1).fork('y').next());
   });
 
-  test('a silent cut breaks connections late, healing redials', () => {
+  test('times out connections some time after a partition, and reconnects when it heals', () => {
     const world = chatty(2);
     world.run({ forMs: 2_000 });
     expect(world.node(0).ports.network.connected()).toHaveLength(2);
@@ -113,7 +115,7 @@ describe('the simulator itself', () => {
     ]);
   });
 
-  test('a killed process resets its connections, a power-cut does not', () => {
+  test('resets connections when a process is killed, but not on a power loss', () => {
     const world = chatty(3);
     world.run({ forMs: 2_000 });
     world.crash(2, 'kill');
@@ -122,7 +124,7 @@ describe('the simulator itself', () => {
     expect(world.node(0).ports.network.connected()).toEqual([world.ids[1]]);
   });
 
-  test('a one-way cut loses one direction only', () => {
+  test('drops frames in only one direction during a one-way partition', () => {
     const world = chatty(4, 2);
     world.run({ forMs: 2_000 });
     world.partition([0], [1], { bothWays: false });
@@ -136,7 +138,7 @@ describe('the simulator itself', () => {
     );
   });
 
-  test('a paused node does nothing, then its timers run before its frames', () => {
+  test('runs nothing on a paused node, and runs its timers before its frames on resume', () => {
     const world = chatty(5, 2);
     world.run({ forMs: 2_000 });
     const { ticksMs, heard } = world.node(0);
@@ -149,7 +151,7 @@ describe('the simulator itself', () => {
     expect(ticksMs.length).toBeLessThan(ticks + 5);
   });
 
-  test('monotonic clocks never go back and timers never fire early, whatever drift and jumps do', () => {
+  test('never moves monotonic clocks back or fires timers early, despite drift and clock jumps', () => {
     const world = chatty(6, 3, { driftMax: 0.05 });
     world.run({ forMs: 1_000 });
     world.jumpWallClock(0, -3_600_000);
@@ -165,7 +167,7 @@ describe('the simulator itself', () => {
     }
   });
 
-  test('a crash keeps what was synced, in order, and some prefix of the rest', () => {
+  test('keeps all synced writes and a prefix of the unsynced ones after a crash', () => {
     let torn = 0;
     for (let seed = 0; seed < 40; seed++) {
       const world = chatty(seed, 1, { storage: { syncMsMin: 50, syncMsMax: 400 } });
@@ -182,7 +184,7 @@ describe('the simulator itself', () => {
     expect(torn).toBeGreaterThan(3);
   });
 
-  test('no callback of a crashed life ever fires', () => {
+  test('never runs a callback of a crashed process', () => {
     const world = chatty(7, 1, { storage: { syncMsMin: 500, syncMsMax: 500 } });
     const ghost = world.node(0);
     world.run({ forMs: 300 });
@@ -193,7 +195,7 @@ describe('the simulator itself', () => {
     expect(ghost.ticksMs).toHaveLength(ticks);
   });
 
-  test('a full disk refuses and keeps nothing, then works again', () => {
+  test('rejects writes while the disk is full and accepts them again afterward', () => {
     const world = chatty(8, 1);
     world.run({ forMs: 500 });
     world.disk(0).isFull = true;
@@ -207,7 +209,7 @@ describe('the simulator itself', () => {
     expect(records.length).toBeLessThan(world.node(0).ticksMs.length - 3);
   });
 
-  test('a flipped byte is found once, and what was before it is kept', () => {
+  test('reports a corrupted record once and keeps the records before it', () => {
     const world = chatty(9, 1);
     world.run({ forMs: 3_000 });
     world.crash(0);
@@ -218,7 +220,7 @@ describe('the simulator itself', () => {
     expect(world.disk(0).read('log/numbers').damage).toBeNull();
   });
 
-  test('converge names what is pending', () => {
+  test('reports what is still pending when the cluster does not converge', () => {
     const world = new World({
       seed: 1,
       nodeCount: 1,

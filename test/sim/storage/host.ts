@@ -1,6 +1,6 @@
 /**
- * A host of the simulated storage: what `plugins/storage/managed.ts` does with files, done with numbers. The rules themselves
- * (`standing.ts`, `state.ts`, `known.ts`) are the real ones.
+ * A host in the storage simulation. It imitates `plugins/storage/managed.ts` with numbers instead of files, and uses
+ * the real replication rules (`standing.ts`, `state.ts`, `known.ts`).
  */
 import type { HostId, ObjectId } from '../../../crdt/ids.ts';
 import type { StorageFact, StorageVersion } from '../../../crdt/facts/storage-fact.ts';
@@ -12,13 +12,13 @@ import type { StorageState } from '../../../plugins/storage/state.ts';
 
 export const storageId = 'a'.repeat(16) as ObjectId;
 
-/** State that survives the loss of power. */
+/** State that survives a power loss. */
 interface Disk {
   state: StorageState;
   known: StorageVersion;
-  /** Highest epoch that this member has heard of, see `exclusive/storage-epochs.ts`. */
+  /** The highest storage epoch that this host has seen (see `exclusive/storage-epochs.ts`). */
   epoch: number;
-  /** Number under the path; 0: nothing. */
+  /** The number stored in the primary's directory, or 0 if it is empty. */
   original: number;
   copy: number;
 }
@@ -45,16 +45,16 @@ export class StorageHost {
     original: 0,
     copy: 0,
   };
-  /** Null: its daemon does not run. */
+  /** The storage status, or null while the host's daemon is down. */
   standing: Standing | null = null;
   isOn = true;
-  /** Hosts of one group hear each other. */
+  /** The host's network partition. Only hosts in the same group can reach each other. */
   group = 0;
-  /** Facts of all hosts, its own included. */
+  /** The latest status facts of all hosts, including this one. */
   readonly facts = new Map<HostId, Heard>();
-  /** When each other host was heard of last. */
+  /** When each other host was last reachable. */
   readonly heardMs = new Map<HostId, number>();
-  /** The holder of the lease, as far as this host has heard, and when that was so last. */
+  /** The last known lease holder, and when it was last seen holding the lease. */
   holder: { readonly host: HostId; readonly epoch: number; seenMs: number } | null = null;
   copying: Copying | null = null;
   hearing = new Hearing();
@@ -80,7 +80,10 @@ export class StorageHost {
     this.holder = null;
   }
 
-  /** Looks at what it has, learns from others, follows whoever is active. `held`: epoch of the lease here. */
+  /**
+   * Runs one round: scans local data, reads other hosts' status and follows the current primary. `held` is the lease
+   * epoch if this host holds the lease.
+   */
   round(nowMs: number, held: number | null): void {
     const { standing } = this;
     if (standing === null) return;
@@ -96,7 +99,7 @@ export class StorageHost {
     const facts = [...this.facts].map(([host, { fact, saidMs }]) => ({
       host,
       fact,
-      // A host that is still heard of says the same as before.
+      // The status fact of a host that is still reachable counts as current.
       ageMs: nowMs - Math.max(saidMs, this.heardMs.get(host) ?? 0),
     }));
     const { holder } = this;
@@ -111,7 +114,7 @@ export class StorageHost {
     this.facts.set(this.id, { fact: { v: 1, storage }, saidMs: nowMs });
   }
 
-  /** True when the original is of the newest epoch that this host has heard of: nobody else can have more. */
+  /** Whether this host is the primary for the newest epoch it has seen, so that no other host can have newer data. */
   get hasOriginal(): boolean {
     return this.disk.epoch === 0 || this.standing?.activeEpoch === this.disk.epoch;
   }
@@ -128,7 +131,10 @@ export class StorageHost {
     standing.lookedMs = nowMs;
   }
 
-  /** The lease is here: the newest that this host has becomes the original. Answers what the program finds. */
+  /**
+   * Promotes this host's newest data to primary after it acquires the lease. Returns the number that the application
+   * finds.
+   */
   activate(epoch: number, nowMs: number): number {
     const { standing, disk } = this;
     if (standing === null) throw new Error('nothing is started without a daemon');
@@ -140,7 +146,10 @@ export class StorageHost {
     return disk.original;
   }
 
-  /** Begins to copy from the active host what that has now. `isLast`: its program has stopped. */
+  /**
+   * Starts replicating the primary's current data. `isLast` means that the application has stopped and this is the
+   * final sync.
+   */
   follow(active: StorageHost, now: { nowMs: number; tookMs: number; isLast: boolean }): boolean {
     const { standing } = this;
     const source: Active | null = standing?.source(now.isLast) ?? null;

@@ -1,4 +1,7 @@
-/** The rules of copies with one broken at a time: each has to be caught by a start that finds too little. See `../lease/mutants.ts`. */
+/**
+ * Mutants of the storage replication rules, each with one rule broken. Each must be caught by an application that
+ * starts with stale data. See `../lease/mutants.ts`.
+ */
 import type { Mutant } from '../lease/mutants.ts';
 
 const standing = 'plugins/storage/standing.ts';
