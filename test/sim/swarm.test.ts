@@ -1,10 +1,12 @@
-/** A bounded share of what `npm run sim` does: fresh seeds by number. replay.test.ts has those that once failed. */
+/** Runs a limited part of `npm run sim` with consecutive seeds. Seeds that failed in the past are in replay.test.ts. */
 import { describe, expect, test } from 'vitest';
 import { extent } from '../run/extent.ts';
 import { runSeed } from './run-seed.ts';
 import { targets } from './targets.ts';
 
-/** Seeds of a soak run; the full run has a quarter of them, and `npm run sim` thousands. */
+/**
+ * The number of seeds per target in a soak run. A full run uses a quarter of them, and `npm run sim` uses thousands.
+ */
 const freshSeeds: Readonly<Record<string, number>> = {
   membership: 150,
   trellis: 25,
@@ -14,7 +16,7 @@ const freshSeeds: Readonly<Record<string, number>> = {
 
 describe.each(targets.map((target) => [target.name, target] as const))('%s', (name, target) => {
   test(
-    'a swarm of faulty worlds stays safe and converges when the faults stop',
+    'stays safe under random faults and converges after the faults stop',
     { timeout: 300_000 },
     () => {
       const seeds = (freshSeeds[name] ?? 20) / extent({ quick: 8, full: 4, soak: 1 });

@@ -1,9 +1,10 @@
 /**
- * The faults of one seed. Every probability is drawn per seed and some kinds are off altogether: a run in which
- * everything fails a little never shows what many crashes on a perfect network, or a perfect disk behind a rotten link, do.
+ * Chooses and injects the faults for one seed. Each seed has its own probabilities and disables some kinds of fault
+ * entirely. A run in which everything fails a little misses the bugs that many crashes on a perfect network, or a
+ * perfect disk behind a bad link, would reveal.
  *
- * Fault budget: what the design claims to survive and no more. Crashes lose or tear only unsynced writes; damage that
- * takes synced bytes away (`corrupt`) is announced to the target, which refuses it when it would destroy the last copy.
+ * The faults are limited to what the design claims to survive. Crashes lose or tear only unsynced writes. Before synced
+ * data is corrupted (`corrupt`), the target is asked, and it declines if that would destroy the last copy.
  */
 import type { NetworkOptions } from './sim-network.ts';
 import type { SimRandom } from './sim-random.ts';
@@ -31,12 +32,12 @@ export interface SwarmOptions {
   readonly storage: Partial<StorageOptions>;
   readonly driftMax: number;
   readonly wallOffsetMsMax: number;
-  /** Faults that this seed switches on. */
+  /** The kinds of fault that are enabled for this seed. */
   readonly faults: readonly FaultKind[];
   readonly faultEveryMsMin: number;
   readonly faultEveryMsMax: number;
   readonly faultForMsMax: number;
-  /** How long the safety phase lasts. */
+  /** How long faults are injected. */
   readonly forMs: number;
 }
 
@@ -72,10 +73,10 @@ export function swarmOptions(
   };
 }
 
-/** Asks for a fault that takes synced bytes; null when this node must not be damaged now. */
+/** Returns a file on this node whose synced data may be corrupted, or null if the node must not be damaged now. */
 export type CorruptibleFile = (index: number) => string | null;
 
-/** Plans the faults of the safety phase; each ends by itself, at the latest when `stopFaults` ends all. */
+/** Injects random faults. Each fault ends on its own or when `stopFaults` is called. */
 export class FaultInjector<N extends SimNode> {
   readonly #world: World<N>;
   readonly #options: SwarmOptions;
@@ -90,7 +91,7 @@ export class FaultInjector<N extends SimNode> {
     this.#scheduleNext();
   }
 
-  /** Liveness phase: the network is whole, clocks run evenly, everybody is up, disks have room. */
+  /** Ends all faults for the liveness phase: heals the network, starts every node and frees disk space. */
   stopFaults(): void {
     const world = this.#world;
     this.#isStopped = true;

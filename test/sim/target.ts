@@ -1,17 +1,17 @@
-/** A target of the swarm: a way to make one world from a seed, keep it busy, and judge it. */
+/** A simulation target defines how to create a cluster from a seed, generate its workload and validate the result. */
 import type { SimRandom } from './sim-random.ts';
 import type { CorruptibleFile, SwarmOptions } from './swarm.ts';
 import type { SimNode, World } from './world.ts';
 
 export interface TargetRun {
   readonly world: World<SimNode>;
-  /** Keeps the cluster busy during the safety phase; schedules itself on the world. */
+  /** Schedules the workload that keeps the cluster busy while faults are injected. */
   begin?(forMs: number): void;
-  /** Which file of this node may be damaged now without exceeding the fault budget; null: none. */
+  /** Picks a file on a node that the fault model allows to be corrupted now, or null if there is none. */
   readonly corruptible?: CorruptibleFile;
-  /** After convergence: throws when something acknowledged is missing or replicas differ. */
+  /** Validates the cluster after convergence. Throws if acknowledged data is missing or replicas differ. */
   judge?(): void;
-  /** Time the liveness phase may take. */
+  /** Time limit for converging after the faults stop. */
   readonly convergeWithinMs: number;
 }
 
@@ -19,7 +19,7 @@ export interface Target {
   readonly name: string;
   readonly nodesMin: number;
   readonly nodesMax: number;
-  /** Longest safety phase. */
+  /** The maximum duration of fault injection. */
   readonly forMsMax: number;
   make(options: {
     readonly seed: number;

@@ -1,6 +1,6 @@
 /**
- * A running hash of everything that happened: every delivered frame, timer and storage effect. The same seed twice must
- * give the same hash; if it does not, something read a clock, a random source or an iteration order it should not.
+ * A running hash of every delivered frame, timer and storage effect. The same seed must always produce the same hash.
+ * If it does not, some code depends on a real clock, an unseeded random source or an unstable iteration order.
  */
 export class Trace {
   #low = 0x811c9dc5 | 0;
@@ -11,7 +11,10 @@ export class Trace {
     return this.#count;
   }
 
-  /** `kind` is a short constant, `detail` a number such as a length, `bytes` the content when there is one. */
+  /**
+   * Adds an event to the hash. `kind` identifies the event type, `detail` is a number such as a length, and `bytes` is
+   * the optional payload.
+   */
   mix(kind: number, node: number, atMs: number, detail: number, bytes?: Uint8Array): void {
     this.#count++;
     this.#word((kind << 16) ^ node);

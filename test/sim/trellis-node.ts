@@ -1,6 +1,6 @@
 /**
- * The real `daemon/node.ts` on simulated ports, with what surrounds it in production reduced to the least: an operator's
- * session per life, a container engine, and a reconciler that follows the node's desired view.
+ * Runs the real `daemon/node.ts` on simulated I/O with minimal surroundings: an operator session per process, a
+ * container engine, and a reconciler that applies the node's desired state.
  */
 import type { LeafPut } from '../../crdt/document/leaves.ts';
 import { knownLevel } from '../../crdt/levels.ts';
@@ -19,7 +19,7 @@ import type { ClusterKit, KitHost, KitSession } from '../cluster-kit.ts';
 import type { Engine } from './sim-engine.ts';
 import type { SimNode, SimPorts } from './world.ts';
 
-/** Time between a change of the desired state and the reconciler's look. */
+/** Delay between a change of the desired state and the next reconciliation. */
 const reconcileMs = 50;
 const lookAgainMs = 5_000;
 
@@ -29,23 +29,23 @@ export interface TrellisSimOptions {
   readonly kit: ClusterKit;
   readonly host: KitHost;
   readonly index: number;
-  /** Counts the lives of this host, from 1. */
+  /** How many times this host's daemon has started, including this time. */
   readonly life: number;
-  /** The roster that `init` and `join` left on disk; read only by the first life. */
+  /** The roster records that `init` and `join` would have stored. Read only at the first start. */
   readonly founding: readonly SignedBytes[];
   readonly engine: Engine;
   plannerLease(): number | null;
-  /** Parts that the daemon has around its node besides. Absent: none. */
+  /** Optional additional daemon components to run with the node. */
   readonly around?: Around;
-  /** Of its release. Absent: of this one. */
+  /** The feature level of the node's release. Defaults to the current level. */
   readonly level?: number;
 }
 
 export interface Around {
-  /** Signs for people who have logged in; the simulation has sessions of its own. */
+  /** Signs for logged-in users. The simulation signs for its own sessions. */
   readonly signer: SessionSigner;
   readonly leases: PlanningLeases;
-  /** The node runs: the rest of its daemon begins. */
+  /** Called once the node is running, to start the rest of the daemon. */
   started(node: TrellisNode): void;
 }
 
@@ -53,7 +53,7 @@ export class TrellisSimNode implements SimNode {
   readonly node: TrellisNode;
   readonly #options: TrellisSimOptions;
   readonly #sessions = new Map<string, KitSession>();
-  /** Present session by operator. */
+  /** The current session of each operator. */
   readonly #current = new Map<string, KitSession>();
   #sessionCount = 0;
   #isReconcileDue = false;
@@ -103,7 +103,7 @@ export class TrellisSimNode implements SimNode {
     this.node.stop();
   }
 
-  /** Edits as an operator who is logged in on this host; `done` may never be called when the node crashes first. */
+  /** Makes an edit as an operator who is logged in on this host. `done` is never called if the node crashes first. */
   edit(
     puts: readonly LeafPut[],
     done: (result: EditReceipt | ClusterError) => void,
@@ -117,7 +117,10 @@ export class TrellisSimNode implements SimNode {
     this.node.edit(session.session, doc ?? this.#doc(), { message: 'simulated', puts }, done);
   }
 
-  /** Plans what the document says now and commits it. `adjust`: for commands that decide something which no document says. */
+  /**
+   * Computes and commits a plan for the current configuration. `adjust` changes the planner inputs, for commands whose
+   * effect is not stored in a document.
+   */
   apply(
     done: (error: ClusterError | null) => void,
     adjust: (inputs: PlanInputs) => PlanInputs = (inputs) => inputs,
@@ -135,7 +138,7 @@ export class TrellisSimNode implements SimNode {
     return `env/${this.#options.kit.env}`;
   }
 
-  /** The session of this life, and a new one when the last had to be retired; of the first operator unless another is named. */
+  /** Returns an operator's current session, and creates one if there is none. Defaults to the first operator. */
   session(operator = ''): KitSession | null {
     const current = this.#current.get(operator);
     if (current !== undefined) return current;
@@ -152,7 +155,7 @@ export class TrellisSimNode implements SimNode {
     return session;
   }
 
-  /** The next edit of this operator comes under a new login. */
+  /** Forgets an operator's session, so that their next edit uses a new login. */
   leave(operator: string): void {
     this.#current.delete(operator);
   }
@@ -201,7 +204,7 @@ export class TrellisSimNode implements SimNode {
     const view = this.node.desiredView(`10.0.0.${index + 1}`);
     if (view !== null) {
       const wanted = new Map(view.instances.map((instance) => [instance.instance, instance]));
-      // Here an instance that leaves has no connections.
+      // In the simulation, a draining instance has no connections and is removed immediately.
       const leaving = new Set(view.leaving?.map(({ instance }) => instance));
       const staying = new Set(view.keep.filter((name) => !leaving.has(name)));
       for (const name of engine.names())

@@ -1,4 +1,7 @@
-/** The whole node: edits by operators on every host while everything fails; at the end nothing acknowledged is missing. */
+/**
+ * Simulates complete nodes while operators make edits on every host under all kinds of faults. No acknowledged edit may
+ * be missing in the end.
+ */
 import { decode } from '../../crdt/codec.ts';
 import { hex, type Hash, type ObjectId } from '../../crdt/ids.ts';
 import type { LeafPut } from '../../crdt/document/leaves.ts';
@@ -12,7 +15,7 @@ import type { Target } from './target.ts';
 import { serviceLeaves, worldFor } from './trellis-world.ts';
 import type { TrellisWorld } from './trellis-world.ts';
 
-/** Edits per seed: many seeds of few edits find more than few of many. */
+/** Maximum number of edits per seed. Many short runs find more bugs than a few long ones. */
 const editsMax = 60;
 
 export const trellisTarget: Target = {
@@ -64,7 +67,7 @@ class Workload {
     this.#world.scheduler.after(everyMs, next);
   }
 
-  /** A file may be damaged while every acknowledged edit in it is on some other disk, too. */
+  /** Picks a file to corrupt, provided that every acknowledged edit in it is also stored on another disk. */
   corruptible(index: number): string | null {
     const files = this.#world
       .disk(index)
@@ -86,7 +89,7 @@ class Workload {
     const nodes = this.#world.nodesUp();
     const difference = documentsDifference(nodes);
     if (difference !== null) throw new Error(difference);
-    // Every node starts again from its disk, and alone: acknowledged edits were never only in its memory.
+    // Restart every node in isolation, to show that acknowledged edits were on its disk and not only in memory.
     for (const index of this.#world.up()) this.#world.isolate(index);
     for (const index of this.#world.up()) {
       this.#world.run({ forMs: 1_000 });
@@ -108,8 +111,8 @@ class Workload {
   }
 
   /**
-   * Few leaves, so that concurrent edits of one leaf happen; every value is new. Only objects that this host has seen:
-   * an object is made once, by whoever drew its id.
+   * Generates a write of a unique value to one of a few leaves, so that concurrent edits conflict. It uses only objects
+   * that this host has seen, because only the host that chose an object's ID creates it.
    */
   #put(index: number): LeafPut {
     const reader = this.#world.node(index).node.reader('env/prod');
@@ -131,7 +134,7 @@ class Workload {
     });
   }
 
-  /** Acknowledged edits that are synced on this host's disk. */
+  /** Returns the hashes of the acknowledged edits that are synced to this host's disk. */
   #hashesOn(index: number): readonly Hash[] {
     const wanted = new Set(this.#acknowledged.hashes());
     return this.#world

@@ -1,4 +1,6 @@
-/** N hosts of one cluster, all members from the start, with engines that outlive their daemons. */
+/**
+ * Simulates a cluster of N hosts that are all members from the start. Their container engines outlive their daemons.
+ */
 import { objectToLeaves } from '../../crdt/kinds/object.ts';
 import type { ServiceSpec } from '../../crdt/kinds/service.ts';
 import { pointerOf } from '../../crdt/document/pointer.ts';
@@ -25,21 +27,30 @@ export interface TrellisWorldOptions extends Omit<
   readonly config?: Config;
   readonly roles?: readonly string[];
   readonly kit?: ClusterKit;
-  /** Makes the engine of each host; default: everything that is wanted runs after a moment. */
+  /** Creates each host's container engine. By default, every desired container starts after a short delay. */
   readonly makeEngine?: (options: EngineOptions) => Engine;
-  /** False: the maker of the world starts it, once everything is there that surrounds its nodes. */
+  /** If false, the caller starts the nodes after setting up what they depend on. */
   readonly isStarted?: boolean;
-  /** A host of which the others only hear; `node(index)` is not asked for it. Null: a whole one. */
+  /**
+   * Creates a stub for a host that only needs to be visible to the others, or returns null for a complete node. Do not
+   * call `node(index)` for a stub.
+   */
   makeDistant?(host: KitHost, index: number, ports: SimPorts): SimNode | null;
-  /** Default: a node of this release. */
+  /** Creates a node. Defaults to a node of the current release. */
   readonly makeNode?: (options: TrellisSimOptions) => TrellisSimNode;
-  /** Epoch of the planner's lease while this host holds it. Absent: the lowest host that is up does. */
+  /**
+   * Returns the planner lease's epoch if this host holds it. By default, the running host with the lowest index holds
+   * it.
+   */
   readonly plannerLease?: (index: number) => number | null;
-  /** Level of a host's release, asked at each start of its daemon. Absent: that of this one. */
+  /** Returns a host's feature level each time its daemon starts. Defaults to the current level. */
   readonly levelOf?: (index: number) => number;
-  /** Null: all is as it is to be. Besides documents and plans, which have to agree in any case. */
+  /**
+   * An extra convergence check that describes what is pending, or returns null. Documents and plans must always agree
+   * as well.
+   */
   readonly unsettled?: (world: TrellisWorld) => string | null;
-  /** Asked at each start of a daemon. */
+  /** Creates additional daemon components each time a daemon starts. */
   around?(host: KitHost, index: number, ports: SimPorts): Around;
 }
 
@@ -47,7 +58,7 @@ export class TrellisWorld extends World<TrellisSimNode> {
   readonly kit: ClusterKit;
   readonly kitHosts: readonly KitHost[];
   readonly engines: readonly Engine[];
-  /** Every start and end of a container, in order. */
+  /** Every container start and stop, in order. */
   readonly engineChanges: EngineChange[];
 
   constructor(options: TrellisWorldOptions) {
@@ -111,7 +122,7 @@ export class TrellisWorld extends World<TrellisSimNode> {
     if (options.isStarted !== false) this.startAll();
   }
 
-  /** Daemons that run, with names for reports. */
+  /** Returns the running nodes with their names for failure reports. */
   nodesUp(): readonly { readonly name: string; readonly node: TrellisNode }[] {
     return this.up().map((index) => ({ name: `n${index}`, node: this.node(index).node }));
   }
@@ -125,7 +136,7 @@ export class TrellisWorld extends World<TrellisSimNode> {
     if (how === 'power') engine.powerOff();
   }
 
-  /** Indexes of hosts on which this instance runs now. */
+  /** Returns the indexes of the hosts that currently run this instance. */
   hostsRunning(instance: string): readonly number[] {
     return this.engines.flatMap((engine, index) =>
       engine.running().includes(instance) ? [index] : [],
@@ -152,15 +163,15 @@ export function worldFor(
 }
 
 /**
- * The lease of the planner without its protocol, which has a simulator of its own: at any moment the lowest host that is up
- * holds it, whoever reaches whom, and every change of holder raises the epoch.
+ * An idealized planner lease; the real protocol has its own simulator. The running host with the lowest index always
+ * holds it, regardless of partitions, and each change of holder increments the epoch.
  */
 class PerfectPlannerLease {
   up: () => readonly number[] = () => [];
   #holder = -1;
   #epoch = 0;
 
-  /** Null: another host holds it. */
+  /** Returns the lease's epoch if this host holds it, or null otherwise. */
   epochOf(index: number): number | null {
     const lowest = this.up()[0] ?? -1;
     if (lowest !== this.#holder) {
@@ -171,7 +182,7 @@ class PerfectPlannerLease {
   }
 }
 
-/** Leaves that a service and its role put into an empty environment. */
+/** Returns the document leaves that add a service and its role to an empty environment. */
 export function serviceLeaves(
   spec: ServiceSpec,
   ids: { service: ObjectId; role: ObjectId },

@@ -1,9 +1,10 @@
 /**
- * Copied storage in virtual time, from one seed: a program counts up in it, its hosts fail, and wherever it is started again it has
- * to find what was written `lostMsMax` before the last cut.
+ * Simulates replicated storage in virtual time from one seed. An application writes an increasing counter while its
+ * hosts fail. Wherever it restarts, it must find everything that was written up to `lostMsMax` before the last failure.
  *
- * The lease is taken for granted (`test/sim/lease` sees to it): one host at most holds it, with a majority, under growing epochs. Who
- * may take it follows from what hosts say of their copies, by the rules of `daemon/exclusive/files.ts`.
+ * The lease is assumed to be correct (`test/sim/lease` tests it): at most one host holds it, with a majority and
+ * increasing epochs. The rules in `daemon/exclusive/files.ts` decide who may acquire it, based on the replica status
+ * that hosts report.
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { StorageFact } from '../../../crdt/facts/storage-fact.ts';
@@ -16,9 +17,12 @@ import { SimRandom } from '../sim-random.ts';
 import { StorageHost, storageId } from './host.ts';
 
 const stepMs = 100;
-/** A holder that reaches no majority ends its work, and another may begin, after this. */
+/** Time after which a holder without a quorum stops its workload and another host may start it. */
 const exclusionMs = 1_600;
-/** A reported lag is as old as the last look at the original and its way to the others, on busy hosts too. */
+/**
+ * The most data that a failover may lose. It adds time for scanning the primary and reporting the lag, even on busy
+ * hosts.
+ */
 const lostMsMax = lagMsMax + 4_000;
 const convergeWithinMs = 120_000;
 
@@ -28,7 +32,10 @@ export interface StorageOutcome {
   readonly simulatedMs: number;
   readonly steps: number;
   readonly starts: number;
-  /** 'S1': a start found too little; 'S2': a planned move lost something; 'S3': nobody began again; 'crash'. */
+  /**
+   * The violated invariant. 'S1': the application started with stale data. 'S2': a planned move lost data. 'S3': the
+   * storage did not recover. 'crash': any other error.
+   */
   readonly law: string | null;
   readonly failure: string | null;
   readonly lines: readonly string[];
@@ -81,15 +88,16 @@ class StorageWorld {
   readonly #print: ((line: string) => void) | undefined;
   #holder: StorageHost | null = null;
   #epoch = 0;
-  /** The holder had a majority last. */
+  /** When the lease holder last reached a majority. */
   #renewedMs = 0;
   /**
-   * The daemons of the holder and of another host last heard each other. What is written after that is missed only by those who
-   * see the lease go on, and not for certain: they may lose their power, or meet one that was away.
+   * When the holder's daemon last reached another daemon. Only hosts that see the lease continue can know that later
+   * writes are missing, and even that is not certain: they may lose power or form a quorum with a host that was
+   * offline.
    */
   #witnessedMs = 0;
   #number = 0;
-  /** Numbers with the times at which they were written. */
+  /** The counter values that were written, with their times. */
   readonly #written: { readonly atMs: number; readonly number: number }[] = [];
   #isBusy = true;
   #areFaultsOver = false;
@@ -133,7 +141,7 @@ class StorageWorld {
     for (const host of this.hosts) this.#work(host);
   }
 
-  // ---- The program and its lease --------------------------------------------------------------------------------------
+  // ---- The application and its lease ----
 
   #write(): void {
     if (this.#random.chance(0.01)) this.#isBusy = !this.#isBusy;
@@ -162,7 +170,10 @@ class StorageWorld {
     if (next !== undefined && this.#isAccepted(next)) this.#begin(next, null);
   }
 
-  /** `exactly`: what a planned move has to find; null: its last holder was lost. */
+  /**
+   * Starts the application on a host. `exactly` is the value that it must find after a planned move, or null after a
+   * failover.
+   */
   #begin(host: StorageHost, exactly: number | null): void {
     this.#epoch += 1;
     this.starts += 1;
@@ -178,7 +189,7 @@ class StorageWorld {
     this.#holder = host;
     this.#renewedMs = this.nowMs;
     this.#witnessedMs = this.nowMs;
-    // Counting goes on from the number that was found, so that a higher one always means newer content.
+    // Continue counting from the value that was found, so that a higher value always means newer data.
     this.#number = found;
     this.#written.splice(0, this.#written.length, { atMs: this.nowMs, number: found });
     host.holder = { host: host.id, epoch: this.#epoch, seenMs: this.nowMs };
@@ -186,7 +197,10 @@ class StorageWorld {
     host.say(this.nowMs);
   }
 
-  /** An earlier start found at least its own share: what it began with is the least that can be asked for. */
+  /**
+   * Returns the last value written by the given time, but at least the value that the application found at its last
+   * start.
+   */
   #writtenBy(atMs: number): number {
     const before = this.#written.findLast((one) => one.atMs <= atMs);
     return (before ?? this.#written[0])?.number ?? 0;
@@ -200,7 +214,7 @@ class StorageWorld {
     return one.isOn && other.isOn && one.group === other.group;
   }
 
-  /** A majority has to find that it may. */
+  /** Whether a majority of hosts consider this host eligible to take over. */
   #isAccepted(host: StorageHost): boolean {
     const voters = this.hosts.filter((other) => this.#reaches(host, other));
     return (
@@ -208,7 +222,7 @@ class StorageWorld {
     );
   }
 
-  /** Hosts that may take over, best first, by what this host has heard. */
+  /** Lists the hosts that may take over, best first, according to the status that one host has received. */
   #inOrder(viewer: StorageHost): readonly StorageHost[] {
     const facts = new Map([...viewer.facts].map(([host, { fact }]) => [host, fact]));
     const ids = this.#mayHold(facts, viewer.disk.epoch);
@@ -232,14 +246,14 @@ class StorageWorld {
     return this.hosts.find((host) => host.id === id) as StorageHost;
   }
 
-  // ---- Daemons --------------------------------------------------------------------------------------------------------
+  // ---- Daemons ----
 
   #hear(host: StorageHost): void {
     if (host.standing === null) return;
     host.hasHeard = host.hearing.look(this.#hasMajority(host), this.nowMs);
     for (const other of this.hosts) {
       if (other === host || !this.#reaches(host, other)) continue;
-      // The guard speaks of the lease also where the daemon is dead.
+      // The guard process announces the lease even if the daemon is down.
       if (this.#holder === other) {
         host.holder = { host: other.id, epoch: this.#epoch, seenMs: this.nowMs };
         if (other.standing !== null) this.#witnessedMs = this.nowMs;
@@ -272,12 +286,12 @@ class StorageWorld {
       host.follow(active, { nowMs: this.nowMs, tookMs, isLast: false });
     }
     host.say(this.nowMs);
-    // A busy host comes late.
+    // A busy host occasionally runs its next round late.
     host.roundMs =
       this.nowMs + (this.#random.chance(0.02) ? this.#random.between(2_000, 15_000) : 1_000);
   }
 
-  // ---- Faults and operators -------------------------------------------------------------------------------------------
+  // ---- Faults and operator commands ----
 
   #fail(): void {
     if (!this.#random.chance(0.008)) return;
@@ -322,7 +336,7 @@ class StorageWorld {
     if (host.standing === null) host.startDaemon(this.nowMs);
   }
 
-  /** In order: the program has stopped, and the target fetches the last of it before it begins. */
+  /** Performs a planned move: the application stops, and the target fetches the final changes before starting it. */
   #move(target: StorageHost): void {
     const holder = this.#holder;
     if (holder === null || holder === target || !this.#reaches(holder, target)) return;

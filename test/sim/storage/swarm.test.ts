@@ -1,4 +1,4 @@
-/** A bounded share of what `npm run sim -- --target storage` does. */
+/** Runs a limited part of `npm run sim -- --target storage`. */
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { extent } from '../../run/extent.ts';
@@ -7,7 +7,7 @@ import { storageMutants } from './mutants.ts';
 import { runStorageSeed } from './run-storage-seed.ts';
 
 test(
-  'work that starts finds all that was written before the last cut, except for the reported lag',
+  'starts a workload with all data written before the last failure, apart from the reported replication lag',
   { timeout: 300_000 },
   () => {
     let starts = 0;
@@ -21,7 +21,7 @@ test(
   },
 );
 
-test('the text that each mutant replaces is still in the source', () => {
+test('finds the search pattern of every mutant in the source', () => {
   const read = (file: string): string =>
     readFileSync(new URL(`../../../${file}`, import.meta.url), 'utf8');
   for (const mutant of storageMutants) expect(applyMutant(mutant, read).size).toBeGreaterThan(0);

@@ -1,4 +1,4 @@
-/** Services of one seed that operators change, each replaced in another way. */
+/** Generates the services that operators update in a rollout simulation, each with a different update strategy. */
 import type { ObjectId } from '../../../crdt/ids.ts';
 import type { ServiceSpec } from '../../../crdt/kinds/service.ts';
 import type { ReplacementLaw } from './replacements.ts';
@@ -10,7 +10,7 @@ export interface ChangedService extends ReplacementLaw {
   readonly spec: ServiceSpec;
 }
 
-/** A change that operators make. `version`: a new one each time. */
+/** Generates a random change to a service. `version` must be different for each call. */
 export function drawEdit(random: SimRandom, version: number): Partial<ServiceSpec> {
   switch (random.pick(['image', 'bad image', 'env', 'restart', 'count'] as const)) {
     case 'image':

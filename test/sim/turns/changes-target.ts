@@ -1,6 +1,7 @@
 /**
- * Operators change services while hosts fail: images, good and bad ones, values, restarts, counts, several changes within seconds, and
- * ways back. What truly runs is judged after every change of it; in the end everything is as the plan has it.
+ * Simulates rollouts while hosts fail. Operators deploy good and bad images, change variables and instance counts,
+ * restart services, make several changes within seconds and roll back. The running containers are checked after every
+ * change, and must match the plan in the end.
  */
 import type { ObjectId } from '../../../crdt/ids.ts';
 import { objectToLeaves } from '../../../crdt/kinds/object.ts';
@@ -144,7 +145,7 @@ class Workload {
     });
   }
 
-  /** As `trellis service rollback` does. */
+  /** Rolls back a service, like `trellis service rollback`. */
   #takeBack(index: number, { id }: ChangedService): void {
     this.#world.node(index).apply(
       () => {},

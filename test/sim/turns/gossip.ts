@@ -1,6 +1,6 @@
 /**
- * Facts and plans of thin nodes, without signatures: the newest of each owner and topic, and the highest plan, win everywhere. A frame
- * is the number of a message that all nodes of a world can look up.
+ * Replicates status facts and plans between minimal nodes, without signatures. The newest fact per owner and topic
+ * wins, as does the highest plan. A frame contains only an index into a message table that all nodes share.
  */
 import type { NodeId } from '../../../crdt/ids.ts';
 import type { CommittedPlan, FactEntry } from '../../../daemon/node-api.ts';
@@ -68,12 +68,12 @@ export class Gossip {
     this.#tell({ facts: [], plan });
   }
 
-  /** Everything to everybody, as a heartbeat, and for what was lost on the way. */
+  /** Sends all facts and the plan to every peer, as a heartbeat and to make up for lost messages. */
   tellAll(): void {
     this.#tell({ facts: [...this.#facts.values()], plan: this.plan });
   }
 
-  /** True: something is new here. */
+  /** Applies a received frame and returns whether it contained anything new. */
   hear(frame: Uint8Array): boolean {
     const { facts, plan } = this.#post.open(frame);
     let isNews = plan !== null && this.#take(plan);

@@ -1,16 +1,20 @@
 /**
- * Turns go only to hosts that have said that they heed the giver's term (T3). A host declines a free turn for a slot that serves, which
- * hides from the laws of `replacements.ts` a giver that takes silence for an outage.
+ * Checks invariant T3: rollout steps are assigned only to hosts that have acknowledged the coordinator's term. The
+ * checks in `replacements.ts` cannot catch a coordinator that mistakes an unresponsive host for an outage, because
+ * hosts decline such a step for an instance that is ready.
  */
 import type { TurnsFact } from '../../../crdt/facts/turns-fact.ts';
 
 export class HeedChecker {
-  /** '<ticket> <term>' of all that hosts have said. */
+  /** Every '<ticket> <term>' pair that a host has reported. */
   readonly #said = new Set<string>();
-  /** The first one; null: there was none. */
+  /** The first violation, or null if there was none. */
   breach: string | null = null;
 
-  /** At every word of a host. A giver's own turn is taken, and its ticket used up, before it says anything. */
+  /**
+   * Checks each rollout fact that a host publishes. The coordinator's own steps are skipped, because it takes them and
+   * uses up its ticket before publishing.
+   */
   hear({ heeds, ticket, gives }: TurnsFact): void {
     this.#said.add(`${ticket} ${heeds.join()}`);
     if (gives === undefined) return;

@@ -7,14 +7,14 @@ import { turnsMutants } from './mutants.ts';
 import { ReplacementChecker } from './replacements.ts';
 import { turnsScripts } from './scripts.ts';
 
-test('the text that each mutant replaces is still in the source', () => {
+test('finds the search pattern of every mutant in the source', () => {
   const read = (file: string): string =>
     readFileSync(new URL(`../../../${file}`, import.meta.url), 'utf8');
   for (const mutant of turnsMutants) expect(applyMutant(mutant, read).size).toBeGreaterThan(0);
 });
 
 test.each(Object.entries(turnsScripts))(
-  'the schedule %s breaks no law, and its change ends',
+  'keeps all invariants and completes the rollout in scenario %s',
   (_, script) => {
     expect(script).not.toThrow();
   },
@@ -42,7 +42,7 @@ function checkerOf(isNewFirst: boolean): ReplacementChecker {
   );
 }
 
-test('more instances that are missing because of a change than may be are a breach', () => {
+test('reports a violation when a rollout makes more instances unavailable than allowed', () => {
   const [stopFirst, newFirst] = [checkerOf(false), checkerOf(true)];
   const one = [[instance('0', missing)], [instance('1')]];
   expect(() => stopFirst.check(0, one)).not.toThrow();
@@ -51,7 +51,7 @@ test('more instances that are missing because of a change than may be are a brea
   expect(() => stopFirst.check(0, two)).toThrow('T1: site misses 0, 1');
 });
 
-test('a version that nobody knows is a breach in two places, until it has served for long enough', () => {
+test('reports a violation when an unproven version runs in two slots before it has been ready for long enough', () => {
   const checker = checkerOf(false);
   const tries = { revision: 'new', running: [{ revision: 'new', isWell: true }] };
   checker.check(0, [[instance('0')], [instance('1')]]);

@@ -1,4 +1,7 @@
-/** Turns with one rule broken at a time: each has to be caught by a law of `replacements.ts`. See `../lease/mutants.ts`. */
+/**
+ * Mutants of the rollout code, each with one rule broken. An invariant in `replacements.ts` must catch each one. See
+ * `../lease/mutants.ts`.
+ */
 import type { Mutant } from '../lease/mutants.ts';
 
 const turns = 'daemon/plan/turns.ts';

@@ -1,4 +1,7 @@
-/** Hosts of the former release beside new ones: nobody waits for turns that they do not know, and all follow the same plans. */
+/**
+ * Tests rollouts in a cluster with hosts of the previous release. No host waits for rollout steps that older hosts do
+ * not support, and all hosts follow the same plans.
+ */
 import { expect, test } from 'vitest';
 import type { ObjectId } from '../../../crdt/ids.ts';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
@@ -33,7 +36,7 @@ const image = (version: number): LeafPut => ({
   value: imageNamed(version, 'good'),
 });
 
-/** Images of the plan in force, by host. */
+/** Returns the image in each host's active plan. */
 const plansOf = (world: TrellisWorld): readonly string[] =>
   world.nodesUp().map(({ node }) => `${node.committedPlan()?.inputs.services[0]?.image}`);
 const running = (world: TrellisWorld): ReadonlySet<string> =>
@@ -49,7 +52,7 @@ const running = (world: TrellisWorld): ReadonlySet<string> =>
       ),
   );
 
-test('nothing waits for turns while a host does not know them, and turns begin once all do', () => {
+test('updates without rollout steps while one host does not support them, and uses them once all hosts do', () => {
   const levels = [knownLevel, knownLevel - 1, knownLevel];
   const world = new TrellisWorld({
     seed: 5,
@@ -78,7 +81,7 @@ test('nothing waits for turns while a host does not know them, and turns begin o
   expect(changes).toEqual(Array(3).fill([expect.objectContaining({ isDone: true })]));
 });
 
-test('hosts that were away for several plans, or cut off with an operator, agree in the end', () => {
+test('converges after a host misses several plans and accepts a change while partitioned', () => {
   const world = new TrellisWorld({ seed: 6, nodeCount: 3 });
   world.converge({ withinMs: 10_000 });
   change(world, 0, [levelPut(knownLevel), ...serviceLeaves(spec, ids)]);

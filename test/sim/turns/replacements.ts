@@ -1,6 +1,7 @@
 /**
- * Changes without an outage, by what truly runs on all hosts: no more instances of a service are missing because of a change than may
- * be, none where the new one comes first (T1), and a version that nobody knows yet is tried in one place at a time (T2).
+ * Checks rollouts against the containers that actually run on all hosts. T1: a rollout never makes more instances
+ * unavailable than allowed, and none at all with start-first. T2: an unproven version is tried in only one slot at a
+ * time.
  */
 import type { ObjectId } from '../../../crdt/ids.ts';
 import type { CommittedPlan } from '../../../daemon/node-api.ts';
@@ -10,7 +11,7 @@ export interface ReplacementLaw {
   readonly name: string;
   readonly maxUnavailable: number;
   readonly isNewFirst: boolean;
-  /** So long a version must serve until it is known to be good. */
+  /** How long a version must be ready before it counts as proven. */
   readonly watchMs: number;
 }
 
@@ -20,24 +21,27 @@ interface Found extends TrueInstance {
   readonly host: number;
 }
 
-/** Clocks of hosts run a little fast. */
+/** Allows for host clocks that run slightly fast. */
 const clockShare = 0.9;
 
 export class ReplacementChecker {
   readonly #lawOf: (service: ObjectId) => ReplacementLaw | undefined;
-  /** By service and revision: since when it has served somewhere without a break. */
+  /** For each service and revision, since when an instance has been ready without interruption. */
   readonly #servesSinceMs = new Map<string, number>();
   readonly #plans: () => readonly KnownPlan[];
   readonly #proven = new Map<ObjectId, Set<string>>();
-  /** Revisions that began where nobody knew of another one to begin with. */
+  /** Revisions that are exempt from invariant T2 because they started while some host knew of no previous revision. */
   readonly #excused = new Set<string>();
-  /** Tries in a slot that the plan of some host did not have: that host may have given turns, and could not count it. */
+  /**
+   * Attempts in a slot that was missing from some host's plan. That host may have coordinated the rollout without being
+   * able to count them.
+   */
   readonly #uncounted = new Set<string>();
   looks = 0;
-  /** Most that were missing at a time, by service. */
+  /** For each service, the largest number of instances that were unavailable at once. */
   readonly missingMost = new Map<string, number>();
 
-  /** `plans`: those in force on each host, or when its daemon ended. */
+  /** `plans` returns each host's active plan, or its last plan if its daemon is down. */
   constructor(
     lawOf: (service: ObjectId) => ReplacementLaw | undefined,
     plans: () => readonly KnownPlan[],
@@ -46,7 +50,7 @@ export class ReplacementChecker {
     this.#plans = plans;
   }
 
-  /** After every change of anything that runs. Throws a breach. */
+  /** Checks the rollout invariants and throws on a violation. Call it after every container change. */
   check(nowMs: number, hosts: readonly (readonly TrueInstance[])[]): void {
     this.looks++;
     const services = new Map<ObjectId, Found[]>();
@@ -79,7 +83,7 @@ export class ReplacementChecker {
   }
 
   #checkTried(law: ReplacementLaw, instances: readonly Found[], proven: ReadonlySet<string>): void {
-    // The first version of a service begins everywhere.
+    // The first version of a service starts in all slots at once.
     if (proven.size === 0) return;
     const tried = new Map<string, Set<string>>();
     if (instances.every(({ revision, running }) => proven.has(revision) && running.length < 2))
@@ -105,7 +109,7 @@ export class ReplacementChecker {
         );
   }
 
-  /** Does every host know that the service has this slot? */
+  /** Whether every host's plan contains this slot of the service. */
   #isPlaced(of: TrueInstance | undefined, slot: string): boolean {
     return this.#plans().every(({ plan }) =>
       plan.placements.some((one) => one.service === of?.serviceId && one.slot === slot),

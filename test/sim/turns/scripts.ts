@@ -1,4 +1,7 @@
-/** Schedules that random faults do not reach. Each passes on the real turns, and throws when a law is broken or what it waits for does not come. */
+/**
+ * Scripted rollout scenarios that random faults do not reach. Each passes with the real code, and throws if an
+ * invariant is violated or an expected event does not happen.
+ */
 import type { ObjectId } from '../../../crdt/ids.ts';
 import { imageNamed } from '../sim-image.ts';
 import { SimRandom } from '../sim-random.ts';
@@ -21,8 +24,9 @@ const agent: ChangedService = {
 };
 
 /**
- * A new giver has heard nobody heed it yet. Free turns for them would mostly cost nothing, since a host declines one for a slot that
- * serves. They do where a host takes one while its program warms up, stalls, and acts on it when the program serves.
+ * A new rollout coordinator has no acknowledgments yet. Giving those hosts a step as if their instances were down is
+ * usually harmless, because a host declines it for a ready instance. It causes an outage if a host accepts the step
+ * while its instance is starting, stalls, and acts on it once the instance is ready.
  */
 function stalledHost(): void {
   const random = new SimRandom('stalled host');
@@ -44,14 +48,14 @@ function stalledHost(): void {
   const next = others.find((host) => host !== dead && host !== stalled);
   if (dead === undefined || stalled === undefined || next === undefined)
     throw new Error('the change is not half-way');
-  // The one slot that may be missing stays so.
+  // Keep the one slot that is allowed to be unavailable down.
   world.crash(dead);
 
   world.engines[stalled]?.warmUp(instanceAt(stalled)?.instance ?? '', 1_500);
   world.run({ forMs: 500 });
   world.lease.handTo(next);
   for (const host of world.up()) world.node(host).changed();
-  // Awake for long enough to hear the new giver, and gone before its engine's next look.
+  // The host runs long enough to hear from the new coordinator, and pauses before its next reconciliation.
   world.run({ forMs: 20 });
   world.pause(stalled, { forMs: 2_000 });
   world.run({ forMs: 10_000 });

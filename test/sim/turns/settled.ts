@@ -1,4 +1,7 @@
-/** Ends of changes: what an operator's way back says, and whether everything runs as the plan in force has it. */
+/**
+ * Helpers for ending simulated rollouts: rolling back a service, and checking that the running instances match the
+ * active plan.
+ */
 import type { ObjectId } from '../../../crdt/ids.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
 import type { CommittedPlan } from '../../../daemon/node-api.ts';
@@ -9,7 +12,7 @@ import type { SimEngine } from '../sim-engine.ts';
 const crypto = new SimCrypto();
 const sha256 = (bytes: Uint8Array): Uint8Array => crypto.sha256(bytes);
 
-/** As `trellis service rollback` does. */
+/** Returns planner inputs that roll back a service, like `trellis service rollback`. */
 export function takenBack(service: ObjectId, inputs: PlanInputs): PlanInputs {
   const changes = inputs.changes?.map((change) => {
     const { isDone: _done, ...open } = change;
@@ -18,7 +21,7 @@ export function takenBack(service: ObjectId, inputs: PlanInputs): PlanInputs {
   return changes === undefined ? inputs : { ...inputs, changes };
 }
 
-/** Null: every slot runs as the plan has it, and no change is under way. */
+/** Describes what has not converged, or returns null if every slot matches the plan and no rollout is in progress. */
 export function unsettledIn(
   { inputs, plan }: Pick<CommittedPlan, 'inputs' | 'plan'>,
   engines: readonly SimEngine[],
@@ -43,7 +46,10 @@ export function unsettledIn(
   return open === undefined ? null : `a change of ${open.service} is still open`;
 }
 
-/** Without a version to go back to, a service stands still where the new one does not serve. */
+/**
+ * Whether the rollout is stalled because the new version does not become ready. This happens when there is no version
+ * to roll back to.
+ */
 function isStuck(engines: readonly SimEngine[], service: ObjectId, revision: string): boolean {
   return engines.some((engine) =>
     engine

@@ -1,24 +1,24 @@
 /**
- * The lease of the planner without its protocol, which has a simulator of its own: one host holds it while it reaches most others, and for
- * a while longer when only its daemon died. It comes and goes at any moment, and every holder has an epoch of its own.
+ * A simplified planner lease; the real protocol has its own simulator. A host holds it while it reaches a majority, and
+ * for a while after its daemon dies. The lease may move at any time, and each holder gets a new epoch.
  */
 import type { SimRandom } from '../sim-random.ts';
 import type { SimNode, World } from '../world.ts';
 
-/** Needs of the lease of what surrounds it. */
+/** The parts of the simulation that the planner lease depends on. */
 export interface LeaseGround {
   readonly world: World<SimNode>;
   readonly random: SimRandom;
-  /** Is the host switched on, whether or not its daemon runs? */
+  /** Whether the host is powered on, even if its daemon is down. */
   readonly isOn: (index: number) => boolean;
-  /** Somebody else holds it now, or nobody. */
+  /** Called when the lease changes holder or becomes free. */
   readonly changed: () => void;
 }
 
 const lookEveryMs = 250;
-/** A holder that is cut off has lost it after so long, and nobody has it before. */
+/** Time after which a partitioned holder's lease expires. No other host acquires it earlier. */
 const expiryMs = 2_000;
-/** The guard holds it for so long without its daemon. */
+/** How long the guard process keeps the lease while its daemon is down. */
 const daemonGoneMsMax = 30_000;
 
 export class SimPlannerLease {
@@ -26,11 +26,11 @@ export class SimPlannerLease {
   #epoch = 0;
   #lostSinceMs: number | null = null;
   #daemonGoneSinceMs: number | null = null;
-  /** Chance at each look that the holder gives it up for no reason. */
+  /** Probability, at each check, that the holder releases the lease for no reason. */
   #restlessness = 0;
   #isOrderly = false;
 
-  /** Null: another host holds it, or nobody. */
+  /** Returns the lease's epoch if this host holds it, or null otherwise. */
   epochOf(index: number): number | null {
     return index === this.#holder && this.#lostSinceMs === null ? this.#epoch : null;
   }
@@ -41,12 +41,12 @@ export class SimPlannerLease {
     this.#look(ground);
   }
 
-  /** From now on a holder keeps it while it can. */
+  /** Stops random releases, so that a holder keeps the lease as long as it can. */
   rest(): void {
     this.#restlessness = 0;
   }
 
-  /** In order, and at once. The caller tells the hosts. */
+  /** Hands the lease over immediately. The caller must notify the hosts. */
   handTo(index: number): void {
     this.#holder = index;
     this.#epoch++;
@@ -66,7 +66,8 @@ export class SimPlannerLease {
     this.#daemonGoneSinceMs = ground.world.isUp(holder) ? null : (this.#daemonGoneSinceMs ?? nowMs);
     const isAbandoned = nowMs - (this.#daemonGoneSinceMs ?? nowMs) > daemonGoneMsMax;
     const isRestless = ground.random.chance(this.#restlessness);
-    // A lease that is handed over in order has its next holder at once, while turns of the last one are still on their way.
+    // In a planned handover, the next holder takes over immediately, while rollout steps from the previous holder are
+    // still in flight.
     if (this.#lostSinceMs === null && isRestless && this.#isOrderly) {
       this.#holder = null;
       return;

@@ -1,4 +1,4 @@
-/** Plans of thin nodes: instances of each service lie on hosts in turn, whoever is alive. */
+/** Builds simple plans for minimal nodes. Instances are placed round-robin, whether or not the hosts are alive. */
 import type { Hash, SessionId } from '../../../crdt/ids.ts';
 import type { Placement, PlanInputs } from '../../../crdt/plan.ts';
 import type { CommittedPlan } from '../../../daemon/node-api.ts';

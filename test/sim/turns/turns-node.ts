@@ -1,4 +1,7 @@
-/** The thinnest node around `Rolling`: facts, a plan, an engine. Lets turns run alone, much faster than whole nodes. */
+/**
+ * A minimal node that wraps `Rolling` with status facts, a plan and a container engine. It simulates rollouts much
+ * faster than complete nodes do.
+ */
 import type { TurnsFact } from '../../../crdt/facts/turns-fact.ts';
 import type { ClusterId, HostId, NodeId } from '../../../crdt/ids.ts';
 import type { EnvView, HostView, Liveness } from '../../../crdt/model.ts';
@@ -20,7 +23,7 @@ import { Gossip } from './gossip.ts';
 import type { Post } from './gossip.ts';
 import { planOf } from './thin-plan.ts';
 
-/** Time between a change of what is wanted and the engine's look. */
+/** Delay between a change of the desired state and the next reconciliation. */
 const reconcileMs = 50;
 const tellEveryMs = 2_000;
 const suspectMs = 3_000;
@@ -29,12 +32,12 @@ const deadMs = 6_000;
 export interface TurnsNodeOptions {
   readonly ports: SimPorts;
   readonly index: number;
-  /** Counts the runs of this host's daemon, from 1. */
+  /** How many times this host's daemon has started, including this time. */
   readonly run: number;
   readonly ids: readonly NodeId[];
   readonly post: Post;
   readonly engine: Engine;
-  /** The plan that the run before had on its disk. */
+  /** The plan that the previous daemon process stored on disk. */
   readonly plan: CommittedPlan | null;
   readonly envView: EnvView;
   readonly plannerLease: (index: number) => number | null;
@@ -74,7 +77,7 @@ export class TurnsNode implements SimNode {
     this.#tellAgain();
   }
 
-  /** Somebody decides: `decide` makes other inputs of those in force. */
+  /** Commits a new plan. `decide` derives its inputs from those of the active plan. */
   commit(decide: (inputs: PlanInputs) => PlanInputs, isByOperator: boolean): void {
     const { plan } = this.gossip;
     const { index, ports } = this.#options;
@@ -127,7 +130,7 @@ export class TurnsNode implements SimNode {
 
   #tellAgain(): void {
     this.gossip.tellAll();
-    // Hosts may have died meanwhile.
+    // Reevaluate periodically, because hosts may have died in the meantime.
     this.changed();
     this.#options.ports.clock.setTimer(tellEveryMs, () => this.#tellAgain());
   }

@@ -1,4 +1,4 @@
-/** Turns alone: many more changes and faults than whole nodes go through. */
+/** Simulates only rollouts, which covers many more changes and faults than simulating complete nodes. */
 import type { Target } from '../target.ts';
 import { TurnsWorld } from './turns-world.ts';
 
