@@ -1,13 +1,13 @@
 /**
- * Runs many seeds on all cores and reports what failed, with the line that reproduces it.
+ * Runs many simulation seeds on all cores, and reports each failure with a command that reproduces it.
  *
- *   npm run sim                                  a few thousand seeds of every target
- *   npm run sim -- --seeds 20000 --from 100000   so many, beginning there
- *   npm run sim -- --hours 8                     until so much real time is over
- *   npm run sim -- --target trellis --seed 123   one seed, its options and its trace
- *   npm run sim -- --target trellis --seed 123 --log full   and every log line
- *   npm run sim -- --target lease --steps 100000000   leases, until so many events have been handled
- *   npm run sim -- --mutants                     every known-broken variant of the leases has to be caught
+ * npm run sim: run a few thousand seeds of every target
+ * npm run sim -- --seeds 20000 --from 100000: run a range of seeds
+ * npm run sim -- --hours 8: run for eight hours
+ * npm run sim -- --target trellis --seed 123: show one seed's options and trace
+ * npm run sim -- --target trellis --seed 123 --log full: also print every log line
+ * npm run sim -- --target lease --steps 100000000: run until this many events
+ * npm run sim -- --mutants: check that every mutant is caught
  */
 import { execFileSync } from 'node:child_process';
 import { availableParallelism } from 'node:os';
@@ -36,7 +36,7 @@ const usage = `npm run sim -- [FLAGS]: simulated clusters, each from one seed, w
 A failure prints the seed, the commit and the line that repeats it.
 `;
 const progressEveryMs = 10_000;
-/** After so many failures a run ends: they will mostly be one bug. */
+/** A run stops after this many failures, since they usually come from the same bug. */
 const failuresMax = 10;
 
 if (isMainThread) await main();
@@ -102,7 +102,7 @@ function count(option: string, text: string | undefined): number {
   return value;
 }
 
-/** Verbose: for one seed. True when it passed. */
+/** Runs one seed with verbose output and returns whether it passed. */
 function runOne(name: string, seed: number, log: string | undefined): boolean {
   const outcome = runAny(name, seed, log === 'full' ? { print: (line) => console.log(line) } : {});
   console.log(`${name} seed ${seed}: ${JSON.stringify(outcome.swarm)}`);
@@ -169,7 +169,7 @@ async function runMany(options: {
   return failures.length === 0 ? 0 : 1;
 }
 
-/** Targets take turns, so that each has its share whenever the run ends. */
+/** Yields seeds for the targets in round-robin order, so that each gets an equal share whenever the run ends. */
 function* makeJobs(
   options: { names: readonly string[]; seeds: number; from: number; untilMs: number },
   isOver: () => boolean,
@@ -182,7 +182,7 @@ function* makeJobs(
   }
 }
 
-/** One worker takes jobs until there are none. */
+/** Runs jobs on one worker thread until none are left. */
 async function work(jobs: Iterator<Job>, onOutcome: (outcome: Outcome) => void): Promise<void> {
   const worker = new Worker(new URL(import.meta.url));
   try {
@@ -227,7 +227,7 @@ function commit(): string {
       stdio: ['ignore', 'pipe', 'ignore'],
     }).trim();
   } catch {
-    // A release without its history: the version of the source has to be known otherwise.
+    // Git history is unavailable, as in a source release, so the commit is unknown.
     return 'unknown';
   }
 }

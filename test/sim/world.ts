@@ -1,14 +1,15 @@
 /**
- * N nodes made from one seed, running in virtual time on simulated clocks, links and disks. Read this file first.
+ * Simulates N nodes in virtual time with simulated clocks, links and disks, deterministically from one seed. Read this
+ * file first.
  *
- *   const world = new World({ seed: 7, nodeCount: 5, factory: (ports) => new MyNode(ports) });
- *   world.startAll();
- *   world.network.partition([world.ids[4]], world.ids.slice(0, 4));
- *   world.run({ forMs: 30_000 });
- *   world.network.heal();
- *   world.converge({ withinMs: 15_000 }); // throws what is still pending
+ * const world = new World({ seed: 7, nodeCount: 5, factory: (ports) => new MyNode(ports) });
+ * world.startAll();
+ * world.network.partition([world.ids[4]], world.ids.slice(0, 4));
+ * world.run({ forMs: 30_000 });
+ * world.network.heal();
+ * world.converge({ withinMs: 15_000 }); // throws if anything is still pending
  *
- * A node is whatever `factory` returns; it is made anew at each restart and finds its disk as the crash left it.
+ * A node is any object that `factory` returns. It is recreated at each restart and finds its disk as the crash left it.
  */
 import { hex, type NodeId } from '../../crdt/ids.ts';
 import type { Clock, Crypto, Log, Network, Random, Storage } from '../../daemon/ports.ts';
@@ -30,16 +31,16 @@ export interface SimPorts {
   readonly crypto: Crypto;
   readonly log: Log;
   readonly self: NodeId;
-  /** Private half of `self`, as `crypto.keyPair` takes it. */
+  /** The seed of the node's private key, in the form that `crypto.keyPair` accepts. */
   readonly keySeed: Uint8Array;
 }
 
 export interface SimNode {
-  /** Reads the disk, registers handlers, sets timers. */
+  /** Starts the node, which reads its disk, registers handlers and sets timers. */
   start(): void;
-  /** A graceful end. A crash never calls it. */
+  /** Shuts the node down gracefully. Not called on a crash. */
   stop?(): void;
-  /** Unfinished work, for people; null when this node is content. */
+  /** Describes the node's unfinished work, or returns null if there is none. */
   pending?(): string | null;
 }
 
@@ -47,23 +48,26 @@ export interface WorldOptions<N extends SimNode> {
   readonly seed: number;
   readonly nodeCount: number;
   factory(ports: SimPorts, index: number): N;
-  /** For `converge`; by default the first node's `pending` that is not null. */
+  /** The condition that `converge` waits on. Defaults to the first non-null `pending` result of any node. */
   pending?(world: World<N>): string | null;
-  /** Safety: called every `checkEveryMs` and whenever a node starts or ends. Throws on a breach. */
+  /**
+   * Checks safety invariants and throws on a violation. Called every `checkEveryMs` and whenever a node starts or
+   * stops.
+   */
   check?(world: World<N>): void;
   readonly checkEveryMs?: number;
   readonly network?: Partial<NetworkOptions>;
   readonly storage?: Partial<StorageOptions>;
-  /** Clocks run at 1 ± this; 0.0002 is a bad quartz, 0.05 a broken virtual machine. */
+  /** Maximum clock drift, as a fraction. 0.0002 corresponds to a poor quartz, and 0.05 to a broken virtual machine. */
   readonly driftMax?: number;
   readonly wallOffsetMsMax?: number;
-  /** Default: the cheap one of the simulator; real signatures where their cost is measured. */
+  /** Defaults to the simulator's fast fake signatures. Pass the real implementation to measure its cost. */
   readonly crypto?: Crypto;
-  /** Gets every log line. */
+  /** Receives every log line. */
   readonly print?: (line: string) => void;
 }
 
-/** So many events within a millisecond are a loop of zero delays. */
+/** More events than this within one simulated millisecond indicate an endless loop of zero-delay timers. */
 const eventsPerMsMax = 200_000;
 
 export class World<N extends SimNode> {
@@ -73,7 +77,7 @@ export class World<N extends SimNode> {
   readonly scheduler = new Scheduler();
   readonly trace = new Trace();
   readonly log: SimLog;
-  /** For the scenario itself; nodes, links and disks have streams of their own. */
+  /** The random generator for the test scenario. Nodes, links and disks each have their own. */
   readonly random: SimRandom;
   readonly #options: WorldOptions<N>;
   readonly #hosts: SimHost[] = [];
@@ -110,7 +114,7 @@ export class World<N extends SimNode> {
     return this.#hosts.length;
   }
 
-  /** The running node of this index; throws while it is down. */
+  /** Returns the node with this index. Throws if it is down. */
   node(index: number): N {
     const node = this.#nodes[index];
     if (node === null || node === undefined) throw new Error(`node ${index} is not running`);
@@ -125,7 +129,7 @@ export class World<N extends SimNode> {
     return this.host(index).isPaused;
   }
 
-  /** Indexes of running nodes, ascending. */
+  /** Returns the indexes of the running nodes in ascending order. */
   up(): readonly number[] {
     return this.#hosts.filter((host) => host.isUp).map((host) => host.index);
   }
@@ -173,7 +177,10 @@ export class World<N extends SimNode> {
     return node;
   }
 
-  /** `kill`: the process dies and its connections are reset. `power`: silence. Unsynced writes are lost or torn in both. */
+  /**
+   * Crashes a node. With `kill`, its connections are reset; with `power`, it just stops responding. Either way,
+   * unsynced writes may be lost or torn.
+   */
   crash(index: number, how: 'kill' | 'power' = 'kill'): void {
     if (!this.isUp(index)) return;
     this.trace.mix(traceKind.crash, index, this.nowMs, how === 'kill' ? 0 : 1);
@@ -182,7 +189,7 @@ export class World<N extends SimNode> {
     this.#check();
   }
 
-  /** Graceful end: `stop()` is called, then what is unsynced is lost as in a crash. */
+  /** Shuts a node down by calling its `stop()`. Writes that are still unsynced are treated as in a crash. */
   stop(index: number): void {
     if (!this.isUp(index)) return;
     this.#guarded(() => this.node(index).stop?.());
@@ -194,7 +201,10 @@ export class World<N extends SimNode> {
     return this.start(index);
   }
 
-  /** The process gets no CPU: its timers are late, its sockets fill. Ends after `forMs`, or with `resume`. */
+  /**
+   * Pauses a node's process, so that its timers are delayed and its sockets fill up. It continues after `forMs` or on
+   * `resume`.
+   */
   pause(index: number, options: { forMs?: number } = {}): void {
     const host = this.host(index);
     const life = host.life;
@@ -216,12 +226,15 @@ export class World<N extends SimNode> {
     this.network.reassess();
   }
 
-  /** Wall clock only: NTP, an operator, or a virtual machine resumed. */
+  /** Changes only the wall clock, as NTP, an operator or resuming a virtual machine would. */
   jumpWallClock(index: number, byMs: number): void {
     this.host(index).wallOffsetMs += byMs;
   }
 
-  /** Silent cut between two sets of nodes; `from` to `to` only with `bothWays: false`. */
+  /**
+   * Silently drops traffic between two sets of nodes. With `bothWays: false`, only traffic from `from` to `to` is
+   * dropped.
+   */
   partition(
     from: readonly number[],
     to: readonly number[],
@@ -230,7 +243,7 @@ export class World<N extends SimNode> {
     this.network.partition(this.#idsOf(from), this.#idsOf(to), options);
   }
 
-  /** Cuts one node off from all others. */
+  /** Partitions one node from all others. */
   isolate(index: number): void {
     const others = this.#hosts.map((host) => host.index).filter((other) => other !== index);
     this.partition([index], others);
@@ -240,7 +253,7 @@ export class World<N extends SimNode> {
     this.network.heal();
   }
 
-  /** Something that the scenario does later; it survives crashes of nodes. */
+  /** Schedules an action of the test scenario. Node crashes do not cancel it. */
   at(atMs: number, act: () => void): void {
     this.scheduler.at(atMs, act);
   }
@@ -256,7 +269,7 @@ export class World<N extends SimNode> {
     });
   }
 
-  /** Runs until `holds` or the time is over; the result of the last look. Looks every `everyMs`. */
+  /** Runs until `holds` returns true or the time limit passes, checking every `everyMs`. Returns the last result. */
   runUntil(holds: () => boolean, options: { withinMs: number; everyMs?: number }): boolean {
     const untilMs = this.nowMs + options.withinMs;
     const everyMs = options.everyMs ?? 20;
@@ -267,7 +280,10 @@ export class World<N extends SimNode> {
     return true;
   }
 
-  /** Runs until nothing is pending; throws what still is. Returns the virtual milliseconds it took. */
+  /**
+   * Runs until nothing is pending, and returns the elapsed virtual milliseconds. Throws with the pending work on
+   * timeout.
+   */
   converge(options: { withinMs: number }): number {
     const sinceMs = this.nowMs;
     if (this.runUntil(() => this.pending() === null, { ...options, everyMs: 100 }))
@@ -286,7 +302,7 @@ export class World<N extends SimNode> {
     return null;
   }
 
-  /** Proves that the run reached a line of the code; returns how often. */
+  /** Asserts that an event was logged, to prove that the run reached a code path. Returns how often it was logged. */
   expectEvent(event: string): number {
     const count = this.log.count(event);
     if (count > 0) return count;
@@ -335,7 +351,7 @@ export class World<N extends SimNode> {
     this.#options.check?.(this);
   }
 
-  /** Errors that are thrown inside a node are failures of this seed. */
+  /** Runs a callback and reports any error that a node throws as a failure of this seed. */
   #guarded(act: () => void): void {
     try {
       act();

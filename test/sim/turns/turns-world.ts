@@ -1,4 +1,4 @@
-/** Hosts that take turns, with everything around them as thin as it can be, and the laws that they have to keep. */
+/** Simulates a cluster of minimal nodes that perform rollouts, and checks the rollout invariants. */
 import type { ObjectId } from '../../../crdt/ids.ts';
 import { objectFromLeaves, objectToLeaves } from '../../../crdt/kinds/object.ts';
 import type { ServiceSpec } from '../../../crdt/kinds/service.ts';
@@ -30,7 +30,7 @@ interface TurnsWorldOptions {
   readonly swarm: Pick<SwarmOptions, 'nodeCount'>;
   readonly random: SimRandom;
   readonly print?: (line: string) => void;
-  /** Absent: drawn. */
+  /** The services to run. Generated at random if omitted. */
   readonly services?: readonly ChangedService[];
 }
 
@@ -52,7 +52,7 @@ export class TurnsWorld extends World<TurnsNode> {
       seed,
       ...swarm,
       ...(print === undefined ? {} : { print }),
-      // A breach of T3 is told last: where it leads to an outage, that is the better proof.
+      // Report a violation of T3 last, because an outage that it causes is better evidence.
       pending: () => this.#unsettled() ?? heeded.breach,
       factory: (ports, index) =>
         new TurnsNode({
@@ -106,7 +106,7 @@ export class TurnsWorld extends World<TurnsNode> {
     this.startAll();
   }
 
-  /** Each host has the first plan on its disk. */
+  /** Builds the initial plan, which every host has on its disk. */
   #firstPlan(): CommittedPlan {
     const services = this.#services.map(
       ({ id, spec }) => objectFromLeaves('service', id, objectToLeaves('service', spec)) as Service,
@@ -173,7 +173,7 @@ export class TurnsWorld extends World<TurnsNode> {
     this.edit(index, id, edit);
   }
 
-  /** An operator changes a service at this host. */
+  /** Changes a service as an operator on the given host. */
   edit(index: number, id: ObjectId, edit: Partial<ServiceSpec>): void {
     this.node(index).commit(
       (inputs) => ({
