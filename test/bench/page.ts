@@ -87,7 +87,7 @@ function spreadOf({ min, max, p99, n }: Figure): string {
 }
 
 if (import.meta.main) {
-  const file = path.join(import.meta.dirname, '../../daemon/docs/figures.md');
+  const file = path.join(import.meta.dirname, '../../daemon/docs/reference/figures.md');
   const reports = process.argv
     .slice(2)
     .map((name) => JSON.parse(readFileSync(name, 'utf8')) as Report);

@@ -90,7 +90,7 @@ async function firstView(
     window.shown = new Promise((resolve) => new MutationObserver((_, watch) => {
       if (document.querySelector(${JSON.stringify(shown)}) === null) return;
       watch.disconnect();
-      // Painted when the next frame begins.
+      // The element is painted at the start of the next frame.
       requestAnimationFrame(() => setTimeout(() => resolve(performance.now())));
     }).observe(document, { childList: true, subtree: true }));
   `);

@@ -11,9 +11,9 @@ import type { UnderLoad } from '../testbed/under-load.ts';
 /** Shorter than the 5 s for which a new instance of the service is monitored. */
 const turnsBadMs = 2_500;
 const kinds: readonly (readonly [string, string, Conduct])[] = [
-  ['whose program ends', 'ends', 'exits'],
-  ['that fails its check', 'fails', 'refuses'],
-  ['that turns bad while it is watched', 'turns', turnsBadMs],
+  ['whose process exits', 'ends', 'exits'],
+  ['that fails its health check', 'fails', 'refuses'],
+  ['that starts failing while it is monitored', 'turns', turnsBadMs],
 ];
 
 let site: ChangingSite;

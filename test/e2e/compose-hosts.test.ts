@@ -1,4 +1,4 @@
-/** A Compose project with a database and a backup job on three hosts with systemd: bind mounts, the journal and a firewall reload. */
+/** Tests bind mounts, the journal and a firewall reload with a Compose project on three hosts with systemd. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { StatusAnswer } from '../../daemon/operations/overview/overview-answers.ts';
 import { eventually } from '../await.ts';

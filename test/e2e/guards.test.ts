@@ -285,8 +285,8 @@ describe('commands to a guard', () => {
 
   test.each([
     ['at once', [[0, 1, 2]]],
-    ['one after the other, the holder last', [[1], [2], [0]]],
-    ['one after the other, the holder first', [[0], [1], [2]]],
+    ['one at a time with the holder last', [[1], [2], [0]]],
+    ['one at a time with the holder first', [[0], [1], [2]]],
   ])(
     'when all guards are stopped %s, the workload keeps running and its lease continues after they restart',
     async (_, order) => {

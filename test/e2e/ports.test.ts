@@ -43,7 +43,7 @@ services:
     ports:
       - { name: http, container: 80, host: 8081, expose: public }
       - { name: near, container: 80, host: 8082, reach: loopback }
-      # As games have it: among the numbers that services have in the cluster.
+      # A typical game server port, which lies within the range of cluster ports.
       - { name: far, container: 80, host: 25565 }
     stopGrace: 1s
 `;

@@ -2,9 +2,9 @@
  * A cluster set up as new users would do it, on minimal Debian hosts. The first host is installed from the bundle, and
  * the others join with the command that `trellis invite` prints. Docker and other tools come from Debian's packages.
  *
- * const cluster = await BareCluster.join({ hosts: 3, machine });
- * cluster.bed.host(0).writeFile('/srv/shop/compose.yaml', text);
- * await cluster.json(0, ['apply', '-f', '/srv/shop/compose.yaml', '--wait']);
+ *   const cluster = await BareCluster.join({ hosts: 3, machine });
+ *   cluster.bed.host(0).writeFile('/srv/shop/compose.yaml', text);
+ *   await cluster.json(0, ['apply', '-f', '/srv/shop/compose.yaml', '--wait']);
  */
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { buildBundle } from '../../bootstrap/build.ts';

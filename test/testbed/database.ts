@@ -44,12 +44,12 @@ if [ ! -s ${dataDir}/PG_VERSION ] && [ -z "$(ls -A ${dataDir})" ]; then
   echo 'create table if not exists written (number integer primary key);' |
     as ${bin}/postgres --single -D ${dataDir} postgres
 fi
-# Whoever held it before is gone: that is what the lease says.
+# The lease guarantees that the previous server is gone, so its lock file is stale.
 rm -f ${dataDir}/postmaster.pid
 /usr/bin/setpriv --reuid=${uid} --regid=${uid} --clear-groups \\
   ${bin}/postgres -D ${dataDir} ${options.map((option) => `-c '${option}'`).join(' ')} &
 server=$!
-# Says when it runs, for whoever wants to know that nobody else did; stands still with everything else.
+# Logs a heartbeat, so that tests can check that no two servers ran at once. It is frozen with the container.
 beat() {
   while read -r up rest </proc/uptime; do
     read -r epoch </run/trellis/lease/epoch

@@ -1,7 +1,7 @@
 /*
- * The workload of the tests that prove "never two active": every millisecond it appends "<epoch> <monotonic ns> <host>" to a
- * file that lies outside its host, and answers every connection on port 80 with the same line. With a third argument, the
- * address of a probe, it sends the same line there as a datagram to port 7000.
+ * A test workload that shows whether an exclusive service ever ran twice. Every millisecond, it appends
+ * "<epoch> <monotonic ns> <host>" to a file outside its host, and it responds to every connection on port 80 with the
+ * same line. If ADDRESS is given, it also sends each line to UDP port 7000 at that address.
  * usage: exclusive-writer FILE HOST [ADDRESS]
  */
 #define _GNU_SOURCE

@@ -1,6 +1,6 @@
 /*
- * The workload behind the gate of a guard in benchmarks, where the start of a large program would be measured with it: takes
- * itself into the gate, then appends "<epoch> <monotonic ns> <host>" to a file every millisecond.
+ * A benchmark workload that moves itself into a cgroup gate, and then appends "<epoch> <monotonic ns> <host>" to a file
+ * every millisecond. It is written in C so that its startup time does not distort the measurement.
  * usage: gate-writer PROCS LEASE-DIRECTORY FILE HOST
  */
 #define _GNU_SOURCE

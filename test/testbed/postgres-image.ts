@@ -2,7 +2,7 @@
  * An image with Debian's PostgreSQL 15 that can be used like the public `postgres:15`. It includes pgbench, pg_amcheck,
  * pg_basebackup and perl.
  *
- * await importImage(host, postgresImage, 'postgres:15');
+ *   await importImage(host, postgresImage, 'postgres:15');
  *
  * `docker import` cannot declare a stop signal, so a Compose file needs `stop_signal: SIGINT`.
  */

@@ -1,9 +1,9 @@
 /**
  * Checks that public Compose projects run on a cluster as their files specify. All projects start on the first host.
  *
- * const projects = await PublicProjects.bring(cluster, ['umami']);
- * await projects.apply('umami');
- * await projects.cutOff(['umami']);
+ *   const projects = await PublicProjects.bring(cluster, ['umami']);
+ *   await projects.apply('umami');
+ *   await projects.cutOff(['umami']);
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';

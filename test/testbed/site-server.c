@@ -1,10 +1,12 @@
 /*
- * The web site of tests that change a service under load. Every answer is "<version> <host name>"; /slow takes 20 s for it and
- * sends a dot every half second, so that a client notices when nobody is left to answer. /socket is a websocket that answers every
- * message so. /times adds three moments of the wall clock: when the server listened, got its first request, and its first for /times.
- * usage: site-server VERSION [CONDUCT [MILLISECONDS]], or site-server check: asks the one on this host, for the engine's check
- * CONDUCT: serves; exits (at once); refuses (every request, with status 500); turns (serves so long, then refuses);
- *          lingers (told to end, it goes on until nobody has been connected for a second)
+ * The web server for tests that update a service under load. Every response is "<version> <host name>".
+ *   /slow    takes 20 s, and sends a dot every half second so that a client notices if the server is gone
+ *   /socket  is a WebSocket that replies to every message with the same text
+ *   /times   adds three timestamps: when the server started listening, its first request, and its first for /times
+ * usage: site-server VERSION [BEHAVIOR [MILLISECONDS]]
+ *        site-server check   (sends a request to the local server, for Docker's health check)
+ * BEHAVIOR: serves; exits (immediately); refuses (every request, with status 500); turns (serves for MILLISECONDS, then
+ *           refuses); lingers (after SIGTERM, keeps running until no client has been connected for a second)
  */
 #define _GNU_SOURCE
 #include <arpa/inet.h>
@@ -38,7 +40,7 @@ static long long clock_ms(clockid_t clock) {
 
 static long long now_ms(void) { return clock_ms(CLOCK_MONOTONIC); }
 
-/* Only the first call for a moment sets it. */
+/* Records the current time, unless this timestamp is already set. */
 static void stamp(atomic_llong *moment) {
   long long none = 0;
   if (*moment == 0) atomic_compare_exchange_strong(moment, &none, clock_ms(CLOCK_REALTIME));
@@ -59,7 +61,8 @@ static int send_all(int client, const char *text, int length) {
   return send(client, text, length, MSG_NOSIGNAL) == length;
 }
 
-/* The proof of the handshake is that of the key in RFC 6455, which visitor-client.mjs always sends. Returns 0 at the end. */
+/* Serves a WebSocket, and returns 0 when it closes. The handshake response is hard-coded for the example key in
+ * RFC 6455, which visitor-client.mjs always sends. */
 static int converse(int client) {
   const char *head = "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n"
                      "Sec-WebSocket-Accept: s3pPLMBiTxaQ9kYGzzhZRbK+xOo=\r\n\r\n";
@@ -70,7 +73,7 @@ static int converse(int client) {
   return 0;
 }
 
-/* Reads the rest of a POST, of whose body `known` bytes came with the head; 0 when the connection is over. */
+/* Reads the rest of a POST body, of which `known` bytes came with the headers. Returns 0 if the connection closed. */
 static int skip_body(int client, const char *request, long known) {
   const char *name = "\r\ncontent-length:", *field = strcasestr(request, name);
   char part[2048];
@@ -80,7 +83,7 @@ static int skip_body(int client, const char *request, long known) {
   return 1;
 }
 
-/* Answers one request; 0 when the connection is over. */
+/* Handles one request. Returns 0 if the connection has closed. */
 static int answer(int client, const char *request) {
   char text[512], body[192];
   stamp(&askedMs);
@@ -121,7 +124,7 @@ static void *serve(void *argument) {
   return 0;
 }
 
-/* Ends the program when nobody has been connected for a second. */
+/* Exits once no client has been connected for a second. */
 static void *linger(void *nothing) {
   int idleMs = 0;
   while (idleMs < 1000) {

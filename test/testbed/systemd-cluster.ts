@@ -10,8 +10,8 @@
  *     await cluster.json(0, ['apply', '-f', '/root/app/compose.yaml', '--wait']);
  *     await cluster.host(1).mustExec('systemctl restart trellis');
  *     await cluster.onLan(['curl', `http://${cluster.host(2).ip}:8080/`]);
- *     await cluster.reboot(0, 1, 2);                           // orderly, all at once
- *     await cluster.host(0).powerOff();                        // orderly; or powerCut()
+ *     await cluster.reboot(0, 1, 2);                           // graceful, all at once
+ *     await cluster.host(0).powerOff();                        // graceful; or powerCut()
  *     await cluster.powerOn(0);
  *   } finally {
  *     await cluster.destroy();

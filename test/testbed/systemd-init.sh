@@ -1,5 +1,5 @@
 #!/bin/sh
-# Boots a testbed host with systemd as its first process; see systemd-host.ts.
+# Boots a testbed host with systemd as its init process; see systemd-host.ts.
 # Environment: HOST_DIR, HOST_NAME, HOST_LOWER. Arguments: the host's cgroup directories on the machine.
 set -eu
 
@@ -29,7 +29,7 @@ done
 mount -t tmpfs -o mode=755 tmpfs run
 mkdir run/testbed
 
-# The kernel is shared: of its settings, the host may change only those of its own network namespace.
+# The kernel is shared, so the host may change only the settings of its own network namespace.
 mount -t proc proc proc
 mount --bind proc/sys/net proc/sys/net
 mount --rbind proc/sys proc/sys
@@ -39,7 +39,7 @@ cp "$HOST_DIR/boot-id" run/boot-id
 mount --bind -o ro run/boot-id proc/sys/kernel/random/boot_id
 echo 0 >proc/sys/net/ipv4/ip_forward
 
-# The same cgroup hierarchies as the machine's; the cgroup namespace limits each to this host's subtree.
+# Mount the same cgroup hierarchies as the machine. The cgroup namespace limits each to this host's subtree.
 mount -t sysfs -o ro sysfs sys
 if [ -e /sys/fs/cgroup/cgroup.controllers ]; then
   mount -t cgroup2 cgroup2 sys/fs/cgroup
@@ -52,7 +52,7 @@ else
   mount -o remount,ro sys/fs/cgroup
 fi
 
-# No disks, console or watchdog. Loop devices get their nodes in advance, because there is no udev to add them.
+# The host has no disks, console or watchdog. Create the loop device nodes in advance, because there is no udev.
 mount -t tmpfs -o mode=755 tmpfs dev
 for device in null zero full random urandom tty loop-control btrfs-control; do
   [ ! -e "/dev/$device" ] || cp -a "/dev/$device" dev/

@@ -2,8 +2,8 @@
  * Runs several Docker hosts on this machine for end-to-end tests and benchmarks. The hosts and the network switch are
  * implemented in bootstrap/local-cluster. The testbed adds images, request loops and guaranteed cleanup.
  *
- * const bed = await Testbed.create({ hosts: 3, engines: true });
- * try { ... } finally { await bed.destroy(); }
+ *   const bed = await Testbed.create({ hosts: 3, engines: true });
+ *   try { ... } finally { await bed.destroy(); }
  */
 import { randomBytes } from 'node:crypto';
 import { LocalLan } from '../../bootstrap/local-cluster/local-lan.ts';

@@ -2,7 +2,7 @@
  * Small mock images with the names of public applications, so that Compose files can run unmodified. All of them share
  * one layer, so Docker loads them in a second.
  *
- * await bringStandIns(host, ['postgres:15-alpine']);
+ *   await bringStandIns(host, ['postgres:15-alpine']);
  *
  * Each port of a mock serves these pages:
  * - /cgi-bin/tell returns its environment, user, hostname, mounts and data files

@@ -1,13 +1,13 @@
 #!/bin/sh
-# A public program, as far as a Compose file can tell. It ends at once, and says why, where it lacks what the real one cannot live
-# without; it notes every start in its data, listens on the real ports, and tells what it was given.
+# Mocks a public application, as far as a Compose file can tell. It exits with an error message if anything that the real
+# application needs is missing. It logs every start in its data, listens on the real ports, and reports its configuration.
 #
-# $STAND_IN says which program it is, and /etc/stand-in/$STAND_IN what that needs: see kinds.ts. The same file answers as
-# `curl`, `pg_isready`, `redis-cli` and `ps`, and as the pages `tell`, `ask`, `keep` and `login` of its own ports.
+# $STAND_IN names the application, and /etc/stand-in/$STAND_IN lists what it needs; see kinds.ts. This script also acts as
+# `curl`, `pg_isready`, `redis-cli` and `ps`, and serves the pages `tell`, `ask`, `keep` and `login` on its ports.
 set -u
 
 home=/tmp/stand-in
-# A line for each who may log in; absent: everybody.
+# The file of accepted credentials, one per line. If it does not exist, any login is accepted.
 book=$home/admitted
 
 ports='' data='' shows='' runs_as='' is_first='' needs='' reads='' reaches='' admits='' pages='' patience_s=30
@@ -19,10 +19,10 @@ fail() {
   exit 1
 }
 
-# Text of the table, with the variables in it replaced.
+# Expands the shell variables in a setting from kinds.ts.
 expand() { eval "printf '%s' \"$1\""; }
 
-# flag NAME ARGUMENT...: the value of NAME=VALUE or NAME VALUE.
+# flag NAME ARGUMENT...: prints the value of NAME=VALUE or NAME VALUE.
 flag() {
   wanted=$1
   while shift && [ $# -gt 0 ]; do
@@ -33,12 +33,13 @@ flag() {
   done
 }
 
-# Whom files name as HOST:PORT.
+# Prints the services that the given files refer to as HOST:PORT.
 neighbours_in() {
   cat "$@" | grep -v '^ *#' | grep -oE '[a-z][a-z0-9-]*:[0-9]{4,5}' | sort -u | sed 's,^,http://,'
 }
 
-# reach SCHEME://[USER:PASSWORD@]HOST[:PORT][/DATABASE]: what it answers to that login. dns://SERVER/NAME: whether it knows the name.
+# reach SCHEME://[USER:PASSWORD@]HOST[:PORT][/DATABASE]: logs in to that service.
+# reach dns://SERVER/NAME: checks that the server resolves the name.
 reach() {
   scheme=${1%%://*} rest=${1#*://} who='' database=''
   case $rest in *@*) who=${rest%@*} rest=${rest##*@} ;; esac
@@ -97,7 +98,7 @@ login() {
   if [ ! -e $book ] || grep -qxF -- "$1" $book; then echo "welcome to $STAND_IN"; else echo "refused: $1"; fi
 }
 
-# JSON by hand: there is nothing better here.
+# Build the JSON by hand, because the image has no tool for it.
 tell() {
   { find /nowhere $data $shows -type f -size -64 2>/dev/null | sort; } | awk -v user="$(id -u)" -v groups="$(id -G)" -v host="$(hostname)" '
     function text(s) {
@@ -141,7 +142,7 @@ redis-cli | valkey-cli)
   ;;
 ps) for process in /proc/[0-9]*; do tr '\0' ' ' <"$process/cmdline" && echo; done 2>/dev/null ;;
 docker-entrypoint.sh)
-  # A command of its own, or words for the program.
+  # The arguments are either a separate command or options for the application.
   case ${1:--} in -*) exec /bin/stand-in "$@" ;; esac
   if command -v "$1" >/dev/null; then exec "$@"; else exec /bin/stand-in "$@"; fi
   ;;
