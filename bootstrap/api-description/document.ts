@@ -140,15 +140,30 @@ function upgraded(input: Schema): Schema {
 
 /** Schemas of the progress and error lines, which are the same for every operation. */
 const lineSchemas: Readonly<Record<string, Schema>> = {
-  ProgressLine: line('progress', 'text', { type: 'string' }),
+  ProgressLine: line(
+    'progress',
+    'text',
+    { type: 'string' },
+    {
+      code: {
+        type: 'string',
+        description: 'Set when waiting starts: `change-saved` or `no-change`.',
+      },
+    },
+  ),
   ErrorLine: line('error', 'error', { $ref: `${toNamed}Fault` }),
 };
 
-function line(type: string, field: string, schema: Schema): Schema {
+function line(
+  type: string,
+  field: string,
+  schema: Schema,
+  optional: Readonly<Record<string, Schema>> = {},
+): Schema {
   return {
     type: 'object',
     required: ['type', field],
-    properties: { type: { const: type }, [field]: schema },
+    properties: { type: { const: type }, [field]: schema, ...optional },
   };
 }
 

@@ -6,7 +6,7 @@ import type { Writable } from 'node:stream';
 import { ClusterError } from '../errors.ts';
 import type { StreamIo } from '../operations/operation.ts';
 import type { PlanRows, ServerLine } from '../operations/wire.ts';
-import { wireLineBytesMax } from '../operations/wire.ts';
+import { progressCodeOf, wireLineBytesMax } from '../operations/wire.ts';
 import { splitLines } from '../operations/wire-lines.ts';
 
 /** Progress lines are dropped once a slow client has this many unread bytes. Data lines wait instead. */
@@ -57,8 +57,9 @@ export class LineWriter {
   }
 
   progress(text: string, plan?: PlanRows): void {
-    if (this.#out.writableLength < progressBufferedBytesMax)
-      void this.write({ type: 'progress', text, ...(plan === undefined ? {} : { plan }) });
+    if (this.#out.writableLength >= progressBufferedBytesMax) return;
+    const code = progressCodeOf(text);
+    void this.write({ type: 'progress', text, ...(plan && { plan }), ...(code && { code }) });
   }
 
   /** Sends an empty line as a heartbeat, unless earlier output is still waiting to be read. */

@@ -5,21 +5,22 @@ import type { IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
 import type { ErrorCode } from '../errors.ts';
 import { ClusterError, errorTable, reasonOf } from '../errors.ts';
-import type { ClientLine, PlanRows, ServerLine, WireError } from '../operations/wire.ts';
+import { readProgress, wireLineBytesMax } from '../operations/wire.ts';
+import type {
+  ClientLine,
+  PlanRows,
+  ProgressCode,
+  ServerLine,
+  WireError,
+} from '../operations/wire.ts';
 import { splitLines } from '../operations/wire-lines.ts';
 import { rootSocket } from './socket.ts';
-
-/**
- * Maximum line size in a streaming response. Duplicates `wireLineBytesMax` to avoid an import that would slow down
- * startup.
- */
-const lineBytesMax = 8 << 20;
 
 /** The named parameters of an API operation. */
 export type Params = Readonly<Record<string, unknown>>;
 
 export interface CallHooks {
-  onProgress?(text: string, plan?: PlanRows): void;
+  onProgress?(text: string, plan?: PlanRows, code?: ProgressCode): void;
   /** Called for each data message of a streaming operation. */
   onData?(data: unknown): void;
   /** Request timeout. If omitted, the client waits until the operation finishes. */
@@ -82,9 +83,11 @@ export function makeClient(socket: string, operator?: string): Client {
 /** Returns the data of a result line, throws for an error line, and passes other lines to the hooks. */
 function takeLine(line: ServerLine, hooks: CallHooks): { data: unknown } | null {
   switch (line.type) {
-    case 'progress':
-      hooks.onProgress?.(line.text, line.plan);
+    case 'progress': {
+      const { message, code } = readProgress(line);
+      hooks.onProgress?.(message, line.plan, code);
       return null;
+    }
     case 'data':
       hooks.onData?.(line.data);
       return null;
@@ -230,7 +233,7 @@ async function* twoWayLines(connection: Duplex): AsyncGenerator<ServerLine> {
 export async function* readLines(source: AsyncIterable<unknown>): AsyncGenerator<ServerLine> {
   const reason = "a line in the daemon's response exceeds the size limit";
   const tooLong = (): Error => new ClusterError('INTERNAL', { reason });
-  for await (const line of splitLines(source, { bytesMax: lineBytesMax, tooLong }))
+  for await (const line of splitLines(source, { bytesMax: wireLineBytesMax, tooLong }))
     yield JSON.parse(line) as ServerLine;
 }
 

@@ -7,7 +7,7 @@ import { progressHooks } from './show.ts';
 import type { ApplyAnswer } from '../operations/desired/desired-answers.ts';
 import type { ApplyNotes } from '../operations/desired/apply-answers.ts';
 import { warningMark } from '../operations/wire.ts';
-import type { PlanRows } from '../operations/wire.ts';
+import type { PlanRows, ProgressCode } from '../operations/wire.ts';
 import type { Params } from './client.ts';
 import type { Run } from './spec.ts';
 
@@ -20,9 +20,9 @@ export async function callWithFile(
   said?: Set<string>,
 ): Promise<unknown> {
   const hooks = progressHooks(run);
-  const onProgress = (text: string, plan?: PlanRows): void => {
+  const onProgress = (text: string, plan?: PlanRows, code?: ProgressCode): void => {
     said?.add(text);
-    hooks.onProgress(text, plan);
+    hooks.onProgress(text, plan, code);
   };
   try {
     return await run.client.call(call, params, { onProgress });

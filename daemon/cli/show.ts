@@ -1,6 +1,6 @@
 /** Prints a command's progress and result, as text or as JSON. */
-import { changeIsMade, nothingIsChanged, warningMark } from '../operations/wire.ts';
-import type { PlanRows } from '../operations/wire.ts';
+import { warningMark } from '../operations/wire.ts';
+import type { PlanRows, ProgressCode } from '../operations/wire.ts';
 import { camelCase } from './args.ts';
 import { planTable } from './layout.ts';
 import { plainData, plainText } from './plain-text.ts';
@@ -9,20 +9,22 @@ import type { Run } from './spec.ts';
 /** The plan that a command has already printed with its progress, so that the result does not repeat it. */
 const printedPlans = new WeakMap<Run['options'], string>();
 
-export function progressHooks(run: Run): { onProgress(text: string, plan?: PlanRows): void } {
+export function progressHooks(run: Run): {
+  onProgress(text: string, plan?: PlanRows, code?: ProgressCode): void;
+} {
   const { terminal, options } = run;
   return {
-    onProgress: (text, plan = []) => {
+    onProgress: (text, plan = [], code?) => {
       if (plan.length > 0 && !options.isJson) {
         const lines = `${planTable(plainData(plan) as PlanRows, terminal.style).join('\n')}\n`;
         terminal.out(lines);
         printedPlans.set(options, lines);
       }
-      if (text === changeIsMade)
+      if (code === 'change-saved')
         terminal.sayOnInterrupt(
           'the change was saved and continues in the background; check it with `trellis status`',
         );
-      if (text === nothingIsChanged)
+      if (code === 'no-change')
         terminal.sayOnInterrupt('nothing was changed; check the cluster with `trellis status`');
       const { style } = terminal;
       const words = plainText(text);

@@ -16,14 +16,38 @@
  */
 export const wireLineBytesMax = 8 << 20;
 
-/** Progress from which on an interruption ends the waiting alone. */
+/**
+ * Older clients recognize the start of a wait by these two exact sentences, so they are sent unchanged. Current clients
+ * use the line's code and display the message from `progressMessages`.
+ */
 export const changeIsMade = 'the change is made; waiting until it is so';
-
-/** The same where all was so before. */
 export const nothingIsChanged = 'nothing had to change; waiting until it is so';
 
-/** Said before a change is made, and again in its answer. */
+/** The prefix of a warning that is sent as progress. Clients of all releases match it. */
 export const warningMark = 'warning: ';
+
+const progressMessages = {
+  'change-saved': 'change saved; waiting for it to take effect',
+  'no-change': 'no changes to apply; waiting for the services to be ready',
+} as const;
+
+export type ProgressCode = keyof typeof progressMessages;
+
+export function progressCodeOf(text: string): ProgressCode | undefined {
+  if (text === changeIsMade) return 'change-saved';
+  return text === nothingIsChanged ? 'no-change' : undefined;
+}
+
+/** Returns the message to display for a progress line, and its code. Older daemons send no code. */
+export function readProgress(line: { readonly text: string; readonly code?: ProgressCode }): {
+  readonly message: string;
+  readonly code: ProgressCode | undefined;
+} {
+  const code = line.code ?? progressCodeOf(line.text);
+  // A newer daemon may send a code that this client does not know.
+  const isKnown = code !== undefined && Object.hasOwn(progressMessages, code);
+  return { message: isKnown ? progressMessages[code] : line.text, code };
+}
 
 export interface WireError {
   readonly code: string;
@@ -40,7 +64,12 @@ export type PlanRows = readonly {
 
 export type ServerLine =
   /** A progress message. `plan` is sent once, when the plan is committed and waiting begins. */
-  | { readonly type: 'progress'; readonly text: string; readonly plan?: PlanRows }
+  | {
+      readonly type: 'progress';
+      readonly text: string;
+      readonly plan?: PlanRows;
+      readonly code?: ProgressCode;
+    }
   /** A data message from a streaming operation. */
   | { readonly type: 'data'; readonly data: unknown }
   | { readonly type: 'result'; readonly data: unknown }

@@ -5,7 +5,6 @@ import { afterAll, expect, test } from 'vitest';
 import { runCli } from '../../../daemon/cli/run.ts';
 import { terminalSize } from '../../../daemon/cli/terminal.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
-import { changeIsMade } from '../../../daemon/operations/wire.ts';
 import type { DoctorAnswer } from '../../../daemon/operations/doctor/doctor-answers.ts';
 import type { ServerLine } from '../../../daemon/operations/wire.ts';
 import { fakeClient } from './fake-client.ts';
@@ -373,7 +372,7 @@ test("apply --wait warns on Ctrl-C that the change is already applied, and shows
   const client = fakeClient({
     'desired/apply': (_, hooks) => {
       expect(terminal.onInterrupt()).toBe('');
-      hooks.onProgress?.(changeIsMade);
+      hooks.onProgress?.('change saved', [], 'change-saved');
       throw new ClusterError('SERVICE_FAILED', {
         reason: 'crash-0 on h1 has ended: exit code 1',
         todo: 'look at `trellis logs crash`',
