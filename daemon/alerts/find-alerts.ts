@@ -262,7 +262,7 @@ function serviceAlerts({ troubles = [], work, status }: AlertSnapshot, ofLeases:
           alert('slow-change', awaits, {
             severity: 'warn',
             text,
-            todo: 'check `trellis service progress`, or roll back with `trellis service rollback`',
+            todo: 'check `trellis service rollout`, or roll back with `trellis service rollback`',
           }),
         ],
   );

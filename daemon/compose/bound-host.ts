@@ -68,7 +68,7 @@ export function hostOf(ground: Ground, bound: Bound): BoundHost | null {
   if (found !== undefined && role !== null && !found.roles.includes(role))
     throw new ClusterError('CONFLICT', {
       reason: `project ${name} uses ${used} on ${host}, which does not have role ${role}`,
-      todo: `add the role with \`trellis role add ${role} --host ${host}\`, or use \`--begin-on HOST\` to choose another host that has ${used}`,
+      todo: `add the role with \`trellis role add ${role} --host ${host}\`, or use \`--init-on HOST\` to choose another host that has ${used}`,
     });
   const isThere = applied.storage?.[name] !== undefined;
   if (found !== undefined && isThere && said !== null && host !== pinned)
@@ -140,7 +140,7 @@ function refuseMove(
   const reason = host.isAlive
     ? `${host.name} does not have ${lacked}, which project ${name} uses`
     : `project ${name} uses ${used}, which cannot be checked because ${host.name} is not responding`;
-  const todo = `omit \`--begin-on\` so that it stays on ${home}, or choose a host that has ${used}`;
+  const todo = `omit \`--init-on\` so that it stays on ${home}, or choose a host that has ${used}`;
   throw new ClusterError('CONFLICT', { reason, todo });
 }
 
@@ -156,7 +156,7 @@ function lackNotes(
   const way =
     other === undefined
       ? ''
-      : `; run \`trellis apply --begin-on ${other.name}\` to use ${other.name}, which has all required paths`;
+      : `; run \`trellis apply --init-on ${other.name}\` to use ${other.name}, which has all required paths`;
   return [`${host.name} does not have ${lackedBy(host)}, so ${name} cannot start there yet${way}`];
 }
 

@@ -35,7 +35,7 @@ export function firstHost({ hosts }: Ground, { role, ports, isBound }: Beginning
   if (full.length > 1)
     throw new ClusterError('CONFLICT', {
       reason: `${full.join(' and ')} have files from an earlier project with this name`,
-      todo: "choose which host's files to use with `--begin-on HOST`",
+      todo: "choose which host's files to use with `--init-on HOST`",
     });
   const [found] = full;
   if (found !== undefined || able.some(({ isAlive }) => !isAlive))

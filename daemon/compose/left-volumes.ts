@@ -63,6 +63,6 @@ function wayToTake(
     const target = `${projectsDir}/${name}/${part}`;
     return `mkdir -p ${target} && cp -a ${shellWord(directory)}/. ${target}`;
   });
-  const there = host === null || host === self.name ? '' : ` with --begin-on ${self.name}`;
+  const there = host === null || host === self.name ? '' : ` with --init-on ${self.name}`;
   return `to keep them, stop the containers with \`docker compose down\`, run \`${commands.join(' && ')}\` as root on ${self.name}, and apply again${there}`;
 }

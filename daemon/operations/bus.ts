@@ -278,7 +278,7 @@ export class Bus {
     const removed = operation.isMutation && needed !== 'viewer' ? removedError(node) : null;
     if (removed !== null) throw removed;
     if (!this.#options.mayAct(session, needed, node.env)) {
-      throw new ClusterError('FORBIDDEN', { operator: session.operator, action: what });
+      throw new ClusterError('FORBIDDEN', { operator: session.operator, action: `call ${what}` });
     }
     return true;
   }

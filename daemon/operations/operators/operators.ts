@@ -443,7 +443,7 @@ function operatorNamed(cluster: ClusterAccess, name: string): OperatorRecord {
   if (cluster.roster.operatorCodes().every((one) => one.name !== name)) throw noOperator(name);
   throw new ClusterError('CONFLICT', {
     reason: `${name} has not used their invitation code yet`,
-    todo: `run \`trellis operator add ${name} --right RIGHT\` to replace the code with one that has the intended permission`,
+    todo: `run \`trellis operator add ${name} --permission PERMISSION\` to replace the code with one that has the intended permission`,
   });
 }
 
@@ -459,6 +459,6 @@ function assertAdminLeft({ roster }: ClusterAccess, leaving: ReadonlySet<string>
   if (left.some(isAdmin)) return;
   throw new ClusterError('CONFLICT', {
     reason: 'cannot remove the last admin',
-    todo: 'add another admin first with `trellis operator add NAME --right admin`',
+    todo: 'add another admin first with `trellis operator add NAME --permission admin`',
   });
 }

@@ -1,4 +1,4 @@
-/** `trellis service progress [SERVICE]`: shows the progress of rollouts for each instance. */
+/** `trellis service rollout [SERVICE]`: shows the progress of rollouts for each instance. */
 import { z } from 'zod';
 import { define, envParam, params } from '../define.ts';
 import { memberOf } from '../member-access.ts';

@@ -57,7 +57,7 @@ export async function firstHosts(
       const names = full.map(({ name }) => name).join(' and ');
       throw new ClusterError('CONFLICT', {
         reason: `${names} have files in ${storage.path}, where storage ${storage.name} would be initialized`,
-        todo: 'choose whose files to use with `--begin-on HOST`',
+        todo: 'choose whose files to use with `--init-on HOST`',
       });
     }
     const [only] = full;
@@ -83,7 +83,7 @@ async function refuseEmpty(
   if (other === undefined) return;
   throw new ClusterError('CONFLICT', {
     reason: `${named.name} has no files in ${storage.path}, where storage ${storage.name} would be initialized, but there are files on ${full.map(({ name }) => name).join(' and ')}`,
-    todo: `use those files with \`--begin-on ${other.name}\`, or move them away first to start empty`,
+    todo: `use those files with \`--init-on ${other.name}\`, or move them away first to start empty`,
   });
 }
 
