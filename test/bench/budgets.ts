@@ -157,13 +157,6 @@ export const budgets: readonly Budget[] = [
       '1 s; 250 ms to replan after one host changes; policy `pack` within 5 % of the minimum number of hosts',
   },
   {
-    id: 'firewall-10000',
-    what: 'replacement of 10,000 firewall rules',
-    unit: 's',
-    budget: '1 s, no packet of an allowed flow lost',
-    missing: 'the firewall plugin is not in this release',
-  },
-  {
     id: 'storage-lost',
     what: 'writes lost in a power cut, after a minute of pgbench at scale 20 and 200 transactions per second',
     unit: 's',
