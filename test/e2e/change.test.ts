@@ -46,7 +46,7 @@ const during = async (act: () => Promise<unknown>): Promise<UnderLoad> => {
 /** Counts the rollbacks of the service in the logs of all hosts. */
 const backs = (): number =>
   site.cluster.bed.hosts.reduce(
-    (sum, { index }) => sum + site.cluster.log(index).split('site goes back').length - 1,
+    (sum, { index }) => sum + site.cluster.log(index).split('rolling back site').length - 1,
     0,
   );
 
