@@ -1,4 +1,7 @@
-/** The small parts around the node: whose events are whose, names of hosts, views, introductions, the gateway. */
+/**
+ * Tests the node's small components: events, host views, environment views, introductions, the default gateway and
+ * paths.
+ */
 import { describe, expect, test } from 'vitest';
 import { TrellisDocument } from '../../crdt/document/document.ts';
 import type { ObjectId, HostId, NodeId, SessionId } from '../../crdt/ids.ts';
@@ -30,7 +33,7 @@ describe('events', () => {
   });
   const hostOf = (owner: NodeId): string | null => (owner === stranger ? null : `of ${owner[0]}`);
 
-  test('are kept when they are the newest, and their numbers never go back over restarts', () => {
+  test('are limited to the newest ones, and their sequence numbers keep increasing across restarts', () => {
     const events = new Events(3, 7_000_000);
     for (let count = 0; count < 5; count++) events.add('me', event, count + 0.4);
     expect(events.own().map(({ seq, atWallMs }) => [seq, atWallMs])).toEqual([
@@ -40,7 +43,7 @@ describe('events', () => {
     ]);
   });
 
-  test('of others bear the name of the host that signed them, whatever they say, and garbage is left out', () => {
+  test('from other hosts are attributed to the host that signed them, and malformed ones are dropped', () => {
     const events = new Events(3, 0);
     events.add('of a', event, 5);
     const others: EventEntry[] = [9, 1].map((atWallMs) => ({
@@ -55,7 +58,7 @@ describe('events', () => {
       {},
       { ...others[0], severity: 'loud' },
       { ...others[0], atWallMs: Number.NaN },
-      // A whole number, and no date.
+      // This integer is beyond the range of a JavaScript Date.
       { ...others[0], atWallMs: Number.MAX_SAFE_INTEGER },
     ];
     const facts = [
@@ -72,7 +75,7 @@ describe('events', () => {
     ]);
   });
 
-  test('of one host cannot crowd out those of others', () => {
+  test('from one host cannot crowd out those from other hosts', () => {
     const events = new Events(3, 0);
     const many = Array.from({ length: 500 }, (_, seq) => ({
       ...event,
@@ -105,7 +108,7 @@ describe('host views', () => {
       liveness: () => 'alive',
     });
 
-  test('tell hosts of one name apart: the lowest id keeps it, and no made-up name is that of another host', () => {
+  test('give duplicate host names unique suffixes, and the host with the lowest ID keeps the name', () => {
     const members = [
       member(id('1'), 'web'),
       member(id('abcd1'), 'web'),
@@ -122,7 +125,7 @@ describe('host views', () => {
       expect(build(order).map((view) => [view.name, view.id])).toEqual(expected);
   });
 
-  test('prefer what operators set to what the host was admitted with', () => {
+  test("prefer operators' settings over the values that the host joined with", () => {
     const settings: HostSettings = {
       name: 'renamed',
       roles: { web: false, db: true },
@@ -135,7 +138,7 @@ describe('host views', () => {
     expect(effectiveRoles(['b', 'a'], {})).toEqual(['a', 'b']);
   });
 
-  test('are drained until they have started again, where an operator has said so', () => {
+  test('show a host as drained until it reboots, if it was drained until its next boot', () => {
     const settings = { roles: {}, meta: {}, isDrained: true, drain: { boot: 'first' } };
     const isDrained = (facts: Record<string, unknown>) =>
       build([member(id('1'), 'web')], facts, settings)[0]?.isDrained;
@@ -144,7 +147,7 @@ describe('host views', () => {
     expect(isDrained({ host: { bootId: 'second' } })).toBe(false);
   });
 
-  test('what a host says of itself is taken only as far as it makes sense', () => {
+  test('ignore invalid values in the facts that a host publishes', () => {
     const view = (facts: Record<string, unknown>) => build([member(id('1'), 'web')], facts)[0];
     expect(view({ host: 5, inventory: 'x' })).toMatchObject({ address: null, capacity: null });
     const wild = { cpu: { count: -1 }, memory: { totalBytes: Number.POSITIVE_INFINITY } };
@@ -159,7 +162,7 @@ describe('host views', () => {
   });
 });
 
-describe('views of environments', () => {
+describe('environment views', () => {
   const object = 'a'.repeat(16) as ObjectId;
   const write = (document: TrellisDocument): void => {
     document.edit('ab'.repeat(16) as SessionId, 'm', [
@@ -168,7 +171,7 @@ describe('views of environments', () => {
     ]);
   };
 
-  test('are built once and again only after a change, also when the document was replaced', () => {
+  test('are cached until they are invalidated, including when the document is replaced', () => {
     let document = new TrellisDocument(null);
     const views = new EnvViews(() => document);
     const empty = views.view('prod');
@@ -205,7 +208,7 @@ describe('introductions', () => {
     return { clock, asked, introductions };
   }
 
-  test('show a member that stays away our chain after a while, and again now and then, until it is here', async () => {
+  test('send the trust chain to a disconnected member after a delay, and repeat until it connects', async () => {
     const { clock, asked, introductions } = world();
     introductions.look([info('a', true), info('b', false)]);
     introductions.look([info('a', true), info('b', false)]);
@@ -221,7 +224,7 @@ describe('introductions', () => {
     expect(clock.pending()).toEqual([]);
   });
 
-  test('wait only for a limited number of members, and for none after the end', async () => {
+  test('track a limited number of members, and cancel all timers when stopped', async () => {
     const { clock, asked, introductions } = world();
     introductions.look(Array.from({ length: 500 }, (_, at) => info(`n${at}`, false)));
     expect(clock.pending()).toHaveLength(64);
@@ -230,7 +233,7 @@ describe('introductions', () => {
     expect(asked).toEqual([]);
   });
 
-  test('give every member its turn, also when others never answer', async () => {
+  test('reach every member eventually, even if some never respond', async () => {
     const { clock, asked, introductions } = world();
     introductions.look(Array.from({ length: 150 }, (_, at) => info(`n${at}`, false)));
     await clock.advance(16_000);
@@ -263,11 +266,11 @@ describe('the default gateway', () => {
     ['not a link without one', head + route('00000000', '00000000', 0), null],
     ['of an empty table', head, null],
     ['of nonsense', 'x\n00000000 zz\n\t\t\t\n', null],
-  ])('%s', (_, table, expected) => {
+  ])('handles %s', (_, table, expected) => {
     expect(defaultGateway(() => table)).toBe(expected);
   });
 
-  test('is there as a neighbour while the kernel knows its Ethernet address', () => {
+  test('counts as a neighbor only while the ARP table has its Ethernet address', () => {
     const table = [
       'IP address       HW type     Flags       HW address            Mask     Device',
       '10.0.0.1         0x1         0x2         12:34:56:78:9a:bc     *        eth0',
@@ -279,7 +282,7 @@ describe('the default gateway', () => {
     expect(all.filter((one) => hasNeighbour(one, () => table))).toEqual(['10.0.0.1']);
   });
 
-  test('is none, without a crash, where the kernel has no such table', () => {
+  test('is null if the kernel has no routing table file', () => {
     const missing = (): never => {
       throw new Error('ENOENT');
     };
@@ -327,7 +330,7 @@ describe('paths', () => {
       of({ TRELLIS_STATE: '', TRELLIS_RUN: '', XDG_RUNTIME_DIR: '' }, true),
       ['/var/lib/trellis', '/run/trellis', '/run/trellis/trellis.sock'],
     ],
-  ])('%s', (_, { state, run, socket }, expected) => {
+  ])('are resolved for %s', (_, { state, run, socket }, expected) => {
     expect([state, run, socket]).toEqual(expected);
   });
 });

@@ -28,7 +28,7 @@ function planned(services: Service[], hosts: PlanHost[], more: Partial<PlanInput
   return { inputs, plan: makePlan(inputs) };
 }
 
-test('a host is not needed while the others have room for all, and their role has hosts enough', () => {
+test('suggests draining a host only if the others have enough capacity and the role keeps enough hosts', () => {
   const services = [0, 1].map((n) => serviceOf(n, needs(1)));
   const hosts = [0, 1, 2].map((n) => hostOf(n));
   const now = planned(services, hosts);
@@ -45,7 +45,7 @@ test('a host is not needed while the others have room for all, and their role ha
   expect(adviceToSpare(full, emptiest, makePlan)).toBeNull();
 });
 
-test('what has no place gets a role for a spare host, or one more host of its size', () => {
+test('suggests giving a role to a spare host, or adding a large enough host, for an unplaceable service', () => {
   const services = [0, 1].map((n) => serviceOf(n, needs(3)));
   const now = planned(services, [hostOf(0), hostOf(1, { roles: [] })]);
   const [spare] = spareHosts(now.inputs) as [PlanHost];
@@ -55,7 +55,7 @@ test('what has no place gets a role for a spare host, or one more host of its si
   expect(more?.command).toBe('trellis invite --role web');
 });
 
-test('instances that run are moved with care only when somebody says so, and then for good', () => {
+test('moves running instances to free capacity only on request, and later plans keep the new placement', () => {
   const small = [0, 1].map((n) => serviceOf(n, needs(2)));
   const hosts = [hostOf(0), hostOf(1)];
   const { placements } = planned(small, hosts).plan;
@@ -76,7 +76,7 @@ test('instances that run are moved with care only when somebody says so, and the
   expect(adviceToMove(bound, makePlan)).toBeNull();
 });
 
-test('an overbooked host is relieved by a move, or else by a larger host', () => {
+test('suggests a move, or else a larger host, for an overcommitted host', () => {
   const hosts = [hostOf(0), hostOf(1)];
   const packed = (cpus: readonly number[]) =>
     cpus.map((cpu, n) => serviceOf(n, { ...needs(cpu), placement: { policy: 'pack', where: {} } }));
@@ -96,7 +96,7 @@ test('an overbooked host is relieved by a move, or else by a larger host', () =>
   );
 });
 
-test('every obstacle of a host is named', () => {
+test('lists every reason why a host is ineligible', () => {
   const service = serviceOf(0, {
     resources: { cpu: 64, memoryBytes: 2 ** 50 },
     placement: { policy: 'spread', where: { dc: 'x', rack: 'y' } },
@@ -107,7 +107,7 @@ test('every obstacle of a host is named', () => {
   );
 });
 
-test('a host is needed where a service would be left on one host alone', () => {
+test('does not suggest draining a host if a service would be left on a single host', () => {
   const twice = serviceOf(0, { count: { perRole: { min: 2, max: 2 } } });
   const now = planned([twice], [hostOf(0), hostOf(1)]);
   expect(emptiestHosts(now).map((host) => adviceToSpare(now, host, makePlan))).toEqual([

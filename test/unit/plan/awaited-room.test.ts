@@ -13,7 +13,7 @@ const [small, middle, big] = services.map(({ id, name }): Placement => ({
   host: hostOf(0).id,
 }));
 
-test('an instance waits until others have left its host, if both do not fit there', () => {
+test('an instance waits for departing instances to stop if its host has no capacity for both', () => {
   const namesOf = (leaving: Placement | undefined, running: readonly (Placement | undefined)[]) =>
     withRoom([small!, big!], {
       inputs: inputsOf(services, []),
@@ -26,7 +26,7 @@ test('an instance waits until others have left its host, if both do not fit ther
   expect(namesOf(middle, [small, big])).toEqual(['s0', 's2']);
 });
 
-test('an instance also waits for one that stays until its window opens', () => {
+test('an instance also waits for one whose move is deferred until its maintenance window', () => {
   const host = hostOf(0, { memoryBytes: 5 * 2 ** 30 });
   const own = [middle!, big!];
   const planned = [{ ...middle!, host: hostOf(1).id }, big!];

@@ -1,4 +1,6 @@
-/** Ports that are open at one address: how they are written, with which others they clash, and the rules that each host has for them. */
+/**
+ * Tests ports bound to one address: their syntax, their conflicts with other ports, and the iptables rules for them.
+ */
 import { describe, expect, test } from 'vitest';
 import { clashWords, clusterPortClashes } from '../../../crdt/addresses/cluster-ports.ts';
 import { readHostAddress } from '../../../crdt/addresses/host-address.ts';
@@ -16,7 +18,7 @@ test.each([
   ['[2001:DB8:0:0:0:0:0:5]', '2001:db8::5'],
   ['2001:db8:0:0:1:0:0:5', '2001:db8::1:0:0:5'],
   ['fd00:1:2:3:4:5:6:7', 'fd00:1:2:3:4:5:6:7'],
-])('%s is an address of a host', (text, address) => {
+])('accepts %s as a host address', (text, address) => {
   expect(readHostAddress(text)).toBe(address);
 });
 
@@ -30,10 +32,10 @@ test.each([
   'fe80::1',
   'ff02::1',
   'web',
-])('%s is not the address of one host', (text) => expect(readHostAddress(text)).toBeNull());
+])('rejects %s as a host address', (text) => expect(readHostAddress(text)).toBeNull());
 
-describe('in a Compose file', () => {
-  test('a port at an address is answered there alone, and comes back as it was written', () => {
+describe('bound ports in a Compose file', () => {
+  test('binds a port to the given address only, and exports it unchanged', () => {
     const ports = [
       '192.168.1.5:80:8080',
       '192.168.1.6:80:8080',
@@ -60,12 +62,12 @@ describe('in a Compose file', () => {
   test.each([
     ['192.168.1.500:80:80', 'is no address of a host'],
     ['[2001:db8::5]:53:53/udp', 'udp at 2001:db8::5, an address of IPv6'],
-  ])('%s is refused', (port, words) => {
+  ])('rejects %s', (port, words) => {
     expect(service(`ports: ["${port}"]`).errors.join()).toContain(words);
   });
 });
 
-test("a number has one owner at an address and one on every host; a port on one host alone is in nobody's way", () => {
+test('a port number has one owner per address and one cluster-wide, and single-host ports do not conflict', () => {
   const at = (n: number, reach: PortReach | 'host') =>
     serviceOf(n, {
       ports: [{ name: 'p', container: 80, host: 8080 }],
@@ -78,7 +80,7 @@ test("a number has one owner at an address and one on every host; a port on one 
     'service s1: port 10.0.0.5:8080/tcp belongs to service s0; publish another',
   ]);
   expect(clashes('cluster', 'cluster')).toHaveLength(1);
-  // Where these run, and whether they meet there, is for the plan.
+  // Conflicts between single-host ports depend on placement, so the planner checks them.
   expect(clashes('host', 'host')).toEqual([]);
   expect(clashes('cluster', 'host', 'loopback', '10.0.0.5')).toEqual([]);
   const all = (['cluster', 'host', 'loopback', '10.0.0.5'] as const).map((reach, n) =>
@@ -87,7 +89,7 @@ test("a number has one owner at an address and one on every host; a port on one 
   expect(clusterPortClashes(all, { isWide: true })).toHaveLength(3);
 });
 
-test('hosts of earlier releases, which would open the port everywhere, do not get it', () => {
+test('requires a higher feature level for a bound port, because older releases would open it on all addresses', () => {
   const level = (value: string) => {
     const object = serviceOf(0, {}).id;
     const kind = { object, pointer: '/kind', value: 'service' };
@@ -97,7 +99,7 @@ test('hosts of earlier releases, which would open the port everywhere, do not ge
   expect([level('loopback'), level('192.168.1.5')]).toEqual([2, 4]);
 });
 
-describe('rules', () => {
+describe('iptables rules for bound ports', () => {
   const rulesFor = (fixed: FixedPort, more: Partial<RoutePort> = {}) => {
     const port = { name: 'p', protocol: 'tcp', number: 20_001, container: 80, fixed } as const;
     const [local, remote] = [['172.30.0.2'], ['10.0.0.2']];
@@ -106,7 +108,7 @@ describe('rules', () => {
     return fixedRules({ nat: 'N', post: 'P', forward: 'F' }, inputs as unknown as RuleInputs).nat;
   };
 
-  test('are on every host, wherever the service runs, and match where the address is', () => {
+  test('exist on every host wherever the service runs, and match only where the address is local', () => {
     const fixed = { number: 80, reach: '192.168.1.5', isPublic: false } as const;
     const place = '-d 192.168.1.5/32 -p tcp -m tcp --dport 80 -m addrtype --dst-type LOCAL';
     const [rule, ...others] = rulesFor(fixed, { local: [] });
@@ -116,7 +118,7 @@ describe('rules', () => {
     expect(rulesFor(fixed).every((one) => one.includes(place))).toBe(true);
   });
 
-  test('put ports of this host alone first, and lead every other address to the owner for all hosts', () => {
+  test('give local ports priority, and route all other addresses to the cluster-wide owner', () => {
     const route = (service: string, reach: FixedPort['reach'], own: string[]) => ({
       service,
       port: {
@@ -143,7 +145,7 @@ describe('rules', () => {
     expect(leads(wiki, cloud)).toEqual(['-d 127.0.0.1/32 cloud', '! -d 127.0.0.0/8 wiki']);
     expect(leads(wiki, route('cloud', 'host', ['172.30.0.2']))).toEqual(['cloud']);
     expect(leads(wiki, route('cloud', 'host', []))).toEqual(['! -d 127.0.0.0/8 wiki']);
-    // Connections to the one do not end because the other has moved.
+    // The two ports have separate keys, so moving one service does not close connections to the other.
     const view = { virtualAddress: '169.254.1.2', advertise: '10.0.0.1' } as DesiredView;
     const routes = [wiki, cloud];
     const own = ['127.0.0.1', '10.0.0.1'];
@@ -154,7 +156,7 @@ describe('rules', () => {
     ]);
   });
 
-  test('open a port at both of two addresses', () => {
+  test('open the same port number on two addresses', () => {
     const routes = ['10.0.0.5', '10.0.0.6'].map((reach, n) => ({
       service: 's',
       port: {

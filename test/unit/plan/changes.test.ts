@@ -13,13 +13,13 @@ const after = (next: ReturnType<typeof site>, committed: ReturnType<typeof plan>
   changesAfter({ services: [next] }, committed, { sha256, number: 1, isServing: () => serves });
 const former = (changes: readonly ServiceChange[]) => changes.map((one) => one.former.image);
 
-test('a plan remembers what a service was, unless that never served', () => {
+test('records the previous version of a service, unless that version was never ready', () => {
   expect(former(after(site('i:2'), plan('i:1')))).toEqual(['i:1']);
   expect(after(site('i:2'), plan('i:1'), false)).toEqual([]);
   expect(after(site('i:1', { count: { perRole: { min: 3, max: 3 } } }), plan('i:1'))).toEqual([]);
 });
 
-test('a version that runs nowhere yet is none to go back to, though the one before it serves', () => {
+test('does not use a version that has not run yet as the rollback target, even if its predecessor is ready', () => {
   const serving = new Goals(plan('i:1'), sha256).of(site('i:1').id)?.wanted.revision;
   const isServing = (_id: string, revision: string): boolean => revision === serving;
   const known = { sha256, number: 1, isServing };
@@ -27,7 +27,7 @@ test('a version that runs nowhere yet is none to go back to, though the one befo
   expect(changesAfter({ services: [site('i:3')] }, plan('i:2'), known)).toEqual([]);
 });
 
-test('while a change is under way, or was taken back, a further one goes back to the version before both', () => {
+test('keeps the original rollback target if a rollout starts during another one or after a rollback', () => {
   const [first] = after(site('i:2'), plan('i:1'));
   expect(former(after(site('i:3'), plan('i:2', [first!])))).toEqual(['i:1']);
   const back: ServiceChange = { ...first!, isBack: true, isDone: true };
@@ -37,19 +37,19 @@ test('while a change is under way, or was taken back, a further one goes back to
   expect(former(after(site('i:3'), plan('i:2', [{ ...first!, isDone: true }])))).toEqual(['i:2']);
 });
 
-test('an edit that changes no container leaves a change as it is', () => {
+test('leaves a rollout unchanged after an edit that affects no container', () => {
   const [first] = after(site('i:2'), plan('i:1'));
   const back = { ...first!, isBack: true as const };
   expect(after(site('i:2', { stopGraceMs: 1 }), plan('i:2', [back]))).toEqual([back]);
 });
 
-test('a service that is stopped changes without turns', () => {
+test('marks the rollout of a stopped service as done immediately', () => {
   const stopped = { ...site('i:1'), isEnabled: false };
   const [change] = after(site('i:2'), inputsOf([stopped], []));
   expect(change?.isDone).toBe(true);
 });
 
-test('all instances go to the former version when a change is taken back, with the settings of now', () => {
+test('targets the previous version with the current settings after a rollback', () => {
   const [change] = after(site('i:2'), plan('i:1'));
   const now = site('i:2', { stopGraceMs: 7_000 });
   const goalOf = (more: Partial<ServiceChange>) =>
@@ -62,7 +62,7 @@ test('all instances go to the former version when a change is taken back, with t
   expect(goalOf({ isDone: true })?.other).toBeNull();
 });
 
-test('a new service with a command before its changes has a first change, and no way back', () => {
+test('gives a new service with a pre-rollout command an initial rollout without a rollback target', () => {
   const update = { before: ['migrate'] };
   const [first] = changesAfter({ services: [site('i:1', { update })] }, inputsOf([], []), {
     sha256,
@@ -76,7 +76,7 @@ test('a new service with a command before its changes has a first change, and no
   expect(former(after(site('i:2'), plan('i:1', [{ ...first!, isDone: true }])))).toEqual(['i:1']);
 });
 
-test('a version that was refused is tried again by another change', () => {
+test('retries a failed version in a new rollout', () => {
   const [change] = after(site('i:2'), plan('i:1'));
   const goalOf = (number: number) =>
     new Goals(inputsOf([site('i:2')], [], { changes: [{ ...change!, number }] }), sha256).of(
@@ -88,7 +88,7 @@ test('a version that was refused is tried again by another change', () => {
   expect(hasRefusedIt({ refused }, goalOf(2))).toBe(false);
 });
 
-test('a program that may end takes turns only where it ran when it was changed', () => {
+test('rolls out a service that may exit step by step only if it was running when it was changed', () => {
   const mayEnd = { restart: 'on-error' } as const;
   const committed = (changes: readonly ServiceChange[] = []) =>
     inputsOf([site('i:1', mayEnd)], [], { changes });
@@ -106,14 +106,14 @@ test('a program that may end takes turns only where it ran when it was changed',
   expect(takesTurns(next, migration)).toBe(false);
 });
 
-test('a change that went back is tried again when its `update` is corrected', () => {
+test('retries a rolled-back rollout when its `update` settings are corrected', () => {
   const [first] = after(site('i:2'), plan('i:1'));
   const back: ServiceChange = { ...first!, number: 0, isBack: true, isDone: true };
   const [again] = after(site('i:2', { update: { healthTimeoutMs: 60_000 } }), plan('i:2', [back]));
   expect(again).toEqual(first);
 });
 
-test('a service waits for the change of one that it needs, also where that went back with its own', () => {
+test('makes a rollout wait for that of a dependency, and detects when the dependency was rolled back', () => {
   const api = serviceOf(0, {});
   const front = serviceOf(1, { dependsOn: [{ service: api.name, onChange: 'none' }] });
   const firstWith = (more: Partial<ServiceChange>, needed = api) => {
@@ -136,7 +136,7 @@ test('a service waits for the change of one that it needs, also where that went 
   ).toBeNull();
 });
 
-test('more time for a change under way does not run its command again; another command does', () => {
+test('reruns the pre-rollout command if the command changes, but not if only the timeout changes', () => {
   const update = { onFailure: 'halt', before: ['migrate'] } as const;
   const [first] = after(site('i:2', { update }), plan('i:1'));
   const committed = inputsOf([site('i:2', { update })], [], {

@@ -1,4 +1,4 @@
-/** Fixed ports among the service numbers, as games have them. */
+/** Tests published ports that fall within the cluster port range, as the ports of some game servers do. */
 import { expect, test } from 'vitest';
 import { applyEdits } from '../../../crdt/file/apply-file.ts';
 import { parseDesiredFile } from '../../../crdt/file/desired-file.ts';
@@ -33,7 +33,7 @@ const game = (host: number) => ({
 });
 const site = { role: 'web', image: 'demo/site:1', ports: [{ name: 'http', container: 80 }] };
 
-test('a chosen port is its own number, and the service that had that number gets another one', () => {
+test('uses a published port as its own cluster port, and reassigns the service that had that number', () => {
   const doc = new MemoryDocument();
   apply(doc, 'site', { site });
   const had = buildEnvView('prod', doc).numbers.get('site/http') ?? 0;
@@ -47,7 +47,7 @@ test('a chosen port is its own number, and the service that had that number gets
   expect(buildEnvView('prod', doc).numbers).toEqual(numbers);
 });
 
-test('hosts of earlier releases do not get chosen ports', () => {
+test('requires feature level 4 for a published port in the cluster port range', () => {
   const doc = new MemoryDocument();
   expect(levelOfPuts(apply(doc, 'a', { a: game(8_080) }), doc)).toBeNull();
   expect(levelOfPuts(apply(doc, 'b', { b: game(25_565) }), doc)).toMatchObject({

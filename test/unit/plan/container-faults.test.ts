@@ -1,4 +1,4 @@
-/** Settings of a container that exclude each other: refused in files by line, and a problem of merged documents. */
+/** Tests conflicting container settings, which are rejected in files and reported as problems in merged documents. */
 import { expect, test } from 'vitest';
 import { parseDesiredFile } from '../../../crdt/file/desired-file.ts';
 import type { ObjectId } from '../../../crdt/ids.ts';
@@ -20,7 +20,7 @@ test.each([
   ['networkMode: host, hostname: hub, ports: [{ name: a, container: 80, host: 80 }]'],
   ['networkMode: none'],
   ['networks: { n: [a] }, subnets: { n: 172.30.9.0/24 }, addresses: { n: 172.30.9.53 }'],
-])('%s is accepted', (fields) => {
+])('accepts %s', (fields) => {
   expect(errorsOf({ a: fields })).toEqual([]);
 });
 
@@ -38,11 +38,11 @@ test.each([
   ['subnets: { n: 172.30.9.0/24 }', 'names network n, which is not among its `networks`'],
   ['networkMode: with:a', 'names the service itself'],
   ['networkMode: with:nobody', 'there is no service named nobody'],
-])('%s is refused', (fields, words) => {
+])('rejects %s', (fields, words) => {
   expect(errorsOf({ a: fields }).join('\n')).toContain(words);
 });
 
-test('a service in the network of another one is on the same host, and has no network settings of its own', () => {
+test("requires a service that shares another's network to be on the same host and have no network settings", () => {
   const both = (client: string, vpn = '') => errorsOf({ client, vpn });
   const joined = 'follows: s, networkMode: with:vpn';
   expect(both(joined, 'follows: s')).toEqual([]);
@@ -56,7 +56,7 @@ test('a service in the network of another one is on the same host, and has no ne
   expect(both('follows: s, ipcMode: with:vpn', 'follows: s').join()).toContain('shareable');
 });
 
-test('services that share a network must say the same of it, and have addresses of their own', () => {
+test('requires services on one network to agree on its subnet and to use distinct addresses', () => {
   const of = (range: string, address: string) =>
     `networks: { n: [x] }, subnets: { n: ${range} }, addresses: { n: ${address} }`;
   expect(errorsOf({ a: of('10.1.0.0/24', '10.1.0.5'), b: of('10.1.0.0/24', '10.1.0.5') })).toEqual([
@@ -67,7 +67,7 @@ test('services that share a network must say the same of it, and have addresses 
   ]);
 });
 
-test('a merged document has the same faults as problems, also after one field has changed', () => {
+test('reports the same errors as problems in a merged document, including after a single field changes', () => {
   const object = 'a'.repeat(16) as ObjectId;
   const doc = new MemoryDocument();
   const put = (leaves: Iterable<readonly [string, LeafValue]>) =>

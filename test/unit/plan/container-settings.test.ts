@@ -1,4 +1,4 @@
-/** Settings of containers: from the file to what is stored, to what a host gets, and out again. */
+/** Tests how container settings are parsed from a file, stored, rendered for a host and exported. */
 import { objectFromLeaves, objectToLeaves } from '../../../crdt/kinds/object.ts';
 import { stringify } from 'yaml';
 import { describe, expect, test } from 'vitest';
@@ -45,21 +45,21 @@ function errorsOf(fields: string): string[] {
   return 'errors' in result ? result.errors.map(({ line, message }) => `${line}: ${message}`) : [];
 }
 
-/** Settings without which others mean nothing. */
+/** Additional settings that the example of each setting requires. */
 const beside: Readonly<Record<string, string>> = {
   addresses: "\n    networks: { shop: [db] }\n    subnets: { shop: '172.30.9.0/24' }",
   subnets: '\n    networks: { shop: [db] }',
   internal: '\n    networks: { shop: [db] }',
 };
 
-test.each(settingNames)('the example of %s is taken', (name) => {
+test.each(settingNames)('accepts the example for %s', (name) => {
   const fields = `\n    ${name}: ${containerSettings[name].example}${beside[name] ?? ''}`;
   expect(errorsOf(fields)).toEqual([]);
 });
 
 const emptyView = buildEnvView('prod', new MemoryDocument());
 
-test('less of a processor than engines can give, from an earlier release, is exported as the least that a file may say', () => {
+test("exports a CPU limit below the engine's minimum, stored by an older release, as the minimum", () => {
   const service = serviceOf(1, { resources: { cpu: 0.005 } });
   const view = { ...emptyView, services: new Map([['db', service]]) };
   const exported = stringify(exportFile(view));
@@ -68,15 +68,15 @@ test('less of a processor than engines can give, from an earlier release, is exp
   });
 });
 
-describe('settings of a container in a file', () => {
-  test('are all stored, and exported as a file that says the same', () => {
+describe('container settings in a file', () => {
+  test('are all stored, and exported as an equivalent file', () => {
     const result = parse(said);
     if ('errors' in result) throw new Error(JSON.stringify(result.errors));
     const [spec] = result.ok.services;
     expect(spec).toMatchObject({
       entrypoint: ['/start', '-v'],
       shmSize: 256 << 20,
-      // As written: not the number 8.
+      // The label stays the string "08" and is not parsed as the number 8.
       labels: { 'a.b/c': '08' },
       init: false,
     });
@@ -91,7 +91,7 @@ describe('settings of a container in a file', () => {
     expect(parseDesiredFile(exported, 'f')).toMatchObject({ ok: { services: [spec] } });
   });
 
-  test('are refused with their line when they are impossible', () => {
+  test('are rejected with their line number if they are invalid', () => {
     expect(errorsOf('\n    user: a b\n    mounts: { data: x }\n    shmSize: much')).toEqual([
       '6: services.db.user must be USER or USER:GROUP, by name or number',
       `7: services.db.mounts must be a map of places inside to parts of the storage, such as { /data: files, /etc/app: 'conf:ro' }; check "data"`,
@@ -99,7 +99,7 @@ describe('settings of a container in a file', () => {
     ]);
   });
 
-  test('never lead out of the storage that a part belongs to', () => {
+  test('cannot mount a path outside the storage', () => {
     for (const text of [
       '../x',
       'a/../b',
@@ -118,10 +118,10 @@ describe('settings of a container in a file', () => {
   });
 });
 
-describe('settings of a container on its host', () => {
+describe('container settings on a host', () => {
   const storage = storageOf(0, { path: '/srv/shop' });
 
-  test('put parts of the storage at their places; without parts all of it is mounted', () => {
+  test('mount the given storage directories, or the whole storage if none are given', () => {
     const service = serviceOf(0, { mounts: { '/data': 'volumes/a:image', '/all': '.:ro' } });
     expect(mountsOf(service, storage).mounts).toEqual([
       {
@@ -146,7 +146,7 @@ describe('settings of a container on its host', () => {
     });
   });
 
-  test('keep a file that may be written in the storage, and other content makes another container', () => {
+  test('keep a writable file in the storage, and recreate the container when its content changes', () => {
     const [first, second] = ['1', '2'].map((digit) => digit.repeat(64));
     const carries = { '/acme.json': first!, '/app.conf': second! };
     const keeps = { '/acme.json': 'single/acme.json' };
@@ -158,15 +158,15 @@ describe('settings of a container on its host', () => {
     });
     const service = serviceOf(0, { imageVolumes: true, carries, keeps });
     expect(mountsOf(service, storage).mounts).toEqual([file(first!)]);
-    // Part of the container's hash, as for files that are only read.
+    // The content is part of the container's hash, as it is for read-only files.
     expect(containerOf(service)).toEqual({ settings: { carries } });
-    // Without storage it travels as any other file.
+    // Without a storage, the file gets no mount here and is deployed like any other file.
     expect(mountsOf(service, undefined)).toEqual({});
   });
 
-  test('are absent where the file has none', () => {
+  test('are omitted if the file has none', () => {
     expect(containerOf(serviceOf(0, {}))).toEqual({});
-    // Order and ends are no part of the container.
+    // Start order and restart policy are not part of the container settings.
     expect(containerOf(serviceOf(0, { waitFor: { a: 'started' }, restart: 'never' }))).toEqual({});
     expect(containerOf(serviceOf(0, { user: 'a' }))).toEqual({ settings: { user: 'a' } });
   });

@@ -8,20 +8,20 @@ import { hostId, hostOf, inputsOf, serviceOf } from '../../property/plan/plan-ar
 
 const [first, second, third] = [0, 1, 2].map(hostId).toSorted() as [HostId, HostId, HostId];
 
-/** A cluster with one service, seen from one of its hosts. Slots are numbered, in the order of `plan`. */
+/** A cluster with one service, as seen from one host. Slots are numbered in the order of `plan`. */
 class Place {
   self = second;
   plan: readonly HostId[] = [];
-  /** Slots with the hosts where each serves. */
+  /** For each slot, the hosts on which it has a ready instance. */
   serving: readonly (readonly HostId[])[] = [];
-  /** Something else is to run on this host and does not. */
+  /** Whether an instance of another service is planned on this host but not running yet. */
   isAwaited = false;
-  /** Of that other service. */
+  /** The spec of that other service. */
   other: Partial<ServiceSpec> = {};
   spec: Partial<ServiceSpec> = {};
   readonly #departures = new Departures();
 
-  /** Slots that stay, and slots that leave. */
+  /** Returns the instances that keep running and those that are draining at `nowMs`. */
   at(nowMs: number): readonly [stay: readonly string[], leave: readonly string[]] {
     const service = serviceOf(0, { count: { perRole: { min: 1, max: 9 } }, ...this.spec });
     const other = serviceOf(1, this.other);
@@ -72,15 +72,15 @@ function placeOf(given: Partial<Place>): Place {
   return Object.assign(new Place(), given);
 }
 
-describe('an instance without a place on its host', () => {
-  test('stays until its successor serves, and leaves then', () => {
+describe('an instance that is no longer planned on its host', () => {
+  test('keeps running until its replacement is ready, and then drains', () => {
     const place = placeOf({ plan: [third], serving: [[second]] });
     for (const atMs of [0, 10_000_000]) expect(place.at(atMs)).toEqual([['s0-0'], []]);
     place.serving = [[second, third]];
     expect(place.at(10_000_001)).toEqual([[], ['s0-0']]);
   });
 
-  test('leaves when fewer are wanted, as long as others serve', () => {
+  test('drains after a scale-down if other instances are ready', () => {
     expect(placeOf({ plan: [third], serving: [[third], [second]] }).at(0)).toEqual([[], ['s0-1']]);
     expect(placeOf({ plan: [third], serving: [[], [second]] }).at(0)).toEqual([[], []]);
     expect(placeOf({ plan: [], serving: [[second]] }).at(0)).toEqual([[], []]);
@@ -95,7 +95,7 @@ describe('an instance without a place on its host', () => {
     ['does not start for reasons of its own', {}],
     ['is stopped', { ...large, isEnabled: false }],
     ['is a standby', { ...large, ...published, isExclusive: true as const }],
-  ])('does not give way to an instance that %s', (_, other) => {
+  ])('is not stopped for an instance that %s', (_, other) => {
     const spec = { ...large, ...published };
     const place = placeOf({ plan: [third], serving: [[second]], isAwaited: true, spec, other });
     for (const atMs of [0, 10_000_000]) expect(place.at(atMs)).toEqual([['s0-0'], []]);
@@ -104,7 +104,7 @@ describe('an instance without a place on its host', () => {
   test.each([
     ['memory', large],
     ['port', published],
-  ])('gives way after two minutes to what waits for its %s', (_, spec) => {
+  ])('is stopped after two minutes if another instance is waiting for its %s', (_, spec) => {
     const place = placeOf({
       plan: [third],
       serving: [[second]],
@@ -117,7 +117,7 @@ describe('an instance without a place on its host', () => {
     expect(place.at(120_000)).toEqual([[], []]);
   });
 
-  test('gives way to one of several hosts that took its place over, when the planned one never serves', () => {
+  test('is drained on all but one of the hosts that took over its slot if the planned host never becomes ready', () => {
     const serving = [[first, second]];
     const place = placeOf({ plan: [third], serving });
     expect(place.at(0)).toEqual([['s0-0'], []]);
@@ -129,7 +129,7 @@ describe('an instance without a place on its host', () => {
   test.each([
     ['is stopped', { isEnabled: false }],
     ['may run only once', { isExclusive: true as const, count: { perRole: { min: 1, max: 1 } } }],
-  ])('ends at once when its service %s', (_, spec) => {
+  ])('stops immediately when its service %s', (_, spec) => {
     expect(placeOf({ plan: [third], serving: [[second, third]], spec }).at(0)).toEqual([[], []]);
   });
 });

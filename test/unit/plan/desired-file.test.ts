@@ -20,7 +20,7 @@ function service(lines: string): string {
 }
 
 describe('desired-state file', () => {
-  test('refuses an image name that is none with its line, and suggests what was meant', () => {
+  test('rejects an invalid image name with its line number, and suggests a correction', () => {
     const text = `${head}services:\n  x:\n    role: web\n    image: https://hub.docker.com/_/nginx\n`;
     expect(errorsOf(text)).toEqual([
       '5 FILE_INVALID services.x.image must be the name of an image, not a web address; write nginx',
@@ -30,7 +30,7 @@ describe('desired-state file', () => {
     ]);
   });
 
-  test('reads everything this release honours, in YAML and as JSON', () => {
+  test('parses every field that this release supports, in YAML and JSON', () => {
     const text = `${head}
 roles:
   web: { minHosts: 2 }
@@ -101,7 +101,7 @@ services:
     expect(parseDesiredFile(json, 'a.json')).toHaveProperty('ok.services.0.name', 'a');
   });
 
-  test('refuses unknown fields by name and line, with the nearest known one', () => {
+  test('rejects unknown fields by name and line, and suggests the closest known field', () => {
     const errors = errorsOf(
       service('    imge: x\n    health: { http: { prt: http } }\n    zzzzzzzz: 1\n'),
     );
@@ -112,7 +112,7 @@ services:
     expect(errors.join()).toContain('unknown field services.site.zzzzzzzz; known are role');
   });
 
-  test('refuses one by one the fields of later releases', () => {
+  test('rejects each field that is not supported yet', () => {
     const text = `${service(`    secrets: [ db ]
     config: { a: b }
     resources: { disk: 1Gi, network: 10Mbit }
@@ -126,7 +126,7 @@ services:
     ]);
   });
 
-  test('reads exclusive services and storage', () => {
+  test('parses exclusive services and storage', () => {
     const text = `${head}
 services:
   db:
@@ -245,7 +245,7 @@ storage:
     ['exclusive: true\n    lease: { preempt: 5 }', 'must be a duration with a unit'],
     ['exclusive: true\n    lease: { ttl: 5s }', 'unknown field services.site.lease.ttl'],
     ['exclusive: maybe', 'must be true or false'],
-  ])('exclusive: %s', (lines, words) => {
+  ])('validates exclusive service settings: %s', (lines, words) => {
     const storage = `storage:
   data: { role: web, exclusive: true, path: /srv/data, lease: { profile: wan }, placement: { policy: load } }
   far: { role: database, exclusive: true, path: /srv/data }
@@ -281,14 +281,14 @@ storage:
     ['path: /srv/db, placement: { where: { dc: a } }', 'storage.db.placement needs'],
     ['path: /srv/db, size: 5', 'unknown field storage.db.size'],
     ['exclusive: true', 'storage.db.path is missing'],
-  ])('storage: %s', (fields, words) => {
+  ])('validates storage settings: %s', (fields, words) => {
     const errors = errorsOf(`${head}storage:\n  db: { role: a, ${fields} }\n`);
     if (words === '') expect(errors).toEqual([]);
     else expect(errors.join()).toMatch(/^3 FILE_INVALID/);
     expect(errors.join()).toContain(words);
   });
 
-  test('refuses directories of one role that overlap, wherever their names sort', () => {
+  test('rejects overlapping storage paths within one role, regardless of name order', () => {
     const storage = (lines: string) => errorsOf(`${head}storage:\n${lines}`);
     const overlap = storage(
       '  a: { role: x, path: /srv/db/in }\n  b: { role: x, path: /srv/db }\n  c: { role: x, path: /srv/db-2 }\n  d: { role: y, path: /srv/db }\n',
@@ -298,7 +298,7 @@ storage:
     ]);
   });
 
-  test('says at a port how far it reaches, which is stored beside the ports', () => {
+  test('parses the reach of each port, and stores it separately from the ports', () => {
     const ports = (lines: string) => service(`    ports:\n${lines}`);
     const text = ports(`      - { name: web, container: 80, host: 80, reach: cluster }
       - { name: admin, container: 81, host: 81, reach: loopback }
@@ -366,13 +366,13 @@ storage:
     expect(errors.join('\n')).toContain('there is no service named sit; did you mean site?');
   });
 
-  test('less processor time than engines take is refused', () => {
+  test("rejects a CPU limit below the engine's minimum", () => {
     const errorsAt = (cpu: string) => errorsOf(service(`    resources: { cpu: ${cpu} }\n`));
     expect(errorsAt('9m')).toEqual([expect.stringContaining('at least 0.01')]);
     expect(errorsAt('10m')).toEqual([]);
   });
 
-  test('finds circles and references to what exists already', () => {
+  test('detects dependency cycles, and resolves references to existing services', () => {
     const text = `${head}services:
   a: { role: r, image: i, dependsOn: [ { service: b } ] }
   b: { role: r, image: i, dependsOn: [ { service: c } ] }
@@ -388,7 +388,7 @@ storage:
     );
   });
 
-  test('reports a circle once, whichever fields it goes through, and only when the file takes part in it', () => {
+  test('reports a cycle once across all dependency fields, and only if the file is part of it', () => {
     const text = `${head}storage: { s: { role: r, path: /s } }
 services:
   a: { role: r, image: i, follows: s, waitFor: { c: healthy } }
@@ -446,11 +446,11 @@ services:
     ['- '.repeat(4_000), 'nested too deeply'],
     ['&a '.repeat(100_000), 'anchors'],
     [' '.repeat((8 << 20) + 1), 'larger than 8 MB'],
-  ])('refuses %#', (text, words) => {
+  ])('rejects malformed file %#', (text, words) => {
     expect(errorsOf(text).join('\n')).toContain(words);
   });
 
-  test('may have merge keys, x-… fields, an empty last document and lone carriage returns', () => {
+  test('accepts merge keys, x-… fields, an empty last document and CR line endings', () => {
     const text = `${head}x-common: &common
   role: web
   image: demo/site:1
@@ -473,7 +473,7 @@ services:
     expect(errorsOf(`${head}services:\n  a: { <<: 1 }\n`)[0]).toContain('`<<` takes a map');
   });
 
-  test('reports a wrong blank in a merged block where it is, once', () => {
+  test('reports a whitespace error in a merged block once, at its own line', () => {
     const merged = (block: string) =>
       errorsOf(
         `${head}x-common: &common\n  ${block}\nservices:\n  a: { <<: *common }\n  b: { <<: *common }\n`,
@@ -482,7 +482,7 @@ services:
     expect(merged('role:web')).toEqual([expect.stringContaining('a blank is missing')]);
   });
 
-  test('reads values as people write them for other programs', () => {
+  test('accepts value formats that are common in other tools', () => {
     const text = service(`    resources: { memory: 512m }
     exclusive: yes
     stopGrace: 10 s
@@ -504,7 +504,7 @@ services:
     });
   });
 
-  test('refuses alias bombs before they grow, and shares harmless aliases', () => {
+  test('rejects alias bombs before expanding them, and accepts harmless aliases', () => {
     const names = 'abcdefghij'.split('');
     const bomb = names
       .map(
@@ -517,7 +517,7 @@ services:
     expect(parseDesiredFile(text, 'f')).toHaveProperty('ok.services.2.env', { A: 'x' });
   });
 
-  test('has limits for the number of errors, ports and services', () => {
+  test('limits the number of errors and ports', () => {
     const many = `${head}${Array.from({ length: 5_000 }, (_, i) => `k${i}: 1`).join('\n')}\n`;
     expect(errorsOf(many)).toHaveLength(201);
     const ports = Array.from({ length: 257 }, (_, i) => `{ name: p${i}, container: 80 }`).join(
@@ -526,7 +526,7 @@ services:
     expect(errorsOf(service(`    ports: [ ${ports} ]\n`)).join()).toContain('more than 256 items');
   });
 
-  test('leaves templates of other tools alone', () => {
+  test('leaves the template syntax of other tools unchanged', () => {
     expect(errorsOf(service('    command: [ps, --format, "{{.Names}} {{ .ID }}"]\n'))).toEqual([]);
     expect(errorsOf(service('    env: { A: "{{services.site.host" }\n')).join()).toContain(
       'not closed',
@@ -534,7 +534,7 @@ services:
   });
 });
 
-test('durations, sizes and cores are read', () => {
+test('parses and formats durations, sizes and CPU counts', () => {
   expect(['2s', '500ms', '1m', '1h30m', '1.5s', '0'].map(parseDuration)).toEqual([
     2000, 500, 60_000, 5_400_000, 1500, 0,
   ]);
@@ -544,7 +544,7 @@ test('durations, sizes and cores are read', () => {
   expect(['2', 's', '-1s', '2 weeks', '', '1.5ms', 2, null].map(parseDuration)).toEqual(
     Array(8).fill(null),
   );
-  // 'm' and 'g' are those of `docker run`, 'M' and 'G' those of the metre.
+  // Lowercase 'm' and 'g' are binary units, as in `docker run`. Uppercase 'M' and 'G' are decimal SI units.
   expect(['512m', '1g', '512mb', '512 MB', '512 MiB', '1gib'].map(parseSize)).toEqual([
     512 << 20,
     1 << 30,

@@ -19,7 +19,7 @@ const report = (revision: string, health: string, more = {}) => ({
   },
 });
 
-/** Each look a second after the one before. Is the new version given up at the last? */
+/** Feeds in the reports one second apart, and returns whether the new version counts as failed after the last one. */
 function isGivenUp(...looks: readonly (readonly object[])[]): boolean {
   const failing = new FailingSlots();
   const found = looks.map((reports, second) =>
@@ -30,13 +30,13 @@ function isGivenUp(...looks: readonly (readonly object[])[]): boolean {
 
 const [well, sick] = [report('new', 'healthy'), report('new', 'unhealthy')];
 
-test('a new instance that has served and then fails its check is given up at once', () => {
+test('fails a new instance immediately if it was ready and then fails its health check', () => {
   expect(isGivenUp([well], [sick, report('old', 'healthy')])).toBe(true);
-  // The host wants the former version in that slot by now.
+  // This also applies once the host is due to restore the previous version in that slot.
   expect(isGivenUp([well], [report('new', 'unhealthy', { isDue: true })])).toBe(true);
 });
 
-test('one that starts anew, or fails together with the former version, has its time', () => {
+test('gives a new instance time if it is starting, has restarted, or fails along with the previous version', () => {
   expect(isGivenUp([sick], [sick])).toBe(false);
   expect(isGivenUp([well], [report('new', 'starting')], [sick])).toBe(false);
   expect(isGivenUp([well], [report('new', 'unhealthy', { restarts: 1 })])).toBe(false);

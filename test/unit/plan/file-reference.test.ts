@@ -1,4 +1,4 @@
-/** The reference of the desired-state file says what its reader does. */
+/** Checks that the reference for the desired-state file matches the parser's behavior. */
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { Ajv } from 'ajv';
@@ -29,11 +29,11 @@ const validate = new Ajv({ strict: true, allowUnionTypes: true, strictTypes: fal
   fileSchema(),
 );
 
-test('file-format.md is the tables of fields; if not: node bootstrap/file-docs.ts', () => {
+test('file-format.md matches the field tables (regenerate it with node bootstrap/file-docs.ts)', () => {
   expect(readFileSync(fileDocsFile, 'utf8')).toBe(renderFileDocs());
 });
 
-test('editors accept the sample file, and point to the place of an error', () => {
+test('the JSON schema accepts the sample file, and reports the location of an error', () => {
   const sample = readFileSync(path.join(root, 'bootstrap/sample/site.yaml'), 'utf8');
   expect(validate(parse(sample)), JSON.stringify(validate.errors)).toBe(true);
   expect(
@@ -45,7 +45,7 @@ test('editors accept the sample file, and point to the place of an error', () =>
   expect(validate(parse(sample.replace('image:', 'imgae:')))).toBe(false);
 });
 
-/** Fields that an example needs beside itself. */
+/** Additional fields that the example of each field requires. */
 const beside: Readonly<Record<string, string>> = {
   'storage.driver': 'exclusive: true',
   'storage.lease': 'exclusive: true',
@@ -82,7 +82,7 @@ const needed: Readonly<Record<string, string>> = {
   variants: 'when: { dc: west }',
 };
 
-/** One line of YAML for a map with the example of a field, and with what it needs. */
+/** Builds a one-line YAML map with the example of a field and the other fields that it requires. */
 function mapWith(
   above: string,
   { name, example }: Pick<FieldReference, 'name' | 'example'>,
@@ -120,7 +120,7 @@ files: { shop.ini: ${section === 'files' ? value : '{ content: text }'} }
 }
 
 test.each(everyField().map((field) => [field.path, field] as const))(
-  'the example of %s is read, and editors take it',
+  'the parser and the JSON schema accept the example for %s',
   (_path, field) => {
     expect(field.example).not.toBeNull();
     const text = fileWith(field);
@@ -138,7 +138,7 @@ test.each(
   fields.flatMap(({ name, change, ...field }) =>
     change === null ? [] : [[name, change, field] as const],
   ),
-)('a change of %s does to containers what the reference says: %s', (name, change, field) => {
+)('changing %s has the documented effect on containers: %s', (name, change, field) => {
   const specOf = (text: string): string => {
     const read = parseDesiredFile(text, 'f');
     if ('errors' in read) throw new Error(JSON.stringify(read.errors));
@@ -158,13 +158,13 @@ test.each(
   expect(isSame).toBe(change === 'nothing');
 });
 
-test('the history calls fields as files do', () => {
+test('history uses the same field names as the file format', () => {
   const wrong: string[] = [];
   const look = (parts: Described, leaves: string, names: string): void => {
     for (const [key, part] of Object.entries(parts)) {
       const { leaf = key, form, isFreeText } = part;
       const name = nameInFile(key, part);
-      // How far ports reach is kept by port, apart from them.
+      // Skip `publish`, which stores the reach of each port separately from the ports.
       if (name === null || key === 'publish' || isFreeText === true) continue;
       if (fieldInFile(leaves + leaf) !== names + name)
         wrong.push(`${leaves}${leaf}: ${names}${name}`);
@@ -181,7 +181,7 @@ async function help(...words: string[]) {
   return { exit, out: terminal.stdout(), error: terminal.stderr() };
 }
 
-test('help lists the fields, explains one by its path or its name, and understands typing errors', async () => {
+test('help lists the fields, explains one by path or name, and suggests corrections for typos', async () => {
   expect((await help()).out).toMatch(/\n {2}ports +Ports on which the program listens/);
   const ports = await help('services.ports');
   expect(ports.out).toContain('example       ports: [{ name: http, container: 80, host: 8080 }]');
