@@ -1,4 +1,4 @@
-/** From a desired file to the firewall of each host. */
+/** Tests how the firewall rules of each host are derived from a desired-state file. */
 import { expect, test } from 'vitest';
 import { applyEdits } from '../../../crdt/file/apply-file.ts';
 import { parseDesiredFile } from '../../../crdt/file/desired-file.ts';
@@ -51,9 +51,9 @@ interface Scene {
   readonly services: object;
   readonly sites?: object;
   readonly settings?: Partial<FirewallSettings>;
-  /** Host of each service's one instance. */
+  /** The host that runs the single instance of each service. */
   readonly running?: Readonly<Record<string, Name>>;
-  /** The fact `names` of the host that is asked. */
+  /** The `names` fact of the host whose firewall is computed. */
   readonly names?: object;
 }
 
@@ -107,7 +107,7 @@ function firewallOn(
   });
 }
 
-/** One line for each rule; numbers, which the document chooses, as N. */
+/** Formats each rule as one line. Cluster ports are assigned automatically, so they are shown as N. */
 function rulesOn(self: Name, scene: Scene): readonly string[] {
   const { rules, groups } = firewallOn(self, scene);
   return rules.map(({ kind, port, at, from, askedBy }) => {
@@ -121,7 +121,7 @@ function rulesOn(self: Name, scene: Scene): readonly string[] {
 
 const declared = { policy: 'declared' } as const;
 
-test('own: a number is for members wherever its service may run, and containers are not told apart', () => {
+test('own: opens a cluster port to members on every eligible host, and does not filter between containers', () => {
   const scene = { services: { db, shop } };
   expect(rulesOn('d2', scene)).toEqual(['N at 10.0.0.4 < members: db/sql']);
   expect(rulesOn('l1', scene)).toEqual([]);
@@ -129,7 +129,7 @@ test('own: a number is for members wherever its service may run, and containers 
   expect(firewallOn('w1', scene).inside).toBeUndefined();
 });
 
-test('own: fixed ports stay open to everybody, also those for members and those among the numbers, unless `allow` says who', () => {
+test('own: keeps all published ports open to everyone, unless `allow` restricts them', () => {
   const services = {
     a: fixed({ host: 8080 }),
     game: fixed({ host: 25_565 }),
@@ -145,7 +145,7 @@ test('own: fixed ports stay open to everybody, also those for members and those 
   ]);
 });
 
-test('a port that another program has, or may have, is not closed', () => {
+test('does not close a port that another process uses or may use', () => {
   const services = {
     wiki: fixed({ host: 8080, reach: 'cluster' }, { allow: ['192.0.2.0/24'] }),
     c: fixed({ host: 8081 }, { allow: ['192.0.2.0/24'] }),
@@ -165,7 +165,7 @@ test('a port that another program has, or may have, is not closed', () => {
   expect(ports({ faults, open: [], taken: [`tcp/${numbers[0]}`] })).toEqual([numbers[1]]);
 });
 
-test('F1, F2: a dependency gives a rule at both ends, and both go with it', () => {
+test('F1, F2: a dependency adds a rule at both ends, and removing it removes both', () => {
   const running = { db: 'd1', shop: 'w1' } as const;
   const callers = (services: object) =>
     firewallOn('w1', { services, settings: declared, running }).inside?.callees.find(
@@ -186,7 +186,7 @@ test('F1, F2: a dependency gives a rule at both ends, and both go with it', () =
   ]);
 });
 
-test('F3: with `potential` no rule changes when instances move', () => {
+test('F3: with `potential`, no rule changes when instances move', () => {
   for (const host of ['d1', 'd2', 'w1'] as const)
     expect(
       rulesOn(host, {
@@ -203,7 +203,7 @@ test('F3: with `potential` no rule changes when instances move', () => {
     );
 });
 
-test('F4: a pinned service counts on its host alone', () => {
+test('F4: a pinned service gets rules only for its own host', () => {
   const pinned = (host: string) => ({
     exclusive: true,
     placement: { policy: 'pinned', hosts: [host] },
@@ -216,7 +216,7 @@ test('F4: a pinned service counts on its host alone', () => {
   expect(rulesOn('d1', scene)).toEqual([]);
 });
 
-test('F5: with `actual` a rule is where the instance is, for the hosts of its callers', () => {
+test('F5: with `actual`, a rule exists only where the instance runs, for the hosts of its callers', () => {
   const scene = {
     services: { db, shop },
     settings: { ...declared, hosts: 'actual' },
@@ -226,7 +226,7 @@ test('F5: with `actual` a rule is where the instance is, for the hosts of its ca
   expect(rulesOn('d1', scene)).toEqual([]);
 });
 
-test('sites: balancers open their ports and get through to the service, as do all members where each sends on', () => {
+test('sites: load balancers open their ports and can reach the service, and all members can reach a cluster-wide port', () => {
   const sites = {
     'a.example.com': { service: 'shop' },
     'b.example.com': { service: 'shop', tls: 'off', allow: ['192.0.2.0/24'] },
@@ -247,7 +247,7 @@ test('sites: balancers open their ports and get through to the service, as do al
   expect(rulesOn('d1', scene)).toContain('N at 10.0.0.3 < members: wiki/http');
 });
 
-test('F6: a word on a host comes before one on its role, and that before one on all', () => {
+test('F6: a host rule overrides a role rule, which overrides a rule for all hosts', () => {
   const said = (scope: string, from: PortSetting['from']): PortSetting => ({
     scope,
     from,
@@ -268,7 +268,7 @@ test('F6: a word on a host comes before one on its role, and that before one on 
   ]);
 });
 
-test('settings need the level, below it there is no firewall, and leaves that make no sense are passed over', () => {
+test('requires the firewall feature level, renders no firewall below it, and ignores invalid settings', () => {
   const doc = new MemoryDocument();
   expect(
     levelOfPuts([{ object: 'settings', pointer: '/firewall/policy', value: 'closed' }], doc)?.level,

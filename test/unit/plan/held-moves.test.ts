@@ -12,7 +12,7 @@ const careful = { relocatable: 'careful', window: 'Sun 02:00-05:00' } as const;
 const sunday = Date.parse('2026-12-20T03:00:00Z');
 const monday = Date.parse('2026-12-21T03:00:00Z');
 
-/** Host on which the one slot is to be, although the plan has just moved it from h0 to h1. */
+/** Returns the host on which the only slot should run now, after the plan has moved it from h0 to h1. */
 function homeOf(
   spec: Partial<ServiceSpec>,
   given: {
@@ -34,21 +34,21 @@ function homeOf(
   return found?.host === from ? 'h0' : 'h1';
 }
 
-test('a careful service stays where it serves until its window opens', () => {
+test('keeps a `relocatable: careful` service on its current host until its window opens', () => {
   expect(homeOf(careful)).toBe('h0');
   expect(homeOf(careful, { wallMs: sunday })).toBe('h1');
   expect(homeOf({ window: careful.window })).toBe('h1');
   expect(homeOf({ relocatable: 'careful' })).toBe('h1');
 });
 
-test('nothing waits that is down, or has begun in its new place', () => {
+test('does not defer the move of an instance that is down or has already started on its new host', () => {
   expect(homeOf(careful, { seen: [] })).toBe('h1');
   expect(homeOf(careful, { seen: [{ host: from, isHealthy: false }] })).toBe('h1');
   const both = [from, to].map((host) => ({ host, isHealthy: host === from }));
   expect(homeOf(careful, { seen: both })).toBe('h1');
 });
 
-test('a drain that is to be done now waits for no window', () => {
+test('does not wait for the window in a drain with --now', () => {
   const settings = { roles: {}, meta: {}, isDrained: true };
   expect(homeOf(careful, { settings })).toBe('h0');
   expect(homeOf(careful, { settings: { ...settings, drain: { isNow: true } } })).toBe('h1');

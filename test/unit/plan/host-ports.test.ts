@@ -1,4 +1,6 @@
-/** Two that want one port of their host are never on one host: by the plan, by failover without a lease, and under leases. */
+/**
+ * Tests that two services that need the same host port never share a host, in planning, in failover and under leases.
+ */
 import { describe, expect, test } from 'vitest';
 import type { ServiceSpec } from '../../../crdt/kinds/service.ts';
 import type { Hash, HostId } from '../../../crdt/ids.ts';
@@ -41,7 +43,7 @@ const home: Partial<ServiceSpec> = { image: 'demo/home:2', networkMode: 'host' }
 const port = { name: 'p', container: 80, host: 8123 };
 const twoHosts = [hostOf(0), hostOf(1)];
 
-/** 's0 h1' for each placement, then why services have none. */
+/** Returns a line such as 's0 h1' for each placement, followed by the reasons for each unplaceable service. */
 function planned(
   specs: readonly Partial<ServiceSpec>[],
   hosts = twoHosts,
@@ -66,7 +68,7 @@ describe('a plan', () => {
       [hub, { ports: [port] }],
     ],
     ['the same image, whose ports nobody knows', [hub, hub].map((one) => ({ ...one, image: 'x' }))],
-  ])('keeps apart: %s', (_, specs) => {
+  ])('uses different hosts for %s', (_, specs) => {
     const hostsOf = (places: string[]) =>
       places.map((place) => place.split(' ')[1] ?? '').toSorted();
     expect(hostsOf(planned(specs))).toEqual(['h0', 'h1']);
@@ -75,14 +77,14 @@ describe('a plan', () => {
     expect(planned(specs, [hostOf(0)])[1]).toMatch(/^s1: .*s0/);
   });
 
-  test('takes the ports that a service names, and those of its image only when it names none', () => {
+  test('uses the ports that a service declares, and those of its image only if it declares none', () => {
     const said = { ...home, ports: [{ name: 'p', container: 9000, host: 9000 }] };
     expect(planned([hub, said], [hostOf(0)])).toEqual(['s0 h0', 's1 h0']);
     expect(planned([hub, { ...home, image: 'demo/quiet:1' }], [hostOf(0)])).toHaveLength(2);
     expect(planned([hub, home], [hostOf(0)])[1]).toContain('`expose` names the ports');
   });
 
-  test('leaves services of one project together, as their author has them', () => {
+  test('keeps the services of one project together, even if their ports overlap', () => {
     const storage = [storageOf(0, { driver: 'sync' })];
     const specs = [hub, home, hub, { ports: [port] }].map((one) => ({ ...one, follows: 'd0' }));
     const places = planned(specs, twoHosts, { storage });
@@ -101,7 +103,7 @@ describe('a plan', () => {
       sha256,
     ).warnings;
 
-  test('places a service on a host whose port may be taken by another one, if only its image declares that port, and warns', () => {
+  test('places a service with a warning if the conflicting port is declared only by its image', () => {
     for (const specs of [
       [open, hub],
       [hub, open],
@@ -114,7 +116,7 @@ describe('a plan', () => {
     expect(warnings([open, hub])).toEqual([
       's1 may find port 8123 taken, which its image declares: on every host it leads to s0. Name with `expose` the ports that s1 uses',
     ]);
-    // Two services that only declare the port never meet, whatever else has it.
+    // Two services whose images both declare the port still never share a host.
     expect(planned([open, hub, home], [hostOf(0)])[2]).toMatch(/^s2: has s1 on port 8123/);
     const previous = [
       { service: serviceOf(1, {}).id, serviceName: 's1', slot: '0', host: hostId(0) },
@@ -122,7 +124,7 @@ describe('a plan', () => {
     expect(planned([open, hub], twoHosts, { previous })).toEqual(['s0 h1', 's1 h0']);
   });
 
-  test('gives a port at one address to its owner there; all other addresses lead to the owner for all', () => {
+  test('routes a port on one address to the service bound there, and all other addresses to the cluster-wide owner', () => {
     const at = (reach: 'loopback' | '10.0.0.5') => ({ ports: [port], publish: { p: reach } });
     const here = [hostOf(0)];
     expect(planned([open, at('loopback'), at('10.0.0.5')], here)).toHaveLength(3);
@@ -134,7 +136,7 @@ describe('a plan', () => {
     expect(planned([at('loopback'), at('loopback')], here)[1]).toBe(
       's1: port 127.0.0.1:8123 is taken by s0',
     );
-    // At all addresses of its host it is one port, also for a program in the network of that host.
+    // A port on all addresses of a host conflicts with the cluster-wide port, as does that of a host-network service.
     const said = { ...hub, ports: [{ name: 'p', container: 8123, host: 8123 }] };
     for (const one of [{ ports: [port] }, said]) {
       expect(new Set(planned([open, one]).map((place) => place.split(' ')[1]))).toEqual(
@@ -147,13 +149,13 @@ describe('a plan', () => {
     }
     expect(planned([said, at('loopback')], here)).toHaveLength(2);
     expect(planned([said, at('loopback')], here)[1]).toBe('s1: port 127.0.0.1:8123 is taken by s0');
-    // Earlier releases plan with one owner for all of it.
+    // While a host runs an older release, the plan allows only one owner per port number.
     const older = [hostOf(0, { level: 3 }), hostOf(1)];
     expect(planned([open, at('loopback')], older)[1]).toContain('belongs to s0 on every host');
   });
 });
 
-test('failover without a lease passes over hosts on which an image of another service has the port', () => {
+test("failover without a lease skips hosts on which another service's image uses the port", () => {
   for (const declared of [images, []]) {
     const spec = { count: { perRole: { min: 1, max: 1 } } };
     const world = worldOf(2, [
@@ -173,7 +175,7 @@ describe('under leases', () => {
   const threeHosts = [0, 1, 2].map((n) => hostOf(n));
   const names = (ids: readonly HostId[]) =>
     threeHosts.flatMap(({ id, name }) => (ids.includes(id) ? [name] : []));
-  /** Two projects, each in the network of its host. */
+  /** Builds the plan inputs for two projects that both use the host network. */
   const projects = (begin?: HostId) => {
     const storage = [0, 1].map((n) =>
       storageOf(n, {
@@ -197,7 +199,7 @@ describe('under leases', () => {
   const may = (subject: LeaseSubject, inputs: PlanInputs, dynamic: Partial<CandidateDynamics>) =>
     candidatesFor(subject, inputs, { ...quietDynamics, ...dynamic });
 
-  test('a project that is taken over never goes to a host where another one has its port', () => {
+  test('a project never fails over to a host where another project uses its port', () => {
     const { inputs, first, second } = committed(projects());
     const holders = holding([first, 0], [second, 1]);
     expect(names(may(first, inputs, { holders, lastHolder: hostId(0) }).hosts)).toEqual([
@@ -208,7 +210,7 @@ describe('under leases', () => {
     expect(passedOver).toMatchObject([{ name: 'h1', reason: 'gives port 8123 of s0 to s1' }]);
   });
 
-  test('of two projects that one host took over at the same moment one moves on', () => {
+  test('one of two conflicting projects moves on if a host took over both at the same time', () => {
     const { inputs, places, first, second } = committed(projects());
     const free = [0, 1, 2].find((n) => !places.includes(hostId(n))) ?? 0;
     const holders = holding([first, free], [second, free]);
@@ -217,14 +219,14 @@ describe('under leases', () => {
     const { hosts, leaving } = may(second, inputs, here);
     expect(leaving).toMatchObject({ name: `h${free}`, reason: 'has s0 in the way of s1' });
     expect(names(hosts)).toEqual(['h0', 'h1', 'h2']);
-    // The plan has one of them there: the other one goes.
+    // If the plan places one of them on that host, the other one moves.
     const home = [0, 1, 2].find((n) => places[1] === hostId(n)) ?? 0;
     const met = { holders: holding([first, home], [second, home]), lastHolder: hostId(home) };
     expect(may(first, inputs, met).leaving).toMatchObject({ reason: 'has s1 in the way of s0' });
     expect(may(second, inputs, met).leaving).toBeNull();
   });
 
-  test('of two projects that should begin on one host the second begins on another, if it has no files yet', () => {
+  test('the second of two conflicting projects with the same initial host starts elsewhere if it has no files yet', () => {
     const { inputs, places, first, second } = committed(projects(hostId(0)));
     expect(places[0]).toBe(hostId(0));
     expect(places[1]).not.toBe(hostId(0));
@@ -245,11 +247,12 @@ describe('under leases', () => {
     expect(begins(first, false)).toEqual(['h0']);
     expect(begins(second, false)).toEqual(['h1', 'h2']);
     expect(begins(second, true)).toEqual([]);
-    // A host that is passed over for a port may hold the storage all the same, or nobody would hear that it is empty.
+    // A host skipped for a port conflict must remain a possible holder, or it would never report that its storage is
+    // empty.
     expect(threeHosts.map(({ id }) => mightHold(second, inputs, id))).toEqual([true, true, true]);
   });
 
-  test('work is planned as earlier releases plan it while a host runs one, wherever its storage is to begin', () => {
+  test('the initial host of a storage is ignored while any host runs an older release', () => {
     const storage = (begin: object) => [storageOf(0, { driver: 'sync', ...begin })];
     const services: Service[] = [serviceOf(0, { follows: 'd0' })];
     const placed = (hosts: typeof threeHosts, begin: object = {}) =>

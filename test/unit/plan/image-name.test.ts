@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { imageNameFault } from '../../../crdt/containers/image-name.ts';
 
-describe('names of images', () => {
+describe('image names', () => {
   test.each([
     'nginx',
     'nginx:1.27',
@@ -15,7 +15,7 @@ describe('names of images', () => {
     `sha256:${'0f'.repeat(32)}`,
     'f'.repeat(64),
     '0123456789',
-  ])('include %s', (name) => {
+  ])('accepts %s', (name) => {
     expect(imageNameFault(name)).toBe(null);
   });
 
@@ -37,7 +37,7 @@ describe('names of images', () => {
     ['site?x=1', 'must be the name of an image'],
     ['', 'must be the name of an image'],
     ['a'.repeat(400), 'at most 300 characters'],
-  ])('do not include %s, and the error says what was meant', (name, words) => {
+  ])('rejects %s with a helpful message', (name, words) => {
     expect(imageNameFault(name)).toContain(words);
   });
 });

@@ -19,7 +19,7 @@ const plan = async (services = ''): Promise<PlanAnswer> => {
   const text = `apiVersion: trellis/v1\n${services}`;
   return (await run('plan/show', services === '' ? {} : { text })) as PlanAnswer;
 };
-/** Every host replaces its own instances at once then, as that release does. */
+/** Makes h1 run an older release, so that every host replaces its instances at once instead of in rollout steps. */
 const withFormerRelease = (): void => {
   world.node.host('h1').level = 4;
 };
@@ -35,7 +35,7 @@ test('a plan without changes stops nothing', async () => {
   expect(await plan()).toMatchObject({ interrupts: [], summary: 'nothing changes' });
 });
 
-test('all instances of a changed service stop together while a host of an earlier release is there', async () => {
+test('all instances of a changed service stop together while a host runs an older release', async () => {
   withFormerRelease();
   const next = 'services: { site: { role: web, image: demo/site:2, count: { perRole: 3 } } }';
   expect(await plan(next)).toMatchObject({
@@ -54,18 +54,18 @@ test('all instances of a changed service stop together while a host of an earlie
   });
 });
 
-describe('a service whose instances are replaced one after the other', () => {
+describe('a service in a rolling update', () => {
   const site = (more: string): string =>
     `services: { site: { role: web, image: demo/site:2, count: { perRole: 3 }, ${more} } }`;
 
-  test('has all of them meanwhile where the new one comes first', async () => {
+  test('keeps all instances available with start-first', async () => {
     expect(await plan(site(''))).toMatchObject({
       interrupts: [],
       summary: '3 instances are made anew; nothing stands still',
     });
   });
 
-  test('lacks as many as it allows where the old one ends first', async () => {
+  test('loses up to maxUnavailable instances with stop-first', async () => {
     expect(await shown(site('update: { order: stop-first }'))).toEqual([
       ['site', '1 of 3', false, true],
     ]);
@@ -83,7 +83,7 @@ services: { agent: { role: web, image: x, count: { perHost: 1 }, env: { ZONE: "{
   test.each([
     ['starting', 'agent stands still, nothing else does'],
     ['healthy', 'nothing stands still'],
-  ] as const)('while the others are %s: %s', async (health, still) => {
+  ] as const)('is summarized correctly while the others are %s: %s', async (health, still) => {
     withFormerRelease();
     await run('desired/apply', { text: agent });
     world.node.runEverything();
@@ -98,7 +98,7 @@ services: { agent: { role: web, image: x, count: { perHost: 1 }, env: { ZONE: "{
     expect(planned?.summary).toBe(`1 instance is made anew; ${still}`);
   });
 
-  test('stands still when the plan has yet to add the only other instance', async () => {
+  test('is unavailable if its only other instance is added by the same plan', async () => {
     withFormerRelease();
     const wiki = (more: string): string =>
       `services: { wiki: { role: web, image: demo/wiki:1, ${more} } }`;
@@ -120,7 +120,7 @@ test('a change that needs no new container stops nothing', async () => {
   });
 });
 
-test('a plan says which services have fewer instances, and which stop', async () => {
+test('a plan shows which services are scaled down and which stop', async () => {
   const fewer = 'services: { site: { role: web, image: demo/site:1, count: { perRole: 2 } } }';
   expect(await shown(fewer)).toEqual([['site', '1 of 3', false, false]]);
   await run('service/stop', { service: 'db', noPlan: true });
@@ -130,7 +130,7 @@ test('a plan says which services have fewer instances, and which stop', async ()
   });
 });
 
-test('the length of an interruption is that of the last start on its host, until the service was well', async () => {
+test('estimates an interruption from the time that the last start on that host took to become healthy', async () => {
   const home = world.homeOf('db-0');
   const db = { instance: 'db-0', health: 'healthy' as const, sinceMs: 58_900 };
   const next = 'services: { db: { role: db, image: demo/db:2, exclusive: true } }';
@@ -139,7 +139,7 @@ test('the length of an interruption is that of the last start on its host, until
     interrupts: [{ service: 'db', forMs: 2_100 }],
     summary: '1 instance is made anew; db stands still for at least 2 s, nothing else does',
   });
-  // Another one has started since: the last word of the host was about that.
+  // Another instance has started since, so the time of the host's last report no longer measures the start of db.
   world.node.setInstances(home, [{ instance: 'agent-0', sinceMs: 60_000 }, db]);
   expect((await plan(next)).interrupts[0]?.forMs).toBe(null);
 });
@@ -159,7 +159,7 @@ test('stopping and starting a service recreates nothing', async () => {
   ]);
   await run('service/stop', { service: 'site' });
   world.node.runEverything();
-  // Changes while a service is stopped are noticed by nobody before it runs.
+  // A change to a stopped service has no effect until the service is started.
   const next = 'services: { site: { role: web, image: demo/site:2, count: { perRole: 3 } } }';
   expect((await plan(next)).steps[0]).toMatchObject({
     effect: 'change',
@@ -172,7 +172,7 @@ test('stopping and starting a service recreates nothing', async () => {
   expect(start.planned?.summary).toBe('3 instances start again; nothing stands still');
 });
 
-test('a service that has metadata of its host in its settings is recreated when that changes', async () => {
+test('recreates a service when host metadata that it uses changes', async () => {
   withFormerRelease();
   const agent =
     'services: { agent: { role: web, image: x, count: { perHost: 1 }, env: { ZONE: "{{host.meta.zone}}" } } }';
@@ -184,7 +184,7 @@ test('a service that has metadata of its host in its settings is recreated when 
   expect(planned?.interrupts).toMatchObject([{ service: 'agent', stops: 1, of: 4 }]);
 });
 
-test('changed fields are named in words', async () => {
+test('describes changed fields with readable names', async () => {
   const next = `services: { site: { role: web, image: demo/site:1, count: { perRole: 3 }, stopGrace: 40s, env: { A: b },
     health: { tcp: { port: http } }, ports: [{ name: http, container: 80 }] } }`;
   expect((await plan(next)).steps[0]?.reason).toBe(
@@ -193,8 +193,8 @@ test('changed fields are named in words', async () => {
 });
 
 describe('draining a host', () => {
-  test('is summed up with each step counted once, wherever leases are held', async () => {
-    // The plan would have both elsewhere: who votes decides.
+  test('counts each step once in the summary, wherever the leases are held', async () => {
+    // The leases, not the plan, decide where db and shopdata run, so put shopdata on another host than db.
     world.hold('shopdata', world.homeOf('db-0') === 'h2' ? 'h3' : 'h2');
     for (const host of ['h2', 'h3', 'h4', 'h5']) {
       const params = { host, dryRun: true, partly: true };
@@ -223,9 +223,9 @@ describe('draining a host', () => {
     }
   });
 
-  test('leaves ordinary services running until another host serves, and hands exclusive ones over', async () => {
+  test('keeps regular services running until their replacement is ready, and hands over exclusive ones', async () => {
     const home = world.homeOf('site-0');
-    // The service db runs where its lease is held, wherever the plan would have it.
+    // The service db runs on its lease holder, regardless of the plan.
     world.hold('db', home);
     for (const { name } of world.node.hostList) {
       const here = world.node.effectivePlacements().filter(({ host, serviceName }) => {
@@ -248,7 +248,7 @@ describe('draining a host', () => {
   });
 });
 
-test('a service that follows a storage is recreated when the path changes, in a step of its own', async () => {
+test('recreates a service in a separate step when the path of its storage changes', async () => {
   const next = 'storage: { pages: { role: web, driver: local, path: /srv/other } }';
   const { steps, interrupts, summary } = await plan(next);
   expect(steps).toMatchObject([
@@ -261,7 +261,7 @@ test('a service that follows a storage is recreated when the path changes, in a 
   expect(interrupts).toMatchObject([{ service: 'wiki', standsStill: true }]);
 });
 
-test('a service that uses the address of another one is recreated with it', async () => {
+test('recreates a service together with the service whose address it uses', async () => {
   withFormerRelease();
   const front = (image: string): string => `services:
   front: { role: web, image: demo/front:1, env: { BACK: '{{services.back.address}}' }, dependsOn: [{ service: back, onChange: restart }] }
@@ -275,8 +275,8 @@ test('a service that uses the address of another one is recreated with it', asyn
   ]);
 });
 
-describe('steps that wait', () => {
-  test('are counted without planning again while nothing changes', async () => {
+describe('pending plan steps', () => {
+  test('are counted without replanning while nothing changes', async () => {
     expect([stepsWaiting(world.node), isPlanStale(world.node)]).toEqual([0, false]);
     const text =
       'apiVersion: trellis/v1\nservices: { mail: { role: web, image: x, count: { perRole: 2 } } }\n';
@@ -286,7 +286,7 @@ describe('steps that wait', () => {
       throw new Error('it was planned again');
     };
     expect(stepsWaiting(world.node)).toBe(2);
-    // A plan does not ask which hosts are alive.
+    // A change in host liveness does not cause replanning.
     world.node.kill('h4');
     expect(stepsWaiting(world.node)).toBe(2);
     world.node.host('h5').roles = ['web'];

@@ -1,4 +1,4 @@
-/** Where services may be by how their containers are made: processors, networks of hosts and of other containers. */
+/** Tests placement constraints from container settings: CPU architecture, host networking and shared networks. */
 import { expect, test } from 'vitest';
 import type { ImageEntry } from '../../../crdt/model.ts';
 import type { Service } from '../../../crdt/objects.ts';
@@ -18,7 +18,7 @@ function planned(services: Service[], hosts: PlanHost[], images: ImageEntry[] = 
   return { places, unplaceable: result.unplaceable };
 }
 
-test('hosts with another processor are passed over, by what the service or its image says', () => {
+test('skips hosts whose CPU architecture does not match the platform of the service or its image', () => {
   const hosts = [
     hostOf(0, { processors: ['amd64', '386'] }),
     hostOf(1, { processors: ['arm64', 'arm'] }),
@@ -33,14 +33,14 @@ test('hosts with another processor are passed over, by what the service or its i
   ]);
 });
 
-test('two instances of a service in the network of their hosts never share one', () => {
+test('never places two instances of a host-network service on the same host', () => {
   const hub = serviceOf(0, { ...times(3), networkMode: 'host' });
   const { places, unplaceable } = planned([hub], [hostOf(0), hostOf(1)]);
   expect(places.toSorted()).toEqual(['s0@h0', 's0@h1']);
   expect(unplaceable[0]?.perHost[0]?.reason).toBe('has its 1 of s0 already');
 });
 
-test('two services with one image in the networks of their hosts never share one, even when their ports are unknown', () => {
+test('never places two host-network services with the same image on one host, even if their ports are unknown', () => {
   const hubs = [0, 1].map((n) =>
     serviceOf(n, { ...times(1), image: 'demo/hub:1', networkMode: 'host' }),
   );
@@ -50,12 +50,12 @@ test('two services with one image in the networks of their hosts never share one
   expect(unplaceable).toMatchObject([
     { perHost: [{ reason: 'has s0 in its network, with the same image' }] },
   ]);
-  // The same under leases of their own.
+  // The same applies when each service has its own lease.
   const held = hubs.map((hub) => ({ ...hub, isExclusive: true as const }));
   expect(new Set(planned(held, on).places.map((place) => place.split('@')[1])).size).toBe(2);
 });
 
-test('a lease goes to no host where another one really has its port, wherever the plan puts that one', () => {
+test('does not give a lease to a host where another lease holder uses the port, regardless of the plan', () => {
   const port = {
     name: 'p',
     container: 80,
@@ -87,7 +87,7 @@ test('a lease goes to no host where another one really has its port, wherever th
   expect([to(undefined), to(hosts[1]), to(hosts[2])]).toEqual(['h1', 'h2', 'h1']);
 });
 
-test('a service in the network of another one is placed on the same host', () => {
+test('places a service on the same host as the service whose network it shares', () => {
   for (const full of [0, 1]) {
     const hosts = [0, 1].map((n) => hostOf(n, n === full ? { cpu: 1 } : {}));
     const client = serviceOf(0, { ...times(1), networkMode: 'with:s1' });

@@ -28,13 +28,13 @@ function planned(services: Service[], on: PlanHost[], more: Partial<PlanInputs> 
 }
 
 describe('plan', () => {
-  test('perHost runs one on every host of the role, named after the host', () => {
+  test('perHost places one instance on every host of the role, named after the host', () => {
     const id = (n: number) => hostId(n).slice(0, 6);
     const { places } = planned([serviceOf(0, perHost(1))], [...hosts(2), hostOf(2, { roles: [] })]);
     expect(places.toSorted()).toEqual([`s0-${id(0)}-0@h0`, `s0-${id(1)}-0@h1`].toSorted());
   });
 
-  test('perRole raised from 4 to 8 adds four and moves none', () => {
+  test('raising perRole from 4 to 8 adds four instances and moves none', () => {
     const four = planned([serviceOf(0, perRole(4))], hosts(4));
     const eight = planned([serviceOf(0, perRole(8))], hosts(4), { previous: four.placements });
     expect(eight.places).toEqual(expect.arrayContaining(four.places));
@@ -43,7 +43,7 @@ describe('plan', () => {
       expect(eight.places.filter((p) => p.endsWith(host))).toHaveLength(2);
   });
 
-  test('pack fills one host, spread uses all', () => {
+  test('pack fills one host, and spread uses all hosts', () => {
     const small = { ...perRole(3), resources: { cpu: 0.5 } };
     const pack = planned([serviceOf(0, { ...small, placement: { policy: 'pack' } })], hosts(3));
     expect(new Set(pack.placements.map((p) => p.host)).size).toBe(1);
@@ -52,7 +52,7 @@ describe('plan', () => {
     ).toBe(3);
   });
 
-  test('gives a reason for every host when a service fits nowhere, and disturbs nothing', () => {
+  test('gives a reason for every host when a service fits nowhere, and still places other services', () => {
     const fine = serviceOf(1, perRole(2));
     const big = serviceOf(0, { ...perRole(1), resources: { cpu: 8 } });
     const on = [
@@ -77,7 +77,7 @@ describe('plan', () => {
     ]);
   });
 
-  test('leaves a port that every host answers on with its present owner', () => {
+  test('leaves a cluster-wide port with its current owner', () => {
     const ports = (role: string, reach?: 'cluster') => ({
       ...perRole(1),
       role,
@@ -100,7 +100,7 @@ describe('plan', () => {
     });
   });
 
-  test('a drain empties a host of what may move, and says what stays and why', () => {
+  test('moves relocatable instances off a drained host, and warns about those that stay', () => {
     const services = [
       serviceOf(0, perRole(2)),
       serviceOf(1, { ...perRole(2), relocatable: 'no' }),
@@ -120,7 +120,7 @@ describe('plan', () => {
     expect(alone.warnings).toEqual(['s0 stays on h0: no other host can take it']);
   });
 
-  test('on a host that shrank only relocatable: yes moves; nothing is stopped', () => {
+  test('moves only `relocatable: yes` services off a host that lost capacity, and stops nothing', () => {
     const big = { ...perRole(1), resources: { cpu: 3 } };
     for (const [relocatable, moves] of [
       ['yes', true],
@@ -146,7 +146,7 @@ describe('plan', () => {
     }
   });
 
-  test('keeps the room of work that must move and cannot; new work takes what is left', () => {
+  test('reserves capacity for an instance that cannot move, and gives new services only the remainder', () => {
     const old = serviceOf(0, { ...perRole(1), relocatable: 'yes', resources: { cpu: 2 } });
     const before = planned([old], [hostOf(0)]);
     const shrunk = [hostOf(0, { cpu: 1 })];
@@ -156,7 +156,7 @@ describe('plan', () => {
     expect(after.unplaceable).toMatchObject([{ service: 's1' }]);
   });
 
-  test('a dedicated role keeps its host to itself', () => {
+  test('places no other roles on a host with a dedicated role', () => {
     const on = [hostOf(0, { roles: ['lb', 'web'] }), hostOf(1)];
     const { places } = planned(
       [serviceOf(0, perHost(1)), serviceOf(1, { ...perHost(1), role: 'lb' })],
@@ -171,7 +171,7 @@ describe('plan', () => {
     ]);
   });
 
-  test('two instances with one fixed port are never on one host', () => {
+  test('never places two instances with the same published port on one host', () => {
     const { places, unplaceable } = planned(
       [serviceOf(0, { ...perRole(3), ports: [{ name: 'a', container: 1, host: 80 }] })],
       hosts(2),
@@ -180,7 +180,7 @@ describe('plan', () => {
     expect(unplaceable[0]?.perHost[0]?.reason).toBe('port 80 is taken by s0');
   });
 
-  test('leaves a dead host what it has, gives it nothing new, and does not call it a shortage', () => {
+  test('keeps the placements of a dead host, adds none, and reports nothing as unplaceable', () => {
     const before = planned([serviceOf(0, perHost(1))], hosts(1));
     const dead = hosts(2).map((host) => ({ ...host, isAlive: false }));
     const after = planned([serviceOf(0, perHost(1)), serviceOf(1, perHost(1))], dead, {
@@ -190,14 +190,14 @@ describe('plan', () => {
     expect(after.unplaceable).toEqual([]);
   });
 
-  test('warns of a role with too few hosts', () => {
+  test('warns about a role with too few hosts', () => {
     expect(planned([], hosts(1), { roles: [roleOf('web', { minHosts: 2 })] }).warnings).toEqual([
       'role web wants 2 hosts and has 1',
     ]);
   });
 });
 
-test('differences between plans are steps with reasons', () => {
+test('describes the differences between plans as steps with reasons', () => {
   const one = inputsOf([serviceOf(0, perRole(2)), serviceOf(1, perRole(1))], hosts(2));
   const first = { inputs: one, plan: plan(one, sha256) };
   const reasons = (a: typeof first | null, b: typeof first) =>
@@ -219,7 +219,7 @@ test('differences between plans are steps with reasons', () => {
   expect(steps).toContain('stop s0-1 fewer instances are wanted');
 });
 
-test('an instance that may move makes room for one that fits nowhere, and the plan says so', () => {
+test('moves a relocatable instance to free capacity for an unplaceable one, and gives that reason', () => {
   const small = [0, 1].map((n) => serviceOf(n, { relocatable: 'yes', resources: { cpu: 2 } }));
   const before = inputsOf(small, hosts(2));
   const first = { inputs: before, plan: plan(before, sha256) };
@@ -237,12 +237,12 @@ test('an instance that may move makes room for one that fits nowhere, and the pl
   expect(plan({ ...after, hosts: old }, sha256).unplaceable).toHaveLength(1);
 });
 
-describe('exclusive work', () => {
+describe('an exclusive service', () => {
   const exclusive = (n: number, more: Parameters<typeof serviceOf>[1] = {}) =>
     serviceOf(n, { isExclusive: true, ...more });
   const oneVote = 'one host votes on leases: while it is gone, nothing exclusive is taken over';
 
-  test('has one place, slot 0, and keeps it whatever else changes', () => {
+  test('has only slot 0, and keeps its host when hosts are added or die', () => {
     const services = [exclusive(0), exclusive(1, perRole(3))];
     const first = planned(services, hosts(3));
     expect(first.placements.map((one) => one.slot)).toEqual(['0', '0']);
@@ -253,7 +253,7 @@ describe('exclusive work', () => {
     expect(dead.places).toEqual(first.places);
   });
 
-  test('follows its storage, all of it to one host, by the policy of any of its services', () => {
+  test("is placed on one host with all other services that follow its storage, by the storage's policy", () => {
     const storage = [storageOf(0, { placement: { policy: 'order', hosts: ['h2'], where: {} } })];
     const services = [exclusive(0, { follows: 'd0' }), serviceOf(1, { follows: 'd0' })];
     expect(planned(services, hosts(3), { storage }).places).toEqual(['s0-0@h2', 's1-0@h2']);
@@ -263,7 +263,7 @@ describe('exclusive work', () => {
     expect(moved.places[0]).not.toContain('h2');
   });
 
-  test('leaves a drained host, unless there is no other', () => {
+  test('moves off a drained host, unless no other host is eligible', () => {
     const on = hosts(2);
     const [place] = planned([exclusive(0)], on).placements;
     const drained = on.map((host) => ({ ...host, isDrained: host.id === place?.host }));
@@ -280,7 +280,7 @@ describe('exclusive work', () => {
     );
   });
 
-  test('is placed on a full host rather than on none, and the plan says so', () => {
+  test('is placed on a full host, with a warning, rather than nowhere', () => {
     const big = exclusive(0, { resources: { cpu: 3 } });
     const other = serviceOf(1, { ...perHost(1), resources: { cpu: 2 } });
     const result = planned([big, other], hosts(2), {
@@ -290,7 +290,7 @@ describe('exclusive work', () => {
     expect(result.warnings.join()).toMatch(/service s0 is on h\d although it needs 3 processors/);
   });
 
-  test('that no host may hold cannot be placed, with the reason of every host', () => {
+  test('is unplaceable if no host is eligible, with a reason for every host', () => {
     const on = [
       hostOf(0, { roles: [] }),
       hostOf(1, { isAlive: false }),
@@ -312,7 +312,7 @@ describe('exclusive work', () => {
     ]);
   });
 
-  test('that shares a host and wants a port that is taken there is told so, and the first keeps it', () => {
+  test('is unplaceable if another service under the same lease already uses its port', () => {
     const ports = [{ name: 'http', container: 80, host: 8080 }];
     const services = [0, 1].map((n) => serviceOf(n, { follows: 'd0', ports }));
     const result = planned(services, hosts(3), { storage: [storageOf(0)] });
@@ -322,7 +322,7 @@ describe('exclusive work', () => {
     ]);
   });
 
-  test('that joins a lease and does not fit has no place, and running work goes on', () => {
+  test('that joins an existing lease and does not fit is unplaceable, and the running services stay', () => {
     const storage = [storageOf(0)];
     const db = serviceOf(5, { follows: 'd0', resources: { cpu: 3 } });
     const port = { name: 'http', container: 80, host: 8080 };
@@ -353,7 +353,7 @@ describe('exclusive work', () => {
     expect(joined.places).toContain(`s5-0@${home}`);
   });
 
-  test('is ended by no reservation, however large; with relocatable: yes it moves to where it fits', () => {
+  test('keeps running however large its reservation, and moves to a larger host with `relocatable: yes`', () => {
     const before = planned([exclusive(0)], [hostOf(0)]);
     const larger = (relocatable?: 'yes') =>
       exclusive(0, {
@@ -368,7 +368,7 @@ describe('exclusive work', () => {
     expect(places(larger('yes'), 8)).toEqual(['s0-0@h1']);
   });
 
-  test('comes with warnings about losses it would not survive: too few candidates, too few voters', () => {
+  test('causes warnings when there are too few candidates or voters to survive a host failure', () => {
     const only = exclusive(0, { placement: { where: { dc: 'east' } } });
     const on = [hostOf(0, { meta: { dc: 'east' } }), hostOf(1)];
     expect(planned([only], on).warnings).toEqual([
@@ -386,7 +386,7 @@ describe('exclusive work', () => {
     expect(planned([serviceOf(0, {})], hosts(1)).warnings).toEqual([]);
   });
 
-  test('comes with steps for storage that is new, changed or gone', () => {
+  test('gets plan steps for storage that is added, changed or removed', () => {
     const at = (storage: PlanInputs['storage'] = [], services: Service[] = []) => {
       const inputs = inputsOf(services, hosts(3), { storage });
       return { inputs, plan: plan(inputs, sha256) };
@@ -425,7 +425,7 @@ describe('exclusive work', () => {
     expect(diffPlans(at([named]), at([named]))).toEqual([]);
   });
 
-  test('leaves the hash of inputs as it was where there is none', () => {
+  test('does not affect the input hash of environments that have none', () => {
     const inputs = inputsOf([serviceOf(0, perRole(2))], hosts(2));
     expect(inputHash({ ...inputs, storage: [] }, sha256)).toBe(inputHash(inputs, sha256));
     expect(Object.keys(inputs.services[0] ?? {})).not.toContain('isExclusive');

@@ -47,18 +47,18 @@ test.each([
     'whose network it is in | 3 instances, one at a time, old before new: it is in the network of its host; back to the former version if the first does not serve',
   ],
   ['stopGrace: 40s', 'demo/site:1', 'time to stop | without a stop'],
-])('a service with %s and image %s: %s', async (more, image, words) => {
+])('describes a service with %s and image %s as: %s', async (more, image, words) => {
   expect(lines(await plan(site(more, image)))).toEqual([`site: ${words}`]);
 });
 
-test('a version that has not served everywhere yet is none to go back to', async () => {
+test('does not show a version whose rollout is unfinished as the rollback target', async () => {
   await run('desired/apply', { text: `apiVersion: trellis/v1\n${site('')}` });
   expect(lines(await plan(site('', 'demo/site:3')))).toEqual([
     'site: image demo/site:2 → :3 | 3 instances, one at a time, new before old; back to :1 if the first does not serve',
   ]);
 });
 
-test('what can run only once is away while it starts', async () => {
+test('shows that an exclusive service is unavailable while it restarts', async () => {
   expect(
     lines(await plan('services: { db: { role: db, image: demo/db:2, exclusive: true } }')),
   ).toEqual([
@@ -66,7 +66,7 @@ test('what can run only once is away while it starts', async () => {
   ]);
 });
 
-test('what costs an outage is told of its window, and other changes are not', async () => {
+test('shows the maintenance window only for changes that cause downtime', async () => {
   const db = (more: string): string =>
     `services: { db: { role: db, image: demo/db:2, exclusive: true, window: 'Sun 02:00-05:00'${more} } }`;
   expect(lines(await plan(db('')))[0]).toContain(
@@ -78,14 +78,14 @@ test('what costs an outage is told of its window, and other changes are not', as
   expect(lines(await plan(site('update: { order: stop-first }')))[0]).toContain('only Sat');
 });
 
-test('a host of an earlier release replaces at once, and the plan says so', async () => {
+test('shows that all instances are replaced at once while a host runs an older release', async () => {
   world.node.host('h1').level = 4;
   expect(lines(await plan(site('')))).toEqual([
     'site: image demo/site:1 → :2 | 3 instances, all at once',
   ]);
 });
 
-test('another number of instances, or another choice of hosts, changes none that stays', async () => {
+test('leaves existing instances unchanged when the count or the placement policy changes', async () => {
   const { planned } = (await run('service/scale', {
     service: 'site',
     count: '4',
@@ -98,7 +98,7 @@ test('another number of instances, or another choice of hosts, changes none that
   expect([placed.steps, placed.services, placed.isQuiet]).toEqual([[], [], true]);
 });
 
-test('a job says when it runs, and that a change counts from its next run', async () => {
+test('shows when a job runs, and that a change applies from its next run', async () => {
   const job = (run: string, image = 'demo/dump:1'): string =>
     `services: { dump: { role: web, image: '${image}', run: '${run}' } }`;
   const how = async (text: string) => (await plan(text)).services?.map((one) => one.how);
