@@ -153,7 +153,10 @@ describe.each([
     await keyboard.reach(/^New IP address$/);
     await keyboard.type('192.0.2.4');
     await keyboard.press('Enter');
-    await keyboard.page.getByText('connect to h4 at 192.0.2.4', { exact: true }).waitFor();
+    await keyboard.page
+      .getByText('Connect to h4 at 192.0.2.4', { exact: true })
+      .and(keyboard.page.locator('li'))
+      .waitFor();
   });
 
   test('adds a role to a host, drains it and removes another host', async () => {

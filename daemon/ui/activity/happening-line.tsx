@@ -3,6 +3,7 @@ import pencil from 'icon:pencil';
 import { Undo } from '../deeds/undo.tsx';
 import { changeWords } from '../parts/change-words.ts';
 import { Icon } from '../parts/icon.tsx';
+import { capitalizeMessage } from '../parts/sentence.ts';
 import { Sign } from '../parts/sign.tsx';
 import type { Tone } from '../parts/tone.ts';
 import { secondOf } from '../log/times.ts';
@@ -40,7 +41,7 @@ function Event({ row, hosts, again }: Told) {
         <Sign tone={tones[severity]} word={severity === 'alarm' ? 'Critical' : 'Warning'} />
       )}
       <span class="what">
-        {text}
+        {capitalizeMessage(text)}
         {again !== null && (
           <span class="muted">
             {' '}

@@ -11,6 +11,7 @@ import { Dialog } from '../parts/dialog.tsx';
 import { useIsShown } from '../parts/is-shown.ts';
 import { Plan, stepsOf } from '../parts/plan.tsx';
 import { Problem } from '../parts/problem.tsx';
+import { capitalizeMessage } from '../parts/sentence.ts';
 import { Words } from '../parts/words.tsx';
 import { carryOut, wordsNow } from './carry-out.ts';
 import { current, notDone, notice, planIn } from './deed.ts';
@@ -157,7 +158,7 @@ function Look({
   return lines.length === 0 ? null : (
     <ul>
       {[...lines, ...(isInLines ? (answer.warnings ?? []) : [])].map((line) => (
-        <li key={line}>{line}</li>
+        <li key={line}>{capitalizeMessage(line)}</li>
       ))}
     </ul>
   );

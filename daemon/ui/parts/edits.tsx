@@ -10,6 +10,7 @@ import { Clock } from './age.tsx';
 import { changeWords } from './change-words.ts';
 import { DataTable, Row } from './data-table.tsx';
 import { Problem } from './problem.tsx';
+import { capitalizeMessage } from './sentence.ts';
 
 const editsShown = 20;
 const changesShown = 3;
@@ -49,7 +50,7 @@ export function EditRow({ row }: { readonly row: HistoryRow }) {
         <Clock of={at} />,
         <b>{operator}</b>,
         <>
-          {message}
+          {capitalizeMessage(message)}
           {shown.map((text) => (
             <p key={text} class="muted">
               {text}

@@ -6,7 +6,7 @@ import type { PlanAnswer } from '../../operations/edit-answers.ts';
 import { stepVerb } from '../../operations/planning/step-words.ts';
 import { Badge } from './badge.tsx';
 import { DataTable, Row } from './data-table.tsx';
-import { capitalize } from './sentence.ts';
+import { capitalize, capitalizeMessage, sentence } from './sentence.ts';
 import { Sign } from './sign.tsx';
 
 const stepsShown = 100;
@@ -28,7 +28,7 @@ export function Plan({ plan, effects = [] }: PlanProps & { readonly effects?: re
     <div class="plan">
       {powers.map((power) => (
         <p key={power} class="warning">
-          <Sign tone="bad" word="Privileged" /> <span>{power}</span>
+          <Sign tone="bad" word="Privileged" /> <span>{capitalizeMessage(power)}</span>
         </p>
       ))}
       {effects.map((effect) => (
@@ -39,10 +39,10 @@ export function Plan({ plan, effects = [] }: PlanProps & { readonly effects?: re
       {steps.length + effects.length + (plan.services?.length ?? 0) === 0 && (
         <p>No instances will be started, stopped or moved.</p>
       )}
-      {steps.length > 0 && Boolean(summary) && <p>{summary}.</p>}
+      {steps.length > 0 && Boolean(summary) && <p>{sentence(summary)}</p>}
       {warnings.map((warning) => (
         <p key={warning} class="warning">
-          <Sign tone="warn" word="Warning" /> <span>{warning}</span>
+          <Sign tone="warn" word="Warning" /> <span>{capitalizeMessage(warning)}</span>
         </p>
       ))}
       <Changed plan={plan} />
@@ -101,9 +101,9 @@ function Service({ service: { name, what, how }, standsStill }: ServiceProps) {
       cells={[
         <b>{name}</b>,
         <>
-          {what} {standsStill && <Badge tone="warn" label="Causes downtime" />}
+          {capitalize(what)} {standsStill && <Badge tone="warn" label="Causes downtime" />}
         </>,
-        how,
+        capitalizeMessage(how),
       ]}
     />
   );
@@ -121,7 +121,7 @@ function Steps({ steps }: Pick<PlanAnswer, 'steps'>) {
                 <b>{capitalize(stepVerb(step))}</b> {nameOf(step)}
               </>,
               placeOf(step),
-              step.reason,
+              capitalizeMessage(step.reason),
             ]}
           />
         ))}

@@ -1,5 +1,7 @@
 /** Shows an error message, such as one returned by the API. */
+import { capitalizeMessage } from './sentence.ts';
 import { Sign } from './sign.tsx';
+import { Words } from './words.tsx';
 
 export function Problem({ text }: { readonly text: string | null }) {
   return (
@@ -7,7 +9,9 @@ export function Problem({ text }: { readonly text: string | null }) {
       {text !== null && (
         <>
           <Sign tone="bad" word="Error" />
-          <span>{text}</span>
+          <span>
+            <Words text={capitalizeMessage(text)} />
+          </span>
         </>
       )}
     </div>

@@ -1,13 +1,12 @@
 /** Shows whether the voters have a quorum, and what would happen if another one failed. */
 import type { LiveCluster } from '../../live/topics.ts';
-import { store } from '../data/store.ts';
 import { Badge } from './badge.tsx';
 import { Reason } from './reason.tsx';
 import { sentence } from './sentence.ts';
 
 export function QuorumStatus({ quorum }: Pick<LiveCluster, 'quorum'>) {
   const { has, survives, ifOneMoreGoes } = quorum;
-  const names = store.hosts.all().map(({ name }) => name);
+
   return (
     <>
       <Badge tone={has ? 'ok' : 'bad'} label={has ? 'Quorum OK' : 'No quorum'} />
@@ -15,7 +14,7 @@ export function QuorumStatus({ quorum }: Pick<LiveCluster, 'quorum'>) {
         {survives > 0 ? (
           `Tolerates ${survives} more voter ${survives === 1 ? 'failure' : 'failures'}`
         ) : (
-          <Reason text={sentence(ifOneMoreGoes, names)} />
+          <Reason text={sentence(ifOneMoreGoes)} />
         )}
       </div>
     </>

@@ -1,8 +1,9 @@
 /** The reason for a status. It is truncated to fit a table row, and expands to the full text and the suggested fix. */
+import { capitalizeMessage } from './sentence.ts';
 import { Words } from './words.tsx';
 
 /** A reason up to this length is shown in full if there is no suggested fix. */
-const shortCharsMax = 60;
+const shortCharsMax = 100;
 
 interface ReasonProps {
   readonly text: string;
@@ -11,12 +12,12 @@ interface ReasonProps {
 
 export function Reason({ text, todo = null }: ReasonProps) {
   const hasTodo = todo !== null && todo !== '';
-  if (!hasTodo && text.length <= shortCharsMax) return <Words text={text} />;
+  if (!hasTodo && text.length <= shortCharsMax) return <Words text={capitalizeMessage(text)} />;
   return (
     <details class="reason">
       <summary>
         <span>
-          <Words text={text} />
+          <Words text={capitalizeMessage(text)} />
         </span>
       </summary>
       {hasTodo && (

@@ -1,11 +1,22 @@
-/**
- * Capitalizes an API message and adds a final period. If the message starts with one of `names`, its case is preserved.
- */
-export function sentence(text: string, names: readonly string[] = []): string {
-  const isName = names.some((name) => text.startsWith(`${name} `));
-  return `${isName ? text : capitalize(text)}.`;
-}
+/** Formats API messages, which start in lowercase and have no final period, for display. */
+import { untracked } from '@preact/signals';
+import { store } from '../data/store.ts';
 
 export function capitalize(text: string): string {
   return text.charAt(0).toUpperCase() + text.slice(1);
+}
+
+/** Capitalizes a message, unless it starts with a case-sensitive name, such as that of a service, host or file. */
+export function capitalizeMessage(text: string): string {
+  const word = /^[a-z]+(?=[,:]? |$)/.exec(text)?.[0];
+  if (word === undefined) return text;
+  const isName = untracked(() =>
+    [store.services, store.hosts].some((table) => table.all().some(({ name }) => name === word)),
+  );
+  return isName ? text : capitalize(text);
+}
+
+/** Capitalizes a message and adds a final period. */
+export function sentence(text: string): string {
+  return `${capitalizeMessage(text)}.`;
 }

@@ -33,7 +33,7 @@ interface ProgressProps {
 }
 
 export function Progress({ change }: ProgressProps) {
-  const { service, what, since, cause, slots } = change;
+  const { what, since, cause, slots } = change;
   const todo = nextStep(change);
   const there = slots.filter(({ state }) => state === 'there').length;
   return (
@@ -43,14 +43,7 @@ export function Progress({ change }: ProgressProps) {
       </h2>
       {cause !== null && (
         <p>
-          <Words
-            text={sentence(cause, [
-              service,
-              change.to,
-              ...slots.flatMap(({ instance, host }) => [instance, host]),
-            ])}
-          />{' '}
-          {todo}
+          <Words text={sentence(cause)} /> {todo}
         </p>
       )}
       <p class="muted">

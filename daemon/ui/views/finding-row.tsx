@@ -12,6 +12,9 @@ import { RightButton } from '../parts/right-button.tsx';
 import { at, route, setQuery } from '../route.ts';
 import { logNames, ServiceLog } from './service-log.tsx';
 
+/** Matches a finding's text that needs its subject to form a sentence, such as 'is down'. */
+const predicate = /^(?:is|are|was|has|have|cannot|does) /;
+
 export const findingColumns = ['Resource', 'Status', 'Details', 'Age', 'Actions'];
 
 export function FindingRow({ finding }: { readonly finding: Finding }) {
@@ -42,7 +45,7 @@ export function FindingRow({ finding }: { readonly finding: Finding }) {
           <Badge tone="idle" label="Acknowledged" />
         ),
         <>
-          <Reason text={text} todo={todo} />
+          <Reason text={predicate.test(text) ? `${subject} ${text}` : text} todo={todo} />
           {service !== undefined && severity === 'bad' && (
             <LastLine service={service.name} of={text} />
           )}

@@ -24,7 +24,7 @@ import { Filter } from '../parts/filter.tsx';
 import { matches } from '../parts/matches.ts';
 import { Problem } from '../parts/problem.tsx';
 import { RightButton } from '../parts/right-button.tsx';
-import { capitalize } from '../parts/sentence.ts';
+import { capitalize, capitalizeMessage, sentence } from '../parts/sentence.ts';
 import { Sign } from '../parts/sign.tsx';
 import type { Tone } from '../parts/tone.ts';
 import { Words } from '../parts/words.tsx';
@@ -86,7 +86,7 @@ function State({ data, isStale }: { readonly data: FirewallAnswer; readonly isSt
       </p>
       {reason !== undefined && (
         <p>
-          <Words text={reason} />
+          <Words text={sentence(reason)} />
         </p>
       )}
       {[...data.refused.map(refusedWords), ...data.others.map(otherWords)].map((line) => (
@@ -145,7 +145,7 @@ function Port({ host, row }: { readonly host: string; readonly row: FirewallRow 
           {at !== undefined && <small>{at}</small>}
         </>,
         fromWords(row),
-        askedBy,
+        capitalizeMessage(askedBy),
         countWords(row),
         <>
           {(kind === 'taken-over' || kind === 'allowed') && (

@@ -15,6 +15,7 @@ import { firstRole } from '../data/first-role.ts';
 import { CopyButton } from '../parts/copy-button.tsx';
 import { Problem } from '../parts/problem.tsx';
 import { RightButton } from '../parts/right-button.tsx';
+import { capitalizeMessage } from '../parts/sentence.ts';
 import { Sign } from '../parts/sign.tsx';
 import type { Tone } from '../parts/tone.ts';
 import { at } from '../route.ts';
@@ -149,7 +150,7 @@ function Made({ invitation, onAgain }: MadeProps) {
       </p>
       {notes.map((note) => (
         <p key={note} class="warning">
-          <Sign tone="warn" /> <span>{note}</span>
+          <Sign tone="warn" /> <span>{capitalizeMessage(note)}</span>
         </p>
       ))}
       <div class="buttons">

@@ -8,7 +8,7 @@ import { Clock } from '../parts/age.tsx';
 import { DataTable, Row } from '../parts/data-table.tsx';
 import { editColumns, EditRow } from '../parts/edits.tsx';
 import { Problem } from '../parts/problem.tsx';
-import { Reason } from '../parts/reason.tsx';
+import { capitalizeMessage } from '../parts/sentence.ts';
 import { at } from '../route.ts';
 
 const shownMax = 7;
@@ -33,7 +33,7 @@ export function Lately() {
             row.edit === null ? (
               <Row
                 key={keyOf(row)}
-                cells={[<Clock of={row.at} />, hosts.join(', '), <Reason text={row.text} />]}
+                cells={[<Clock of={row.at} />, hosts.join(', '), capitalizeMessage(row.text)]}
               />
             ) : (
               <EditRow key={keyOf(row)} row={row.edit} />

@@ -129,7 +129,7 @@ function LeaseRow({ name, isOpen }: LeaseRowProps) {
         holder !== null && (
           <>
             <a href={at(['hosts', holder])}>{holder}</a>
-            <small>Epoch {epoch}</small>
+            <small>Epoch&nbsp;{epoch}</small>
           </>
         ),
         others.join(', ') || 'None',

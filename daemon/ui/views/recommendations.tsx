@@ -76,7 +76,7 @@ function One({ recommendation: { text, command }, onDone }: OneProps) {
   const way = wayOf(command);
   return (
     <li>
-      <span>{sentence(text, [text.split(' ')[0] ?? ''])}</span>
+      <span>{sentence(text)}</span>
       {way === null ? (
         <code>{command}</code>
       ) : 'path' in way ? (

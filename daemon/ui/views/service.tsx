@@ -49,13 +49,7 @@ export function Service({ name }: { readonly name: string }) {
       <section class="card about" aria-label="Service details">
         {cause !== null && (
           <p>
-            <Words
-              text={sentence(cause, [
-                name,
-                image,
-                ...row.marks.flatMap(({ slot, host }) => [slot, host ?? slot]),
-              ])}
-            />
+            <Words text={sentence(cause)} />
             {todo !== null && (
               <>
                 {' '}

@@ -159,21 +159,21 @@ test('formats configuration changes as readable text', () => {
     change('storage data', 'begin', { to: ['h2', '3'] }),
   ]);
   expect(words).toEqual([
-    'service api is new',
+    'service api is created',
     'service mail image: mail:3.1 → mail:3.2',
     'service mail is stopped',
-    'image api:1 is new',
+    'image api:1 is added',
     'host h1 gets role web',
     'host h1 loses role db',
     'service old is removed',
     'service mail environment/KEY: changed',
     'service mail count: unknown → 3',
-    'the environment is at level 3: hosts need a release that knows it',
+    'the environment is at feature level 3: hosts must run a release that supports it',
     'voters are h1, h2, h3',
-    'api (service down) is seen',
+    'api (service down) is acknowledged',
     'service db exclusive: (not set) → true',
     'service db resources/memory: 128Mi → 256Mi',
-    'storage data begins with what h2 has',
+    'storage data is initialized from the files on h2',
   ]);
 });
 

@@ -28,6 +28,6 @@ test.each([
 test('describes the start of a drain instead of showing the raw field', () => {
   const change = { object: 'host h3', field: 'drain/sinceMs', from: null, to: 1_798_224_021_233 };
   expect(changeWords([change as Parameters<typeof changeWords>[0][number]])).toEqual([
-    'the drain of host h3 begins',
+    'the drain of host h3 starts',
   ]);
 });
