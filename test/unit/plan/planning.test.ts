@@ -75,22 +75,22 @@ class World {
   services: readonly Service[];
   autoApply: EnvView['autoApply'] = 'safe';
   committed: CommittedPlan | null = null;
-  /** Level of the environment. */
+  /** The feature level of the environment. */
   needs: number | undefined = undefined;
   isMergePending = false;
   isRefusing = false;
   isOut = false;
   isDiskFull = false;
-  /** Epoch of this host's planner lease. */
+  /** The epoch of this host's planner lease, or null if it does not hold the lease. */
   planEpoch: number | null = 3;
   readonly held = new Map<string, number>();
   readonly holders = new Map<string, Holder>();
   storage: readonly Storage[] = [];
   facts: FactEntry[] = [];
   files: readonly StorageFiles[] = [];
-  /** The host's record of data in volumes. */
+  /** The contents of the file in which this host records which volumes contain data. */
   kept: string | null = null;
-  /** Hosts plan with data in volumes. */
+  /** Whether all hosts support taking volume data into account when planning. */
   isDataKnown = true;
   readonly commits: { inputs: PlanInputs; plan: Plan; planEpoch: number }[] = [];
   readonly events: string[] = [];
@@ -163,7 +163,7 @@ class World {
     this.committed = { pointer, pointerHash, plan, inputs, isAccepted: true };
   }
 
-  /** Lets the quiet time pass; how many plans were committed meanwhile. */
+  /** Advances past the planner's debounce period, and returns how many plans were committed during it. */
   quiet(fromMs = 0): number {
     const before = this.commits.length;
     for (const atMs of [fromMs, fromMs + 1_999, fromMs + 2_000, fromMs + 10_000])
@@ -175,7 +175,7 @@ class World {
     this.hosts = this.hosts.map((host) => (host.id === id ? { ...host, liveness } : host));
   }
 
-  /** `written`: instances that have written into a volume. */
+  /** Sets a host's container status fact. `written` lists the instances that have written to a volume. */
   report(owner: HostId, instances: readonly unknown[], written: readonly string[] = []): void {
     this.facts = this.facts.filter((fact) => fact.owner !== nodeOf(owner));
     this.facts.push({
@@ -201,21 +201,24 @@ test.each<[string, Partial<InstanceFact>[], boolean]>([
   ['start, beside one of another version', [{ health: 'starting' }, { revision: 'older' }], false],
   ['mostly fail their check', [{}, { health: 'unhealthy' }, { health: 'unhealthy' }], false],
   ['have no image yet', [{ state: 'pulling', containerId: '' }], false],
-])('a first version whose instances %s, as a way back', (_, said, isKept) => {
-  const first = serviceOf(0, { ...perRole(said.length), image: 'site:1' });
-  const world = new World([first]);
-  world.needs = knownLevel;
-  const revision = revisionOf(first, undefined, (bytes) => new SimCrypto().sha256(bytes));
-  world.report(
-    second,
-    said.map((how, slot) => instance(first, { revision, slot: String(slot), ...how })),
-  );
-  world.services = [{ ...first, image: 'site:2' }];
-  const { changes = [] } = world.planning.inputs();
-  expect(changes.map(({ former }) => former.image)).toEqual(isKept ? ['site:1'] : []);
-});
+])(
+  'decides whether a first version is a rollback target when its instances %s',
+  (_, said, isKept) => {
+    const first = serviceOf(0, { ...perRole(said.length), image: 'site:1' });
+    const world = new World([first]);
+    world.needs = knownLevel;
+    const revision = revisionOf(first, undefined, (bytes) => new SimCrypto().sha256(bytes));
+    world.report(
+      second,
+      said.map((how, slot) => instance(first, { revision, slot: String(slot), ...how })),
+    );
+    world.services = [{ ...first, image: 'site:2' }];
+    const { changes = [] } = world.planning.inputs();
+    expect(changes.map(({ former }) => former.image)).toEqual(isKept ? ['site:1'] : []);
+  },
+);
 
-test('the report of a dead host that a job ended there is handed on, as long as it is the same work', () => {
+test("passes on a dead host's report that a job finished, as long as the job's spec is unchanged", () => {
   const world = new World([serviceOf(0, { ...perRole(2), restart: 'never' })]);
   const job = () => world.planning.view('10.0.0.1', 0)?.instances[0];
   const [service] = world.services as [Service];
@@ -233,7 +236,7 @@ test('the report of a dead host that a job ended there is handed on, as long as 
   expect(job()?.endedElsewhere).toBeUndefined();
 });
 
-test('a host gets ready for work whose port another service has there by the plan, but not by its lease', () => {
+test('prepares a standby whose port is taken on this host only in the plan, and not by the actual lease holder', () => {
   const exclusive: Partial<ServiceSpec> = {
     isExclusive: true,
     ports: [{ name: 'http', container: 80, host: 8080 }],
@@ -251,7 +254,7 @@ test('a host gets ready for work whose port another service has there by the pla
 });
 
 describe('automatic planning', () => {
-  test('takes up a new host after a quiet moment, with the services of the committed plan', () => {
+  test('includes a new host after the debounce period, using the services of the committed plan', () => {
     const everywhere = { count: { perHost: { min: 1, max: 1 } } };
     const world = new World([serviceOf(0, everywhere)]);
     expect(world.quiet()).toBe(0);
@@ -268,7 +271,7 @@ describe('automatic planning', () => {
     expect(world.quiet(30_000)).toBe(0);
   });
 
-  test('adds instances when a role is given to a host, and removes them when it is taken', () => {
+  test('adds instances when a host gains a role, and removes them when it loses the role', () => {
     const everywhere = serviceOf(0, { count: { perHost: { min: 1, max: 1 } } });
     const world = new World([everywhere]);
     world.hosts = [...world.hosts, hostView(third, { roles: [] })];
@@ -282,7 +285,7 @@ describe('automatic planning', () => {
     expect(world.events).toEqual(['plan.automatic', 'plan.automatic']);
   });
 
-  test('names a new host without a role where the plan in force is automatic, which that host would refuse', () => {
+  test('replans for a new host without roles if the active plan is automatic, because that host would reject it', () => {
     const world = new World([serviceOf(0, perRole(2))]);
     const { pointer, ...rest } = world.committed!;
     world.committed = { ...rest, pointer: { ...pointer, author: { host: nodeOf(lowest) } } };
@@ -292,7 +295,7 @@ describe('automatic planning', () => {
     expect(world.committed?.inputs.hosts).toHaveLength(3);
   });
 
-  test('does nothing on a host that knows less than its environment needs', () => {
+  test("does nothing on a host below the environment's feature level", () => {
     const world = new World([serviceOf(0, perRole(2))]);
     world.needs = knownLevel + 1;
     world.hosts = [...world.hosts, hostView(third, { roles: [] })];
@@ -302,7 +305,7 @@ describe('automatic planning', () => {
     expect(world.quiet(20_000)).toBe(1);
   });
 
-  test('does not take a host for one of an earlier release because it was off for long', () => {
+  test('does not assume that a host runs an older release just because it has been offline for a long time', () => {
     const service = { ...serviceOf(0, perRole(2)), needs: knownLevel };
     const world = new World([service]);
     const places = world.places();
@@ -314,7 +317,7 @@ describe('automatic planning', () => {
     });
     expect(world.quiet()).toBe(0);
     expect(world.places()).toEqual(places);
-    // One that says so is.
+    // A host that reports a low feature level does count as an older release.
     world.hosts = world.hosts.map((host) =>
       host.id === second ? { ...host, level: firstLevel, liveness: 'alive' } : host,
     );
@@ -322,7 +325,7 @@ describe('automatic planning', () => {
     expect(world.places()).toEqual(['s0-0@0', 's0-1@0']);
   });
 
-  test('gives a new host a plan that it can follow before it has said what it knows', () => {
+  test('gives a new host a usable plan before it has reported its feature level', () => {
     const world = new World([serviceOf(0, { count: { perHost: { min: 1, max: 1 } } })]);
     const { level: _, ...silent } = hostView(third);
     world.hosts = [...world.hosts, silent];
@@ -334,7 +337,7 @@ describe('automatic planning', () => {
     expect(world.quiet(40_000)).toBe(0);
   });
 
-  test('lets a new host hold exclusive work, although nothing is placed on it yet', () => {
+  test('makes a new host a lease candidate even though nothing is placed on it yet', () => {
     const world = new World([serviceOf(0, { isExclusive: true })]);
     world.hosts = [...world.hosts, hostView(third, { roles: [], capacity: null })];
     expect(world.quiet()).toBe(0);
@@ -345,7 +348,7 @@ describe('automatic planning', () => {
     expect(world.quiet(20_000)).toBe(1);
     expect(isCandidate()).toBe(true);
     expect(world.places()).toHaveLength(1);
-    // The host's capacity is known a moment later, and its liveness comes and goes: neither needs a plan.
+    // Neither learning the host's capacity nor a change in its liveness triggers a new plan.
     const capacity = { cpu: 4, memoryBytes: 2 ** 32 };
     world.hosts = world.hosts.map((host) => ({ ...host, capacity }));
     expect(world.quiet(40_000)).toBe(0);
@@ -353,7 +356,7 @@ describe('automatic planning', () => {
     expect(world.quiet(60_000)).toBe(0);
   });
 
-  test('moves work from a drained host; each change starts the quiet time anew', () => {
+  test('moves instances off a drained host, and restarts the debounce period on each change', () => {
     const world = new World([serviceOf(0, { ...perRole(2), relocatable: 'yes' })]);
     world.hosts = world.hosts.map((host) => ({ ...host, isDrained: host.id === second }));
     world.planning.evaluate(0);
@@ -368,7 +371,7 @@ describe('automatic planning', () => {
     );
   });
 
-  test('spreads what may move at any time over a host that has been there for five minutes', () => {
+  test('spreads `relocatable: yes` services onto a host five minutes after it joined', () => {
     const spread = perRole(3);
     const services = [serviceOf(0, { ...spread, relocatable: 'yes' }), serviceOf(1, spread)];
     const world = new World(services);
@@ -399,7 +402,7 @@ describe('automatic planning', () => {
     expect(world.quiet(1_000_000)).toBe(0);
   });
 
-  test('tries a plan again a minute later when it could not be committed', () => {
+  test('retries a failed commit after one minute', () => {
     const world = new World([serviceOf(0, { count: { perHost: { min: 1, max: 1 } } })]);
     world.hosts = [...world.hosts, hostView(third)];
     world.isDiskFull = true;
@@ -413,7 +416,7 @@ describe('automatic planning', () => {
     expect(world.quiet(70_000)).toBe(0);
   });
 
-  test('commits nothing because of liveness alone: that is failover', () => {
+  test('commits no plan for liveness changes, which failover handles', () => {
     const world = new World([serviceOf(0, perRole(4))]);
     for (const [at, liveness] of (['suspect', 'dead', 'alive'] as const).entries()) {
       world.live(second, liveness);
@@ -421,7 +424,7 @@ describe('automatic planning', () => {
     }
   });
 
-  test('commits only on the holder of the planner lease, under its epoch', () => {
+  test('commits only on the holder of the planner lease, with its epoch', () => {
     const other = new World([serviceOf(0, { count: { perHost: { min: 1, max: 1 } } })], second);
     other.hosts = [...other.hosts, hostView(third)];
     other.planEpoch = null;
@@ -434,13 +437,14 @@ describe('automatic planning', () => {
     other.planEpoch = null;
     other.hosts = [...other.hosts, hostView(ids[3] as HostId)];
     expect(other.quiet(60_000)).toBe(0);
-    // Only a host that refuses a plan knows that the cluster is apart: it plans without the planner lease.
+    // A host that rejects the active plan is the only one that knows of the split, so it plans without the planner
+    // lease.
     other.isRefusing = true;
     expect(other.quiet(80_000)).toBe(1);
     expect(other.commits[1]?.planEpoch).toBe(0);
   });
 
-  test('plans the merged document after edits of two operators, also where places stay the same', () => {
+  test('plans the merged document after concurrent edits, even if placements stay the same', () => {
     const world = new World([serviceOf(0, perRole(1))]);
     world.services = [serviceOf(0, perRole(1)), serviceOf(1, perRole(1))];
     expect(world.quiet()).toBe(0);
@@ -449,7 +453,7 @@ describe('automatic planning', () => {
     expect(world.committed?.inputs.services.map((one) => one.name)).toEqual(['s0', 's1']);
   });
 
-  test('says nothing of former versions in a plan that has to end a dispute, because hosts remember different ones', () => {
+  test('omits rollout records from a plan that resolves a dispute, because hosts may have different ones', () => {
     const world = new World([serviceOf(0, perRole(1))]);
     world.needs = knownLevel;
     const service = world.services[0]!;
@@ -464,7 +468,7 @@ describe('automatic planning', () => {
     expect(world.commits.at(-1)?.inputs.changes).toBeUndefined();
   });
 
-  test('leaves everything to people with autoApply off, and follows nothing before there is a plan', () => {
+  test('commits nothing with autoApply off, or before the first plan exists', () => {
     const world = new World([serviceOf(0, { count: { perHost: { min: 1, max: 1 } } })]);
     world.hosts = [...world.hosts, hostView(third)];
     world.autoApply = 'off';
@@ -478,7 +482,7 @@ describe('automatic planning', () => {
 });
 
 describe('instances that move', () => {
-  test('stay until their successor serves, however long that takes, and leave then', () => {
+  test('keep running until their replacement is ready, however long that takes, and then drain', () => {
     const site = serviceOf(0, perRole(1));
     const world = new World([site]);
     const plan = world.committed?.plan as Plan;
@@ -500,7 +504,7 @@ describe('instances that move', () => {
     });
   });
 
-  test('stay when the move is canceled, also in a view from before the new plan is evaluated', () => {
+  test('keep running when the move is canceled, even before the new plan is evaluated', () => {
     const site = serviceOf(0, perRole(1));
     const world = new World([site]);
     const { plan, inputs } = world.committed!;
@@ -515,7 +519,7 @@ describe('instances that move', () => {
   });
 });
 
-test('work waits for the dead host that has its files, unless all hosts see these', () => {
+test('a service waits for the dead host that has its files, unless the storage is shared', () => {
   const db = serviceOf(0, { ...perRole(1), follows: 'd0' });
   for (const isShared of [false, true]) {
     const world = new World([db]);
@@ -532,9 +536,9 @@ test('work waits for the dead host that has its files, unless all hosts see thes
   }
 });
 
-describe('work that has written into a volume of its image', () => {
+describe('a service that has written to a volume declared by its image', () => {
   const db = serviceOf(0, { ...perRole(1), relocatable: 'yes' });
-  /** As the plan has it on `second`. */
+  /** Creates a cluster whose plan places the service on the host `second`. */
   const begun = (self: HostId = lowest, kept: string | null = null): World => {
     const world = new World([db], self, kept);
     const { inputs, plan } = world.committed as CommittedPlan;
@@ -549,7 +553,7 @@ describe('work that has written into a volume of its image', () => {
     for (let atMs = fromMs; atMs < fromMs + 60_000; atMs += 1_000) world.planning.evaluate(atMs);
   };
 
-  test('waits for its host, also when only the disk remembers; an empty volume holds up nothing', () => {
+  test('waits for its dead host, even after a daemon restart, unless the volume is empty', () => {
     for (const written of [['s0-0'], []]) {
       const world = begun();
       world.report(second, [instance(db)], written);
@@ -561,14 +565,14 @@ describe('work that has written into a volume of its image', () => {
       later.live(second, 'dead');
       pass(later, 1_000);
       expect(later.planning.own()).toHaveLength(1 - written.length);
-      // Removed, it gives up what it has.
+      // Removing the host also drops the record of its data.
       later.live(second, 'left');
       later.planning.evaluate(70_000);
       expect(later.planning.kept.isEmpty).toBe(true);
     }
   });
 
-  test('stays where it wrote during a failover, also when its own host is back', () => {
+  test('stays on the host where it wrote data after a failover, even when its planned host returns', () => {
     for (const written of [['s0-0'], []]) {
       const [heir, home] = [begun(lowest), begun(second)];
       heir.live(second, 'dead');
@@ -585,7 +589,7 @@ describe('work that has written into a volume of its image', () => {
     }
   });
 
-  test('stays where it runs, whatever an earlier life of it has left on another host', () => {
+  test('stays where it runs, even if an earlier instance left data on another host', () => {
     for (const liveness of ['alive', 'dead'] as const) {
       const world = begun(second);
       world.report(second, [instance(db)]);
@@ -600,7 +604,7 @@ describe('work that has written into a volume of its image', () => {
     }
   });
 
-  test('stays on a drained host, which every plan reports', () => {
+  test('stays on a drained host, with a warning in every plan', () => {
     const world = begun();
     world.report(second, [instance(db)], ['s0-0']);
     const warnings = (): readonly string[] =>
@@ -615,13 +619,14 @@ describe('work that has written into a volume of its image', () => {
     );
     world.quiet(1_000);
     expect(world.places()).toEqual(['s0-0@1']);
-    // Hosts of the first release would refuse such a plan, and make another.
+    // Volume data is omitted from the inputs, because hosts of the first release would reject such a plan and replace
+    // it.
     world.isDataKnown = false;
     expect(world.planning.inputs().files).toBeUndefined();
   });
 });
 
-describe('exclusive work in the plan', () => {
+describe('an exclusive service in the plan', () => {
   const lease = `service/prod/${serviceOf(0, {}).id}`;
   const db = (more: Partial<ServiceSpec> = {}) => serviceOf(0, { isExclusive: true, ...more });
   const states = (world: World) =>
@@ -629,7 +634,7 @@ describe('exclusive work in the plan', () => {
       .view('10.0.0.9', 0)
       ?.instances.map(({ instance, exclusive }) => [instance, exclusive?.epoch ?? null]);
 
-  test('is made ready on every candidate, and runs where the lease is held', () => {
+  test('is prepared on every candidate, and runs on the lease holder', () => {
     for (const self of [lowest, second]) {
       const world = new World([db()], self);
       expect(world.places()).toHaveLength(1);
@@ -642,7 +647,7 @@ describe('exclusive work in the plan', () => {
     }
   });
 
-  test('is not moved by a death without its lease, and its present place is the holder', () => {
+  test('does not fail over without its lease, and its effective placement is the lease holder', () => {
     const world = new World([db()], second);
     const home = world.planning.effective()[0]?.host;
     const elsewhere = home === lowest ? second : lowest;
@@ -658,7 +663,7 @@ describe('exclusive work in the plan', () => {
     expect(world.planning.departing(0).keep).toEqual([]);
   });
 
-  test('is kept ready on a host that lost the role only while that one holds the lease', () => {
+  test('stays prepared on a host that lost the role only while that host holds the lease', () => {
     const world = new World([db()], second);
     world.hosts = [hostView(lowest), hostView(second, { roles: [] })];
     const inputs = world.planning.inputs();
@@ -670,7 +675,7 @@ describe('exclusive work in the plan', () => {
     expect(world.planning.own()).toHaveLength(1);
   });
 
-  test('has its storage on all hosts that may become active, with the name of the holder', () => {
+  test('has its storage on all candidates, along with the current holder', () => {
     const world = new World([db({ follows: 'd0' })], second);
     world.storage = [storageOf(0), storageOf(1, { role: 'other' })];
     const inputs = world.planning.inputs();
@@ -699,9 +704,9 @@ describe('exclusive work in the plan', () => {
     });
   });
 
-  describe('storage of a host that may not take it now', () => {
+  describe('storage on a host that cannot acquire it now', () => {
     const name = `storage/prod/${storageOf(0).id}`;
-    /** A world whose host differs in this from one that holds the storage. */
+    /** Creates a cluster in which the local host differs from the storage's holder only by `changes`. */
     const worldOf = (services: readonly Service[], changes: Partial<HostView>): World => {
       const world = new World(services, second);
       world.storage = [storageOf(0)];
@@ -713,7 +718,7 @@ describe('exclusive work in the plan', () => {
     };
     const follower = db({ follows: 'd0', resources: { memoryBytes: 2 ** 30 } });
 
-    test('is still copied to a drained host, but nothing is made ready there', () => {
+    test('is still replicated to a drained host, but no standby is prepared there', () => {
       const world = worldOf([follower], { isDrained: true });
       world.planning.evaluate(0);
       const view = world.planning.view('10.0.0.9', 0);
@@ -724,7 +729,7 @@ describe('exclusive work in the plan', () => {
       expect(candidatesOf(storageOf(0), inputs, quietDynamics).hosts).toEqual([lowest]);
     });
 
-    test('is made ready together with the work that follows it, and not before that', () => {
+    test('gets its lease only once the services that follow it are prepared', () => {
       const world = worldOf([follower], {});
       const view = () => world.planning.view('10.0.0.9', 0);
       expect([view()?.storage?.[0]?.lease, view()?.instances.length]).toEqual([null, 0]);
@@ -732,7 +737,7 @@ describe('exclusive work in the plan', () => {
       expect([view()?.storage?.[0]?.lease, view()?.instances.length]).toEqual([name, 1]);
     });
 
-    test('is not ready on a drained host either when no service follows it', () => {
+    test('gets no lease on a drained host, even if no service follows it', () => {
       const leases = [{ isDrained: false }, { isDrained: true }].map(
         (changes) => worldOf([], changes).planning.view('10.0.0.9', 0)?.storage?.[0]?.lease,
       );
@@ -747,13 +752,13 @@ describe('exclusive work in the plan', () => {
         { resources: { memoryBytes: 2 ** 30 } },
       ],
       ['of another place', {}, { placement: { policy: 'pinned', where: {}, hosts: ['h0'] } }],
-    ])('is absent on an unfit host: %s', (_, changes, more) => {
+    ])('is absent from a host that %s', (_, changes, more) => {
       const world = worldOf([db({ follows: 'd0', ...more })], changes);
       expect(world.planning.view('10.0.0.9', 0)?.storage).toBeUndefined();
     });
   });
 
-  test('is given to candidates by the committed plan and by which hosts are alive now', () => {
+  test('gets its candidates from the committed plan and the current liveness of hosts', () => {
     const world = new World([db()]);
     world.hosts = [...world.hosts, hostView(third)];
     expect(world.planning.leases.inputs()?.hosts).toHaveLength(2);
@@ -766,7 +771,7 @@ describe('exclusive work in the plan', () => {
     ]);
   });
 
-  test('waits for every live host that still has it in its former form', () => {
+  test('waits for every live host that still has an instance with the previous lease settings', () => {
     const world = new World([db()], second);
     world.planning.evaluate(0);
     world.held.set(lease, 2);
@@ -780,7 +785,8 @@ describe('exclusive work in the plan', () => {
     ] as const) {
       world.report(lowest, [instance(db(), changes)]);
       expect(heldBackBy()).toBe('h0');
-      // The host does not wait for its own instance, which it recreates; nor for dead hosts, of which nothing more is heard.
+      // The host waits neither for its own instance, which it recreates, nor for dead hosts, which send no more
+      // reports.
       world.report(second, [instance(db(), changes)]);
       world.live(lowest, 'dead');
       expect(heldBackBy()).toBeNull();
@@ -790,12 +796,12 @@ describe('exclusive work in the plan', () => {
     }
     world.report(lowest, [instance(db(), { lease })]);
     expect(heldBackBy()).toBeNull();
-    // Of an earlier release.
+    // A host with an older release reports no lease field, and is not waited for.
     world.report(lowest, [instance(db())]);
     expect(heldBackBy()).toBeNull();
   });
 
-  test('keeps its traffic while the engine of its host is away, unless others can take it', () => {
+  test("keeps receiving traffic while its host's engine is unreachable, unless other instances are available", () => {
     const ports = [{ name: 'http', container: 80, protocol: 'tcp', expose: 'members' } as const];
     const site = serviceOf(0, { ports, count: { perHost: { min: 1, max: 1 } } });
     const world = new World([site]);
@@ -806,7 +812,7 @@ describe('exclusive work in the plan', () => {
     expect(port()).toMatchObject({ local: [], remote: ['10.0.0.1'], inbound: ['172.18.0.2'] });
   });
 
-  test('without a place in the plan has no say in who holds the lease', () => {
+  test('that is unplaceable does not affect the lease candidates', () => {
     const follower = serviceOf(1, { follows: 'd0', resources: { cpu: 64 } });
     const world = new World([db({ follows: 'd0' })], second);
     world.storage = [storageOf(0)];
@@ -826,7 +832,7 @@ describe('exclusive work in the plan', () => {
     expect(states(world)).toEqual([['s0-0', null]]);
   });
 
-  test('keeps its storage as committed when that was removed while a service follows it', () => {
+  test('keeps its committed storage if that storage is removed while the service still follows it', () => {
     const world = new World([db({ follows: 'd0' })]);
     world.storage = [storageOf(0)];
     const inputs = world.planning.inputs();
@@ -842,7 +848,7 @@ describe('exclusive work in the plan', () => {
     expect(world.planning.desired()).not.toHaveProperty('storage');
   });
 
-  test('is frozen without a change of the plan', () => {
+  test('can have its lease frozen without changing the plan', () => {
     const world = new World([db({ lease: { profile: 'wan' } })]);
     const before = world.planning.desired();
     world.services = [db({ lease: { profile: 'wan', isFrozen: true } })];
@@ -852,10 +858,10 @@ describe('exclusive work in the plan', () => {
   });
 });
 
-describe('reports of hosts', () => {
+describe('host reports', () => {
   const site = serviceOf(0, perRole(1));
 
-  test('of a dead host says nothing about now; the present place of its slot is where it runs', () => {
+  test("from a dead host are ignored, and a slot's effective placement is where it actually runs", () => {
     const world = new World([site], third);
     world.hosts = [hostView(lowest), hostView(second), hostView(third)];
     const plan = world.committed?.plan as Plan;
@@ -868,7 +874,7 @@ describe('reports of hosts', () => {
     expect(world.planning.effective()[0]?.host).toBe(second);
   });
 
-  test('about a program that crashes again and again does not move it from the host that took it over', () => {
+  test('of a crash loop do not move an instance off the host that took it over', () => {
     const world = new World([site]);
     world.hosts = [hostView(lowest), hostView(second), hostView(third)];
     const plan = world.committed?.plan as Plan;
@@ -886,7 +892,7 @@ describe('reports of hosts', () => {
   });
 });
 
-test('a removed host runs nothing, decides nothing and sets no timer', () => {
+test('a removed host runs nothing, commits nothing and sets no timer', () => {
   const world = new World([serviceOf(0, { role: 'web', ...perRole(2) })]);
   world.planning.evaluate(0);
   expect(world.planning.view('10.0.0.1', 0)?.instances).toHaveLength(1);

@@ -10,11 +10,11 @@ test.each([
   ['linux/arm64/v8', 'arm64', true],
   ['linux/arm/v7', 'arm64', true],
   ['linux/amd64', 'arm64', false],
-])('an image for %s runs on a host that Node calls %s: %s', (platform, architecture, runs) => {
+])('an image for %s runs on the Node architecture %s: %s', (platform, architecture, runs) => {
   expect(isFor(platform, processorsOf(architecture))).toBe(runs);
 });
 
-test('an emulator runs programs for another processor', () => {
+test('an emulator lets a host run images for another CPU architecture', () => {
   expect(isFor('linux/arm64', processorsOf('x64', ['arm64']))).toBe(true);
   expect([processorIn('linux/arm64/v8'), processorIn('linux')]).toEqual(['arm64', null]);
 });

@@ -30,37 +30,37 @@ function rendered(changing: Partial<Changing>): DesiredInstance {
   );
 }
 
-/** Image that the instance is described with. */
+/** Returns the image in the rendered instance spec. */
 function imageOf(changing: Partial<Changing>): string {
   const described = rendered(changing);
   expect(described.isFormer === true).toBe(described.image === '1');
   return described.image;
 }
 
-test('an instance stays as it runs until its turn comes, and after it has refused the new version', () => {
+test("keeps the old version until the instance's rollout step, and after the new version has failed there", () => {
   expect(imageOf({})).toBe('1');
   expect(imageOf({ isBusy: true })).toBe('2');
   expect(imageOf({ isBusy: true, hasRefused: true })).toBe('1');
   expect(imageOf({ runs: { spec: 'spec 2', isActive: true } })).toBe('2');
 });
 
-test('an instance that does not run begins with the new version only where that serves', () => {
+test('starts a stopped instance with the new version only once that version is proven', () => {
   const stopped = { spec: 'spec 1', isActive: false };
   expect([null, stopped].map((runs) => imageOf({ runs }))).toEqual(['1', '1']);
   expect([null, stopped].map((runs) => imageOf({ runs, isProven: true }))).toEqual(['2', '2']);
 });
 
-test('on the way back, what does not run begins with the former version', () => {
+test('starts a stopped instance with the previous version during a rollback', () => {
   const back: Goal = { wanted: goal.other!, other: goal.wanted, change: null };
   expect(imageOf({ goal: back, runs: null })).toBe('1');
   expect(imageOf({ goal: back, runs: { spec: 'spec 2', isActive: true } })).toBe('2');
 });
 
-test('a version that is neither of the two waits for its turn under the new description', () => {
+test('renders the new spec for an instance that runs neither the old nor the new version', () => {
   expect(imageOf({ runs: { spec: 'spec 0', isActive: true } })).toBe('2');
 });
 
-test('a new version is unproven until it serves somewhere, with a turn or without', () => {
+test('marks a new version as unproven until it is ready somewhere, with or without a rollout step', () => {
   const third = { runs: { spec: 'spec 0', isActive: true } };
   const isUnproven = (changing: Partial<Changing>) => rendered(changing).replacement?.isUnproven;
   expect([third, { isBusy: true }].map(isUnproven)).toEqual([true, true]);
@@ -74,7 +74,7 @@ test('a new version is unproven until it serves somewhere, with a turn or withou
   expect(others.map(isUnproven)).toEqual(others.map(() => undefined));
 });
 
-test('a command runs before a change until the new version serves, and never for the way back', () => {
+test('runs the pre-rollout command until the new version is proven, and never for a rollback', () => {
   const update = { before: ['migrate'] };
   const numbered = {
     service: goal.wanted.service.id,
@@ -104,7 +104,7 @@ test('a command runs before a change until the new version serves, and never for
   expect(beforeOf({}, { wanted: { ...wanted, isFormer: true } })).toBeUndefined();
 });
 
-test('the next image is fetched while an instance waits for its turn, unless it was refused', () => {
+test('pulls the next image while an instance waits for its rollout step, unless that version has failed', () => {
   const nextOf = (changing: Partial<Changing>) =>
     renderChanging(
       {

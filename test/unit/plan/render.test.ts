@@ -63,8 +63,8 @@ function view(specs: Partial<ServiceSpec>[], more: Partial<RenderInput> = {}) {
   });
 }
 
-describe('the instances that a host is given', () => {
-  test('have names, numbers and metadata in the place of templates', () => {
+describe('rendered instances', () => {
+  test('have templates replaced with names, cluster ports and host metadata', () => {
     const env = {
       URL: 'http://{{services.s1.host}}:{{services.s1.ports.http}}/',
       HERE: '{{host.name}}/{{host.meta.dc}}/{{host.meta.none}}',
@@ -83,7 +83,7 @@ describe('the instances that a host is given', () => {
     });
   });
 
-  test('start after those they depend on, and circles do not hang', () => {
+  test('are ordered after their dependencies, even if there is a cycle', () => {
     const order = (specs: Partial<ServiceSpec>[]) =>
       view(specs).instances.map((one) => one.service);
     expect(
@@ -94,7 +94,7 @@ describe('the instances that a host is given', () => {
     ).toHaveLength(2);
   });
 
-  test('have another spec when something changes that shapes the container, and only then', () => {
+  test('change their spec hash only when a setting that affects the container changes', () => {
     const spec = (more: Partial<ServiceSpec>, input: Partial<RenderInput> = {}) =>
       view([{ ports: http, ...more }], input).instances[0]?.spec;
     const base = spec({});
@@ -113,7 +113,7 @@ describe('the instances that a host is given', () => {
     }
   });
 
-  test('are restarted for the address of another service only where onChange says so', () => {
+  test("are restarted when another service's address changes only with `onChange: restart`", () => {
     const render = (onChange: 'restart' | 'none', host: number) => {
       const env = { AT: '{{services.s1.address}}' };
       const specs = [{ env, dependsOn: [{ service: 's1', onChange }] }, {}];
@@ -127,11 +127,11 @@ describe('the instances that a host is given', () => {
   });
 });
 
-describe('the targets of a service', () => {
+describe('the route targets of a service', () => {
   const routeOf = (instances: LiveInstance[]) =>
     view([{ ports: http }], { live: instances }).routes[0]?.ports[0];
 
-  test('are containers on this host and advertised addresses of others, sorted', () => {
+  test('are local containers and the advertised addresses of other hosts, sorted', () => {
     const route = routeOf([live('s0', 2), live('s0', 1), live('s0', 0)]);
     expect(route).toMatchObject({
       number: 20_000,
@@ -141,13 +141,13 @@ describe('the targets of a service', () => {
     });
   });
 
-  test('leave out a suspected host while another one is there', () => {
+  test('exclude a suspect host while another one is available', () => {
     const suspected = live('s0', 2, { isSuspect: true });
     expect(routeOf([suspected, live('s0', 1)])?.remote).toEqual(['10.0.0.1']);
     expect(routeOf([suspected])?.remote).toEqual(['10.0.0.2']);
   });
 
-  test('include a dead host only when there is nothing else: perhaps only its daemon died', () => {
+  test('include a dead host only as a last resort, because only its daemon may have died', () => {
     const dead = live('s0', 2, { isDead: true });
     expect(routeOf([dead, live('s0', 1, { isHealthy: false, isPlanned: false })])?.remote).toEqual([
       '10.0.0.1',
@@ -155,7 +155,7 @@ describe('the targets of a service', () => {
     expect(routeOf([dead])?.remote).toEqual(['10.0.0.2']);
   });
 
-  test('are open to other hosts before these are told to use them', () => {
+  test('accept inbound traffic before other hosts start routing to them', () => {
     const coming = live('s0', 0, { isRunning: false, isHealthy: false });
     const route = routeOf([coming, live('s0', 1)]);
     expect([route?.local, route?.remote, route?.inbound]).toEqual([
@@ -165,12 +165,12 @@ describe('the targets of a service', () => {
     ]);
     const unwell = live('s0', 0, { isHealthy: false });
     expect(routeOf([unwell, live('s0', 1)])?.inbound).toEqual(['172.31.0.2']);
-    // Not to what an operator has stopped, which nobody starts.
+    // An instance that an operator stopped will not start, so it accepts no inbound traffic.
     const stopped = view([{ ports: http, isEnabled: false }], { live: [coming] });
     expect(stopped.routes[0]?.ports[0]?.inbound).toEqual([]);
   });
 
-  test('are healthy ones before unwell ones, planned ones before successors, and any before none', () => {
+  test('prefer healthy over unhealthy instances, planned over replacement instances, and any instance over none', () => {
     const remote = (...instances: LiveInstance[]) => routeOf(instances)?.remote;
     expect(remote(live('s0', 1), live('s0', 2, { isHealthy: false }))).toEqual(['10.0.0.1']);
     expect(remote(live('s0', 1), live('s0', 2, { isPlanned: false }))).toEqual(['10.0.0.1']);
@@ -190,15 +190,15 @@ describe('exclusive services', () => {
     holders: new Map([[lease, { host: hostId(host), epoch }]]),
   });
 
-  test('are marked as such, so that connections to the former host can be ended', () => {
+  test('are marked as exclusive in routes, so that connections to the previous host can be closed', () => {
     const { routes } = view([spec, { ports: http }]);
     expect(routes.map(({ ports }) => ports[0]?.isExclusive)).toEqual([true, undefined]);
   });
 
-  test('wait in their gate until the lease is held here', () => {
+  test('wait behind their cgroup gate until this host holds the lease', () => {
     const gate = `trellis-x-cccccccc-${serviceId(0).slice(0, 12)}-${hostId(0).slice(0, 6)}`;
     expect(view([spec]).instances[0]).toMatchObject({
-      // The instance is started when its gate opens, which is before a view can say that the lease is held.
+      // The instance is enabled already, because the gate opens before a view can report that the lease is held.
       isEnabled: true,
       restart: 'no',
       exclusive: { lease, gate, leaseDir: `/run/t/guard/lease/${gate}`, epoch: null },
@@ -217,7 +217,7 @@ describe('exclusive services', () => {
     expect(plain).not.toHaveProperty('mounts');
   });
 
-  test('have lease and gate in their spec, but not the epoch', () => {
+  test('include the lease and gate in their spec hash, but not the epoch', () => {
     const specOf = (more: Partial<RenderInput>) => view([spec], more).instances[0]?.spec;
     expect(specOf(held(5))).toBe(specOf({}));
     expect(specOf(held(6))).toBe(specOf(said(1, 9)));
@@ -225,7 +225,7 @@ describe('exclusive services', () => {
     expect(view([{ ports: http }]).instances[0]?.spec).not.toBe(specOf({}));
   });
 
-  test('get traffic only at the holder with the highest epoch', () => {
+  test('receive traffic only on the holder with the highest epoch', () => {
     const all = [live('s0', 0), live('s0', 1), live('s0', 2)];
     const to = (more: Partial<RenderInput>) => {
       const route = view([spec], { live: all, ...more }).routes[0]?.ports[0];
@@ -234,7 +234,7 @@ describe('exclusive services', () => {
     const here = '172.31.0.2';
     expect(to({})).toEqual([[], [], []]);
     expect(to(said(1, 4))).toEqual([[], ['10.0.0.1'], []]);
-    // Other hosts may say that the lease is here: that counts only while this host's own guard holds it.
+    // A report from other hosts that this host is the holder counts only while the local guard holds the lease.
     expect(to(said(0, 4))).toEqual([[], [], []]);
     expect(to(held(4))).toEqual([[here], [], [here]]);
     expect(to({ ...held(5), ...said(1, 4) })).toEqual([[here], [], [here]]);
@@ -245,7 +245,7 @@ describe('exclusive services', () => {
     expect(to({ live: gone, ...said(1, 4) })).toEqual([[], ['10.0.0.1'], []]);
   });
 
-  test('have the address of their holder', () => {
+  test('resolve to the address of their holder', () => {
     const env = { AT: '{{services.s0.address}}' };
     const consumer = { env, dependsOn: [{ service: 's0', onChange: 'restart' as const }] };
     const all = [live('s0', 1), live('s0', 2)];
@@ -256,7 +256,7 @@ describe('exclusive services', () => {
     expect(addressAt({})).toBe('s0.prod.internal');
   });
 
-  test('that follow storage have its lease, its directory and its holder', () => {
+  test('that follow a storage use its lease, directory and holder', () => {
     const storage = [storageOf(0), storageOf(1, { isExclusive: false })];
     const services = [serviceOf(0, { follows: 'd0' }), serviceOf(1, { follows: 'd1' })];
     const name = `storage/prod/${storageOf(0).id}`;
@@ -288,7 +288,7 @@ describe('exclusive services', () => {
   });
 });
 
-test('a dedicated host carries no other role, in failover as in the plan', () => {
+test('a dedicated host is ineligible for other roles in failover, as in planning', () => {
   const roles: Role[] = [roleOf('lb', { isDedicated: true })];
   const host = hostOf(0, { roles: ['lb', 'web'] });
   expect(eligibilityOf(roles)(serviceOf(0, {}), host)).toBe(false);

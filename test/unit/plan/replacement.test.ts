@@ -4,7 +4,7 @@ import type { Placement } from '../../../crdt/plan.ts';
 import { missingMax, orderOf } from '../../../daemon/plan/replacement.ts';
 import { Trouble } from '../live/troubled.ts';
 
-/** Why the old instance ends first; null: the new one comes first. */
+/** Returns why the old instance must stop first, or null if the new instance starts first. */
 async function whyOldFirst(service: string, more = ''): Promise<string | null> {
   const { node } = await Trouble.make(`apiVersion: trellis/v1
 roles: { web: {} }
@@ -29,16 +29,16 @@ test.each([
   ["hostPaths: { /photos: '/mnt/photos' }", 'it writes to /mnt/photos of its host'],
   ['networkMode: host', 'it is in the network of its host'],
   ['update: { order: stop-first }', 'its file says so'],
-])('a service with %s: %s', async (service, why) => {
+])('gives the stop-first reason for a service with %s as: %s', async (service, why) => {
   expect(await whyOldFirst(service)).toBe(why);
 });
 
-test('a storage has one writer at a time, and any number of readers', async () => {
+test('stops the old instance first if it writes to a storage, but not if it only reads', async () => {
   expect(await whyOldFirst('follows: pages', pages)).toBe('it writes to pages');
   expect(await whyOldFirst("follows: pages, mounts: { /pages: '.:ro' }", pages)).toBe(null);
 });
 
-test('a host without memory for two instances ends the old one first', async () => {
+test('stops the old instance first on a host without memory for two instances', async () => {
   const { node } = await Trouble.make(`apiVersion: trellis/v1
 roles: { web: {} }
 services: { site: { role: web, image: demo/site:1 }, wiki: { role: web, image: demo/wiki:1 } }`);
@@ -68,7 +68,7 @@ services: { site: { role: web, image: demo/site:1 }, wiki: { role: web, image: d
   expect(whyWith(3, 'h2')).toBe(null);
 });
 
-test('a share of instances is rounded down, and one may always be missing', () => {
+test('rounds a percentage for maxUnavailable down, but to at least one', () => {
   const most = (maxUnavailable: number | string | undefined, of: number): number =>
     missingMax(maxUnavailable === undefined ? {} : { update: { maxUnavailable } }, of);
   expect([most(undefined, 9), most(3, 9), most(3, 2)]).toEqual([1, 3, 2]);

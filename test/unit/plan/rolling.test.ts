@@ -27,7 +27,7 @@ function isInTurns(others: readonly Partial<HostView>[]): boolean {
   ).isInTurns();
 }
 
-test('hosts replace by themselves while a member of an earlier release answers, and wait for one that has said nothing yet', () => {
+test('disables coordinated rollouts while a reachable host runs an older release, but not for a host that has not reported yet', () => {
   const address = '10.0.0.2';
   expect(isInTurns([{ level: 5, address }])).toBe(true);
   expect(isInTurns([{ level: 4, address }])).toBe(false);
@@ -39,7 +39,7 @@ test('hosts replace by themselves while a member of an earlier release answers, 
 const sundayNight = 'Sun 02:00-05:00';
 const oldFirst: Partial<ServiceSpec> = { update: { order: 'stop-first' } };
 
-/** Does a host on its own replace its one instance at this moment, which runs as its service was before the last change? */
+/** Returns whether a single host replaces its one outdated instance at the given time. */
 function replacesAt(
   time: string,
   {
@@ -86,19 +86,19 @@ function replacesAt(
   return said.at(-1)?.busy.length === 1;
 }
 
-test('a replacement that costs an outage waits for its window', () => {
+test('a replacement that causes downtime waits for the maintenance window', () => {
   const [monday, sunday] = ['2026-12-21T03:00:00Z', '2026-12-20T03:00:00Z'];
   expect(replacesAt(monday, {})).toBe(false);
   expect(replacesAt(sunday, {})).toBe(true);
   expect(replacesAt(monday, { spec: { ...oldFirst, window: 'Mon 02:00-04:00' } })).toBe(true);
   expect(replacesAt(sunday, { spec: { ...oldFirst, window: 'Mon 02:00-04:00' } })).toBe(false);
-  // The new instance serves before the old one ends.
+  // By default, the new instance is ready before the old one stops, so there is no downtime to wait for.
   expect(replacesAt(monday, { spec: {} })).toBe(true);
   expect(replacesAt(monday, { change: { isNow: true } })).toBe(true);
   expect(replacesAt(monday, { change: { isBack: true } })).toBe(true);
 });
 
-test('a change is not complete while its only instance is watched, also by a daemon that has just started', () => {
+test('a rollout is not done during the watch period of its only instance, even after a daemon restart', () => {
   const self = hostId(0);
   const update = { order: 'stop-first', watchMs: 30_000 } as const;
   const former = serviceOf(0, { image: 'i:1', update });
@@ -140,7 +140,7 @@ test('a change is not complete while its only instance is watched, also by a dae
   expect(doneAtMs).toBeGreaterThanOrEqual(30_000);
 });
 
-test('an instance of a dead host that nobody takes over holds a change up for five minutes', () => {
+test('an instance on a dead host that is not taken over blocks a rollout for five minutes', () => {
   const [self, gone] = [hostId(0), hostId(1)];
   const service = serviceOf(0, { count: { perRole: { min: 2, max: 2 } } });
   const inputs = inputsOf([service], [hostOf(0), hostOf(1)]);
@@ -184,7 +184,7 @@ test('an instance of a dead host that nobody takes over holds a change up for fi
   expect([0, 299_000, 301_000].map(busyAt)).toEqual([0, 0, 1]);
 });
 
-test('a new version that serves elsewhere is proven only once its host says that it has passed', () => {
+test('a new version that is ready on another host is proven only once that host reports it as passed', () => {
   const [self, other] = [hostId(0), hostId(1)];
   const [former, service] = [serviceOf(0, { image: 'i:1' }), serviceOf(0, { image: 'i:2' })];
   const changes = [{ service: service.id, number: 1, former, formerImage: null }];
@@ -218,12 +218,14 @@ test('a new version that serves elsewhere is proven only once its host says that
   };
   expect(isProvenBy({ passed: [] })).toBe(false);
   expect(isProvenBy({ passed: [`${service.id} ${revision}`] })).toBe(true);
-  // An earlier release has no such word.
+  // An older release does not report `passed`, so being ready is enough.
   expect(isProvenBy({})).toBe(true);
 });
 
-describe('an instance that fails when its host does not watch it any more', () => {
-  /** The end of the change within ten minutes, and its second. */
+describe('an instance that fails after its watch period', () => {
+  /**
+   * Returns the outcome of the rollout and the second at which it was reached, or null if there is none in ten minutes.
+   */
   function fateOf(fact: object, change: Partial<ServiceChange> = {}, onFailure = 'rollback') {
     const self = hostId(0);
     const update = { healthTimeoutMs: 60_000, onFailure } as ServiceSpec['update'] & object;
@@ -262,19 +264,19 @@ describe('an instance that fails when its host does not watch it any more', () =
   }
   const unhealthy = { state: 'running', health: 'unhealthy', healthAnswer: '500 for /' };
 
-  test('takes its change back after the time that a new one is given', () => {
+  test('causes a rollback after the health timeout', () => {
     const refusal = { host: 'h1', reason: '500 for /' };
     expect(fateOf(unhealthy)).toEqual({ second: 60, isBack: true, refusal });
     expect(fateOf({ state: 'exited', health: 'none' })).toMatchObject({ isBack: true });
     expect(fateOf(unhealthy, {}, 'halt')).toBeNull();
   });
 
-  test('says nothing about the version while it waits, or cannot be started', () => {
+  test('does not count against the version while it is waiting or cannot be started', () => {
     for (const state of ['waiting', 'pulling', 'created', 'failed'])
       expect(fateOf({ state, health: 'none' })).toBeNull();
   });
 
-  test('ends a way back, which can do no more', () => {
+  test('marks a rollback as done, because there is no earlier version to return to', () => {
     expect(fateOf(unhealthy, { isBack: true })).toEqual({ second: 62, isDone: true });
   });
 });

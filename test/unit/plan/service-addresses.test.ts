@@ -45,8 +45,8 @@ function docAtLevel(level: number): MemoryDocument {
 
 const addressesOf = (doc: MemoryDocument) => buildEnvView('prod', doc).addresses;
 
-describe('addresses of services', () => {
-  test('are all different, and none that clouds, engines or the cluster itself use', () => {
+describe('service addresses', () => {
+  test('are unique, and avoid the ranges that clouds, engines and the cluster itself use', () => {
     const all = Array.from({ length: addressPlaces.count }, (_, place) =>
       serviceAddressOf(clusterId, place),
     );
@@ -57,7 +57,7 @@ describe('addresses of services', () => {
     expect(all.every((address) => address.startsWith('169.254.'))).toBe(true);
   });
 
-  test('are stored with the service, and stay with its name when it goes and comes back', () => {
+  test('are stored by service name, and survive removing and recreating the service', () => {
     const doc = docAtLevel(serviceAddressLevel);
     apply(doc, ['db', 'web']);
     const first = addressesOf(doc)?.get('db');
@@ -72,7 +72,7 @@ describe('addresses of services', () => {
     expect(addressesOf(doc)?.get('db')).toBe(first);
   });
 
-  test('are not written while a host may not know them, and are given at once afterwards', () => {
+  test('are not stored below their feature level, and are assigned as soon as it is reached', () => {
     const doc = docAtLevel(serviceAddressLevel - 1);
     apply(doc, ['db']);
     expect([addressesOf(doc), doc.leaf('settings', '/addresses/db')]).toEqual([undefined, null]);
@@ -83,7 +83,7 @@ describe('addresses of services', () => {
     expect(doc.leaf('settings', '/addresses/db')).toBe(place);
   });
 
-  test('that both sides of a partition gave out move by themselves, the same one everywhere', () => {
+  test('that were assigned twice during a partition are reassigned deterministically', () => {
     const doc = docAtLevel(serviceAddressLevel);
     apply(doc, ['a', 'b']);
     doc.put([settings('/addresses/a', 7), settings('/addresses/b', 7)]);
@@ -98,7 +98,7 @@ describe('ports that only an image declares', () => {
   const image = ['d'.repeat(64), 'sha256:1', 5];
   const exposed = settings('/exposed/demo~1db:1', ['5432/tcp', '53/udp', 'x', '0/tcp']);
 
-  test('are read from its configuration, the lowest ones where there are thousands', () => {
+  test('are read from the image configuration, and limited to the lowest 32', () => {
     const config = (ports: object | null) =>
       new TextEncoder().encode(JSON.stringify({ config: { ExposedPorts: ports } }));
     expect(portsInConfig(config({ '8080/tcp': {}, '53/udp': {}, '1-5/tcp': {} }))).toEqual([
@@ -110,7 +110,7 @@ describe('ports that only an image declares', () => {
     expect(portsInConfig(config(many))).toHaveLength(32);
   });
 
-  test('have numbers for the way between hosts, also when only the image changes', () => {
+  test('get cluster ports, which are updated when only the image changes', () => {
     const doc = docAtLevel(serviceAddressLevel);
     const cache = new EnvViewCache('prod');
     apply(doc, ['db']);
@@ -126,7 +126,7 @@ describe('ports that only an image declares', () => {
   });
 });
 
-/** `elsewhere`: those that run on another host, by number. */
+/** Renders the view of h0. `elsewhere` lists the indexes of the services that run on another host. */
 function view(
   specs: readonly Partial<ServiceSpec>[],
   addresses: ReadonlyMap<string, number> | undefined,
@@ -167,7 +167,7 @@ function view(
   });
 }
 
-describe('plain names in containers', () => {
+describe('short service names in containers', () => {
   const places = new Map([
     ['s0', 0],
     ['s1', 1],
@@ -182,18 +182,18 @@ describe('plain names in containers', () => {
     return text.split('\n').filter((line) => line.startsWith('169.254.16.'));
   };
 
-  test('lead to services at their own addresses, also where only the image says the port', () => {
+  test('resolve to service addresses, even if only the image declares the port', () => {
     const given = view([{ ports: http }, { image: 'demo/db:1' }, {}], places);
     expect(given.routes.map(({ address, ports }) => [address, ports[0]?.container])).toEqual([
       ['169.254.16.1', 80],
       ['169.254.16.2', 5432],
     ]);
     expect(linesFor(given, 's2-0')).toEqual(['169.254.16.1\ts0', '169.254.16.2\ts1']);
-    // Nothing of it reaches hosts that have an older release.
+    // Without service addresses, as with an older release, no short names are added.
     expect(linesFor(view([{ ports: http }], undefined), 's0-0')).toEqual([]);
   });
 
-  test('leave out services of the same project, which the engine answers first', () => {
+  test("omit services of the same project, which the engine's DNS resolves", () => {
     const given = view(
       [
         { ports: http },
@@ -206,7 +206,7 @@ describe('plain names in containers', () => {
     expect(linesFor(given, 's0-0')).toEqual(['169.254.16.1\ts0', '169.254.16.2\ts1']);
   });
 
-  test('of the same project lead to the host where the service runs', () => {
+  test('include services of the same project that run on another host', () => {
     const given = view(
       [
         { ports: http },
@@ -219,7 +219,7 @@ describe('plain names in containers', () => {
     expect(linesFor(given, 's2-0')).toEqual(['169.254.16.2\ts0', '169.254.16.2\ts1']);
   });
 
-  test('never replace a name that means something to the container already', () => {
+  test('never override a name that the container already uses', () => {
     const routes = ['localhost', 'ip6-allnodes', 'db-0', 'db'].map((service) => ({
       service,
       name: `${service}.prod.internal`,
@@ -230,7 +230,7 @@ describe('plain names in containers', () => {
     const text = (more: object) =>
       hostsText({ virtualAddress: '169.254.1.2', routes }, { ...self, ...more });
     expect(text({ networkNames: {} }).match(/^169\.254\.16.*$/gm)).toEqual(['169.254.16.9\tdb']);
-    // Of a container that is only kept nobody knows what its names mean.
+    // A container that is only being kept running has unknown network names, so it gets no short names.
     expect(text({})).not.toContain('169.254.16.');
   });
 });

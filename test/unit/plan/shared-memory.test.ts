@@ -6,7 +6,7 @@ import { sharedMemoryWarnings } from '../../../daemon/plan/shared-memory.ts';
 const service = (shmSize: number, memoryBytes?: number): Service =>
   ({ name: 'db', shmSize, resources: memoryBytes === undefined ? {} : { memoryBytes } }) as Service;
 
-test('more shared memory than memory is reported once, with both sizes', () => {
+test('warns once, with both sizes, if shared memory exceeds the memory limit', () => {
   const small = { services: [service(256 << 20, 64 << 20)] };
   expect(sharedMemoryWarnings(small, null)).toEqual([
     'db may write 256 MiB to /dev/shm, and has 64 MiB of memory in all: it is killed before that is full; raise `resources.memory` or lower `shmSize`',
@@ -16,7 +16,7 @@ test('more shared memory than memory is reported once, with both sizes', () => {
     expect(sharedMemoryWarnings({ services: [one] }, null)).toEqual([]);
 });
 
-test('the release that a changed field needs is not listed as a change', () => {
+test('lists a change of the required feature level only if nothing else changed', () => {
   expect(fieldWords('service', ['image', 'needs'])).toBe('image');
   expect(fieldWords('service', ['needs'])).toBe('release of Trellis that its hosts must have');
 });

@@ -40,7 +40,7 @@ test('exclusive services on two hosts start on the only voter, unless an older r
   expect(planned(node, 'h1', 6).hosts).toEqual(['h1', 'h2']);
 });
 
-test('a placement policy wins over the voter, with a warning', async () => {
+test('a placement policy takes precedence over the voter, with a warning', async () => {
   const node = await twoHosts(1, ', placement: { policy: order, hosts: [h2, h1] }');
   expect(planned(node, 'h1')).toEqual({
     hosts: ['h2'],
@@ -48,7 +48,7 @@ test('a placement policy wins over the voter, with a warning', async () => {
   });
 });
 
-test('a finding warns of exclusive work on the host without a vote, and otherwise only informs', async () => {
+test('a finding warns about an exclusive service on the non-voting host, and is otherwise only a note', async () => {
   const node = await twoHosts(1);
   const [name = ''] = leaseSubjects(node.planInputs()).keys();
   const found = (voters: readonly string[]) => {
