@@ -1,4 +1,4 @@
-/** Which project networks get rules from Trellis because the engine's own are gone. */
+/** Tests which project networks get iptables rules from Trellis because Docker's own rules are missing. */
 import { expect, test } from 'vitest';
 import { bridgesWithoutRules, projectNetworkRules } from '../../plugins/names/project-networks.ts';
 
@@ -13,11 +13,11 @@ test.each([
   ['everything was flushed', [], ['br-0a']],
   ['only FORWARD was flushed', [accept], ['br-0a']],
   ['only the rules of Trellis are there', [jump, ...ours], ['br-0a']],
-])('when %s', (_, rules, expected) => {
+])('finds the bridges that need rules when %s', (_, rules, expected) => {
   expect(bridgesWithoutRules(['br-0a'], { rules, chain })).toEqual(expected);
 });
 
-test('a restarted daemon keeps the rules until the engine has listed its networks', () => {
+test('a restarted daemon keeps its rules until the engine has listed its networks', () => {
   expect(bridgesWithoutRules(null, { rules: ours, chain })).toEqual(['br-0a']);
   expect(bridgesWithoutRules([], { rules: ours, chain })).toEqual([]);
 });

@@ -1,4 +1,4 @@
-/** Work stays with its files: on which host it may begin, where a plan puts it, and what failover leaves alone. */
+/** Tests that services stay with their files: the initial host of a storage, placement in the plan, and failover. */
 import { describe, expect, test } from 'vitest';
 import type { HostId } from '../../../crdt/ids.ts';
 import type { StorageFact } from '../../../crdt/facts/storage-fact.ts';
@@ -23,7 +23,9 @@ const [h0, h1, h2] = [0, 1, 2].map(hostId) as [HostId, HostId, HostId];
 const hosts = [hostOf(0), hostOf(1), hostOf(2)];
 const perRole = (n: number) => ({ count: { perRole: { min: n, max: n } } });
 
-/** 'h0 h1' for all hosts that may begin; '*' for anybody; else the reason. */
+/**
+ * Returns the hosts on which the storage may start, such as 'h0 h1', or '*' for any host, or the reason why none may.
+ */
 function mayBegin(options: {
   readonly said?: readonly [host: HostId, use: number, hasFiles: boolean][];
   readonly remembered?: number;
@@ -47,14 +49,14 @@ function mayBegin(options: {
     .join(' ');
 }
 
-describe('the host on which work begins with the files of a storage', () => {
-  test('is any host when none has files, and the one with files when there is one', () => {
+describe('the host on which a storage starts', () => {
+  test('is any host if none has files, or the only host that has files', () => {
     const none = [h0, h1, h2].map((host): [HostId, number, boolean] => [host, 0, false]);
     expect(mayBegin({ said: none })).toBe('*');
     expect(mayBegin({ said: [...none.slice(1), [h0, 0, true]] })).toBe('h0');
   });
 
-  test('is named by an operator when several have files and nothing ran on any', () => {
+  test('must be named by an operator if several hosts have files and none has used them', () => {
     const said: [HostId, number, boolean][] = [
       [h0, 0, true],
       [h2, 0, true],
@@ -65,7 +67,7 @@ describe('the host on which work begins with the files of a storage', () => {
     expect(mayBegin({ said, begin: { host: h2, use: 1 } })).toBe('h2');
   });
 
-  test('is not chosen before every live host has said what it has; a dead one is not waited for', () => {
+  test('is not chosen until every live host has reported its files, but dead hosts are not waited for', () => {
     const said: [HostId, number, boolean][] = [[h0, 0, false]];
     expect(mayBegin({ said, awaited: hosts })).toBe(
       'waits: h1 has not said yet what it has in /srv/d0',
@@ -75,7 +77,7 @@ describe('the host on which work begins with the files of a storage', () => {
     );
   });
 
-  test('is the one where work ran on it last, whatever others have, for as long as anybody remembers', () => {
+  test('is the host that used the storage last, as long as any host remembers that use', () => {
     const said: [HostId, number, boolean][] = [
       [h0, 3, true],
       [h1, 4, true],
@@ -88,11 +90,11 @@ describe('the host on which work begins with the files of a storage', () => {
     const empty: typeof said = [[h2, 0, false]];
     expect(mayBegin({ said: empty, remembered: 4 })).toMatch(/^has no files .* is gone: name one/);
     expect(mayBegin({ said, remembered: 4, begin: { host: h2, use: 5 } })).toBe('h2');
-    // The storage has begun elsewhere since.
+    // A later use on another host overrides the initial host that the operator named.
     expect(mayBegin({ said: [...said, [h2, 6, true]], begin: { host: h0, use: 5 } })).toBe('h2');
   });
 
-  test('may be any that has files when instances have files of their own', () => {
+  test('can be any host with files if each instance has its own files', () => {
     const said: [HostId, number, boolean][] = [
       [h0, 1, true],
       [h1, 1, true],
@@ -120,7 +122,7 @@ describe('a plan', () => {
     };
   };
 
-  test('begins new work where its files are', () => {
+  test('places a new service on the host that has its files', () => {
     for (const [host, name] of [
       [h0, 'h0'],
       [h1, 'h1'],
@@ -129,7 +131,7 @@ describe('a plan', () => {
       expect(planned(hosts, files([host, 0])).places).toEqual([name]);
   });
 
-  test('keeps work with its files through a drain, and says why', () => {
+  test('keeps a service with its files during a drain, and explains why', () => {
     const before = planned(hosts, files([h1, 1]));
     const on = hosts.map((host) => ({ ...host, isDrained: host.id === h1 }));
     const after = planned(on, { ...files([h1, 1]), previous: before.placements });
@@ -140,7 +142,7 @@ describe('a plan', () => {
     ]);
   });
 
-  test('never begins work elsewhere by itself when its host has lost the role, or is gone', () => {
+  test('never starts a service elsewhere automatically when its host loses the role or is removed', () => {
     const before = planned(hosts, files([h1, 1]));
     const without = hosts.map((host) => (host.id === h1 ? { ...host, roles: [] } : host));
     const after = planned(without, { ...files([h1, 1]), previous: before.placements });
@@ -160,7 +162,7 @@ describe('a plan', () => {
     expect(planned([hostOf(0), hostOf(2)], { ...left, storage: [named] }).places).toEqual(['h2']);
   });
 
-  test('puts no two instances on one set of files unless it is asked to', () => {
+  test('places two instances on the same files only if that is requested', () => {
     const two = serviceOf(0, { ...perRole(2), follows: 'd0' });
     const one = planned([hostOf(0)], {}, two);
     expect([one.places, one.reasons]).toEqual([
@@ -170,12 +172,12 @@ describe('a plan', () => {
     const asked = { perRole: { min: 2, max: 2 }, perHost: { min: 0, max: 2 } };
     const many = serviceOf(0, { count: asked, follows: 'd0' });
     expect(planned([hostOf(0)], {}, many).places).toEqual(['h0', 'h0']);
-    // Two instances that ran side by side before go on.
+    // Two instances that already shared a host keep running.
     const before = planned([hostOf(0)], {}, many).placements;
     expect(planned([hostOf(0)], { previous: before }, two).places).toEqual(['h0', 'h0']);
   });
 
-  test('moves work that follows a directory which all hosts see', () => {
+  test('moves a service that follows shared storage', () => {
     const shared = { storage: [storageOf(0, { isExclusive: false, isShared: true })] };
     const before = planned(hosts, { ...shared, ...files([h1, 1]) });
     const from = before.placements[0]?.host;
@@ -184,7 +186,7 @@ describe('a plan', () => {
     expect(after.placements[0]?.host).not.toBe(from);
   });
 
-  test('keeps exclusive work where its files are, also after a lease went there by force', () => {
+  test('keeps an exclusive service with its files, including after a forced lease move', () => {
     const exclusive = { storage: [storageOf(0)] };
     const before = planned(hosts, { ...exclusive, ...files([h1, 1]) });
     expect(before.places).toEqual(['h1']);
@@ -228,7 +230,7 @@ describe('under a lease', () => {
     { use: 0, hasFiles: true },
   ];
 
-  test('an exclusive service stays with the directory that it follows, exclusive or not', () => {
+  test('an exclusive service stays with its storage, whether or not the storage is exclusive', () => {
     const services = [serviceOf(0, { isExclusive: true, follows: 'd0' })];
     for (const isExclusive of [true, false]) {
       const storage = storageOf(0, { isExclusive });
@@ -240,7 +242,7 @@ describe('under a lease', () => {
     expect(now(storageOf(0, { isShared: true }), services, [full])).toBeNull();
   });
 
-  test('copies begin where the files are, and count by their epochs from then on', () => {
+  test('replicated storage starts where its files are, and later prefers the highest epoch', () => {
     const storage = storageOf(0, { driver: 'sync' });
     expect(now(storage, [], [empty, { use: 1, hasFiles: true }, full])).toEqual([h1]);
     const copies = [
@@ -251,7 +253,7 @@ describe('under a lease', () => {
     expect(now(storage, [], copies)).toEqual([h0, h1]);
   });
 
-  test('the newest copy takes over, whatever the policy prefers; among equal ones the preferred host', () => {
+  test('the newest replica takes over, and the placement policy only breaks ties', () => {
     const storage = storageOf(0, { driver: 'sync' });
     const { subject, inputs } = subjectOf(storage, []);
     const order = (...versions: readonly number[]) =>

@@ -39,7 +39,7 @@ const service = (
   ...more,
 });
 
-/** All hosts, each with its first ticket. */
+/** Returns the state of all hosts, each following the current term with its first ticket. */
 function heeding(special: Readonly<Record<string, Partial<HeedingHost>>> = {}) {
   return new Map<HostId, HeedingHost>(
     hosts.map((id) => [
@@ -67,8 +67,8 @@ function turnsFor(
 const slotsFor = (...asked: Parameters<typeof turnsFor>): readonly string[] =>
   turnsFor(...asked).flatMap(([key, revision]) => (revision === '' ? [] : key));
 
-describe('turns are given', () => {
-  test('to nobody while a slot is replaced that only a rival plan has', () => {
+describe('the rollout coordinator', () => {
+  test('grants no step while a slot that exists only in a competing plan is being replaced', () => {
     const alone = service([slot(0)], { isProven: true });
     const busy = new Map([['site/1', 'new']]);
     expect(slotsFor(alone, { hosts: heeding({ h2: { busy } }) })).toEqual([]);
@@ -79,14 +79,14 @@ describe('turns are given', () => {
     ]);
   });
 
-  test('to one slot until one new instance serves, whatever may be missing', () => {
+  test('grants one step at a time until a new instance is ready, regardless of maxUnavailable', () => {
     const slots = [slot(0), slot(1), slot(2)];
     expect(slotsFor(service(slots, { maxUnavailable: 3 }))).toEqual(['site/0']);
     const proven = [slot(0, { fits: true }), slot(1), slot(2)];
     expect(slotsFor(service(proven, { maxUnavailable: 3 }))).toEqual(['site/1', 'site/2']);
   });
 
-  test('to no other while somebody may be trying a version that nobody knows', () => {
+  test('grants no further step while a host may be trying an unproven version', () => {
     const two = { maxUnavailable: 2 };
     const tried = [slot(0, { fits: true, isServing: false }), slot(1), slot(2)];
     expect(slotsFor(service(tried, two))).toEqual([]);
@@ -95,7 +95,7 @@ describe('turns are given', () => {
     expect(slotsFor(service(slots, two), { hosts: unheard })).toEqual([]);
   });
 
-  test('to no more slots than may be missing, with those that are missing for another reason', () => {
+  test('stays within maxUnavailable, counting slots that are down for other reasons', () => {
     const slots = [
       slot(0, { fits: true }),
       slot(1),
@@ -106,16 +106,16 @@ describe('turns are given', () => {
     expect(slotsFor(service(slots, { maxUnavailable: 2 }))).toEqual(['site/1']);
   });
 
-  test('first to a slot that does not serve, which costs nobody anything', () => {
+  test('starts with a slot that is not ready, because replacing it costs no availability', () => {
     const slots = [slot(0, { fits: true }), slot(1), slot(2, { isServing: false })];
     expect(slotsFor(service(slots))).toEqual(['site/2']);
   });
 
-  test('only to hosts that heed this term, and others count as missing', () => {
+  test('grants steps only to hosts that follow its term, and counts the others as unavailable', () => {
     const slots = [slot(0, { fits: true }), slot(1), slot(2)];
     for (const heeds of [
       [4, 1],
-      // The same epoch, before the daemon of its holder was started anew.
+      // The same epoch, but from before the holder's daemon restarted.
       [5, 0],
     ] as const) {
       const known = heeding({ h2: { heeds } });
@@ -124,13 +124,13 @@ describe('turns are given', () => {
     }
   });
 
-  test('to nobody while a slot is replaced by the turn of another host', () => {
+  test("grants no step while a slot is being replaced under another coordinator's step", () => {
     const slots = [slot(0, { fits: true }), slot(1), slot(2)];
     const busy = heeding({ h2: { busy: new Map([['site/1', 'new']]) } });
     expect(slotsFor(service(slots), { hosts: busy })).toEqual([]);
   });
 
-  test('and stand until their host goes on to another ticket', () => {
+  test('keeps a step until its host moves on to the next ticket', () => {
     const slots = [slot(0, { fits: true }), slot(1), slot(2)];
     expect(slotsFor(service(slots), { given: [given(1)] })).toEqual(['site/1']);
     const taken = heeding({ h2: { ticket: 'h2.1' } });
@@ -138,7 +138,7 @@ describe('turns are given', () => {
     expect(slotsFor(service(done), { given: [given(1)], hosts: taken })).toEqual(['site/2']);
   });
 
-  test('and are taken back when another revision is wanted, and count until their host knows', () => {
+  test('revokes a step when the target revision changes, and counts it until its host has seen that', () => {
     const others = [slot(0, { fits: true }), slot(1, { fits: true }), slot(2)];
     expect(turnsFor(service(others), { given: [given(1, 'other')] })).toEqual([
       ['site/1', '', 'h2.0'],
@@ -150,25 +150,25 @@ describe('turns are given', () => {
     ]);
   });
 
-  test('first to a slot that is replaced already, by a revision that nobody wants any more', () => {
+  test('starts with a slot that is already being replaced with an obsolete revision', () => {
     const slots = [slot(0, { fits: true }), slot(1), slot(2)];
     const busy = heeding({ h3: { busy: new Map([['site/2', 'other']]) } });
     expect(slotsFor(service(slots), { hosts: busy })).toEqual(['site/2']);
   });
 
-  test('to nobody after a refusal, and to nobody while the service is held', () => {
+  test('grants no step after the new version has failed, or while the rollout is paused', () => {
     expect(slotsFor(service([slot(0, { hasRefused: true }), slot(1)]))).toEqual([]);
     expect(slotsFor(service([slot(0), slot(1)], { isHeld: true }))).toEqual([]);
   });
 
-  test('without those that are given up', () => {
+  test('ignores slots that have been given up', () => {
     const gone = { isServing: false, isDue: false, isGivenUp: true };
     const slots = [slot(0, { fits: true }), slot(1, gone), slot(2)];
     expect(slotsFor(service(slots))).toEqual(['site/2']);
   });
 });
 
-describe('a host takes turns', () => {
+describe('a host in a rollout', () => {
   const own = (more = {}) =>
     new Map([
       ['site/0', { revision: 'new', isServing: true, isDue: true, isWatched: false, ...more }],
@@ -188,36 +188,36 @@ describe('a host takes turns', () => {
     busy: new Map([['site/0', { revision: 'new', isVoidSinceMs: null }]]),
   };
 
-  test('of the highest epoch that it has heard of', () => {
+  test('accepts steps only from the highest epoch that it has seen', () => {
     const higher = { term: [6, 1] as const, turns: [] };
     expect(after(heedsNobody, [gives(5), higher])).toEqual({ ...heedsNobody, heeds: [6, 1] });
     expect(after({ ...heedsNobody, heeds: [6, 1] }, [gives(5)]).busy.size).toBe(0);
     expect(after(heedsNobody, [gives(5)])).toEqual(busy);
   });
 
-  test('only for the revision that it knows to be wanted', () => {
+  test('accepts steps only for the revision that it knows as the target', () => {
     expect(after(heedsNobody, [gives(5, 'other')])).toEqual({ ...heedsNobody, heeds: [5, 1] });
   });
 
-  test('only with its present ticket, which is used up when a turn is taken back', () => {
+  test('accepts steps only with its current ticket, which a revoked step uses up', () => {
     expect(after(heedsNobody, [gives(5, 'new', 'h1.7')]).busy.size).toBe(0);
     expect(after(heedsNobody, [gives(5, '')])).toMatchObject({ tickets: 1, busy: new Map() });
   });
 
-  test('and is busy until the slot serves again, also when nobody gives turns any more', () => {
+  test('stays busy until the slot is ready again, even if the coordinator is gone', () => {
     expect(after(busy, []).busy.size).toBe(1);
     const replaced = own({ isDue: false, isServing: false });
     expect(after(busy, [], { slots: replaced }).busy.size).toBe(1);
     expect(after(busy, [], { slots: own({ isDue: false }) }).busy.size).toBe(0);
   });
 
-  test('and is busy until the new version has served for long enough, also when its daemon has forgotten the turn', () => {
+  test('stays busy for the watch period, even if its daemon has lost track of the step', () => {
     const slots = own({ isDue: false, isWatched: true });
     expect(after(busy, [], { slots }).busy.size).toBe(1);
     expect(after(heedsNobody, [], { slots }).busy.size).toBe(1);
   });
 
-  test('and is busy for a while longer when another revision is wanted, because the work may have begun', () => {
+  test('stays busy for a short time after the target revision changes, because the replacement may have started', () => {
     const slots = own({ revision: 'newer' });
     const since = after(busy, [], { slots, nowMs: 1_000 });
     expect(since.busy.get('site/0')).toEqual({ revision: 'new', isVoidSinceMs: 1_000 });

@@ -1,4 +1,4 @@
-/** Files as people type and save them: short forms of other programs, habits of other formats, and files of another kind. */
+/** Tests handwritten files: shorthands from other tools, habits from other formats, and files of the wrong type. */
 import { describe, expect, test } from 'vitest';
 import { parseDesiredFile } from '../../../crdt/file/desired-file.ts';
 import { isComposeText } from '../../../daemon/compose/compose-text.ts';
@@ -12,7 +12,7 @@ function read(text: string) {
     : { services: [], errors: made.errors.map(({ line, message }) => `${line}: ${message}`) };
 }
 
-/** A service with these fields, without those that every service has. */
+/** Parses a service with the given fields. Returns the errors, or the service without its name, role and image. */
 function service(fields: string) {
   const lines = fields.split('\n').map((line) => `    ${line}\n`);
   const { services, errors } = read(`${head}  a:\n    role: web\n    image: x\n${lines.join('')}`);
@@ -20,10 +20,10 @@ function service(fields: string) {
   return errors.length > 0 ? errors : rest;
 }
 
-describe('ports as people type them', () => {
+describe('port shorthands', () => {
   const open = { expose: 'public' };
 
-  test('a port number outside is answered by every host, and a single number is for other services', () => {
+  test('publishes HOST:CONTAINER on every host, and exposes a single number only to other services', () => {
     expect(service("ports: ['8080:80', '8443:443/tcp', '53:53/UDP', 9000, '9001']")).toEqual({
       ports: [
         { name: 'p80', container: 80, host: 8080, ...open },
@@ -42,7 +42,7 @@ describe('ports as people type them', () => {
     });
   });
 
-  test('a port without a name gets one, and no two get the same', () => {
+  test('gives unnamed ports unique names', () => {
     expect(
       service("ports: [{ container: 80, host: 81 }, '82:80', { name: p90, container: 90 }, 90]"),
     ).toMatchObject({
@@ -57,7 +57,7 @@ describe('ports as people type them', () => {
     ['[http]', "is no port; write '8080:80'"],
     ["['99999:80']", 'must be a whole number from 1 to 65535'],
     ['[{ target: 80, published: 8080 }]', '.target; here it is `container`'],
-  ])('%s is refused with words', (ports, words) => {
+  ])('rejects %s with an explanation', (ports, words) => {
     const errors = service(`ports: ${ports}`);
     expect(errors).toEqual(expect.arrayContaining([expect.stringMatching(/^6: /)]));
     expect(errors).toEqual(expect.arrayContaining([expect.stringContaining(words)]));
@@ -84,11 +84,11 @@ test.each([
   ['stopGrace: 10 Seconds', { stopGraceMs: 10_000 }],
   ['stopGrace: " 500MS "', { stopGraceMs: 500 }],
   ['resources: { memory: "512m " }', { resources: { memoryBytes: 512 << 20 } }],
-])('%s is read as it is meant', (fields, expected) => {
+])('accepts the shorthand %s', (fields, expected) => {
   expect(service(fields)).toEqual(expected);
 });
 
-test('a check needs no port name where there is one port, and waiting for a service needs only its name', () => {
+test('allows a health check without a port name if there is one port, and a dependency given as a plain name', () => {
   const { services, errors } = read(`${head}  web:
     { role: " web ", image: x, ports: [80], health: { http: /healthz }, dependsOn: [db] }
   db: { role: web, image: x, ports: [5432], health: { tcp: p5432 } }
@@ -113,23 +113,23 @@ test.each([
   ['zzzzzz: 1', 'known are role, image'],
   ['zzzzzz: 1', 'more: `trellis help file services`'],
   ['follows: My_Data', 'write my-data'],
-])('%s is refused with what to write', (fields, words) => {
+])('rejects %s and suggests a correction', (fields, words) => {
   expect(service(fields)).toEqual([expect.stringContaining(words)]);
 });
 
-test('two storages for one place inside a container are refused with the way to have both', () => {
+test('rejects two storages with the same path, and suggests `mounts`', () => {
   const storage = (name: string) => `  ${name}: { role: web, path: /data }\n`;
   const text = `apiVersion: trellis/v1\nstorage:\n${storage('one')}${storage('two')}`;
   expect(read(text).errors).toEqual([expect.stringContaining('`mounts: { /data: files }`')]);
 });
 
-test('a check of an unknown port is refused with the known ones', () => {
+test('rejects a health check on an unknown port, and lists the known ports', () => {
   expect(service('ports: [80, 90]\nhealth: { tcp: http }')).toEqual([
     expect.stringContaining('no port named http; it has p80, p90'),
   ]);
 });
 
-test('a reference to a port that has an error of its own is not called wrong as well', () => {
+test('does not report a second error for a reference to an invalid port', () => {
   expect(
     service('ports: [{ name: Web!, container: 80 }]\nhealth: { http: { port: web } }'),
   ).toEqual([expect.stringContaining('ports[0].name must be')]);
@@ -154,11 +154,11 @@ test.each([
   ['apiVersion:trellis/v1\nservices:\n  a: 1\n', '1: a blank is missing after the colon'],
   [`${head}  a: { env: { A: {{host.name}} } }\n`, '3: a value that begins with `{{` needs quotes'],
   [`${head}  a: { env: { A: !b } }\n`, 'needs quotes: "!b"'],
-])('%j is answered in our own words', (text, words) => {
+])('gives a specific error message for %j', (text, words) => {
   expect(read(text).errors.join('\n')).toContain(words);
 });
 
-test('a file of ours with a misspelled first line is not taken for a Compose file', () => {
+test('does not mistake a Trellis file with a misspelled apiVersion for a Compose file', () => {
   expect(isComposeText('ApiVersion: trellis/v1\nservices: {}\n')).toBe(false);
   expect(isComposeText("{'services': {}}")).toBe(true);
   expect(read('apiversion: trellis/v1\nservices: {}\n').errors[0]).toContain('mean apiVersion?');

@@ -21,8 +21,8 @@ function docOf(...services: (Partial<ServiceSpec> & { name: string })[]): Memory
 const problemsOf = (doc: MemoryDocument) =>
   buildEnvView('prod', doc).problems.map((p) => `${p.kind}: ${p.detail}`);
 
-describe('view of an environment', () => {
-  test('takes one of two objects with the same name by the index of names, and lists the other as a problem', () => {
+describe('environment view', () => {
+  test('uses the name index to choose between two objects with the same name, and lists the other as a problem', () => {
     const doc = docOf({ name: 'site', image: 'a' }, { name: 'site', image: 'b' });
     expect(buildEnvView('prod', doc).services.get('site')?.image).toBe('a');
     doc.put([{ object: 'names', pointer: '/service/site', value: idOf(2) }]);
@@ -39,7 +39,7 @@ describe('view of an environment', () => {
     expect(problemsOf(doc)).toEqual([]);
   });
 
-  test('lists an object that cannot be read as a problem, and goes on with the rest', () => {
+  test('lists an unreadable object as a problem, and still reads the rest', () => {
     const doc = docOf({ name: 'site' }, { name: 'db' });
     doc.put([
       { object: idOf(1), pointer: '/relocatable', value: 'sometimes' },
@@ -52,7 +52,7 @@ describe('view of an environment', () => {
     ]);
   });
 
-  test('never gives out an image name that is none: its service is a problem', () => {
+  test('lists a service with an invalid image name as a problem, and omits it', () => {
     const doc = docOf({ name: 'site' }, { name: 'web', image: 'https://hub.docker.com/_/nginx' });
     expect([...buildEnvView('prod', doc).services.keys()]).toEqual(['site']);
     expect(problemsOf(doc)).toEqual([
@@ -60,7 +60,7 @@ describe('view of an environment', () => {
     ]);
   });
 
-  test('lists numbers that no plan could hold as problems of their service', () => {
+  test('lists services with invalid names or numbers as problems, and clamps excessive counts', () => {
     const doc = docOf({ name: 'site' }, { name: 'not a name' }, { name: 'part' }, { name: 'many' });
     doc.put([
       { object: idOf(3), pointer: '/ports/http/container', value: 80.5 },
@@ -72,11 +72,11 @@ describe('view of an environment', () => {
     expect(new Set(problems.map(({ object }) => object))).toEqual(new Set([idOf(2), idOf(3)]));
   });
 
-  test('accepts a role without hosts, or one that nobody made', () => {
+  test('accepts a role that has no hosts or was never created', () => {
     expect(problemsOf(docOf({ name: 'site', role: 'nobody' }))).toEqual([]);
   });
 
-  test('lists edits that are invalid together', () => {
+  test('lists edits that are invalid in combination', () => {
     const everywhere = {
       count: { perHost: { min: 1, max: 1 } },
       ports: [{ name: 'http', container: 80, host: 8080 }],
@@ -98,7 +98,7 @@ describe('view of an environment', () => {
     ).toEqual([]);
   });
 
-  test('gives a port that every host answers on one owner, whatever the roles', () => {
+  test('allows only one owner for a cluster-wide port, regardless of roles', () => {
     const ports = [{ name: 'http', container: 80, host: 8080 }];
     const shared = { ports, publish: { http: 'cluster' as const } };
     expect(problemsOf(docOf({ name: 'a', ...shared }, { name: 'b', ports, role: 'lb' }))).toEqual([
@@ -113,7 +113,7 @@ describe('view of an environment', () => {
     expect(cache.update(doc, [idOf(1)]).problems).toHaveLength(1);
   });
 
-  test('lists exclusive edits that are invalid together, and reads what was edited', () => {
+  test('lists invalid combinations of exclusive services and storage, and updates after each edit', () => {
     const doc = docOf({ name: 'db', follows: 'data', isExclusive: true });
     const put = (pointer: string, value: LeafValue, object = idOf(9)) =>
       doc.put([{ object, pointer, value }]);
@@ -155,7 +155,7 @@ describe('view of an environment', () => {
     ]);
   });
 
-  test('reads a freeze from wherever it is set, and changes nothing else', () => {
+  test('reads environment, host and lease freezes, and ignores an invalid list of voters', () => {
     const doc = docOf({ name: 'db', isExclusive: true });
     const host = 'a'.repeat(32) as HostId;
     expect(buildEnvView('prod', doc)).toMatchObject({ voters: null, isFrozen: false });
@@ -180,7 +180,7 @@ describe('view of an environment', () => {
     }
   });
 
-  test('lists circles and references to nothing', () => {
+  test('lists dependency cycles and dangling references', () => {
     const doc = docOf(
       { name: 'a', dependsOn: [{ service: 'b' }] },
       {
@@ -196,7 +196,7 @@ describe('view of an environment', () => {
     ]);
   });
 
-  test('moves a number that was given twice for one of the two, the same everywhere', () => {
+  test('deterministically reassigns a cluster port that was assigned twice', () => {
     const ports = [{ name: 'http', container: 80 }];
     const doc = docOf({ name: 'a', ports }, { name: 'b', ports });
     doc.put(
@@ -216,7 +216,7 @@ describe('view of an environment', () => {
     ]);
   });
 
-  test('reads settings of hosts, images and policies', () => {
+  test('reads host settings, images and policies', () => {
     const doc = docOf();
     const host = 'ab'.repeat(16) as HostId;
     const put = (pointer: string, value: unknown) =>
@@ -243,7 +243,7 @@ describe('view of an environment', () => {
     expect(view.autoApply).toBe('off');
   });
 
-  test('reads one object after one edit among 10,000 services, and keeps the rest', () => {
+  test('rereads only the edited object among 10,000 services', () => {
     const doc = docOf(
       ...Array.from({ length: 10_000 }, (_, i) => ({
         name: `s${i}`,

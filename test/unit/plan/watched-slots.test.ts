@@ -6,7 +6,7 @@ const serves = (revision: string, more: Partial<ServingSlot> = {}): readonly Ser
   { key: 'site/0', revision, watchMs: 5_000, isNewFirst: false, ...more },
 ];
 
-test('a version is watched until it has served for long enough without a break', () => {
+test('watches a version until it has been ready for the whole watch period without interruption', () => {
   const slots = new WatchedSlots();
   expect([...slots.look(serves('new'), 1_000)]).toEqual(['site/0']);
   expect(slots.dueMs).toBe(6_000);
@@ -17,7 +17,7 @@ test('a version is watched until it has served for long enough without a break',
   expect(slots.look(serves('newer', { watchMs: 0 }), 12_000).size).toBe(0);
 });
 
-test('where the new instance comes first, the engine has watched it already, unless nothing served there', () => {
+test('skips the watch period with start-first, where the engine already watched it, unless the slot was not ready before', () => {
   const isNewFirst = true;
   const slots = new WatchedSlots();
   slots.look(serves('old', { isNewFirst }), 1_000);

@@ -6,17 +6,17 @@ function written(text: string): string {
   return 'fault' in spans ? spans.fault : formatWindows(spans);
 }
 
-test('one zone counts for all parts of a window', () => {
+test('applies a single time zone to all parts of a window', () => {
   const berlin = ['Europe/Berlin', 'Europe/Berlin'];
   expect(zonesOf('Sat 22:00-06:00; Wed 03:00-04:00 Europe/Berlin')).toEqual(berlin);
   expect(zonesOf('Sat 22:00-06:00 Europe/Berlin; Wed 03:00-04:00')).toEqual(berlin);
 });
 
-test('UTC beside another zone is still UTC when the window is written and read again', () => {
+test('preserves UTC next to another time zone when a window is formatted and parsed again', () => {
   const text = 'Sat 22:00-06:00 UTC; Wed 03:00-04:00 Europe/Berlin';
   expect(zonesOf(written(text))).toEqual(['UTC', 'Europe/Berlin']);
 });
 
-test('a daily window is one without days', () => {
+test('formats a daily window without days', () => {
   expect(written('daily 02:00-04:00')).toBe('02:00-04:00');
 });

@@ -8,7 +8,7 @@ const at = (iso: string) => ({ wallMs: Date.parse(iso), offsetOf: zoneOffset });
 const opens = (window: string, iso: string): string =>
   new Date(nextOpenMs(window, at(iso))).toISOString().slice(0, 16);
 
-/** From the first open minute to the first closed one, looked at minute by minute. */
+/** Checks every minute, and returns the UTC times at which the window opens and closes. */
 function openTimes(window: string, fromIso: string, hours: number): readonly string[] {
   const fromMs = Date.parse(fromIso);
   const times: string[] = [];
@@ -22,14 +22,14 @@ function openTimes(window: string, fromIso: string, hours: number): readonly str
   return times;
 }
 
-describe('texts', () => {
+describe('window syntax', () => {
   test.each([
     ['Sun 02:00-05:00 Europe/Berlin', 'Sun 02:00-05:00 Europe/Berlin'],
     ['sunday 2:00 - 5:00', 'Sun 02:00-05:00'],
     ['Fri-Mon 22:00-06:00', 'Sun,Mon,Fri,Sat 22:00-06:00'],
     ['Sat, Sun 00:00-24:00;wed 03:00-04:00 UTC;', 'Sun,Sat 00:00-24:00; Wed 03:00-04:00'],
     ['02:00-05:00 Asia/Kolkata', '02:00-05:00 Asia/Kolkata'],
-  ])('%s', (text, canonical) => {
+  ])('normalizes %s', (text, canonical) => {
     const spans = parseWindows(text);
     if ('fault' in spans) throw new Error(spans.fault);
     expect(formatWindows(spans)).toBe(canonical);
@@ -48,13 +48,13 @@ describe('texts', () => {
     ['Sun 02:00-02:00', 'all day is'],
     ['Sun 02:00-05:00 ../etc', 'zone'],
     [Array.from({ length: 17 }, () => '02:00-03:00').join(';'), 'more than 16'],
-  ])('%s is refused', (text, words) => {
+  ])('rejects %s', (text, words) => {
     expect(parseWindows(text)).toEqual({ fault: expect.stringContaining(words) as string });
   });
 });
 
-describe('a window', () => {
-  test('is open from its first minute to its last, by the clocks of its zone', () => {
+describe('a maintenance window', () => {
+  test('is open from its start to its end in its own time zone', () => {
     const window = 'Sun 02:00-05:00 Europe/Berlin';
     expect(openTimes(window, '2026-12-20T00:00:00Z', 24)).toEqual(['01:00', '04:00']);
     expect(openTimes(window, '2026-07-19T00:00:00Z', 24)).toEqual(['00:00', '03:00']);
@@ -63,12 +63,12 @@ describe('a window', () => {
     expect(opens(window, '2026-12-20T02:30:00Z')).toBe('2026-12-20T02:30');
   });
 
-  test('goes on across midnight, and belongs to the day on which it begins', () => {
+  test('can span midnight, and belongs to the day on which it starts', () => {
     expect(openTimes('Sat 22:00-06:00', '2026-12-19T12:00:00Z', 48)).toEqual(['22:00', '06:00']);
     expect(opens('Sat 22:00-06:00', '2026-12-20T06:00:00Z')).toBe('2026-12-26T22:00');
   });
 
-  test('may have several parts', () => {
+  test('can have several parts', () => {
     const window = 'Sat,Sun 01:00-02:00; 03:00-04:00';
     expect(openTimes(window, '2026-12-18T00:00:00Z', 48)).toEqual([
       '03:00',
@@ -80,7 +80,7 @@ describe('a window', () => {
     ]);
   });
 
-  test('that a clock change skips opens right after it, for as long as it lasts', () => {
+  test('that a daylight saving change skips opens right after the change', () => {
     // Clocks in Berlin go from 02:00 to 03:00 at 01:00 UTC.
     const day = '2026-03-29T00:00:00Z';
     expect(openTimes('Sun 02:00-03:00 Europe/Berlin', day, 12)).toEqual(['01:00', '02:00']);
@@ -88,21 +88,21 @@ describe('a window', () => {
     expect(openTimes('Sun 02:30-05:00 Europe/Berlin', day, 12)).toEqual(['01:00', '03:00']);
   });
 
-  test('that a clock change repeats opens once', () => {
+  test('that a daylight saving change repeats opens only once', () => {
     // Clocks in Berlin go from 03:00 back to 02:00 at 01:00 UTC.
     const day = '2026-10-24T23:00:00Z';
     expect(openTimes('Sun 02:15-02:45 Europe/Berlin', day, 12)).toEqual(['00:15', '00:45']);
     expect(openTimes('Sun 02:00-05:00 Europe/Berlin', day, 12)).toEqual(['00:00', '04:00']);
   });
 
-  test('of a zone that is a day ahead is its own day', () => {
+  test('uses the weekday of its own time zone, even if that is a day ahead of UTC', () => {
     expect(opens('Mon 00:30-01:00 Pacific/Kiritimati', '2026-12-20T00:00:00Z')).toBe(
       '2026-12-20T10:30',
     );
   });
 });
 
-test('steps wait for the window of their service, then for that of the environment', () => {
+test('steps wait for the window of their service, or for that of the environment if it has none', () => {
   const now = at('2026-12-22T12:00:00Z');
   const window = '03:00-04:00';
   expect(waitsUntilMs({}, {}, now)).toBeNull();
@@ -111,7 +111,7 @@ test('steps wait for the window of their service, then for that of the environme
   expect(waitsUntilMs({ window }, { window: '12:00-13:00' }, now)).not.toBeNull();
 });
 
-describe('in a file', () => {
+describe('a window in a file', () => {
   const read = (window: string) =>
     parseDesiredFile(
       `apiVersion: trellis/v1\nroles: { web: {} }\nservices:\n  site:\n    role: web\n    image: x\n    window: ${window}\n`,
@@ -120,7 +120,7 @@ describe('in a file', () => {
     );
 
   test.each(['Sat,Sun 1:00-2:00; 03:00-04:00', '[ "Sat,Sun 1:00-2:00", "03:00-04:00" ]'])(
-    'a list and a text are the same: %s',
+    'can be a string or a list: %s',
     (window) => {
       expect(read(window)).toMatchObject({
         ok: { services: [{ window: 'Sun,Sat 01:00-02:00; 03:00-04:00' }] },
@@ -128,7 +128,7 @@ describe('in a file', () => {
     },
   );
 
-  test('a zone that does not exist is refused with its line', () => {
+  test('is rejected with its line number if the time zone does not exist', () => {
     expect(read('02:00-05:00 Europe/Berlim')).toMatchObject({
       errors: [
         { line: 7, message: expect.stringContaining('no time zone Europe/Berlim') as string },
@@ -137,25 +137,28 @@ describe('in a file', () => {
   });
 });
 
-test.each(['BST', 'AST', 'ist', 'EST', 'CET', 'CEST'])('the abbreviation %s is refused', (zone) => {
-  const fields = [
-    `window: 02:00-05:00 ${zone}`,
-    `run: '@daily'\n    timeZone: ${zone}`,
-    `run: CRON_TZ=${zone} 0 3 * * *`,
-  ];
-  for (const field of fields) {
-    const text = `apiVersion: trellis/v1\nservices:\n  site:\n    role: web\n    image: x\n    ${field}\n`;
-    const read = parseDesiredFile(text, 'site.yaml', { services: new Map(), isTimeZone });
-    expect(JSON.stringify(read)).toContain(`abbreviation ${zone} is ambiguous`);
-  }
-});
+test.each(['BST', 'AST', 'ist', 'EST', 'CET', 'CEST'])(
+  'rejects the time zone abbreviation %s',
+  (zone) => {
+    const fields = [
+      `window: 02:00-05:00 ${zone}`,
+      `run: '@daily'\n    timeZone: ${zone}`,
+      `run: CRON_TZ=${zone} 0 3 * * *`,
+    ];
+    for (const field of fields) {
+      const text = `apiVersion: trellis/v1\nservices:\n  site:\n    role: web\n    image: x\n    ${field}\n`;
+      const read = parseDesiredFile(text, 'site.yaml', { services: new Map(), isTimeZone });
+      expect(JSON.stringify(read)).toContain(`abbreviation ${zone} is ambiguous`);
+    }
+  },
+);
 
 test('a stored abbreviation keeps its offset, and short names of real zones are accepted', () => {
   expect(zoneOffset('BST', Date.UTC(2026, 0, 1))).toBe(6 * 3_600_000);
   expect(['GMT', 'utc', 'Japan', 'Egypt', 'Cuba', 'EST5EDT'].every(isTimeZone)).toBe(true);
 });
 
-test('time zones that nobody has are known as such', () => {
+test('recognizes unknown time zones', () => {
   expect(['UTC', 'Europe/Berlin', 'America/Argentina/Salta'].every(isTimeZone)).toBe(true);
   expect(isTimeZone('Europe/Berlim')).toBe(false);
 });

@@ -36,7 +36,7 @@ describe('a plugin that opens a port with `allow`', () => {
     expect(done).toEqual(['firewall', 'firewall', 'again', 'balancer']);
   });
 
-  test('goes on after ten seconds when the firewall hangs', async () => {
+  test('proceeds after ten seconds if the firewall hangs', async () => {
     const { clock, done, balancer } = host();
     await balancer.reconcile(closed, signal);
     await clock.advance(10_000);
@@ -44,7 +44,7 @@ describe('a plugin that opens a port with `allow`', () => {
     expect(done).toEqual(['again', 'balancer']);
   });
 
-  test('does not wait where nothing is closed', async () => {
+  test('does not wait if the firewall restricts none of its ports', async () => {
     const cases = [
       [host(), viewOf({ port: 80 })],
       [host(), viewOf({ port: 5432, from: {} }, 'off')],

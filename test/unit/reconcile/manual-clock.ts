@@ -1,4 +1,4 @@
-/** A clock that the test moves. */
+/** A fake clock that advances only when the test calls `advance`. */
 import type { Clock, Timer } from '../../../daemon/ports.ts';
 
 export class ManualClock implements Clock {
@@ -19,12 +19,12 @@ export class ManualClock implements Clock {
     return { cancel: () => void (this.#timers = this.#timers.filter((one) => one !== timer)) };
   }
 
-  /** Delays until the timers that are set now, shortest first. */
+  /** Returns the remaining delay of each pending timer, shortest first. */
   pending(): readonly number[] {
     return this.#timers.map((timer) => timer.dueMs - this.nowMs).toSorted((a, b) => a - b);
   }
 
-  /** Fires the timers that are due on the way, and lets promises settle in between. */
+  /** Advances the clock, fires the timers that become due, and lets promises settle after each one. */
   async advance(byMs: number): Promise<void> {
     const endMs = this.nowMs + byMs;
     await settled();
@@ -40,7 +40,7 @@ export class ManualClock implements Clock {
   }
 }
 
-/** All promise chains that wait for nothing else have run. */
+/** Resolves once all pending promise callbacks have run. */
 export function settled(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }

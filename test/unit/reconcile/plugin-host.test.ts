@@ -56,7 +56,7 @@ function world() {
 }
 
 describe('plugin host', () => {
-  test('starts providers before plugins that require them, and stops them after these', async () => {
+  test('starts plugins after their dependencies, and stops them in reverse order', async () => {
     const { host, said, plugin } = world();
     await host.start([
       plugin({ name: 'c', requires: ['b/1'] }),
@@ -69,7 +69,7 @@ describe('plugin host', () => {
     expect(said).toEqual(order);
   });
 
-  test('refuses a cycle, an unmet requirement, a twin, a wrong version and a bad configuration', async () => {
+  test('rejects a cycle, an unmet requirement, a duplicate, a wrong API version and an invalid configuration', async () => {
     const { host, plugin } = world();
     const code = expect.objectContaining({ code: 'PLUGIN_CONFIG_INVALID' }) as unknown;
     const cycle = [
@@ -86,7 +86,7 @@ describe('plugin host', () => {
     await expect(host.start([plugin({ name: 'a', parseConfig })])).rejects.toEqual(code);
   });
 
-  test('disables a plugin that fails to start, with its reason, and runs the others', async () => {
+  test('disables a plugin that fails to start, records the reason, and runs the others', async () => {
     const { host, plugin } = world();
     const started = await host.start([
       plugin({ name: 'bad', start: () => Promise.reject(new Error('no engine')) }),
@@ -105,7 +105,7 @@ describe('plugin host', () => {
     ]);
   });
 
-  test('does not wait for a slow plugin, and takes it in when it has started after all', async () => {
+  test('does not wait for a slow plugin, and enables it once it has started', async () => {
     const { host, clock, plugin, runningOf, said } = world();
     let finish!: (running: RunningPlugin) => void;
     const start = (): Promise<RunningPlugin> => new Promise((resolve) => (finish = resolve));
@@ -120,7 +120,7 @@ describe('plugin host', () => {
     expect(said.slice(2)).toEqual(['late stops', 'good stops']);
   });
 
-  test('tries a failed plugin again after growing pauses until it works, and not after a stop', async () => {
+  test('retries a failed plugin with exponential backoff until it starts or the host stops', async () => {
     const { host, clock, plugin, runningOf, said } = world();
     const triedMs: number[] = [];
     const start = (): Promise<RunningPlugin> => {
@@ -138,7 +138,7 @@ describe('plugin host', () => {
     expect(clock.pending()).toEqual([]);
   });
 
-  test('is not held up by a plugin that throws or does not stop, and says what could not be purged', async () => {
+  test('is not blocked by a plugin that throws or hangs on stop, and reports purge failures', async () => {
     const { host, clock, plugin, said } = world();
     await host.start([
       plugin({ name: 'a' }),
@@ -159,7 +159,7 @@ describe('plugin host', () => {
     expect(said).toContain('a stops');
   });
 
-  test('lets a plugin speak under its own name', async () => {
+  test("scopes reconcile requests, facts and the state directory to the plugin's name", async () => {
     const { host, plugin, said } = world();
     await host.start([
       plugin({

@@ -61,7 +61,7 @@ function world(...plugins: Fake[]) {
   return { clock, state, outcomes, reconciler };
 }
 
-/** A promise and the way to end it. */
+/** Creates a promise together with its resolve function. */
 function open<T>(): { promise: Promise<T>; resolve: (value: T) => void } {
   let resolve!: (value: T) => void;
   const promise = new Promise<T>((end) => (resolve = end));
@@ -69,7 +69,7 @@ function open<T>(): { promise: Promise<T>; resolve: (value: T) => void } {
 }
 
 describe('reconciler', () => {
-  test('lets heavy work rest after a slow run, and only then', async () => {
+  test("delays a heavy plugin's next run only after a slow run", async () => {
     const plugins = [new Fake('heavy'), new Fake('light')] as const;
     Object.assign(plugins[0].running, { isHeavy: true });
     const { clock, reconciler } = world(...plugins);
@@ -99,7 +99,7 @@ describe('reconciler', () => {
     expect(runs()).toEqual([3, 3]);
   });
 
-  test('answers requests during a run by one run after it, never by one beside it', async () => {
+  test('merges requests made during a run into one later run, and never runs a plugin concurrently', async () => {
     const plugin = new Fake('a');
     const { reconciler } = world(plugin);
     const first = open<ReconcileOutcome>();
@@ -114,7 +114,7 @@ describe('reconciler', () => {
     expect(plugin.mostAtOnce).toBe(1);
   });
 
-  test('repeats runs with passing failures ever more rarely up to a limit, and soon again after a success', async () => {
+  test('retries transient failures with capped exponential backoff, and returns to the normal interval after a success', async () => {
     const plugin = new Fake('a');
     const { reconciler, clock } = world(plugin);
     plugin.outcome = () => Promise.resolve({ changes: [], failures: [failure(true)] });
@@ -134,7 +134,7 @@ describe('reconciler', () => {
     expect(clock.pending()).toEqual([30_000]);
   });
 
-  test('leaves failures that will not pass to the next change or the slow interval', async () => {
+  test('retries permanent failures only on the next change or at the normal interval', async () => {
     const plugin = new Fake('a');
     const { reconciler, clock } = world(plugin);
     plugin.outcome = () => Promise.resolve({ changes: [], failures: [failure(false)] });
@@ -148,7 +148,7 @@ describe('reconciler', () => {
     expect(plugin.runs).toBe(2);
   });
 
-  test('takes a plugin that throws for a passing failure, and in the end aborts one that hangs', async () => {
+  test('treats an exception as a transient failure, and eventually aborts a plugin that hangs', async () => {
     const [hung, thrower, good] = [new Fake('hung'), new Fake('thrower'), new Fake('good')];
     const { reconciler, clock, outcomes } = world(hung, thrower, good);
     const never = open<ReconcileOutcome>();
@@ -166,7 +166,7 @@ describe('reconciler', () => {
     expect(good.runs).toBeGreaterThan(20);
   });
 
-  test('calls a plan settled once every plugin has been through it, by the plan that was current as its run began', async () => {
+  test('reports a plan as settled once every plugin has finished a run that started under that plan', async () => {
     const [one, two] = [new Fake('one'), new Fake('two')];
     const { reconciler, state } = world(one, two);
     expect(reconciler.settledPlan()).toBeNull();
@@ -185,7 +185,7 @@ describe('reconciler', () => {
     expect(reconciler.settledPlan()).toBe('p2');
   });
 
-  test('counts work in the background as busy, and touches nothing without a view', async () => {
+  test('counts background work as busy, and runs no plugin without a view', async () => {
     const plugin = new Fake('a');
     const { reconciler, state } = world(plugin);
     plugin.outcome = () => Promise.resolve({ ...nothing, pending: ['image'] });
@@ -199,7 +199,7 @@ describe('reconciler', () => {
     expect(reconciler.hasRun()).toBe(true);
   });
 
-  test('aborts what is under way when it stops, and waits for that, though not for ever', async () => {
+  test('aborts runs in progress when it stops, and waits for them with a timeout', async () => {
     const [kind, rude] = [new Fake('kind'), new Fake('rude')];
     const { reconciler, clock } = world(kind, rude);
     kind.outcome = () =>

@@ -1,4 +1,4 @@
-/** Runs `.ci/run` with a script in place of each of its parts. */
+/** Tests `.ci/run`, with stub scripts in place of the commands that it runs. */
 import { spawnSync } from 'node:child_process';
 import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import os from 'node:os';
@@ -20,7 +20,7 @@ function write(file: string, script: string): void {
   writeFileSync(at, `#!/bin/sh\n${script}\n`, { mode: 0o755 });
 }
 
-/** `check` and `tests` are what `npm run check` and `npm test` do. */
+/** Runs `.ci/run`. `check` and `tests` are the shell commands that stand in for `npm run check` and `npm test`. */
 function ci(check: string, tests: string): { lines: string[]; status: number | null } {
   write('bin/npm', `case "$*" in 'run check') ${check} ;; test) ${tests} ;; *) exit 99 ;; esac`);
   const env = { PATH: `${path.join(dir, 'bin')}:/usr/bin:/bin` };
@@ -30,14 +30,14 @@ function ci(check: string, tests: string): { lines: string[]; status: number | n
 
 const good = "echo 'fast: 7 passed, 0 failed'; echo '7 passed, 0 failed'";
 
-test('the last line counts all checks as one test, and the comparison with the last release as another', () => {
+test('the last line counts all static checks as one test, and the comparison with the last release as another', () => {
   expect(ci('true', good)).toEqual({ lines: expect.anything(), status: 0 });
   expect(ci('true', good).lines.at(-1)).toBe('8 passed, 0 failed');
   write('shared/checks/released.sh', 'test "$1" = .');
   expect(ci('true', good).lines.at(-1)).toBe('9 passed, 0 failed');
 });
 
-test('all parts run even if one fails', () => {
+test('runs all steps even if one fails', () => {
   write('shared/checks/released.sh', 'echo BREAK; exit 1');
   const { lines, status } = ci('exit 2', "echo '5 passed, 2 failed'; exit 1");
   expect(lines.slice(-3)).toEqual([
@@ -56,7 +56,7 @@ test.each([
     `${good}; exit 1`,
     '  npm test ended with 1 and named no failure',
   ],
-])('a run of the tests that %s is a failure', (_, tests, said) => {
+])('counts a test run that %s as a failure', (_, tests, said) => {
   const { lines, status } = ci('true', tests);
   expect(lines).toContain(said);
   expect(lines.at(-1)).toMatch(/^\d passed, 1 failed$/);

@@ -6,7 +6,7 @@ import { eventually } from '../../await.ts';
 import { killLeftovers } from '../../run/leftovers.ts';
 import { runAll } from '../../run/schedule.ts';
 
-test('jobs start in order: the minimum at any load, and up to the maximum while CPU time is left', async () => {
+test('starts jobs in order: the minimum number at any load, and up to the maximum while the CPU has capacity', async () => {
   const ends: (() => void)[] = [];
   let isIdle = false;
   let samples = 0;
@@ -31,7 +31,7 @@ test('jobs start in order: the minimum at any load, and up to the maximum while 
   expect(await all).toEqual(jobs);
 });
 
-test('a heavy job waits until its weight fits, also while CPU time is left', async () => {
+test('a heavy job waits until its weight fits, even while the CPU has capacity', async () => {
   const ends = new Map<string, () => void>();
   const run = ({ name }: { name: string }) =>
     new Promise((resolve) => ends.set(name, () => resolve(name)));
@@ -46,7 +46,7 @@ test('a heavy job waits until its weight fits, also while CPU time is left', asy
   expect(await all).toEqual(['a', 'b', 'c']);
 });
 
-test('a detached process that a job has left is named and killed, and no other', async () => {
+test('reports and kills only the detached processes that a job left behind', async () => {
   const mark = `/nowhere/${randomUUID()}`;
   const env = { PATH: `${process.env['PATH']}:${mark}` };
   const left = spawn('sleep', ['601'], { env, detached: true, stdio: 'ignore' });

@@ -1,4 +1,4 @@
-/** A change is given, and the tests that it concerns come out. */
+/** Tests the selection of the tests that are affected by a set of changed files. */
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { describe, expect, test } from 'vitest';
@@ -36,18 +36,18 @@ const since = (...changed: string[]): string[] =>
 
 const e2e = ['test/e2e/names.test.ts', 'test/e2e/quick/tour.test.ts'];
 
-describe('a change concerns', () => {
-  test('tests that import it, directly or by way of others, and tests that start it', () => {
+describe('a changed file selects', () => {
+  test('tests that import it directly or indirectly, and tests that spawn it', () => {
     const fast = ['test/conformance/start.test.ts', 'test/unit/dial.test.ts'];
     expect(since('daemon/net/dial.ts')).toEqual([fast[0], ...e2e, fast[1]]);
     expect(since('crdt/ids.ts')).toEqual([fast[0], ...e2e, fast[1]]);
   });
 
-  test('tests that read the folder that it is in', () => {
+  test('tests that read its folder', () => {
     expect(since('test/fixtures/old/a.json')).toEqual(['test/unit/golden.test.ts']);
   });
 
-  test('the end-to-end tests of its folder, and all of them when the table has no such folder', () => {
+  test('the end-to-end tests mapped to its folder, or all of them if the folder is not mapped', () => {
     expect(since('plugins/names/rules.ts')).toEqual(['test/e2e/names.test.ts']);
     expect(since('plugins/names/deep/down.ts')).toEqual(['test/e2e/names.test.ts']);
     expect(since('bootstrap/new.sh')).toEqual(['test/e2e/quick/tour.test.ts']);
@@ -55,28 +55,28 @@ describe('a change concerns', () => {
     expect(since('Dockerfile')).toEqual(e2e);
   });
 
-  test('the end-to-end tests that use a changed part of the testbed', () => {
+  test('the end-to-end tests that use it if it is part of the testbed', () => {
     expect(since('test/testbed/image.ts')).toEqual(['test/e2e/quick/tour.test.ts']);
     expect(since('test/testbed/cluster.ts')).toEqual(e2e);
     expect(since('test/e2e/names.test.ts')).toEqual(['test/e2e/names.test.ts']);
   });
 
-  test('no test when it is a document, and every test when all of them depend on the file', () => {
+  test('no tests if it is documentation, and all tests if they all depend on it', () => {
     expect(since('daemon/docs/net.md', 'SECURITY.md')).toEqual([]);
     expect(since('package-lock.json')).toHaveLength(6);
   });
 
-  test('the test of the tour when it is the README', () => {
+  test('the README tour test if it is the README', () => {
     const tour = 'test/e2e/quick/readme-tour.test.ts';
     expect(testsSince(['README.md'], new Map([[tour, '']]), table)).toEqual([tour]);
   });
 
-  test('always the tests that look at every file', () => {
+  test('the tests that scan every file in any case', () => {
     expect(testsSince([], sources, table)).toEqual(['test/unit/house/code.test.ts']);
   });
 });
 
-test('folders and end-to-end tests of the table exist', () => {
+test('all folders and end-to-end tests in the mapping exist', () => {
   const files = filesOf('test/e2e/**/*.test.ts');
   const named = Object.values(areas).flat();
   expect(named.filter((name) => !files.includes(`test/e2e/${name}.test.ts`))).toEqual([]);
@@ -84,7 +84,7 @@ test('folders and end-to-end tests of the table exist', () => {
   expect(dirs).toEqual([]);
 });
 
-test('a file of the daemon leads to its own tests, not to all', () => {
+test('a changed source file selects its own tests, and not all tests', () => {
   const files = filesOf('{daemon,crdt,plugins,bootstrap,test}/**/*.{ts,mjs,sh,json}');
   const project = new Map(files.map((file) => [file, readFileSync(path.join(root, file), 'utf8')]));
   const tests = testsSince(['plugins/names/rules.ts'], project, areas);
@@ -93,29 +93,29 @@ test('a file of the daemon leads to its own tests, not to all', () => {
   expect(tests.length).toBeLessThan(files.filter((file) => file.endsWith('.test.ts')).length / 4);
 });
 
-describe('a run', () => {
+describe('a test run', () => {
   const tests = filesOf('test/**/*.test.ts');
   const projects = (mode: Mode, isFull: boolean): string[] =>
     [
       ...new Set(jobsOf(selectTests(mode, isFull, tests)).flatMap((job) => job.projects)),
     ].toSorted();
 
-  test('has the quick journeys, and with --full all', () => {
+  test('includes the quick end-to-end tests, and all of them with --full', () => {
     expect(projects('quick', false)).toEqual(['conformance', 'e2e-quick', 'unit']);
     expect(projects('e2e', false)).toEqual(['e2e-quick']);
     expect(projects('e2e', true)).toEqual(['e2e', 'e2e-quick']);
   });
 
-  test('that is full has every file exactly once', () => {
+  test('in full mode includes every file exactly once', () => {
     const jobs = jobsOf(selectTests('full', true, tests));
     expect(jobs.flatMap((job) => job.args).toSorted()).toEqual(tests);
   });
 
-  test('that is quick leaves out the slow files', () => {
+  test('in quick mode skips the slow files', () => {
     expect(selectTests('quick', false, [...fullOnly, 'test/e2e/names.test.ts'])).toEqual([]);
   });
 
-  test('has the file that was named, wherever it belongs', () => {
+  test('includes a named file, whichever project it belongs to', () => {
     const named = (mode: Mode, word: string) => typedJob(mode, [word]).projects;
     expect(named('quick', 'test/unit/names')).toEqual(['unit', 'conformance']);
     expect(named('quick', 'test/e2e/names')).toEqual(['e2e-quick', 'e2e']);
