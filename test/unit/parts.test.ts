@@ -253,19 +253,23 @@ describe('the default gateway', () => {
 
   test.each<[string, string, string | null]>([
     [
-      'of a usual table',
+      'a typical routing table',
       head + route('00000000', '0101A8C0', 0) + route('0001A8C0', '00000000', 0, '00FFFFFF'),
       '192.168.1.1',
     ],
     [
-      'with the lowest metric',
+      'several default routes by using the lowest metric',
       head + route('00000000', '0102A8C0', 600) + route('00000000', '0101A8C0', 100),
       '192.168.1.1',
     ],
-    ['not half of everything', head + route('00000000', '0102A8C0', 0, '00000080'), null],
-    ['not a link without one', head + route('00000000', '00000000', 0), null],
-    ['of an empty table', head, null],
-    ['of nonsense', 'x\n00000000 zz\n\t\t\t\n', null],
+    [
+      'a /1 route, which is not a default route',
+      head + route('00000000', '0102A8C0', 0, '00000080'),
+      null,
+    ],
+    ['a default route without a gateway', head + route('00000000', '00000000', 0), null],
+    ['an empty routing table', head, null],
+    ['a malformed routing table', 'x\n00000000 zz\n\t\t\t\n', null],
   ])('handles %s', (_, table, expected) => {
     expect(defaultGateway(() => table)).toBe(expected);
   });
@@ -306,22 +310,22 @@ describe('paths', () => {
       ],
     ],
     [
-      'a user with directories',
+      'a user with XDG directories',
       of({ XDG_STATE_HOME: '/s', XDG_RUNTIME_DIR: '/r' }),
       ['/s/trellis', '/r/trellis', '/r/trellis/trellis.sock'],
     ],
     [
-      'the option before the variable',
+      'an option that overrides the environment variable',
       of({ TRELLIS_STATE: '/v' }, true, '/o'),
       ['/o', '/run/trellis', '/run/trellis/trellis.sock'],
     ],
     [
-      'a socket of one’s own',
+      'a custom socket path',
       of({ TRELLIS_SOCKET: '/x/y.sock' }, true),
       ['/var/lib/trellis', '/x', '/x/y.sock'],
     ],
     [
-      'everything',
+      'all variables set',
       of({ TRELLIS_STATE: '/a', TRELLIS_RUN: '/b', TRELLIS_SOCKET: '/c/d' }),
       ['/a', '/b', '/c/d'],
     ],

@@ -8,11 +8,11 @@ const accept = '-A DOCKER-FORWARD -i br-0a -o br-0a -j ACCEPT';
 const ours = projectNetworkRules(chain, 'br-0a');
 
 test.each([
-  ['the engine has its rules', [jump, accept], []],
-  ['the engine has restored its rules', [jump, accept, ...ours], []],
+  ["Docker's rules are present", [jump, accept], []],
+  ['Docker has restored its rules', [jump, accept, ...ours], []],
   ['everything was flushed', [], ['br-0a']],
   ['only FORWARD was flushed', [accept], ['br-0a']],
-  ['only the rules of Trellis are there', [jump, ...ours], ['br-0a']],
+  ['only the Trellis rules are present', [jump, ...ours], ['br-0a']],
 ])('finds the bridges that need rules when %s', (_, rules, expected) => {
   expect(bridgesWithoutRules(['br-0a'], { rules, chain })).toEqual(expected);
 });

@@ -54,9 +54,9 @@ const data = { '/data': 'volumes/data' };
 const www = { '/www': 'volumes/www' };
 
 test.each([
-  ['under another name', shop({ database: data })],
-  ['as all of the storage', shop({ database: null })],
-  ['in another service that is there', shop({ web: data })],
+  ['with a renamed service', shop({ database: data })],
+  ['by mounting the whole storage', shop({ database: null })],
+  ['with another existing service', shop({ web: data })],
 ])(
   'refuses to share files that a service omitted from the file still writes: %s',
   async (_case, text) => {

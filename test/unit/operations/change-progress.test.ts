@@ -222,14 +222,18 @@ describe('a rollout in progress', () => {
   });
 
   test.each([
-    ['nobody gives turns', () => world.node.setFact('turns', 'h1', null), 'most of the voters'],
+    [
+      'there is no coordinator',
+      () => world.node.setFact('turns', 'h1', null),
+      'most of the voters',
+    ],
     [
       'an instance is missing',
       () => runs('demo/site:2', 'demo/site:1', { state: 'exited' }),
       'site-2',
     ],
     [
-      'a host died while it replaced an instance that is scaled away',
+      'a host died while replacing an instance that was later scaled away',
       () => {
         const busy = [[`${world.node.envView().services.get('site')?.id}/3`, 'x']];
         world.node.hostList.push({ ...world.node.hostList[0], ...gone } as never);
@@ -238,11 +242,11 @@ describe('a rollout in progress', () => {
       'h9 stopped answering while it replaced an instance',
     ],
     [
-      'the host that gave turns is dead',
+      'the coordinator is dead',
       () => (world.node.host('h1').liveness = 'dead'),
       'h1 gave the turns and does not',
     ],
-    ['nothing is known', () => undefined, 'the next turn has yet to come'],
+    ['no specific cause is known', () => undefined, 'the next turn has yet to come'],
   ])('explains why it is waiting when %s', async (_what, happens, words) => {
     turns(null);
     happens();

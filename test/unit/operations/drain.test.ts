@@ -98,9 +98,9 @@ describe('draining a host', () => {
   });
 
   test.each([
-    ['the instance ends its connections', ['h2'], { isLeaving: true as const }],
-    ['its successor waits for an image', ['h1', 'h3'], { state: 'pulling' as const }],
-    ['its successor starts', ['h1', 'h3'], { health: 'starting' as const }],
+    ['the instance drains its connections', ['h2'], { isLeaving: true as const }],
+    ['the replacement waits for an image', ['h1', 'h3'], { state: 'pulling' as const }],
+    ['the replacement is starting', ['h1', 'h3'], { health: 'starting' as const }],
   ])('keeps waiting while %s', async (_, hosts, more) => {
     await applySite();
     const instance = slotOnH2();

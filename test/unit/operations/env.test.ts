@@ -89,11 +89,11 @@ describe('env set voters', () => {
   });
 
   test.each([
-    ['pair', 'three hosts are no pair'],
-    ['auto h1', 'auto stands alone'],
-    ['witness', 'nobody is named'],
-    ['witness h1 h2', 'two are named'],
-    [',', 'none'],
+    ['pair', 'a pair needs exactly two hosts'],
+    ['auto h1', 'auto takes no hosts'],
+    ['witness', 'no witness is named'],
+    ['witness h1 h2', 'two witnesses are named'],
+    [',', 'no host is named'],
   ])('rejects %s because %s', async (value) => {
     await expect(set('voters', value)).rejects.toMatchObject({ code: 'INVALID' });
     expect(node.envView().voters).toBe(null);
@@ -346,10 +346,10 @@ describe('the only voter', () => {
   });
 
   test.each([
-    ['nobody', () => []],
+    ['no host', () => []],
     ['its name', () => ['h3']],
-    ['its id', (id: string) => [id]],
-    ['the beginning of its id', (id: string) => [id.slice(0, 12)]],
+    ['its ID', (id: string) => [id]],
+    ['a prefix of its ID', (id: string) => [id.slice(0, 12)]],
   ])('that was removed counts as dead when --dead is given %s', async (_, deadOf) => {
     const id = removeVoter();
     const { remedy: told, voters } = await run<EnvDetails>('env/show');

@@ -273,7 +273,7 @@ describe('files', () => {
   });
 
   test.each([
-    ['UTF-8 with a mark and CRLF', Buffer.from('\ufeffä {{ host.name }}\r\n'), '644'],
+    ['UTF-8 with a BOM and CRLF', Buffer.from('\ufeffä {{ host.name }}\r\n'), '644'],
     ['UTF-16', Buffer.from('\ufeffä {{ host.name }}\r\n', 'utf16le'), '0644'],
     ['plain UTF-8', Buffer.from('ä {{ host.name }}\n'), '0o644'],
   ])('renders the same content from a template saved as %s', async (_how, bytes, mode) => {

@@ -447,8 +447,11 @@ describe('moving a lease', () => {
   });
 
   test.each([
-    ['whose guard is said to be away', () => ({ leasePort: 0 })],
-    ['that would not a moment ago', () => ({ unfit: [{ name: db, why: 'it is not made yet' }] })],
+    ['whose guard is reported as down', () => ({ leasePort: 0 })],
+    [
+      'that was ineligible a moment ago',
+      () => ({ unfit: [{ name: db, why: 'it is not made yet' }] }),
+    ],
   ])('lets the holder try a target %s', async (_words, fact) => {
     holdDb();
     leases.setFact('h2', fact());

@@ -34,24 +34,24 @@ const end = (text: string, why?: 'memory' | 'no-program') => ({
 
 describe('instance condition', () => {
   test.each<[string, Partial<SeenInstance>, string, string | null, boolean | 'perhaps']>([
-    ['runs', {}, 'running', null, false],
-    ['ended once, long ago', { lastEnd: end('exit code 1'), restarts: 1 }, 'running', null, false],
+    ['is running', {}, 'running', null, false],
+    ['exited once, long ago', { lastEnd: end('exit code 1'), restarts: 1 }, 'running', null, false],
     [
-      'was started again a moment ago',
+      'was restarted a moment ago',
       { lastEnd: end('exit code 1'), restarts: 1, steadyMs: 400 },
       'failing',
       'site-0 on h1 has ended: exit code 1',
       false,
     ],
     [
-      'ends again and again, and happens to run',
+      'is crash-looping and briefly running',
       { lastEnd: end('exit code 1'), restarts: 4, steadyMs: 400 },
       'failing',
       'site-0 on h1 has ended 4 times, last with exit code 1',
       true,
     ],
     [
-      'ends every 20 s, and is between two ends',
+      'exits every 20 s and is between two exits',
       {
         lastEnd: { ...end('exit code 1'), runsMs: [20_100, 19_800] },
         restarts: 9,
@@ -62,35 +62,35 @@ describe('instance condition', () => {
       true,
     ],
     [
-      'has outlived the rhythm in which it ended',
+      'has stayed up much longer than its earlier runs',
       { lastEnd: { ...end('exit code 1'), runsMs: [20_100, 300] }, restarts: 9, steadyMs: 61_000 },
       'running',
       null,
       false,
     ],
     [
-      'came up at its fourth try, when its database did',
+      'started on its fourth attempt, once its database was up',
       { lastEnd: { ...end('exit code 1'), runsMs: [900, 800] }, restarts: 3, steadyMs: 5_100 },
       'running',
       null,
       false,
     ],
     [
-      'ends twice a year',
+      'exits twice a year',
       { lastEnd: { ...end('exit code 1'), runsMs: [9e9] }, restarts: 2, steadyMs: 5_100 },
       'running',
       null,
       false,
     ],
     [
-      'keeps ending, by the word of an earlier release',
+      'is crash-looping, as reported by an older release',
       { lastEnd: end('exit code 1'), restarts: 4, steadyMs: 19_000 },
       'failing',
       'site-0 on h1 has ended 4 times, last with exit code 1',
       true,
     ],
     [
-      'waits to be started again',
+      'is waiting to be restarted',
       {
         state: 'failed',
         reason: 'CRASH_LOOP: exit code 1; …',
@@ -102,7 +102,7 @@ describe('instance condition', () => {
       true,
     ],
     [
-      'has no program',
+      'has no executable',
       {
         state: 'failed',
         reason: 'PROGRAM_FAULT: program not found: there is no httpdd in the image',
@@ -112,14 +112,14 @@ describe('instance condition', () => {
       true,
     ],
     [
-      'was given up under its lease',
+      'failed to start under its lease',
       { state: 'failed', reason: 'START_FAILED: site-0 did not start: it ended 3 times' },
       'failing',
       'site-0 on h1 cannot start: it ended 3 times',
       true,
     ],
     [
-      'was given up under its lease where another program has its port',
+      'failed to start under its lease because another process uses its port',
       {
         state: 'failed',
         reason: 'START_FAILED: site-0 did not start: port 8080 is in use by nginx (process 812)',
@@ -129,7 +129,7 @@ describe('instance condition', () => {
       'perhaps',
     ],
     [
-      'has no image',
+      'cannot get its image',
       {
         state: 'failed',
         reason: 'IMAGE_UNAVAILABLE: image demo/site:1 is not to be had: no such host',
@@ -139,28 +139,28 @@ describe('instance condition', () => {
       'perhaps',
     ],
     [
-      'has no port',
+      'cannot bind its port',
       { state: 'failed', reason: 'PORT_TAKEN: port 80 is in use by container web' },
       'failing',
       'site-0 on h1 cannot start: port 80 is in use by container web',
       'perhaps',
     ],
     [
-      'fails its check',
+      'fails its health check',
       { health: 'unhealthy', healthAnswer: '404 for /missing' },
       'unhealthy',
       'the check of site-0 on h1 fails: 404 for /missing',
       true,
     ],
     [
-      'has not passed its check yet',
+      'has not passed its health check yet',
       { health: 'starting', healthAnswer: 'refused at 10.1.0.2:80' },
       'starting',
       'the check of site-0 on h1 has not passed yet: refused at 10.1.0.2:80',
       false,
     ],
     [
-      'is not reached where another program listens',
+      'is unreachable because another process listens on its port',
       {
         closedPort: 'port tcp/80 is in use by nginx (process 812): site/http is not reached there',
       },
@@ -168,9 +168,15 @@ describe('instance condition', () => {
       'site-0 on h1 runs, but port tcp/80 is in use by nginx (process 812): site/http is not reached there',
       'perhaps',
     ],
-    ['fetches its image', { state: 'pulling' }, 'starting', 'h1 fetches image demo/site:1', false],
     [
-      'runs as it was, since the new image is nowhere',
+      'is pulling its image',
+      { state: 'pulling' },
+      'starting',
+      'h1 fetches image demo/site:1',
+      false,
+    ],
+    [
+      'runs the old version because the new image is unavailable',
       { isDue: true, reason: 'IMAGE_UNAVAILABLE: image demo/site:2 is not to be had: no' },
       'outdated',
       'site-0 on h1 still runs as it was before: image demo/site:2 is not to be had: no',
@@ -178,17 +184,17 @@ describe('instance condition', () => {
     ],
     ['is being replaced', { isDue: true }, 'starting', 'site-0 on h1 is being made anew', false],
     [
-      'ended again and again, and is made anew as it is wanted now',
+      'was crash-looping and is being recreated with a new spec',
       { isDue: true, state: 'exited', lastEnd: end('exit code 1'), restarts: 5 },
       'starting',
       'site-0 on h1 is being made anew',
       false,
     ],
-    ['was ended by Trellis, and is to run', { state: 'exited' }, 'starting', null, false],
-    ['was stopped on purpose', { state: 'exited', isStopped: true }, 'stopped', null, false],
-    ['is a job that is done', { state: 'done', lastEnd: end('exit code 0') }, 'done', null, false],
+    ['was stopped by Trellis and should be running', { state: 'exited' }, 'starting', null, false],
+    ['was stopped by an operator', { state: 'exited', isStopped: true }, 'stopped', null, false],
+    ['is a finished job', { state: 'done', lastEnd: end('exit code 0') }, 'done', null, false],
     [
-      'is a job that has failed, and runs once',
+      'is a failed one-time job',
       { state: 'exited', lastEnd: end('exit code 1'), isOnce: true },
       'failing',
       'site-0 on h1 has ended: exit code 1',
@@ -201,10 +207,10 @@ describe('instance condition', () => {
       'site-0 on h1 waits for db',
       false,
     ],
-    ['is to stop', { isStopped: true }, 'stopping', 'site-0 on h1 is being stopped', false],
+    ['is being stopped', { isStopped: true }, 'stopping', 'site-0 on h1 is being stopped', false],
     ['waits for a lease', { state: 'standby' }, 'standby', null, false],
     [
-      'has an engine that does not answer',
+      'is on an unresponsive engine',
       { state: 'unknown', reason: 'no answer within 10 s' },
       'unknown',
       'nobody can say whether site-0 on h1 runs: no answer within 10 s',

@@ -92,7 +92,7 @@ describe('an instance that is no longer planned on its host', () => {
   };
 
   test.each([
-    ['does not start for reasons of its own', {}],
+    ['fails to start for unrelated reasons', {}],
     ['is stopped', { ...large, isEnabled: false }],
     ['is a standby', { ...large, ...published, isExclusive: true as const }],
   ])('is not stopped for an instance that %s', (_, other) => {
@@ -128,7 +128,7 @@ describe('an instance that is no longer planned on its host', () => {
 
   test.each([
     ['is stopped', { isEnabled: false }],
-    ['may run only once', { isExclusive: true as const, count: { perRole: { min: 1, max: 1 } } }],
+    ['is exclusive', { isExclusive: true as const, count: { perRole: { min: 1, max: 1 } } }],
   ])('stops immediately when its service %s', (_, spec) => {
     expect(placeOf({ plan: [third], serving: [[second, third]], spec }).at(0)).toEqual([[], []]);
   });

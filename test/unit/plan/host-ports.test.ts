@@ -62,12 +62,12 @@ function planned(
 
 describe('a plan', () => {
   test.each([
-    ['different images that declare one port', [hub, home]],
+    ['different images that declare the same port', [hub, home]],
+    ['a host-network service and a service that publishes the same port', [hub, { ports: [port] }]],
     [
-      'one in the network of its host, and one that publishes its port there',
-      [hub, { ports: [port] }],
+      'two services with the same image whose ports are unknown',
+      [hub, hub].map((one) => ({ ...one, image: 'x' })),
     ],
-    ['the same image, whose ports nobody knows', [hub, hub].map((one) => ({ ...one, image: 'x' }))],
   ])('uses different hosts for %s', (_, specs) => {
     const hostsOf = (places: string[]) =>
       places.map((place) => place.split(' ')[1] ?? '').toSorted();

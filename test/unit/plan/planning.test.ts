@@ -193,13 +193,17 @@ class World {
 }
 
 test.each<[string, Partial<InstanceFact>[], boolean]>([
-  ['serve', [{}, {}], true],
-  ['start after a reboot', [{ health: 'starting' }, { state: 'created' }], true],
-  ['start, beside one that has ended', [{ health: 'starting' }, { state: 'exited' }], true],
-  ['start again and again', [{ health: 'starting', restarts: 3 }], false],
-  ['start, beside one that failed', [{ health: 'starting' }, { state: 'failed' }], false],
-  ['start, beside one of another version', [{ health: 'starting' }, { revision: 'older' }], false],
-  ['mostly fail their check', [{}, { health: 'unhealthy' }, { health: 'unhealthy' }], false],
+  ['are ready', [{}, {}], true],
+  ['are starting after a reboot', [{ health: 'starting' }, { state: 'created' }], true],
+  ['are starting, and one has exited', [{ health: 'starting' }, { state: 'exited' }], true],
+  ['keep restarting', [{ health: 'starting', restarts: 3 }], false],
+  ['are starting, and one has failed', [{ health: 'starting' }, { state: 'failed' }], false],
+  [
+    'are starting, and one runs another version',
+    [{ health: 'starting' }, { revision: 'older' }],
+    false,
+  ],
+  ['mostly fail their health check', [{}, { health: 'unhealthy' }, { health: 'unhealthy' }], false],
   ['have no image yet', [{ state: 'pulling', containerId: '' }], false],
 ])(
   'decides whether a first version is a rollback target when its instances %s',
@@ -745,13 +749,17 @@ describe('an exclusive service in the plan', () => {
     });
 
     test.each<[string, Partial<HostView>, Partial<ServiceSpec>]>([
-      ['without the role', { roles: [] }, {}],
+      ['lacks the role', { roles: [] }, {}],
       [
-        'too small',
+        'is too small',
         { capacity: { cpu: 4, memoryBytes: 2 ** 20 } },
         { resources: { memoryBytes: 2 ** 30 } },
       ],
-      ['of another place', {}, { placement: { policy: 'pinned', where: {}, hosts: ['h0'] } }],
+      [
+        'is excluded by the placement policy',
+        {},
+        { placement: { policy: 'pinned', where: {}, hosts: ['h0'] } },
+      ],
     ])('is absent from a host that %s', (_, changes, more) => {
       const world = worldOf([db({ follows: 'd0', ...more })], changes);
       expect(world.planning.view('10.0.0.9', 0)?.storage).toBeUndefined();

@@ -49,10 +49,10 @@ test('runs all steps even if one fails', () => {
 });
 
 test.each([
-  ['ends without a count', 'echo oops; exit 3', '  npm test ended with 3 and named no failure'],
-  ['says nothing and ends well', 'true', '  npm test ended with 0 and named no failure'],
+  ['exits without a summary', 'echo oops; exit 3', '  npm test ended with 3 and named no failure'],
+  ['prints nothing and exits with 0', 'true', '  npm test ended with 0 and named no failure'],
   [
-    'counts no failure and fails',
+    'reports no failures but exits with 1',
     `${good}; exit 1`,
     '  npm test ended with 1 and named no failure',
   ],
