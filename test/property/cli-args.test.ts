@@ -22,7 +22,7 @@ const words = fc.array(fc.oneof(fc.constantFrom(...known), fc.string({ maxLength
   maxLength: 8,
 });
 
-test('any command line is taken or refused with USAGE, and can be completed', () => {
+test('parses any command line or rejects it with USAGE, and always offers completions', () => {
   fc.assert(
     fc.property(words, (argv) => {
       try {
@@ -37,7 +37,7 @@ test('any command line is taken or refused with USAGE, and can be completed', ()
   );
 });
 
-test('option values reach the command as they were typed, whatever they hold', () => {
+test('passes option values to the command exactly as typed', () => {
   const withText = commands.flatMap((command) =>
     (command.flags ?? [])
       .filter((flag) => flag.kind === 'string')
@@ -56,7 +56,7 @@ function positionals(command: (typeof commands)[number]): string[] {
   return (command.positionals ?? []).map(({ name }) => name);
 }
 
-test('the distance of words is a metric, and a suggestion is one of the choices', () => {
+test('computes a symmetric edit distance, and only suggests one of the given choices', () => {
   const word = fc.string({ maxLength: 8 });
   fc.assert(
     fc.property(word, word, fc.array(word), (a, b, choices) => {

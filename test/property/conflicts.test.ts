@@ -1,4 +1,4 @@
-/** Two who know the same edits list the same conflicts, in whatever order they learnt of them. */
+/** Replicas that have the same edits list the same conflicts, regardless of the order in which they received them. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { ObjectId } from '../../crdt/ids.ts';
@@ -74,11 +74,11 @@ function write(documents: Documents, by: number, puts: readonly LeafPut[]): Sign
   return made?.entry.signed ?? null;
 }
 
-/** Replays a history: the replicas that it leaves, and every envelope of it. */
+/** Replays a sequence of steps and returns the resulting replicas and all envelopes. */
 function play(steps: readonly Step[]): { peers: Documents[]; all: SignedBytes[] } {
   const peers = sessions.map(replica);
   const all: SignedBytes[] = [];
-  // Ids are never used by two: the objects are there before anybody disagrees about them.
+  // Create the objects before any concurrent edits, because two replicas never create the same ID.
   const puts = objects.map((object): LeafPut => ({ object, pointer: '/kind', value: 'service' }));
   const base = peers[0] === undefined ? null : write(peers[0], 0, puts);
   if (base !== null) all.push(base);
@@ -121,7 +121,7 @@ function described(documents: Documents): unknown {
   ];
 }
 
-test('conflicts are a function of the set of edits, not of the order of arrival', () => {
+test('reports the same conflicts for the same edits in any order of arrival', () => {
   let conflictsSeen = 0;
   fc.assert(
     fc.property(
@@ -135,7 +135,7 @@ test('conflicts are a function of the set of edits, not of the order of arrival'
         conflictsSeen += peers[0]?.openConflicts(doc).length ?? 0;
         for (const peer of peers.slice(1)) expect(described(peer)).toEqual(first);
 
-        // One by one in any order, all at once, and from a disk with a snapshot taken on the way.
+        // Deliver the edits one by one in random order, all at once, and from disk with a snapshot taken halfway.
         const oneByOne = replica();
         const shuffled = all
           .map((signed) => ({ signed, at: random() }))

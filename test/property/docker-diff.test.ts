@@ -1,4 +1,4 @@
-/** Laws of the docker plugin's decisions, over arbitrary engines. */
+/** Property tests for the Docker plugin's reconciliation decisions, given arbitrary sets of containers. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { ClusterId, HostId, ObjectId } from '../../crdt/ids.ts';
@@ -75,7 +75,7 @@ const arbContainers = fc
       name: fc.constantFrom(
         ...instances.map((instance) => containerNameOf(self, instance)),
         containerNameOf(self, 'gone-0'),
-        // A later release might give a second container such a name.
+        // A later release might use a name like this for a second container of an instance.
         containerNameOf(self, 'web-ab12-0'),
         'foreign',
         'copy',
@@ -94,7 +94,7 @@ const arbContainers = fc
     }),
   );
 
-/** Instances that are replaced with care, with whatever a daemon has left beside their containers. */
+/** Generates instances in a rollout, along with leftover `.next` and `.old` containers. */
 const arbReplaced = fc
   .record({
     input: fc.record({ wanted: arbWanted, containers: arbContainers }),
@@ -131,7 +131,7 @@ const arbKeep = fc
   .map((list) => new Set(list));
 const arbInput = fc.record({ wanted: arbWanted, containers: arbContainers, keep: arbKeep });
 
-/** The containers that the engine would list after it did this action as it should. */
+/** Returns the containers that the engine would list after performing the action successfully. */
 function perform(containers: readonly Observed[], action: Action): Observed[] {
   const without = (id: string): Observed[] => containers.filter((container) => container.id !== id);
   const fresh = ({ instance, bind }: Wanted): Observed => ({
@@ -171,10 +171,10 @@ function perform(containers: readonly Observed[], action: Action): Observed[] {
 const containerOf = (action: Action): Observed | null =>
   action.kind === 'create' ? null : action.container;
 
-test('after all actions were done once, nothing is left to do', () => {
+test('has nothing left to do after its actions are performed', () => {
   fc.assert(
     fc.property(arbInput, ({ wanted, containers, keep }) => {
-      // Containers that have each other's names are sorted out one after the other.
+      // Containers that have each other's names take several passes to resolve.
       let after: readonly Observed[] = containers;
       for (let pass = 0; pass < 3; pass++)
         after = diff({ self, wanted, keep, containers: after }).actions.reduce(perform, [...after]);
@@ -183,7 +183,7 @@ test('after all actions were done once, nothing is left to do', () => {
   );
 });
 
-test('foreign containers, and those that are to be kept, are never touched', () => {
+test('never touches unmanaged containers or those marked to be kept', () => {
   fc.assert(
     fc.property(arbInput, ({ wanted, containers, keep }) => {
       const { actions, foreign } = diff({ self, wanted, keep, containers });
@@ -204,7 +204,7 @@ test('foreign containers, and those that are to be kept, are never touched', () 
   );
 });
 
-test('a running container that fits is left alone, and every wanted instance is handled exactly once', () => {
+test('leaves an up-to-date running container alone, and handles each desired instance once', () => {
   fc.assert(
     fc.property(arbInput, ({ wanted, containers, keep }) => {
       const { actions, foreign, strays } = diff({ self, wanted, keep, containers });
@@ -245,7 +245,7 @@ test('a running container that fits is left alone, and every wanted instance is 
   );
 });
 
-test('unwanted containers of ours are removed; those that somebody renamed or copied stay', () => {
+test('removes managed containers that are no longer needed, but keeps renamed or copied ones', () => {
   fc.assert(
     fc.property(arbInput, ({ wanted, containers, keep }) => {
       const { actions } = diff({ self, wanted, keep, containers });
@@ -270,7 +270,7 @@ test('unwanted containers of ours are removed; those that somebody renamed or co
   );
 });
 
-test('of several containers of one instance the one that serves is kept while it fits', () => {
+test('keeps the serving container of an instance that has several, as long as it is up to date', () => {
   fc.assert(
     fc.property(arbInput, ({ wanted, containers, keep }) => {
       const { actions } = diff({ self, wanted, keep, containers });
@@ -288,7 +288,7 @@ test('of several containers of one instance the one that serves is kept while it
         const isFree = named === undefined || (isOurs(named.labels, self) && !isActive(named));
         const fits = only?.labels[label.spec] === instance.spec && only.labels[label.bind] === bind;
         if (!isFree || serving.length !== 1 || !fits || !instance.isEnabled) continue;
-        // The container may have the name of another instance, which then needs it.
+        // Skip containers that have another instance's name, because that instance needs the name back.
         if (wanted.some((other) => only.names.includes(other.instance.containerName))) continue;
         expect(touched.has(only.id)).toBe(false);
         expect(
@@ -299,7 +299,7 @@ test('of several containers of one instance the one that serves is kept while it
   );
 });
 
-test('a container that serves is only replaced when it may be, and what is beside it never takes its place unproved', () => {
+test('replaces a serving container only when allowed, and never promotes an unproven leftover container', () => {
   fc.assert(
     fc.property(arbReplaced, ({ wanted, containers, beside }) => {
       const found = diff({ self, wanted, keep: new Set(), containers });

@@ -20,7 +20,7 @@ const names = fc.uniqueArray(
   { maxLength: 60 },
 );
 
-test('addresses are unique, inside the block and kept', () => {
+test('allocates unique, stable addresses inside the subnet', () => {
   fc.assert(
     fc.property(fc.array(names, { maxLength: 6 }), (rounds) => {
       let allocation = { subnet, addresses: {} as Readonly<Record<string, string>> };
@@ -40,7 +40,7 @@ test('addresses are unique, inside the block and kept', () => {
   );
 });
 
-test('a full table gives up idle entries, and refuses more than fits', () => {
+test('evicts unused addresses when the table is full, and rejects more instances than fit', () => {
   const full = allocate(
     { subnet, addresses: {} },
     Array.from({ length: addressesMax }, (_, i) => `old-${i}`),
@@ -57,7 +57,7 @@ test('a full table gives up idle entries, and refuses more than fits', () => {
   ).toBeNull();
 });
 
-test('addresses of containers are taken over after the file was lost', () => {
+test('recovers addresses from existing containers after the allocation file is lost', () => {
   const before = allocate({ subnet, addresses: {} }, ['b', 'a', 'c']);
   const claims = new Map(Object.entries(before?.addresses ?? {}));
   const after = reclaim({ subnet, addresses: {} }, claims);
@@ -71,7 +71,7 @@ test('addresses of containers are taken over after the file was lost', () => {
   expect(reclaim(after, bad)).toBe(after);
 });
 
-test('addresses convert to numbers and back, and two ranges overlap exactly when they share an address', () => {
+test('round-trips addresses, and reports two subnets as overlapping only if they share an address', () => {
   const arbSubnet = fc
     .tuple(fc.integer({ min: 0, max: 0xffff_ffff }), fc.integer({ min: 8, max: 32 }))
     .map(([base, length]) => `${formatAddress(base)}/${length}`);
@@ -90,7 +90,7 @@ test('addresses convert to numbers and back, and two ranges overlap exactly when
   expect(parseAddress('1.2.3.4')).toBe(0x01020304);
 });
 
-test('candidates are distinct private blocks, and routes are read', () => {
+test("offers distinct private subnets as candidates, and parses the kernel's route table", () => {
   const candidates = candidateSubnets('7f'.repeat(16));
   expect(new Set(candidates.map(formatSubnet)).size).toBe(candidates.length);
   for (const { base } of candidates)

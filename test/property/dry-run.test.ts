@@ -1,6 +1,6 @@
 /**
- * Any request of an operator, on a real node: a dry run says what then happens, refusals included, and changes nothing. Hosts die
- * and come back, and instances write data that binds them to a host.
+ * Runs random operator requests against a real node. A dry run must predict the actual result, including errors, and
+ * change nothing. Meanwhile, hosts crash and return, and instances write data that ties them to a host.
  */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
@@ -50,7 +50,9 @@ storage:
   goods: { role: db, path: /srv/goods, driver: sync, exclusive: true }
 `;
 
-/** Programs that ran once have written: 'mail' into a volume of its image. Returns the instances that have. */
+/**
+ * Makes the engine report volume data for every 'mail' instance that has ever run. Returns the set of those instances.
+ */
 function withData(engine: TrellisWorld['engines'][number]): Set<string> {
   const say = engine.fact.bind(engine);
   const written = new Set<string>();
@@ -73,10 +75,10 @@ function withData(engine: TrellisWorld['engines'][number]): Set<string> {
 
 class Cluster {
   readonly world: TrellisWorld;
-  /** Instances with data, by host. */
+  /** For each host, the instances that have data on it. */
   readonly written: readonly Set<string>[];
   readonly #operations;
-  /** Which host ran on the files of 'docs' last, and in which order. */
+  /** For each host, a sequence number for when it last used the 'docs' storage. */
   readonly #uses = new Map<number, number>();
 
   constructor(seed: number) {
@@ -119,7 +121,7 @@ class Cluster {
     return session;
   }
 
-  /** Lets time pass until every host has heard of everything and nothing moves any more. */
+  /** Advances time until all changes have reached every host and nothing moves anymore. */
   settle(forMs: number): void {
     this.world.run({ forMs });
     const { storage } = this.node.envView();
@@ -156,7 +158,7 @@ class Cluster {
     throw new Error(`${name} does not answer`);
   }
 
-  /** All that an edit could change. */
+  /** Returns all state that an operation could change. */
   state(): unknown {
     const { node } = this;
     const { documents, roster } = node.replica;
@@ -164,7 +166,7 @@ class Cluster {
     return [heads, node.committedPlan()?.pointerHash, roster.members().size];
   }
 
-  /** Names change, ids do not. */
+  /** Returns a host's ID, which unlike its name never changes. */
   hostId(index: number): string {
     return this.world.kitHosts[index]?.host ?? '';
   }
@@ -243,7 +245,7 @@ const beginning: readonly Wish[] = [
   { name: 'desired/apply', params: { text: file('site:1', 2, ''), source: 'site.yaml' } },
 ];
 
-/** The parameters as an operator gives them. */
+/** Converts generated parameters to the form that an operator would pass. */
 function paramsOf(cluster: Cluster, { params }: Wish): object {
   const named = (value: unknown): unknown => {
     if (typeof value !== 'object' || value === null) return value;
@@ -262,7 +264,7 @@ async function check(cluster: Cluster, one: Wish): Promise<void> {
   const seen = await cluster.run(one.name, { ...params, dryRun: true });
   expect(cluster.state()).toEqual(before);
   const done = await cluster.run(one.name, params);
-  // A dry run lists what cannot be taken back, with the reasons; the undo itself is refused.
+  // A dry run of undo lists what cannot be reverted and why, whereas the real undo fails.
   if (one.name === 'history/undo' && 'answer' in seen && seen.answer.changed === 0) return;
   if ('error' in seen || 'error' in done) {
     expect(wordsOf(seen)).toEqual(wordsOf(done));
@@ -285,7 +287,7 @@ function wordsOf(outcome: Outcome): unknown {
   return error instanceof ClusterError ? [error.code, error.message] : error;
 }
 
-/** A cluster with work on it. */
+/** Creates a cluster with running services. */
 async function begun(seed: number): Promise<Cluster> {
   const cluster = new Cluster(seed);
   cluster.world.converge({ withinMs: 10_000 });
@@ -295,7 +297,7 @@ async function begun(seed: number): Promise<Cluster> {
   return cluster;
 }
 
-test('an action does exactly what its dry run announced', async () => {
+test('performs exactly the changes that the dry run reported', async () => {
   const runs = extent({ quick: 6, full: 15, soak: 100 });
   await fc.assert(
     fc.asyncProperty(
@@ -317,7 +319,7 @@ test('an action does exactly what its dry run announced', async () => {
   );
 }, 600_000);
 
-test('dry runs stay right while hosts are removed one after the other, with the files that are there', async () => {
+test('keeps dry runs accurate while hosts with data are removed one by one', async () => {
   const cluster = await begun(1);
   cluster.settle(10_000);
   const homes = cluster.node.effectivePlacements();
@@ -325,7 +327,7 @@ test('dry runs stay right while hosts are removed one after the other, with the 
   const [first = -1, next = -1, ...others] = [1, 2, 3, 4].toSorted(
     (a, b) => Number(cluster.hostId(b) === home) - Number(cluster.hostId(a) === home),
   );
-  // Files from an earlier life of the service: it goes on there when its host is gone.
+  // This host has data from an earlier run of the service, so the service moves there when its own host is removed.
   cluster.written[next]?.add('mail-0');
   for (const index of [first, ...others, next]) {
     cluster.settle(10_000);
@@ -334,7 +336,7 @@ test('dry runs stay right while hosts are removed one after the other, with the 
   expect(cluster.node.hosts().map(({ name }) => name)).toEqual(['h1']);
 });
 
-test('a dry run knows the way back of a change that is complete, before the plan says so', async () => {
+test('shows the new rollback target in a dry run as soon as a rollout completes, before the plan records it', async () => {
   const cluster = await begun(1);
   const apply = (image: string): Wish => ({
     name: 'desired/apply',

@@ -1,4 +1,7 @@
-/** Every host judges alike who still counts, whatever it heard first, and nobody who is out gets back by himself. */
+/**
+ * All hosts agree on who is authorized regardless of the order of records, and removed operators cannot restore their
+ * own access.
+ */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { hex } from '../../crdt/ids.ts';
@@ -22,7 +25,7 @@ function keysOf(name: string) {
   return name === 'admin' ? kit.operator : kit.otherOperator(name);
 }
 
-/** Two logins of everybody, one session each. */
+/** Two logins per operator, with one session each. */
 const sessions = names.flatMap((name) =>
   [1, 2].map((n) =>
     kit.namedSession(founder, `${name} ${n}`, { operator: keysOf(name), login: `${name} ${n}` }),
@@ -40,7 +43,7 @@ interface Act {
   readonly by: number;
   readonly what: 'make' | 'remove' | 'logout' | 'out';
   readonly whom: number;
-  /** How many of the records before it the signer knows. */
+  /** How many of the preceding records the signer has seen. */
   readonly known: number;
 }
 
@@ -116,7 +119,7 @@ function described(roster: Roster): unknown {
 
 const vouching = [...base, ...sessions.map(({ record }) => record)];
 
-test('the order in which records arrive does not change who counts', () => {
+test('authorizes the same operators, hosts and sessions for any order of arrival', () => {
   const acts = fc.array(act, { minLength: 1, maxLength: 12 });
   fc.assert(
     fc.property(acts, fc.infiniteStream(fc.nat()), (made, keys) => {
@@ -131,7 +134,7 @@ test('the order in which records arrive does not change who counts', () => {
   );
 });
 
-test('nothing that a removed operator signs later admits anybody, or removes anybody but whoever removed him', () => {
+test('ignores later records from a removed operator, except a removal of the operator who removed them', () => {
   const late = fc.array(act, { maxLength: 10 });
   fc.assert(
     fc.property(late, (made) => {
@@ -141,7 +144,7 @@ test('nothing that a removed operator signs later admits anybody, or removes any
         { ...admin, what: 'make', whom: 1 },
         { ...admin, what: 'remove', whom: 1 },
       ]);
-      // Ben, and Dave whom Ben would like to have.
+      // The sessions of Ben, and of Dave, whom Ben tries to add.
       const own = [2, 3, 6, 7];
       const after = made.map((one) => ({ ...one, by: own[one.by % own.length] as number }));
       const records: SignedBytes[] = [];

@@ -1,4 +1,7 @@
-/** Hostile names, paths, values and templates: they stay text, reach nothing outside what they are handed, and end. */
+/**
+ * Tests file templates with malicious names, paths, values and templates. Values must be treated as plain text, and
+ * templates must terminate and access only the data they are given.
+ */
 import { posix } from 'node:path';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
@@ -50,7 +53,7 @@ const joined = (parts: readonly string[]) =>
   fc.array(fc.constantFrom(...parts), { maxLength: 8 }).map((all) => all.join(''));
 const hostileText = fc.oneof(joined(pieces), fc.string({ unit: 'grapheme' }));
 
-test('values and metadata come out as they went in', () => {
+test('inserts values and metadata verbatim', () => {
   fc.assert(
     fc.property(hostileText, hostileText, (value, dc) => {
       const content = filled('<{{ config.a.b }}|{{ host.meta.dc }}>', value, { dc });
@@ -91,7 +94,7 @@ const statement = fc.oneof(
     .map(([tag, file]) => `{% liquid ${tag} ${file} %}`),
 );
 
-test('a template reaches no code, no file and no variable of the process, and changes no prototype', () => {
+test('gives a template no access to code, files or environment variables, and lets it change no prototype', () => {
   const outside = /function|native code|root:|devDependencies|Hostile names|PATH|node_modules/;
   let texts = 0;
   fc.assert(
@@ -126,11 +129,14 @@ test.each([
   ['{% if true %}'.repeat(5_000), /./],
   ['{{ "now" | date: "%s" }}', 'there is no filter date'],
   ['{{ "a,b" | split: "," | sample }}', 'there is no filter sample'],
-])('a template that would not end, or differ between hosts, is refused (%#)', (template, words) => {
-  expect(filled(template)).toEqual({ fault: expect.stringMatching(words) });
-});
+])(
+  'rejects a template that would not terminate or would differ between hosts (%#)',
+  (template, words) => {
+    expect(filled(template)).toEqual({ fault: expect.stringMatching(words) });
+  },
+);
 
-test('loops and conditions name what they take from outside, and nothing of their own', () => {
+test('lists the external variables that loops and conditions use, but not their local ones', () => {
   const template = `{% for pair in config.a %}{{ forloop.index }} {{ pair[0] }}={{ pair[1] }}{% endfor %}
 {% if host.meta.dc %}far{% else %}near{% endif %} {{ host.meta.rack | default: "none" }}`;
   expect(filled(template)).toEqual({ text: '1 b=v\nnear none' });
@@ -143,7 +149,7 @@ test('loops and conditions name what they take from outside, and nothing of thei
   });
 });
 
-test('a name or a path that is accepted leads to just that place', () => {
+test('accepts only names and paths that cannot escape to another location', () => {
   const path = fc.oneof(
     joined(pathPieces).map((one) => `/${one}`),
     fc.constant('/etc/a'),
@@ -185,7 +191,7 @@ test.each([
   ['config.a.b != 4', '4', 'no'],
   ['config.a.b > 10', '9', 'no'],
   ['config.a.b == empty', '', 'yes'],
-])('the condition `%s` for the value %j gives %s', (condition, value, answer) => {
+])('evaluates the condition `%s` with the value %j to %s', (condition, value, answer) => {
   const template = `{% if ${condition} %}yes{% else %}no{% endif %} {{ config.a.b }}`;
   expect(filled(template, value)).toEqual({ text: `${answer} ${value}` });
 });

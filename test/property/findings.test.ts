@@ -1,4 +1,4 @@
-/** Any troubles together: nothing that `status` counts as a difference is missing from the findings. */
+/** For any combination of failures, every difference that `status` reports has a matching finding. */
 import fc from 'fast-check';
 import { beforeAll, expect, test } from 'vitest';
 import { findingsIn } from '../../daemon/live/findings.ts';
@@ -50,7 +50,7 @@ const alerts = fc.constantFrom(
 
 type Blow = (world: Trouble) => void;
 
-/** One thing that goes wrong. */
+/** Generates one failure. */
 const blow: fc.Arbitrary<Blow> = fc.oneof(
   other.map(
     (name): Blow =>
@@ -134,7 +134,7 @@ const blow: fc.Arbitrary<Blow> = fc.oneof(
   ),
 );
 
-/** Documents take long to write: each is written once, and what hosts say is put back after each run. */
+/** Writing documents is slow, so each cluster is created once and its status facts are restored after each run. */
 const worlds: Trouble[] = [];
 beforeAll(async () => {
   const [plain, edited, frozen, stopped, tight] = await Promise.all(
@@ -153,7 +153,7 @@ beforeAll(async () => {
 
 const blows = fc.tuple(fc.nat(4), fc.array(blow, { maxLength: 6 }));
 
-test('every difference of `status` has a finding, which keeps its id and its text while nothing happens', () => {
+test('has a finding for every difference in `status`, with a stable ID and text while nothing changes', () => {
   const met = new Set<string>();
   fc.assert(
     fc.property(blows, ([at, all]) => {
@@ -182,13 +182,13 @@ test('every difference of `status` has a finding, which keeps its id and its tex
         restore();
       }
     }),
-    // Few runs do not meet everything each time, so these are the same ones.
+    // Quick runs use a fixed seed, because so few random cases would not always cover every kind.
     {
       numRuns: extent({ quick: 300, full: 1_000, soak: 3_000 }),
       seed: extent({ quick: 1, full: Date.now() }),
     },
   );
-  // Everything that `status` can find was found.
+  // Every kind of difference that `status` can report was covered.
   expect([...met].toSorted()).toEqual([
     'alert',
     'conflict',
@@ -204,7 +204,7 @@ test('every difference of `status` has a finding, which keeps its id and its tex
   ]);
 });
 
-test('a host that remembers earlier looks finds the same as one that looks for the first time', () => {
+test('produces the same snapshot with and without cached rows', () => {
   const memories = worlds.map(() => new RowMemory());
   fc.assert(
     fc.property(blows, ([at, all]) => {

@@ -1,6 +1,6 @@
 /**
- * Jobs on several hosts over a lease that keeps its epochs and nothing else: hosts crash, are cut off, disagree about the time
- * of day, and lose answers. No tick is begun twice.
+ * Tests scheduled jobs on several hosts over a minimal lease that only tracks epochs. Hosts crash, are partitioned,
+ * have skewed clocks and lose responses. No scheduled run may start twice.
  */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
@@ -19,7 +19,7 @@ import { settled } from '../unit/reconcile/manual-clock.ts';
 const silent = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} };
 const everyMs = 5_000;
 const count = 5;
-/** Times from the last renewal: when the holder is told to stop, and when others may have it. */
+/** Measured from the last renewal: when the holder is told to stop, and when another host may acquire the lease. */
 const authorityMs = 3_800;
 const exclusionMs = 5_000;
 
@@ -33,9 +33,9 @@ interface Holder {
   readonly host: Host;
   readonly epoch: number;
   readonly controller: AbortController;
-  /** Time since which the holder cannot renew. */
+  /** Since when the holder has been unable to renew the lease. */
   cutAtMs: number | null;
-  /** Nobody renews the lease any more. */
+  /** Whether the holder has stopped renewing the lease. */
   isOver: boolean;
 }
 
@@ -43,7 +43,7 @@ class World {
   nowMs = 1_000_000;
   readonly random: SimRandom;
   readonly hosts: Host[];
-  /** By host; hosts of one group hear each other. */
+  /** The network partition of each host. Only hosts in the same group can reach each other. */
   groups = Array.from({ length: count }, () => 0);
   maxEpoch = 0;
   holder: Holder | null = null;
@@ -113,7 +113,7 @@ class Host {
   incarnation = 0;
   wallMs = 0;
   scheduler: JobScheduler | null = null;
-  /** Facts that this host has heard, by owner. */
+  /** The status facts that this host has received, by owner. */
   facts = new Map<NodeId, FactEntry>();
   own: unknown = null;
 
@@ -134,7 +134,7 @@ class Host {
     this.scheduler = scheduler;
   }
 
-  /** Nothing of it runs on, not even to say that it ended. */
+  /** Stops the host immediately, without letting it report that its job ended. */
   crash(): void {
     if (!this.isUp) return;
     this.isUp = false;
@@ -199,7 +199,7 @@ class Host {
       if (world.holder !== null) throw new ClusterError('LEASE_BUSY', { name, reason: 'held' });
       const epoch = Math.max(world.maxEpoch + 1, options.epochMin ?? 0);
       world.maxEpoch = epoch;
-      // Sometimes a majority grants the lease, and its answer is lost.
+      // Sometimes a majority grants the lease but the response is lost.
       if (world.random.next() < 0.1)
         throw new ClusterError('NO_QUORUM', { env: 'prod', reason: '' });
       const controller = new AbortController();
@@ -273,7 +273,7 @@ function apply(world: World, what: typeof fault extends fc.Arbitrary<infer T> ? 
   }
 }
 
-test('no run of a job begins twice, runs never overlap, and they go on when the faults end', async () => {
+test('never starts a scheduled run twice or overlaps runs, and resumes after the faults stop', async () => {
   await fc.assert(
     fc.asyncProperty(fc.nat(), fc.array(step, { maxLength: 25 }), async (seed, steps) => {
       const world = new World(seed);
@@ -296,7 +296,7 @@ test('no run of a job begins twice, runs never overlap, and they go on when the 
   );
 }, 300_000);
 
-test('when a host dies in the middle of a run, that run is skipped and reported', async () => {
+test('skips and reports a run whose host dies in the middle of it', async () => {
   const world = new World(3);
   for (const one of world.hosts) one.start();
   await world.run(60_000);
@@ -308,7 +308,7 @@ test('when a host dies in the middle of a run, that run is skipped and reported'
     if (world.active.size > 0 && world.holder !== null) dead = world.holder.host;
   }
   const tick = world.started.at(-1)?.tick ?? 0;
-  // Everybody has heard that it began.
+  // Let the other hosts learn that the run has started.
   await world.run(1);
   dead?.crash();
   await world.run(10 * everyMs);

@@ -1,4 +1,4 @@
-/** Two copies of a log: what one lost comes back from the other, whatever each of them lost. */
+/** Tests merging two copies of a log: records that one copy lost are recovered from the other. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { mergeLogs } from '../../daemon/replication/log-copy.ts';
@@ -9,7 +9,7 @@ const records = fc.uniqueArray(fc.uint8Array({ minLength: 1, maxLength: 6 }), {
 });
 const text = (list: readonly Uint8Array[]) => list.map((bytes) => bytes.join());
 
-test('everything that either copy has is read, in the order in which it was written', () => {
+test('recovers every record that is in either copy, in the order it was written', () => {
   fc.assert(
     fc.property(records, fc.array(fc.nat(3), { minLength: 30, maxLength: 30 }), (all, fate) => {
       const own = all.filter((_, index) => fate[index] !== 0);
@@ -18,7 +18,7 @@ test('everything that either copy has is read, in the order in which it was writ
       expect(text(merged.all).toSorted()).toEqual(text(all).toSorted());
       expect(text(merged.missing)).toEqual(text(all.filter((_, index) => fate[index] === 0)));
       expect(text(merged.missingInCopy)).toEqual(text(all.filter((_, index) => fate[index] === 1)));
-      // Entries of the log itself keep their order; so do those of the copy.
+      // The merged log preserves the order of both the log and its copy.
       const kept = new Set(text(own));
       expect(text(merged.all).filter((key) => kept.has(key))).toEqual(text(own));
       const copied = new Set(text(copy));
@@ -27,7 +27,7 @@ test('everything that either copy has is read, in the order in which it was writ
   );
 });
 
-test('records that were written twice do no harm', () => {
+test('tolerates records that were written twice', () => {
   const [a, b, c] = [1, 2, 3].map((byte) => Uint8Array.of(byte)) as [
     Uint8Array,
     Uint8Array,

@@ -60,7 +60,7 @@ const host: fc.Arbitrary<KnownHost> = fc.record({
   ),
 });
 
-/** The part that changes by itself: where work is, who holds it, how it goes. */
+/** Generates the dynamic part of the map: where services run, who holds their leases and their status. */
 function stirred(
   hosts: readonly string[],
   work: { services: readonly KnownService[]; storage: readonly KnownStorage[] },
@@ -167,7 +167,7 @@ function expectOrder({ lanes, boxes, width, height }: MapAnswer): void {
   }
 }
 
-test('places do not overlap, texts fit into their boxes, and every host is there once', () => {
+test('draws every host once, without overlapping boxes or overflowing text', () => {
   fc.assert(
     fc.property(known, fc.boolean(), (given, isWhole) => {
       const map = mapOf(given, { isWhole });
@@ -189,7 +189,7 @@ test('places do not overlap, texts fit into their boxes, and every host is there
   );
 });
 
-test('printed pages hold every host, each page in order', () => {
+test('prints every host, with a valid layout on each page', () => {
   fc.assert(
     fc.property(known, (given) => {
       const pages = mapPages(given, {}, formats.a4);
@@ -201,7 +201,7 @@ test('printed pages hold every host, each page in order', () => {
   );
 });
 
-test('the same knowledge in any order gives the same bytes', () => {
+test('produces identical output for any order of its input', () => {
   const orders = known.chain((given) =>
     fc
       .record({
@@ -232,7 +232,7 @@ test('the same knowledge in any order gives the same bytes', () => {
   );
 });
 
-test('hosts that die and work that moves change no place on the map', () => {
+test('keeps the layout unchanged when hosts die and services move', () => {
   const placesOf = ({ lanes, boxes, width, height }: MapAnswer) => [
     [width, height],
     lanes,

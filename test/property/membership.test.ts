@@ -36,7 +36,7 @@ const step = fc.oneof(
   fc.record({ do: fc.constant('wait' as const), ms: fc.nat(3_000) }),
 );
 
-test('whatever members say, statuses follow incarnations and the schedule stays finite', () => {
+test('respects incarnation numbers and schedules finitely many ticks for any incoming messages', () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), fc.nat(1_000), (steps, seed) => {
       const changes: StatusChange[] = [];
@@ -61,7 +61,7 @@ test('whatever members say, statuses follow incarnations and the schedule stays 
           while (membership.nextDeadlineMs() <= untilMs) {
             nowMs = Math.max(nowMs, membership.nextDeadlineMs());
             membership.tick(nowMs);
-            // Every tick does something and moves the schedule on.
+            // Every tick makes progress and advances the next deadline.
             expect(membership.nextDeadlineMs()).toBeGreaterThan(nowMs - 1e-9);
             expect(++ticks).toBeLessThan(400);
           }
@@ -71,14 +71,15 @@ test('whatever members say, statuses follow incarnations and the schedule stays 
       const newest = new Map<NodeId, number>();
       for (const change of changes) {
         const before = newest.get(change.node) ?? -1;
-        // Invariant 2: nobody comes back, and nothing changes, at a lower incarnation.
+        // Invariant 2: a member's status never changes at a lower incarnation, and it becomes alive only at a higher
+        // one.
         if (change.status === 'alive') expect(change.incarnation).toBeGreaterThan(before);
         else expect(change.incarnation).toBeGreaterThanOrEqual(before);
-        // Invariant 1.
+        // Invariant 1: a member is suspected before it is declared dead.
         if (change.status === 'dead') expect(change.was).toBe('suspect');
         newest.set(change.node, change.incarnation);
       }
-      // Invariant 5.
+      // Invariant 5: nodes outside the roster are never tracked or contacted.
       expect(changes.every((change) => roster.includes(change.node))).toBe(true);
       expect(sent.every((to) => roster.includes(to))).toBe(true);
       expect(membership.list().map((member) => member.node)).toEqual([...roster].sort());
@@ -88,7 +89,7 @@ test('whatever members say, statuses follow incarnations and the schedule stays 
   );
 });
 
-test('any bytes a peer may send are parsed or refused, never thrown', () => {
+test('parses or rejects any message from a peer without throwing', () => {
   fc.assert(
     fc.property(fc.anything(), fc.anything(), (body, rumours) => {
       parseBody(body);
