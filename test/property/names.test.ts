@@ -75,7 +75,7 @@ function inputsOf(
 }
 
 describe('virtual address', () => {
-  it('is link-local, outside the reserved blocks and those where clouds have services', () => {
+  it('is link-local and avoids the reserved blocks and those that cloud providers use', () => {
     fc.assert(
       fc.property(hex(32), (id) => {
         const parts = virtualAddressOf(id as ClusterId)
@@ -95,7 +95,7 @@ describe('virtual address', () => {
     ['metadata', 169, 254, '169.254.167.254'],
     ['the data of tasks', 170, 2, '169.254.168.2'],
     ['no cloud', 171, 2, '169.254.171.2'],
-  ])('a cluster whose address would be that of %s', (_, block, last, expected) => {
+  ])('is chosen safely when the cluster ID maps to %s', (_, block, last, expected) => {
     const number = (block - 1) * 254 + (last - 1);
     const id = number.toString(16).padStart(12, '0') as ClusterId;
     expect(virtualAddressOf(id)).toBe(expected);
@@ -103,7 +103,7 @@ describe('virtual address', () => {
 });
 
 describe('renderRules', () => {
-  it('names only our own chains, in rules and in jumps', () => {
+  it('uses only chains managed by Trellis in rules and jumps', () => {
     fc.assert(
       fc.property(routes, hostId, (all, id) => {
         const rules = renderRules(inputsOf(all.map(withAddress), id));
@@ -121,7 +121,7 @@ describe('renderRules', () => {
     );
   });
 
-  it('is the same for every order of services, ports and addresses', () => {
+  it('renders the same rules for any order of services, ports and addresses', () => {
     const shuffled = fc.tuple(routes, fc.infiniteStream(fc.nat(1000))).map(([all, numbers]) => {
       const next = () => numbers.next().value as number;
       const mix = <T>(list: readonly T[]) =>
@@ -146,7 +146,7 @@ describe('renderRules', () => {
     );
   });
 
-  it('gives every target of the virtual address the same share, and loses no connection', () => {
+  it('balances connections to the virtual address evenly across targets and drops none', () => {
     fc.assert(
       fc.property(routes, hostId, fc.option(address), (all, id, sender) => {
         const inputs = inputsOf(all, id);
@@ -157,7 +157,7 @@ describe('renderRules', () => {
           const total = [...outside.values()].reduce((sum, share) => sum + share, 0);
           expect(total).toBeCloseTo(count === 0 ? 0 : 1, 6);
           for (const share of outside.values()) expect(share).toBeCloseTo(1 / count, 6);
-          // A container that is a target itself reaches the others, and loses none either.
+          // A container that is itself a target is routed to the other targets, also without dropping connections.
           for (const source of [...entry.local, ...(sender === null ? [] : [sender])]) {
             const own = shares(nat, entry, source);
             expect([...own.values()].reduce((sum, share) => sum + share, 0)).toBeCloseTo(
@@ -172,7 +172,7 @@ describe('renderRules', () => {
     );
   });
 
-  it('leads every port of an own address to its targets, and all other ports to nobody', () => {
+  it('routes each port of a service address to its targets, and all other ports to a dead end', () => {
     const other = fc.integer({ min: 1, max: 65_535 });
     fc.assert(
       fc.property(routes, hostId, other, (all, id, free) => {
@@ -203,7 +203,7 @@ describe('renderRules', () => {
     );
   });
 
-  it('lets other hosts in to local containers only, and not where another program has the port', () => {
+  it('forwards traffic from other hosts only to local containers, and skips ports that another process uses', () => {
     fc.assert(
       fc.property(routes, hostId, fc.boolean(), (all, id, isAdvertiseLocal) => {
         const inputs = inputsOf(all, id, { isAdvertiseLocal, open: [] });
@@ -234,7 +234,7 @@ describe('renderRules', () => {
     );
   });
 
-  it('lets no text from hostile facts into the rules', () => {
+  it('does not let malicious text in status facts into the rules', () => {
     const hostile = fc.oneof(
       fc.string(),
       fc.constantFrom('1.2.3.4\n-A INPUT -j DROP', '1.2.3.4/0', '1.2.3.4 -j X', '010.1.1.1'),
@@ -276,7 +276,7 @@ describe('renderRules', () => {
   });
 });
 
-/** Share of new connections from outside that each target gets, from one chain into the next. */
+/** Returns each target's share of new external connections, following jumps between chains. */
 function walk(
   nat: readonly string[],
   chain: string,
@@ -304,7 +304,7 @@ function walk(
   return found;
 }
 
-/** Share of new connections that each target gets, walking the rules as the kernel does. */
+/** Returns each target's share of new connections, evaluating the rules as the kernel does. */
 function shares(
   nat: readonly string[],
   port: { protocol: string; number: number },
@@ -329,7 +329,7 @@ function shares(
   return found;
 }
 
-describe('hosts block', () => {
+describe('block in /etc/hosts', () => {
   const line = fc.oneof(
     fc.constantFrom('127.0.0.1 localhost', '', '# comment', '# end trellis', '10.0.0.1 a b', '\t'),
     fc.string({ maxLength: 20 }),
@@ -338,7 +338,7 @@ describe('hosts block', () => {
     .tuple(fc.array(line), fc.constantFrom('\n', ''))
     .map(([lines, end]) => lines.join('\n') + end);
 
-  it('comes and goes without changing any other byte', () => {
+  it('is added and removed without changing any other byte', () => {
     fc.assert(
       fc.property(file, hostId, routes, routes, (text, id, first, second) => {
         const blockOf = (all: ServiceRoute[]) =>
@@ -352,7 +352,7 @@ describe('hosts block', () => {
     );
   });
 
-  it('keeps lines that others wrote around it, and the blocks of other daemons', () => {
+  it('preserves surrounding lines and the blocks of other daemons', () => {
     fc.assert(
       fc.property(file, file, hostId, hostId, routes, (before, after, id, other, all) => {
         fc.pre(id.slice(0, 8) !== other.slice(0, 8) && all.length > 0);
@@ -365,7 +365,7 @@ describe('hosts block', () => {
     );
   });
 
-  it('does not swallow the lines after a block whose end was lost', () => {
+  it('preserves the lines after a block whose end marker is missing', () => {
     const id = 'ab'.repeat(16) as HostId;
     const block = renderHostsBlock({
       hostId: id,

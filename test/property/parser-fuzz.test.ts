@@ -1,4 +1,7 @@
-/** Seeded fuzzing of this project's parsers: every input, however large, gives a result or a clear error within the budget. */
+/**
+ * Fuzzes the parsers of Trellis with fixed seeds. Every input, however large, must produce a result or a clear error
+ * within the time budget.
+ */
 import type { Stream } from '@libp2p/interface';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
@@ -25,12 +28,12 @@ const leaseFrameBytesMax = 512 << 10;
 const clusterId = 'ab'.repeat(16) as ClusterId;
 
 interface Parser {
-  /** Inputs are made of these. */
+  /** The fragments from which inputs are generated. */
   readonly pieces: readonly string[];
   readonly charsMax: number;
-  /** Returns the error messages, if there are any. */
+  /** Parses the input and returns any error messages. */
   parse(input: string): readonly string[];
-  /** Inputs that were once too slow, as a start, a piece that is repeated, and an end. */
+  /** Inputs that used to be too slow, each given as a prefix, a repeated fragment and a suffix. */
   readonly known?: readonly (readonly [string, string, string])[];
 }
 
@@ -246,7 +249,7 @@ const parsers: Readonly<Record<string, Parser>> = {
   },
 };
 
-/** Hands bytes to a stream that has no reader, until the stream pauses or aborts. */
+/** Feeds bytes to a stream that has no reader, until the stream pauses or aborts. */
 function feed(bytes: Uint8Array, packetBytes: number): string[] {
   const errors: string[] = [];
   let receive = (_event: { data: Uint8Array }): void => {};
@@ -270,7 +273,7 @@ function repeated([start, piece, end]: readonly [string, string, string], chars:
   return start + piece.repeat(Math.max(0, count)) + end;
 }
 
-describe.each(Object.entries(parsers))('the parser of %s', (_name, parser) => {
+describe.each(Object.entries(parsers))('parser for %s', (_name, parser) => {
   const { pieces, charsMax, known = [] } = parser;
   const few = (maxLength: number) =>
     fc.array(fc.constantFrom(...pieces), { maxLength }).map((all) => all.join(''));
@@ -281,12 +284,12 @@ describe.each(Object.entries(parsers))('the parser of %s', (_name, parser) => {
     expect(errors.find((message) => unclear.test(message))).toBeUndefined();
   };
 
-  test('answers short inputs', () => {
+  test('handles short inputs within the time budget', () => {
     const numRuns = extent({ quick: 50, full: 1_000, soak: 30_000 });
     fc.assert(fc.property(few(12), check), { seed: 33, numRuns });
   });
 
-  test('answers repetitive inputs of the largest size', () => {
+  test('handles repetitive inputs of the maximum size within the time budget', () => {
     const input = fc.tuple(few(3), few(3), few(2)).map((parts) => repeated(parts, charsMax));
     const numRuns = extent({ quick: 2, full: 60, soak: 600 });
     fc.assert(fc.property(fc.noBias(input), check), { seed: 33, numRuns, endOnFailure: true });
@@ -294,12 +297,12 @@ describe.each(Object.entries(parsers))('the parser of %s', (_name, parser) => {
   }, 900_000);
 });
 
-test('a frame that arrives byte by byte is assembled within the budget', () => {
+test('assembles a frame that arrives byte by byte within the time budget', () => {
   const input = repeated(['\x80\x80\x20', 'a', ''], (512 << 10) + 3);
   expect(withinBudget(input, () => feed(bytesOf(input), 1))).toEqual([]);
 });
 
-test('thousands of unset variables in one Compose file are each reported once', () => {
+test('reports each of thousands of unset variables in a Compose file once', () => {
   const names = Array.from({ length: 30_000 }, (_, at) => `$V${at}`).join('');
   const { warnings } = withinBudget(names, () => service(`hostname: a${names}${names}`));
   expect(warnings.filter((text) => text.includes('variable V7 '))).toHaveLength(1);

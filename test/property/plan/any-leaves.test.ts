@@ -32,7 +32,7 @@ const value: fc.Arbitrary<LeafValue> = fc.oneof(
   fc.array(fc.constantFrom('', 'x', '{{'), { maxLength: 2 }),
 );
 
-test('any document gives a plan that hosts accept, and each host knows what to run', () => {
+test('turns any document into a plan that hosts can decode and render', () => {
   fc.assert(
     fc.property(fc.dictionary(fc.constantFrom(...pointers), value, { maxKeys: 4 }), (leaves) => {
       const doc = new MemoryDocument();

@@ -37,7 +37,7 @@ function apply(
   return result;
 }
 
-/** Content of a view, without sources and ids. */
+/** Returns the content of a view without sources and IDs. */
 function content(view: EnvView): unknown {
   const plain = (object: { id: ObjectId; source: string }) => ({ ...object, id: '', source: '' });
   return {
@@ -47,7 +47,7 @@ function content(view: EnvView): unknown {
   };
 }
 
-test('a service is the same after it was stored as leaves and read again', () => {
+test('round-trips a service through document leaves', () => {
   fc.assert(
     fc.property(serviceSpec('site'), (spec) => {
       const service = objectFromLeaves('service', id, objectToLeaves('service', spec)) as Service;
@@ -65,7 +65,7 @@ test('a service is the same after it was stored as leaves and read again', () =>
   );
 });
 
-test('leaves of a newer version are ignored on reading and survive an apply', () => {
+test('ignores leaves from a newer version when reading, and preserves them on apply', () => {
   fc.assert(
     fc.property(desiredFile, desiredFile, (first, second) => {
       const doc = new MemoryDocument();
@@ -82,12 +82,12 @@ test('leaves of a newer version are ignored on reading and survive an apply', ()
   );
 });
 
-test('a role is the same after it was stored as leaves and read again', () => {
+test('round-trips a role through document leaves', () => {
   const role = { id, name: 'web', source: 'f', minHosts: 2, isDedicated: true };
   expect(objectFromLeaves('role', id, objectToLeaves('role', role))).toEqual(role);
 });
 
-test('a storage is the same after it was stored as leaves and read again', () => {
+test('round-trips a storage through document leaves', () => {
   fc.assert(
     fc.property(desiredFile, ({ storage = [] }) => {
       for (const spec of storage) {
@@ -99,7 +99,7 @@ test('a storage is the same after it was stored as leaves and read again', () =>
   );
 });
 
-test('a file that is applied twice writes nothing the second time, and is what there is afterwards', () => {
+test('matches the file after an apply, and writes nothing when it is applied again', () => {
   fc.assert(
     fc.property(desiredFile, desiredFile, (first, second) => {
       const doc = new MemoryDocument();
@@ -119,7 +119,7 @@ test('a file that is applied twice writes nothing the second time, and is what t
   );
 });
 
-test('an exported environment read back changes nothing, under any source', () => {
+test('changes nothing when an exported environment is applied again under any source name', () => {
   fc.assert(
     fc.property(desiredFile, (file) => {
       const doc = new MemoryDocument();
@@ -137,7 +137,7 @@ test('an exported environment read back changes nothing, under any source', () =
   );
 });
 
-test('only fields that differ are written', () => {
+test('writes only the fields that differ', () => {
   fc.assert(
     fc.property(desiredFile, desiredFile, (first, second) => {
       const doc = new MemoryDocument();
@@ -151,7 +151,7 @@ test('only fields that differ are written', () => {
   );
 });
 
-test('a field that was changed elsewhere is refused, and overwritten only on demand', () => {
+test('rejects a file when a field was changed elsewhere, unless overwriting is requested', () => {
   const file = (image: string): DesiredFile => ({
     fileName: 'f',
     roles: [],
@@ -178,12 +178,12 @@ test('a field that was changed elsewhere is refused, and overwritten only on dem
     },
   ]);
   expect(refused.edit.puts).toEqual([]);
-  // The same change made in the file meanwhile is no disagreement.
+  // There is no conflict if the file now contains the same change.
   expect(apply(doc, file('a:2'), { lastApplied: applied })).toMatchObject({
     stale: [],
     summary: [],
   });
-  // A field added elsewhere that the file leaves out is one.
+  // A field that was added elsewhere and is missing from the file is a conflict.
   doc.put([{ object, pointer: '/env/B', value: 'x' }]);
   expect(apply(doc, file('a:2'), { lastApplied: applied }).stale).toMatchObject([
     { pointer: '/env/B' },
@@ -198,7 +198,7 @@ test('a field that was changed elsewhere is refused, and overwritten only on dem
   expect(service).toMatchObject({ image: 'a:3', env: { A: '1' }, isEnabled: false });
 });
 
-test('prune removes only objects of the same source, and refuses those that were changed meanwhile', () => {
+test('prunes only objects from the same source, and refuses to prune those changed elsewhere', () => {
   const one = (name: string): DesiredFile => ({
     fileName: 'f',
     roles: [],
@@ -225,7 +225,7 @@ test('prune removes only objects of the same source, and refuses those that were
   expect([...buildEnvView('prod', doc).services.keys()]).toEqual(['theirs']);
   expect(doc.leaf('names', '/service/mine')).toBe(null);
   expect(doc.leaf('settings', '/numbers/mine/http')).toBe(null);
-  // Re-created: a new object, the same number.
+  // The recreated service is a new object but gets the same port number.
   const before = buildEnvView('prod', applied).numbers.get('mine/http');
   apply(doc, one('mine'), { newId });
   const again = buildEnvView('prod', doc);
@@ -233,7 +233,7 @@ test('prune removes only objects of the same source, and refuses those that were
   expect(again.numbers.get('mine/http')).toBe(before);
 });
 
-test('a file takes over objects that commands made; those of other files keep fields that it does not name', () => {
+test('adopts objects created by commands, and keeps unspecified fields of objects from other files', () => {
   const doc = new MemoryDocument();
   const file: DesiredFile = {
     fileName: 'f',
@@ -273,7 +273,7 @@ test('a file takes over objects that commands made; those of other files keep fi
   });
 });
 
-test('every port has a number of its own, which stays, whatever the order of ports', () => {
+test('assigns each port a unique, stable number regardless of order', () => {
   fc.assert(
     fc.property(
       fc.uniqueArray(fc.string({ minLength: 1, maxLength: 3 }), { maxLength: 40 }),
@@ -300,7 +300,7 @@ test('every port has a number of its own, which stays, whatever the order of por
   expect(resolveNumbers(new Map(), all).without).toHaveLength(1);
 });
 
-test('after any edit the cached view is the view built from nothing', () => {
+test('keeps the cached view equal to a freshly built one after any edit', () => {
   const values = fc.constantFrom<LeafValue>(
     null,
     true,
@@ -386,7 +386,7 @@ test('after any edit the cached view is the view built from nothing', () => {
   );
 });
 
-test('the view is a function of the leaves, not of the order in which objects are listed', () => {
+test('builds the same view regardless of the order in which objects are listed', () => {
   fc.assert(
     fc.property(desiredFile, desiredFile, (a, b) => {
       const doc = new MemoryDocument();

@@ -1,4 +1,4 @@
-/** Random desired files, and a document made of plain maps. */
+/** Generators for random configuration files, and an in-memory document. */
 import type { RoleSpec } from '../../../crdt/kinds/role.ts';
 import type { ServiceSpec } from '../../../crdt/kinds/service.ts';
 import fc from 'fast-check';
@@ -10,7 +10,7 @@ import type { LeaseSpec } from '../../../crdt/kinds/lease.ts';
 import type { PlacementSpec } from '../../../crdt/kinds/placement.ts';
 import type { StorageSpec } from '../../../crdt/kinds/storage.ts';
 
-/** Last write wins, like one replica of the document. */
+/** An in-memory document in which the last write wins, as on a single replica. */
 export class MemoryDocument implements LeafSource {
   readonly maps = new Map<LeafOwner, Map<string, LeafValue>>();
 
@@ -211,7 +211,7 @@ const storageSpec = (name: string, path: string): fc.Arbitrary<StorageSpec> =>
       ...(rest.isExclusive && placement !== undefined ? { placement } : {}),
     }));
 
-/** Changes to a service: it stays as it was, becomes exclusive, or follows a storage of its role. */
+/** Whether a generated service stays unchanged, becomes exclusive, or follows a storage of its role. */
 type Bond =
   | { kind: 'none' }
   | { kind: 'alone'; lease: LeaseSpec; placement: PlacementSpec }
@@ -226,7 +226,7 @@ const bond: fc.Arbitrary<Bond> = fc.oneof(
 function bonded(service: ServiceSpec, how: Bond, storage: readonly StorageSpec[]): ServiceSpec {
   if (how.kind === 'none') return service;
   const { count: _count, placement: _placement, publish: _publish, ...others } = service;
-  // Services that share a lease share a host, where equal ports would collide.
+  // Services that share a lease run on the same host, where identical host ports would collide.
   const rest = { ...others, ports: (service.ports ?? []).map(({ host: _host, ...port }) => port) };
   if (how.kind === 'alone')
     return { ...rest, isExclusive: true, lease: how.lease, placement: how.placement };

@@ -43,7 +43,7 @@ const dynamics: fc.Arbitrary<CandidateDynamics> = fc.record({
   frozen: someHosts.map((hosts) => new Set(hosts)),
 });
 
-/** A cluster with what its plan reserves, and something of the moment. */
+/** Generates a cluster with its planned placements and random runtime state. */
 const world = fc
   .tuple(cluster, dynamics)
   .map(([inputs, dynamic]): [PlanInputs, CandidateDynamics] => [
@@ -57,8 +57,8 @@ function shuffled<T>(items: readonly T[]): fc.Arbitrary<T[]> {
   return fc.shuffledSubarray([...items], { minLength: items.length });
 }
 
-describe('candidates of every lease', () => {
-  test('each host is a candidate once, or passed over with a reason', () => {
+describe('lease candidates', () => {
+  test('list each host once, either as a candidate or with the reason it was skipped', () => {
     fc.assert(
       fc.property(world, ([inputs, dynamic]) => {
         for (const subject of subjectsOf(inputs)) {
@@ -76,7 +76,7 @@ describe('candidates of every lease', () => {
     );
   });
 
-  test('are the same on every host, in whatever order it heard of things', () => {
+  test('are the same for any order of the inputs', () => {
     const reordered = world.chain(([inputs, dynamic]) =>
       fc.tuple(
         fc.constant([inputs, dynamic] as const),
@@ -105,7 +105,7 @@ describe('candidates of every lease', () => {
     );
   });
 
-  test('change by the loss of a host only for the leases that it held', () => {
+  test('keep their order when a host other than the holder is removed', () => {
     const smaller = world.chain(([inputs, dynamic]) =>
       fc.tuple(
         fc.constant(inputs),
@@ -118,20 +118,20 @@ describe('candidates of every lease', () => {
         const rest = { ...inputs, hosts: inputs.hosts.filter(({ id }) => id !== gone.id) };
         for (const subject of subjectsOf(inputs)) {
           if (dynamic.lastHolder === gone.id) continue;
-          // Bound to the host that is gone: it is free now.
+          // Skip services that cannot be relocated, because removing their host lets them run anywhere.
           if (subject.services.some((service) => service.relocatable === 'no')) continue;
           const before = candidatesFor(subject, inputs, dynamic);
           const after = candidatesFor(subject, rest, dynamic);
           const wasLast = before.leaving !== null && after.leaving === null;
           const expected = before.hosts.filter((host) => host !== gone.id);
-          // The host that was to leave stays out when the only one that could have taken over is gone.
+          // A draining holder drops off the list when the only host that could have replaced it is removed.
           expect(after.hosts).toEqual(wasLast ? expected.slice(0, -1) : expected);
         }
       }),
     );
   });
 
-  test('never include a host that is ruled out by role, selector, dedication, freeze, drain or sync', () => {
+  test('never include a host that is excluded by role, selector, dedicated role, freeze, drain or replica state', () => {
     fc.assert(
       fc.property(world, ([inputs, dynamic]) => {
         const mayCarry = eligibilityOf(inputs.roles);
@@ -154,7 +154,7 @@ describe('candidates of every lease', () => {
     );
   });
 
-  test('are the same for a storage and for everything that follows it', () => {
+  test('are the same for a storage and all services that follow it', () => {
     fc.assert(
       fc.property(world, ([inputs, dynamic]) => {
         for (const { storage, services } of subjectsOf(inputs)) {
@@ -166,7 +166,7 @@ describe('candidates of every lease', () => {
     );
   });
 
-  test('include the host that the plan has chosen', () => {
+  test('include the host that the plan chose', () => {
     fc.assert(
       fc.property(cluster, (inputs) => {
         const first = plan(inputs, sha256);
@@ -182,7 +182,7 @@ describe('candidates of every lease', () => {
   });
 });
 
-describe('policies', () => {
+describe('placement policies', () => {
   const six = [0, 1, 2, 3, 4, 5].map((n) =>
     hostOf(n, { meta: { rank: String(n % 3), dc: n < 3 ? 'east' : 'west' } }),
   );
@@ -200,7 +200,7 @@ describe('policies', () => {
   };
   const spread = order({});
 
-  test('spread gives each lease an order of its own, all of them used evenly', () => {
+  test('spread orders hosts differently for each lease and uses all hosts evenly', () => {
     expect(spread).toHaveLength(6);
     const services = Array.from({ length: 600 }, (_, n) => serviceOf(n, { isExclusive: true }));
     const inputs = inputsOf(services, six);
@@ -214,14 +214,14 @@ describe('policies', () => {
     }
   });
 
-  test('order and pinned follow the list; order knows all others, pinned nobody else', () => {
+  test('order and pinned follow the host list, and only order falls back to unlisted hosts', () => {
     const listed = order({ policy: 'order', hosts: ['h4', 'h1'] });
     expect(listed.slice(0, 2)).toEqual(['h4', 'h1']);
     expect(listed.slice(2)).toEqual(spread.filter((name) => name !== 'h4' && name !== 'h1'));
     expect(order({ policy: 'pinned', hosts: ['h4', 'h1', 'nowhere'] })).toEqual(['h4', 'h1']);
   });
 
-  test('score takes the highest number, and hosts without one last', () => {
+  test('score ranks the highest value first and hosts without a value last', () => {
     const scored = order({ policy: 'score', key: 'rank' });
     expect(new Set(scored.slice(0, 2))).toEqual(new Set(['h2', 'h5']));
     expect(new Set(scored.slice(4))).toEqual(new Set(['h0', 'h3']));
@@ -239,7 +239,7 @@ describe('policies', () => {
     expect(found.hosts.slice(0, 2)).toEqual([hostId(3), hostId(1)]);
   });
 
-  test('sticky keeps the last holder, location its neighbourhood', () => {
+  test('sticky prefers the last holder, and location prefers hosts near it', () => {
     for (const { id, name } of six) {
       expect(order({ policy: 'sticky' }, { lastHolder: id })[0]).toBe(name);
       const near = order({ policy: 'location', key: 'dc' }, { lastHolder: id }).slice(0, 3);
@@ -250,7 +250,7 @@ describe('policies', () => {
     expect(order({ policy: 'location', key: 'dc' })).toEqual(spread);
   });
 
-  test('load takes the host with the least reserved, then the least in use; less than a tenth does not count', () => {
+  test('load prefers the least reserved and then the least used host, ignoring differences below 10%', () => {
     const busy = serviceOf(1, { resources: { cpu: 2 } });
     const previous = [0, 1].map((n) => ({
       service: busy.id,
@@ -274,7 +274,7 @@ describe('policies', () => {
     expect(at([[first, 0.35]])[3]).toBe(idle[0]);
   });
 
-  test('hosts that do not answer come last, after those without room, and all others are passed over with a reason', () => {
+  test('ranks unreachable hosts after full ones, and gives a reason for each ineligible host', () => {
     const service = serviceOf(0, { isExclusive: true, resources: { memoryBytes: 2 ** 30 } });
     const other = serviceOf(1, { resources: { memoryBytes: 3 * 2 ** 30 } });
     const fixed = serviceOf(2, { ports: [{ name: 'a', container: 80, host: 8080 }] });
@@ -314,7 +314,7 @@ describe('policies', () => {
     ]);
   });
 
-  test('the holder stays listed until another host can take over, whether it is frozen or out of sync', () => {
+  test('keeps the holder listed until another host can take over, even if it is frozen or out of sync', () => {
     const storage = storageOf(0, { driver: 'sync' });
     const inputs = (more: Partial<PlanInputs['hosts'][number]>, isOtherAlive = true) =>
       inputsOf([], [hostOf(0, more), hostOf(1, { isAlive: isOtherAlive })], { storage: [storage] });
@@ -332,12 +332,12 @@ describe('policies', () => {
     expect(candidatesOf(storage, inputs({ roles: [] }), holder).leaving?.isLasting).toBe(true);
     expect(candidatesOf(storage, inputs({ roles: [] }, false), holder).hosts).toEqual([hostId(1)]);
     expect(candidatesOf(storage, inputs({ isDrained: true }, false), holder).hosts).toHaveLength(2);
-    // The host has lost its role, but nobody else has a copy yet: it is needed as the source.
+    // The host has lost its role, but it is still needed as the source because no other host has a replica yet.
     const files = { hosts: new Set<HostId>(), why: 'has none of its files', isPassing: true };
     const alone = { ...holder, files };
     const source = candidatesOf(storage, inputs({ roles: [] }), alone);
     expect([source.hosts, source.leaving?.isLasting]).toEqual([[hostId(0)], true]);
-    // However short that one is away: without the original it could never get a copy.
+    // It also stays while the other host is offline, because that host could never get a replica without the primary.
     expect(candidatesOf(storage, inputs({ roles: [] }, false), alone).hosts).toEqual([hostId(0)]);
     const nobody = inputsOf([], [hostOf(0, { roles: [] })], { storage: [storage] });
     expect(candidatesOf(storage, nobody, alone).hosts).toEqual([]);
@@ -346,7 +346,7 @@ describe('policies', () => {
     expect(stuck.passedOver[0]?.reason).toBe('has none of its files');
   });
 
-  test('a holder that has become too small stays, and leaves only where it may be moved', () => {
+  test('keeps a holder that has become too small, and drains it only if the service is relocatable', () => {
     const on = [hostOf(0, { cpu: 1 }), hostOf(1)];
     const held = { ...quietDynamics, lastHolder: hostId(0) };
     for (const relocatable of [undefined, 'no', 'careful', 'yes'] as const) {
@@ -364,7 +364,7 @@ describe('policies', () => {
     }
   });
 
-  test('relocatable: no ties the work to the place that it has', () => {
+  test('ties a service with `relocatable: no` to its current host', () => {
     const service = serviceOf(0, { isExclusive: true, relocatable: 'no' });
     const home = { service: service.id, serviceName: 's0', slot: '0', host: hostId(2) };
     const inputs = inputsOf([service], six, { previous: [home] });
@@ -375,8 +375,8 @@ describe('policies', () => {
   });
 });
 
-describe('names of leases and gates', () => {
-  test("a service that follows exclusive storage has the storage's lease; one that is exclusive alone has its own", () => {
+describe('lease and gate names', () => {
+  test("uses the storage's lease for a service that follows exclusive storage, and a separate lease for other exclusive services", () => {
     const [plain, alone, follower] = [
       serviceOf(0, {}),
       serviceOf(1, { isExclusive: true }),
@@ -395,7 +395,7 @@ describe('names of leases and gates', () => {
     expect(leaseNameOf('prod', { kind: 'service', id: alone.id })).toBe(`service/prod/${alone.id}`);
   });
 
-  test('a storage takes settings that it lacks from the first service that follows it; freezing one freezes all', () => {
+  test('fills in missing storage settings from the first service that follows it, and freezes the lease if any service is frozen', () => {
     const services = [
       serviceOf(0, { follows: 'd0', lease: { isFrozen: true } }),
       serviceOf(1, { follows: 'd0', lease: { profile: 'wan' }, placement: { policy: 'sticky' } }),
@@ -411,7 +411,7 @@ describe('names of leases and gates', () => {
     expect(of(storageOf(0, { placement }))?.placement.policy).toBe('load');
   });
 
-  test('a gate is named after cluster, object and host', () => {
+  test('names a gate after the cluster, object and host', () => {
     const gate = gateOf('1a2b3c4d', storageOf(0).id, hostId(0));
     expect(gate).toBe(
       `trellis-x-1a2b3c4d-${storageOf(0).id.slice(0, 12)}-${hostId(0).slice(0, 6)}`,

@@ -1,4 +1,4 @@
-/** Clusters drawn from a number: the same on every machine, of any size. */
+/** Generates clusters of any size from a seed, identically on every machine. */
 import { hash32 } from '../../../crdt/hash32.ts';
 import type { ServiceSpec } from '../../../crdt/kinds/service.ts';
 import type { Service } from '../../../crdt/objects.ts';
@@ -14,7 +14,7 @@ export function drawFrom(seed: number): Draw {
   return (from, what) => from[hash32(`${seed} ${what}`) % from.length] as (typeof from)[number];
 }
 
-/** Services of many kinds and sizes on hosts of different sizes, some dead or drained. */
+/** Generates services of many kinds and sizes on hosts of different sizes, some of them dead or drained. */
 export function drawnCluster(seed: number, level: number): PlanInputs {
   const draw = drawFrom(seed);
   const numbers = (count: number): readonly number[] => Array.from({ length: count }, (_, n) => n);
@@ -50,8 +50,8 @@ export function drawnCluster(seed: number, level: number): PlanInputs {
 }
 
 /**
- * Three services fill the memory of each host to the last MiB, and each is between a quarter and half of it: fewer hosts cannot do,
- * and only the right three fit together.
+ * Generates a hard bin-packing problem. Groups of three services, each needing a quarter to half of a host's memory,
+ * fill a host to the last MiB. No fewer hosts suffice, and only the right three fit together.
  */
 export function triplets(seed: number, count: number, spare: number): PlanInputs {
   const draw = drawFrom(seed);

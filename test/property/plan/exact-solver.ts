@@ -1,14 +1,17 @@
-/** Small clusters solved exactly, to compare plans with: the fewest moves with which every instance has room. */
+/**
+ * Solves placement exactly for small clusters, as a reference for the planner: finds the fewest moves that make every
+ * instance fit.
+ */
 import loadHighs from 'highs';
 import type { Placement, PlanInputs } from '../../../crdt/plan.ts';
 import { inWholes } from '../../../daemon/plan/measure.ts';
 
-// The package's types describe it as it is required, not imported.
+// The package's type declarations describe its CommonJS export, not its ES module export.
 const highs = await (loadHighs as unknown as typeof loadHighs.default)();
 
 /**
- * Services have one instance each, and may be on every host. `running`: instances that stay unless their service is `relocatable: yes`.
- * Null: there is no room for all, whatever moves.
+ * Returns the fewest moves needed to fit all services, or null if they cannot fit. Each service has one instance and
+ * may run on any host. Instances in `running` move only if their service has `relocatable: yes`.
  */
 export function fewestMoves(
   { services, hosts }: PlanInputs,

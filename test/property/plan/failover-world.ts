@@ -1,6 +1,6 @@
 /**
- * A small world for the failover function: hosts that crash, come back and are cut off, each with a Failover of its own
- * and its own late view of the others. One step is a quarter of a second; everything follows from the script.
+ * A small deterministic simulation for testing failover. Hosts crash, recover and are partitioned, and each has its own
+ * `Failover` and a delayed view of the others. One step is 250 ms.
  */
 import type { HostId, ObjectId } from '../../../crdt/ids.ts';
 import type { ImageEntry } from '../../../crdt/model.ts';
@@ -15,7 +15,10 @@ import { eligibilityOf } from '../../../daemon/plan/eligibility.ts';
 import { hostOf, serviceOf } from './plan-arbitraries.ts';
 
 export const stepMs = 250;
-/** Until a silent host is called dead, until a fact has arrived, until a container is healthy or gone. */
+/**
+ * Delays until an unreachable host is declared dead, a status fact arrives, a container becomes healthy and a container
+ * stops.
+ */
 const detectMs = 4_000;
 const factMs = 500;
 const startMs = 1_500;
@@ -23,7 +26,7 @@ const stopMs = 500;
 
 interface Running {
   sinceMs: number;
-  /** When it will be gone; null while wanted. */
+  /** When the container will have stopped, or null while it is still desired. */
   endsAtMs: number | null;
 }
 
@@ -32,9 +35,9 @@ interface Node {
   failover: Failover;
   isUp: boolean;
   group: number;
-  /** By slot key. Survives a crash of the host as "will be started again at boot". */
+  /** The containers by slot key. Entries survive a host crash, because the containers restart at boot. */
   readonly running: Map<string, Running>;
-  /** By host: since when it is reachable, or not. */
+  /** For each host, whether it is reachable and since when. */
   readonly heard: Map<HostId, { isReachable: boolean; sinceMs: number; isDead: boolean }>;
 }
 
@@ -43,7 +46,7 @@ export class World {
   readonly nodes: Node[];
   readonly events: (FailoverEvent & { atMs: number; host: string })[] = [];
   readonly services: Map<ObjectId, Service>;
-  /** Held by leases, which are no part of this world. */
+  /** Exclusive services. They are controlled by leases, which this simulation does not model. */
   exclusive: ReadonlySet<ObjectId>;
   placements: readonly Placement[];
   images: readonly ImageEntry[] = [];
@@ -76,7 +79,7 @@ export class World {
     node.isUp = false;
   }
 
-  /** Containers come back by themselves, the daemon starts with an empty memory. */
+  /** Recovers a host. Its containers restart automatically, and its daemon starts without any state. */
   recover(n: number): void {
     const node = this.nodes[n] as Node;
     if (node.isUp) return;
@@ -86,7 +89,7 @@ export class World {
       [running.sinceMs, running.endsAtMs] = [this.nowMs, null];
   }
 
-  /** Ends the program wherever it runs, and starts it again after `forMs`; nobody sees it meanwhile. */
+  /** Simulates a crash of the instance wherever it runs. It is not reported until it restarts after `forMs`. */
   end(placement: Placement, forMs: number): void {
     for (const node of this.nodes) {
       const running = node.running.get(keyOf(placement));
@@ -109,14 +112,14 @@ export class World {
     }
   }
 
-  /** Hosts that run the slot right now. */
+  /** Returns the hosts that currently run the slot. */
   holders(placement: Placement): string[] {
     return this.nodes
       .filter((node) => node.isUp && node.running.has(keyOf(placement)))
       .map((node) => node.host.name);
   }
 
-  /** Did the host say last that it must run the slot? */
+  /** Whether the host's latest decision was to run the slot. */
   decides(n: number, placement: Placement): boolean {
     const node = this.nodes[n] as Node;
     return (
@@ -172,7 +175,9 @@ export class World {
       if (!wanted.has(key)) running.endsAtMs ??= this.nowMs + stopMs;
   }
 
-  /** Facts of hosts not called dead, as old as the link; of oneself at once. */
+  /**
+   * Returns the instances that a host sees: its own immediately, and those of other live hosts after the network delay.
+   */
   #seenBy(node: Node): Map<string, SeenInstance[]> {
     const seen = new Map<string, SeenInstance[]>();
     for (const other of this.nodes) {
@@ -202,7 +207,7 @@ export function keyOf(placement: Placement): string {
   return slotKey(placement.service, placement.slot);
 }
 
-/** `counts[i]` instances of service i, dealt to the hosts in turn. */
+/** Creates a simulation with the given services and places their instances round-robin. */
 export function worldOf(hosts: number, specs: readonly Parameters<typeof serviceOf>[1][]): World {
   const services = specs.map((spec, n) => serviceOf(n, spec));
   const placements: Placement[] = [];

@@ -8,8 +8,8 @@ const perRole = (n: number, more = {}) => ({ count: { perRole: { min: n, max: n 
 const placement = (world: World, n = 0) => world.placements[n] as Placement;
 const kinds = (world: World) => world.events.map((event) => event.kind);
 
-describe('failover of work that may run twice', () => {
-  test('one successor starts within seconds, and hands back when the owner has recovered', () => {
+describe('failover of non-exclusive services', () => {
+  test('starts one replacement within seconds, and moves back when the original host recovers', () => {
     const world = worldOf(3, [perRole(1)]);
     world.crash(0);
     world.run(9_000);
@@ -25,11 +25,11 @@ describe('failover of work that may run twice', () => {
     expect(kinds(world)).toEqual(['failover.started', 'failover.ended']);
   });
 
-  test('when all hosts but one vanish, everything waits five times as long, and an alert says so', () => {
+  test('waits five times as long and raises an alert when too many hosts become unreachable at once', () => {
     const world = worldOf(4, [perRole(4)]);
     world.split([0, 1, 1, 1]);
     world.run(4_000 + 14_000);
-    // The one that was cut off reaches nobody and takes nothing; the three others lost one host only.
+    // The isolated host reaches no one and takes over nothing. The other three have lost only one host.
     expect(world.events.filter((event) => event.host === 'h0').map((event) => event.kind)).toEqual([
       'failover.brake',
     ]);
@@ -45,7 +45,7 @@ describe('failover of work that may run twice', () => {
     for (const one of five.placements) expect(five.holders(one)).toHaveLength(1);
   });
 
-  test('daemons that were all restarted wait for each other; a host that never returns is replaced in the end', () => {
+  test('waits for the other daemons after a full restart, and eventually replaces a host that does not return', () => {
     const world = worldOf(3, [perRole(3)]);
     const hosts = [0, 1, 2];
     for (const host of hosts) world.crash(host);
@@ -62,14 +62,14 @@ describe('failover of work that may run twice', () => {
     expect(kinds(world)).toEqual(['failover.started']);
   });
 
-  test('services with relocatable: no, and those that run per host, stay with their host', () => {
+  test('does not move a service with `relocatable: no`', () => {
     const world = worldOf(3, [perRole(1, { relocatable: 'no' })]);
     world.crash(0);
     world.run(60_000);
     expect(world.holders(placement(world))).toEqual([]);
   });
 
-  test('a successor never has more than perHost.max, a fixed port twice, or more than it has room for', () => {
+  test('does not fail over to a host if that would exceed perHost.max or its capacity, or reuse a fixed port', () => {
     for (const more of [
       { count: { perRole: { min: 2, max: 2 }, perHost: { min: 0, max: 1 } } },
       { ports: [{ name: 'http', container: 80, host: 8080 }] },
@@ -82,14 +82,14 @@ describe('failover of work that may run twice', () => {
     }
   });
 
-  test('exclusive work is never moved by this kind of failover, whatever dies and however often', () => {
+  test('never moves exclusive services, whichever hosts fail', () => {
     const world = worldOf(3, [
       { isExclusive: true },
       perRole(1),
       { ...perRole(1), follows: 'data' },
     ]);
     const [alone, shared, following] = world.placements as [Placement, Placement, Placement];
-    // A service that follows is known to be exclusive only by the storage it follows.
+    // A service that follows a storage is exclusive only because that storage is.
     world.exclusive = new Set([alone.service, following.service]);
     for (const host of [0, 1, 2, 0]) {
       world.crash(host);
@@ -103,8 +103,8 @@ describe('failover of work that may run twice', () => {
     for (const node of [0, 1, 2]) expect(world.decides(node, alone)).toBe(false);
   });
 
-  test('work that a host has taken over already counts: room and ports are not given twice', () => {
-    // h0 runs two services that both want most of the one host that is left.
+  test('counts the capacity and ports of instances that a host has already taken over', () => {
+    // Two of the services on h0 cannot both fit on the only remaining host.
     for (const more of [
       { resources: { cpu: 3 } },
       { ports: [{ name: 'http', container: 80, host: 8080 }] },
@@ -122,7 +122,7 @@ describe('failover of work that may run twice', () => {
     }
   });
 
-  test('an isolated host stops its work with onIsolation: stop, and goes on with onIsolation: keep', () => {
+  test('stops services with `onIsolation: stop` on an isolated host, and keeps those with `onIsolation: keep`', () => {
     const world = worldOf(3, [perRole(3, { onIsolation: 'stop' }), perRole(3)]);
     world.crash(0);
     world.run(15_000);
@@ -137,7 +137,7 @@ describe('failover of work that may run twice', () => {
     for (const one of world.placements) expect(world.holders(one)).toHaveLength(1);
   });
 
-  test('a host that was cut off takes nothing over while the others return one after the other', () => {
+  test('does not let a previously isolated host take over while the others reconnect one by one', () => {
     const world = worldOf(4, [perRole(4)]);
     world.split([0, 1, 1, 1]);
     world.run(60_000);
@@ -149,14 +149,14 @@ describe('failover of work that may run twice', () => {
     expect(started.filter(({ host }) => host === 'h0')).toEqual([]);
   });
 
-  test('the survivor of two hosts is not isolated while its gateway answers', () => {
+  test('does not treat the survivor of two hosts as isolated while its gateway responds', () => {
     const world = worldOf(2, [perRole(2, { onIsolation: 'stop' })]);
     world.crash(0);
     world.run(15_000);
     for (const one of world.placements) expect(world.holders(one)).toEqual(['h1']);
   });
 
-  test('after a brake the successors still start one after the other', () => {
+  test('still starts replacements after a delay when several hosts fail at once', () => {
     const world = worldOf(5, [perRole(5)]);
     world.crash(0);
     world.crash(1);
@@ -166,7 +166,7 @@ describe('failover of work that may run twice', () => {
     expect(Math.min(...started.map((event) => event.atMs))).toBeGreaterThanOrEqual(4_000 + 15_000);
   });
 
-  test('a flapping host moves a slot at most three times an hour', () => {
+  test('moves a slot of a flapping host at most three times an hour', () => {
     const world = worldOf(4, [perRole(1)]);
     for (let i = 0; i < 20; i++) {
       world.crash(0);
@@ -182,7 +182,7 @@ describe('failover of work that may run twice', () => {
     expect(world.holders(placement(world))).toHaveLength(1);
   });
 
-  test('a program that crashes again and again on the host that took it over has moved only once', () => {
+  test('does not count crashes of a container on its new host as additional moves', () => {
     const world = worldOf(4, [perRole(1)]);
     world.crash(0);
     world.run(12_000);
@@ -192,14 +192,14 @@ describe('failover of work that may run twice', () => {
       world.run(20_000);
     }
     expect(world.holders(placement(world))).toEqual([successor]);
-    // The next host that dies is replaced: the limit has not been reached.
+    // The move limit has not been reached, so the next host failure still triggers a failover.
     world.crash(world.nodes.findIndex(({ host }) => host.name === successor));
     world.run(20_000);
     expect(world.holders(placement(world))).toHaveLength(1);
     expect(kinds(world)).not.toContain('failover.limited');
   });
 
-  test('work that a new plan has placed elsewhere does not count as moved by failover', () => {
+  test('does not count a move by a new plan as a failover', () => {
     const world = worldOf(3, [perRole(1)]);
     for (let i = 1; i <= 5; i++) {
       const to = world.nodes[i % 3]?.host.id ?? placement(world).host;
@@ -242,7 +242,7 @@ describe('failover of work that may run twice', () => {
     return world;
   }
 
-  test('15 s after any faults every slot runs once, on its own host', () => {
+  test('runs every slot once on its planned host 15 s after any sequence of faults', () => {
     fc.assert(
       fc.property(script, (steps) => {
         const world = play(steps, () => {});
@@ -258,7 +258,7 @@ describe('failover of work that may run twice', () => {
     );
   });
 
-  test('the same faults give the same events', () => {
+  test('emits the same events for the same faults', () => {
     fc.assert(
       fc.property(script, (steps) => {
         expect(play(steps, () => {}).events).toEqual(play(steps, () => {}).events);
@@ -267,8 +267,8 @@ describe('failover of work that may run twice', () => {
     );
   });
 
-  // The count dies with a process: only hosts that stayed up the whole time remember it.
-  test('a slot moves at most three times an hour, whatever the rhythm in which its host comes and goes', () => {
+  // The move count is kept in memory, so only hosts that stayed up the whole time have it.
+  test('moves a slot at most three times an hour for any pattern of host crashes', () => {
     const quarters = fc.integer({ min: 4, max: 120 });
     fc.assert(
       fc.property(fc.array(fc.tuple(quarters, quarters), { maxLength: 16 }), (steps) => {

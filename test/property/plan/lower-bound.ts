@@ -1,8 +1,8 @@
-/** The fewest hosts that could carry all that a plan has placed: no plan can do with less, and there may be none with so few. */
+/** Computes a lower bound for the number of hosts that a plan needs. The bound may not be achievable. */
 import type { PlanInputs } from '../../../crdt/plan.ts';
 import { usableMemory } from '../../../daemon/plan/room.ts';
 
-/** Services have one instance each, and each host has one role. */
+/** Returns the lower bound, assuming one instance per service and one role per host. */
 export function fewestHosts({ services, hosts }: PlanInputs): number {
   const roles = [...new Set(hosts.flatMap((host) => host.roles))];
   return roles.reduce((sum, role) => {
