@@ -1,4 +1,4 @@
-/** Members are the same on every host, whatever the order in which it heard of them. */
+/** Every host computes the same members, regardless of the order in which it receives the records. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { hex } from '../../crdt/ids.ts';
@@ -22,7 +22,10 @@ function signed(record: AnyRecord, keys: KeyPair): SignedBytes {
   return seal(record, (bytes) => keys.sign(bytes));
 }
 
-/** A chain of admissions, more hosts than uses, removals by themselves and by a session, operators replaced. */
+/**
+ * The records cover a chain of admissions, more hosts than the invitation allows, removals by the host itself and by a
+ * session, and replaced operator records.
+ */
 const records: readonly SignedBytes[] = [
   kit.authorityRecord,
   kit.operatorRecord,
@@ -107,7 +110,7 @@ function described(roster: Roster): unknown {
 const inOrder = new Roster(kit.clusterId, crypto);
 for (const record of records) inOrder.accept(record);
 
-test('any order of arrival, with repetitions and damaged copies, gives the same roster', () => {
+test('builds the same roster for any order of arrival, with duplicates and corrupted copies', () => {
   expect(inOrder.records().size).toBe(records.length);
   const order = fc.shuffledSubarray([...records, ...records], {
     minLength: 2 * records.length,
@@ -124,10 +127,10 @@ test('any order of arrival, with repetitions and damaged copies, gives the same 
         const outcome = roster.accept(record);
         if (outcome.kind === 'added') for (const hash of outcome.hashes) hashes.add(hash);
       });
-      // A host that persists what `accept` names persists everything.
+      // Persisting the records that `accept` reports as added is enough to persist them all.
       expect([...hashes].toSorted()).toEqual([...inOrder.records().keys()].toSorted());
       expect(described(roster)).toEqual(described(inOrder));
-      // Only damaged copies can still wait: their issuer does not exist.
+      // Only corrupted copies can still be pending, because their issuer does not exist.
       expect(roster.parkedCount()).toBeLessThanOrEqual(new Set(bad).size);
     }),
     { numRuns: 200 },

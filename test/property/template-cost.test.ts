@@ -1,4 +1,4 @@
-/** No template stalls the daemon: each gives a text or an error within the budget, and the same one every time. */
+/** No template may stall the daemon. Each must produce the same text or error every time, within the time budget. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { inlineBytesMax } from '../../crdt/files/model.ts';
@@ -51,7 +51,7 @@ const expensive = {
 };
 
 test.each(Object.entries(expensive))(
-  'a template is stopped at the work limit: %s',
+  'stops an expensive template at the work limit: %s',
   (_, template) => {
     expect(render(template)).toMatch(/^error: .*limit exceeded/);
   },
@@ -70,17 +70,17 @@ test.each([
   ['nested tags', `${'{% if 1 %}'.repeat(60)}${'{% endif %}'.repeat(60)}`, /nested more than 50/],
   ['nested brackets', `{{ ${'a['.repeat(60)}0${']'.repeat(60)} }}`, /nested more than 50/],
   ['more brackets than the stack holds', `{{ ${filling('[')} }}`, /nested more than 50/],
-])('a template is answered in time: %s', (_, template, expected) => {
+])('renders or rejects a template within the time budget: %s', (_, template, expected) => {
   expect(render(template)).toMatch(expected);
 });
 
-test('a large ordinary template stays within the limits', () => {
+test('renders a large ordinary template within the limits', () => {
   const line =
     '{% if pair[0] contains "v" %}{{ pair[0] | upcase }}={{ pair[1] | json }}\n{% endif %}';
   expect(render(`{% for pair in config %}${line}{% endfor %}`).split('\n')).toHaveLength(2_001);
 });
 
-test('a plan is refused if its templates are too expensive together', () => {
+test('rejects a plan whose templates are too expensive in total', () => {
   const making = { onChange: 'restart', mode: '0644', owner: 'root', drift: 'restore' } as const;
   const file: GivenFile = { name: 'one', template: '{% assign a = (1..400000) %}', ...making };
   const faults = (services: number, hosts: number): readonly string[] => {
@@ -125,7 +125,7 @@ const statement = fc.oneof(
   fc.tuple(operand, value).map(([a, b]) => `{% cycle ${a}: ${b} %}`),
 );
 
-test('generated programs over large values end in time, with the same result twice', () => {
+test('renders generated templates over large values in time and with the same result twice', () => {
   fc.assert(
     fc.property(statement, (body) => {
       const template = list + text + pattern + blanks + loop(body);

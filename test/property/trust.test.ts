@@ -19,7 +19,7 @@ beforeAll(async () => {
   cluster = await newCluster();
 });
 
-test('base 32 gives back any bytes, in any spelling and grouping', () => {
+test('round-trips any bytes through base32, regardless of case, look-alike characters and grouping', () => {
   fc.assert(
     fc.property(
       fc.uint8Array({ minLength: 1, maxLength: 64 }),
@@ -38,7 +38,7 @@ test('base 32 gives back any bytes, in any spelling and grouping', () => {
   );
 });
 
-test('no text but the code itself is accepted as an invitation', () => {
+test('accepts only the exact code as an invitation', () => {
   const { code } = cluster.invite({ uses: 100 });
   const check = (text: string): boolean =>
     'invite' in checkCode(cluster.roster, { code: text }, { nowWallMs: Date.now() });
@@ -53,7 +53,7 @@ test('no text but the code itself is accepted as an invitation', () => {
   );
 });
 
-test('strangers get a coded refusal for anything that they send, and change nothing', async () => {
+test('rejects any request from an unauthenticated client with an error code, and changes nothing', async () => {
   const admission = cluster.admission();
   const before = cluster.roster.records().size;
   const refused = async (act: () => Promise<unknown>): Promise<void> => {
@@ -70,7 +70,7 @@ test('strangers get a coded refusal for anything that they send, and change noth
   expect(cluster.roster.records().size).toBe(before);
 });
 
-test('a call that holds garbage is refused with a reason', () => {
+test('rejects a call that consists of random bytes with a proper error', () => {
   const { clusterId } = cluster.founding;
   const guard = new CallGuard({
     clusterId,
@@ -87,7 +87,7 @@ test('a call that holds garbage is refused with a reason', () => {
   );
 });
 
-test('a recovery key with one changed character recovers nothing', () => {
+test('rejects a recovery key with one changed character', () => {
   const { recovery } = cluster.founding;
   const start = recovery.lastIndexOf(':') + 1;
   fc.assert(
@@ -97,7 +97,7 @@ test('a recovery key with one changed character recovers nothing', () => {
       (at, letter) => {
         const bent = recovery.slice(0, at) + letter + recovery.slice(at + 1);
         if (canonical(bent.slice(start)) === canonical(recovery.slice(start))) return;
-        // The last character carries padding bits besides; those may differ.
+        // Skip the last character, which also contains padding bits that may differ.
         if (at === recovery.length - 1) return;
         expect(parseRecovery(bent)).toBeNull();
       },
@@ -105,7 +105,7 @@ test('a recovery key with one changed character recovers nothing', () => {
   );
 });
 
-test('any machine name becomes a host name that the roster accepts', () => {
+test('converts any machine name to a host name that the roster accepts', () => {
   fc.assert(
     fc.property(fc.string({ unit: 'grapheme', maxLength: 300 }), (name) => {
       expect(nameSchema.safeParse(dnsLabelOf(name)).success).toBe(true);
@@ -114,7 +114,7 @@ test('any machine name becomes a host name that the roster accepts', () => {
   );
 });
 
-test('lines of JSON are read the same however the bytes were cut', async () => {
+test('reads JSON lines the same way however the bytes are chunked', async () => {
   await fc.assert(
     fc.asyncProperty(
       fc.array(fc.jsonValue(), { maxLength: 20 }),

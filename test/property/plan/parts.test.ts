@@ -16,7 +16,7 @@ const value = fc.letrec((tie) => ({
   ),
 })).any;
 
-test('values are the same when their canonical bytes are', () => {
+test('treats values as equal exactly when their canonical bytes are equal', () => {
   fc.assert(
     fc.property(value, value, (a, b) => {
       const isSame = equalBytes(encode({ a }), encode({ a: b }));
@@ -27,10 +27,10 @@ test('values are the same when their canonical bytes are', () => {
   );
 });
 
-describe('inputs of a plan', () => {
+describe('plan inputs', () => {
   const read = (inputs: PlanInputs) => decode(encode(inputs)) as PlanInputs;
 
-  test('have the same bytes when their lists are put together from known parts', () => {
+  test('encode to the same bytes when their lists are assembled from cached parts', () => {
     fc.assert(
       fc.property(cluster, (inputs) => {
         for (let time = 0; time < 2; time++)
@@ -39,7 +39,7 @@ describe('inputs of a plan', () => {
     );
   });
 
-  test('share all that has not changed with those before, and say what they said', () => {
+  test('reuse the unchanged parts of the previous inputs without changing their content', () => {
     fc.assert(
       fc.property(cluster, cluster, (before, after) => {
         const previous = plan(before, sha256).placements;

@@ -1,4 +1,4 @@
-/** Random clusters for the planner, and what every plan must keep to. */
+/** Generators for random planner inputs, and the rules that every plan must follow. */
 import { objectFromLeaves, objectToLeaves } from '../../../crdt/kinds/object.ts';
 import type { ServiceSpec } from '../../../crdt/kinds/service.ts';
 import { createHash } from 'node:crypto';
@@ -143,7 +143,7 @@ const storage = (n: number): fc.Arbitrary<Storage> =>
       }),
     );
 
-/** The service stays plain, or becomes exclusive by itself, or follows storage of its role. */
+/** Leaves a service unchanged, makes it exclusive, or makes it follow a storage of its role. */
 function bound(
   service: Service,
   how: 'plain' | 'alone' | number,
@@ -160,7 +160,7 @@ function bound(
     : { ...service, count, placement: { policy: 'spread', where: {} }, follows: followed.name };
 }
 
-/** `previous` is left empty. */
+/** Generates planner inputs without previous placements. */
 export const cluster: fc.Arbitrary<PlanInputs> = fc
   .tuple(fc.integer({ min: 0, max: 6 }), fc.integer({ min: 0, max: 6 }))
   .chain(([hostCount, serviceCount]) =>
@@ -198,7 +198,7 @@ export const cluster: fc.Arbitrary<PlanInputs> = fc
 export const keyOf = (placement: Placement) => `${placement.service}/${placement.slot}`;
 export const placesOf = (plan: Plan) => new Map(plan.placements.map((p) => [keyOf(p), p.host]));
 
-/** Rules that new placements break; earlier placements are excused from room. */
+/** Lists the rules that a plan's placements violate. Existing placements are exempt from capacity limits. */
 export function breaches(inputs: PlanInputs, plan: Plan): string[] {
   const wrong: string[] = [];
   const leaseOf = (p: Placement) => leaseNameOfService(p.service, inputs);
@@ -209,7 +209,8 @@ export function breaches(inputs: PlanInputs, plan: Plan): string[] {
     wrong.push('a slot is placed twice');
   for (const one of inputs.hosts) {
     const here = plan.placements.filter((p) => p.host === one.id);
-    // A service that becomes exclusive changes its slot and not its host; one that joins a lease goes where the lease is, dead or alive.
+    // A service that becomes exclusive changes its slot but not its host. A service that joins a lease is placed on the
+    // lease's host, even if that host is dead.
     const leasesHere = new Set(inputs.previous.filter((q) => q.host === one.id).map(leaseOf));
     const fresh = here.filter(
       (p) => before.get(keyOf(p)) !== one.id && !(isExclusive(p) && leasesHere.has(leaseOf(p))),
@@ -218,7 +219,7 @@ export function breaches(inputs: PlanInputs, plan: Plan): string[] {
       here.reduce((all, p) => all + of(services.get(p.service) as Service), 0);
     if (fresh.length > 0 && (!one.isAlive || one.isDrained))
       wrong.push(`${one.name} is not alive or drained and got something new`);
-    // An exclusive service goes where its lease may go, full or not.
+    // An exclusive service may be placed on any candidate of its lease, even a full one.
     const isExcused = here.some(isExclusive);
     if (
       !isExcused &&

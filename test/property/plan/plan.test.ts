@@ -24,12 +24,12 @@ const shuffled = (inputs: PlanInputs): fc.Arbitrary<PlanInputs> =>
     })
     .map((parts) => ({ ...inputs, ...parts }));
 
-/** A cluster that ran under one set of inputs and is now planned under another. */
+/** Generates a cluster whose previous placements came from different inputs. */
 const grown = fc
   .tuple(cluster, cluster)
   .map(([before, after]): PlanInputs => ({ ...after, previous: plan(before, sha256).placements }));
 
-test('the order of the inputs changes neither the plan nor its hash', () => {
+test('produces the same plan and hash for any order of the inputs', () => {
   fc.assert(
     fc.property(
       grown.chain((inputs) => fc.tuple(fc.constant(inputs), shuffled(inputs))),
@@ -41,7 +41,7 @@ test('the order of the inputs changes neither the plan nor its hash', () => {
   );
 });
 
-test('planning again changes nothing', () => {
+test('changes nothing when planning again', () => {
   fc.assert(
     fc.property(grown, (inputs) => {
       const first = plan(inputs, sha256);
@@ -52,7 +52,7 @@ test('planning again changes nothing', () => {
   );
 });
 
-test('placed services keep to roles, selectors, limits, room and ports', () => {
+test('respects roles, selectors, instance limits, capacity and ports', () => {
   fc.assert(
     fc.property(cluster, (inputs) => {
       expect(breaches(inputs, plan(inputs, sha256))).toEqual([]);
@@ -67,7 +67,7 @@ test('placed services keep to roles, selectors, limits, room and ports', () => {
   );
 });
 
-test('dead hosts keep what they have: liveness moves nothing', () => {
+test('does not move instances when hosts die or recover', () => {
   fc.assert(
     fc.property(cluster, fc.infiniteStream(fc.boolean()), (inputs, alive) => {
       const first = plan(inputs, sha256);
@@ -78,7 +78,7 @@ test('dead hosts keep what they have: liveness moves nothing', () => {
   );
 });
 
-test('an inventory that has not arrived yet neither moves nor stops anything', () => {
+test('does not move or stop instances on a host that has not reported its resources yet', () => {
   fc.assert(
     fc.property(cluster, (inputs) => {
       const first = plan(inputs, sha256);
@@ -89,7 +89,7 @@ test('an inventory that has not arrived yet neither moves nor stops anything', (
   );
 });
 
-test('a new service moves no running one that is not relocatable: yes, whether it fits or not', () => {
+test('moves only services with `relocatable: yes` to make space for a new service', () => {
   fc.assert(
     fc.property(cluster, (inputs) => {
       const newest = inputs.services.at(-1);
@@ -104,7 +104,7 @@ test('a new service moves no running one that is not relocatable: yes, whether i
   );
 });
 
-test('a service that may not be moved leaves only a drained host, or one that may not have it any more', () => {
+test('moves a service without `relocatable: yes` only when its host is drained or no longer eligible', () => {
   fc.assert(
     fc.property(grown, (inputs) => {
       const after = placesOf(plan(inputs, sha256));

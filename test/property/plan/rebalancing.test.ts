@@ -10,7 +10,7 @@ import { extent } from '../../run/extent.ts';
 const ready = { isSteady: () => true, isSettled: () => true, isWanted: () => true };
 const compute = (inputs: PlanInputs) => plan(inputs, sha256);
 
-/** How unevenly instances are spread; 0: each host has one of each service at most. */
+/** Measures how unevenly instances are spread. Returns 0 if no host has two instances of a service. */
 function unevenness(placements: readonly Placement[]): number {
   const counts = new Map<string, number>();
   for (const { service, host } of placements) {
@@ -43,7 +43,7 @@ const service = (n: number) =>
       }),
     );
 
-/** A cluster whose plan was made while some of its hosts were drained. */
+/** Generates a cluster that was planned while some of its hosts were drained. */
 const returned = fc
   .record({
     services: fc.tuple(...[0, 1, 2, 3].map(service)),
@@ -60,7 +60,7 @@ const returned = fc
     return { ...inputs, previous: compute(inputs).placements };
   });
 
-test('each plan is more even than the one before, until nothing moves any more', () => {
+test('spreads instances more evenly with each plan until nothing moves', () => {
   let moved = 0;
   fc.assert(
     fc.property(returned, (given) => {
@@ -90,7 +90,7 @@ const onHosts = (service: number, hosts: readonly HostId[]): readonly Placement[
     host,
   }));
 
-test('a host that was away gets one of three instances back, once it has been there for long enough', () => {
+test('moves one of three instances back to a returning host once it has been stable for long enough', () => {
   const inputs = inputsOf([serviceOf(0, { count: three })], [hostOf(0), hostOf(1), hostOf(2)], {
     previous: onHosts(0, [h0, h1, h0]),
   });
@@ -102,7 +102,7 @@ test('a host that was away gets one of three instances back, once it has been th
   expect(rebalanced(after, ready, compute)).toBeNull();
 });
 
-test('people may have everything spread in one step', () => {
+test('spreads all instances in one step on request', () => {
   const five = { perRole: { min: 5, max: 5 } };
   const inputs = inputsOf([serviceOf(0, { count: five })], [hostOf(0), hostOf(1), hostOf(2)], {
     previous: onHosts(0, [h0, h0, h0, h0, h0]),
@@ -117,7 +117,7 @@ test.each([
   ['may not move', { relocatable: 'no' as const }],
   ['is packed', { placement: { policy: 'pack' as const, where: {} } }],
   ['is stopped', { isEnabled: false }],
-])('a service that %s stays as it is', (_, spec) => {
+])('does not rebalance a service that %s', (_, spec) => {
   const inputs = inputsOf(
     [serviceOf(0, { count: three, ...spec })],
     [hostOf(0), hostOf(1), hostOf(2)],
@@ -126,7 +126,7 @@ test.each([
   expect(rebalanced(inputs, ready, compute)).toBeNull();
 });
 
-test('no more than one instance less is no reason to move', () => {
+test('does not move an instance to fix a difference of only one', () => {
   const inputs = inputsOf([serviceOf(0, { count: three })], [hostOf(0), hostOf(1)], {
     previous: onHosts(0, [h0, h0, h1]),
   });

@@ -1,4 +1,4 @@
-/** Room that the planner finds and makes, against an exact solver and against what a cluster is known to need. */
+/** Compares how well the planner finds and frees capacity with an exact solver and with known lower bounds. */
 import { createHash } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
 import type { ServiceSpec } from '../../../crdt/kinds/service.ts';
@@ -16,7 +16,7 @@ const seeds = (count: number): readonly number[] => Array.from({ length: count }
 const hostsUsed = (placements: readonly Placement[]): number =>
   new Set(placements.map(({ host }) => host)).size;
 
-/** At most 6 hosts and 12 services, nearly full. */
+/** Generates a nearly full cluster of at most 6 hosts and 12 services. */
 function smallCluster(seed: number): PlanInputs {
   const draw = drawFrom(seed);
   const hosts = seeds(draw([2, 3, 4, 5, 6], 'hosts')).map((n) =>
@@ -35,8 +35,8 @@ function smallCluster(seed: number): PlanInputs {
   return inputsOf(services, hosts);
 }
 
-describe('in a small cluster', () => {
-  test('all of a first plan has a place where an exact solver finds one', () => {
+describe('planner in a small cluster', () => {
+  test('places every service whenever an exact solver can', () => {
     for (const seed of seeds(40)) {
       const inputs = smallCluster(seed);
       const hasRoom = fewestMoves(inputs, []) !== null;
@@ -44,7 +44,7 @@ describe('in a small cluster', () => {
     }
   });
 
-  test('one more instance moves as few others as an exact solver does', () => {
+  test('moves as few instances as an exact solver to fit one more', () => {
     const moved: number[] = [];
     for (const seed of seeds(50)) {
       const inputs = smallCluster(seed);
@@ -65,8 +65,8 @@ describe('in a small cluster', () => {
   });
 });
 
-describe('with policy pack', () => {
-  test('a cluster needs at most a twentieth more hosts than the sums of all needs', () => {
+describe('planner with the pack policy', () => {
+  test('uses at most 5% more hosts than the lower bound', () => {
     for (const seed of seeds(3)) {
       const draw = drawFrom(seed);
       const hosts = seeds(200).map((n) => {
@@ -89,7 +89,7 @@ describe('with policy pack', () => {
     }
   });
 
-  test('triplets that fill hosts to the last MiB need at most a fifth more than the optimum', () => {
+  test('uses at most 20% more hosts than the optimum for triplets that fill hosts exactly', () => {
     for (const count of [10, 40]) {
       const { placements, unplaceable } = plan(triplets(count, count, count), sha256);
       expect(unplaceable).toEqual([]);
@@ -98,7 +98,7 @@ describe('with policy pack', () => {
   });
 });
 
-test('a plan made again changes nothing, in large clusters neither', () => {
+test('changes nothing when planning a large cluster again', () => {
   for (const seed of seeds(30)) {
     const inputs = drawnCluster(seed, knownLevel);
     const first = plan(inputs, sha256);
@@ -107,8 +107,8 @@ test('a plan made again changes nothing, in large clusters neither', () => {
   }
 });
 
-/** Hosts of the former release judge these plans, and made the digest. */
-test('beside hosts of an earlier release everything is placed as they place it', () => {
+/** Hosts of the previous release validate these plans. The expected digest was produced by that release. */
+test('places instances exactly as the previous release does while the cluster has such hosts', () => {
   const digest = createHash('sha256');
   for (const seed of seeds(60)) {
     const inputs = drawnCluster(seed, roomMadeLevel - 1);
