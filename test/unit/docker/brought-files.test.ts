@@ -1,4 +1,4 @@
-/** Files that travel with a service and that containers may write. */
+/** Tests files that are deployed with a service and that its containers may modify. */
 import {
   chmodSync,
   existsSync,
@@ -36,19 +36,19 @@ async function bring(text: string, mode = 0o600): Promise<string> {
 }
 const former = (): string => readFileSync(join(dir, 'single/.trellis-replaced-acme.json'), 'utf8');
 
-test('changes that containers made stay until other content is brought, and are then kept beside it', async () => {
+test("keeps a container's changes until new content is deployed, and then saves them as a backup", async () => {
   expect(await bring('one')).toBe('one 600');
   writeFileSync(to, 'written');
   expect(await bring('one')).toBe('written 600');
   expect(await bring('two')).toBe('two 600');
   expect(former()).toBe('written');
-  // Nobody has written to it, so that the last that somebody wrote is still kept.
+  // The file was not modified this time, so the earlier backup is kept.
   expect(await bring('one')).toBe('one 600');
   expect(former()).toBe('written');
   expect(readdirSync(join(dir, 'single'))).toHaveLength(3);
 });
 
-test('a changed mode is applied without the content, and only when it was changed in the project', async () => {
+test('applies a new mode without replacing the content, and only when the project changes the mode', async () => {
   await bring('one', 0o644);
   writeFileSync(to, 'written');
   expect(await bring('one', 0o600)).toBe('written 600');
@@ -56,24 +56,24 @@ test('a changed mode is applied without the content, and only when it was change
   expect(await bring('one', 0o600)).toBe('written 640');
 });
 
-test('a file that was put there by hand is used; one that was deleted begins again', async () => {
+test('uses a file that was created manually, and recreates a deleted one', async () => {
   writeFileSync(to, 'taken along', { mode: 0o600 });
   expect(await bring('')).toBe('taken along 600');
   rmSync(to);
   expect(await bring('')).toBe(' 600');
 });
 
-test('a daemon that died while it replaced a file replaces it again, and what the service had written is set aside', async () => {
+test("repeats a replacement that a daemon crash interrupted, and keeps the backup of the service's changes", async () => {
   await bring('one');
   writeFileSync(to, 'written');
   await bring('two');
-  // The new file was in its place, and nobody had noted that yet.
+  // Simulate a crash after the new file was put in place but before that was recorded.
   writeFileSync(join(dir, 'single/.trellis-brought-acme.json'), 'one');
   expect(await bring('two')).toBe('two 600');
   expect(former()).toBe('written');
 });
 
-test('a directory is not replaced by a file', async () => {
+test('does not replace a directory with a file', async () => {
   mkdirSync(to);
   await expect(bring('one')).rejects.toThrow('it is no file');
   expect(existsSync(to)).toBe(true);

@@ -13,13 +13,16 @@ test.each([
   ['no answer\n', 'exit code 1: no answer'],
   ['', 'exit code 1'],
   [`${'x'.repeat(500)}\n`, `exit code 1: ${'x'.repeat(186)}…`],
-])('tables show the first line of a failing check that says something: %j', (output, words) => {
-  const whole = engineAnswerOf(failed(output)) ?? '';
-  expect(shortAnswer(whole)).toBe(words);
-  expect(whole).toContain(output.trim());
-});
+])(
+  'shortens the output of a failed health check to its first meaningful line: %j',
+  (output, words) => {
+    const whole = engineAnswerOf(failed(output)) ?? '';
+    expect(shortAnswer(whole)).toBe(words);
+    expect(whole).toContain(output.trim());
+  },
+);
 
-test("the engine's own words for a check that took too long are shown as they are", () => {
+test("shows the engine's message for a health check timeout unchanged", () => {
   const words = 'Health check exceeded timeout (1s)';
   expect(shortAnswer(engineAnswerOf(failed(words, -1)) ?? '')).toBe(words);
 });

@@ -1,4 +1,4 @@
-/** Requests to the engine when containers are replaced, and what becomes of its refusals. The engine is a script. */
+/** Tests the requests sent to a mock container engine when containers are replaced, and how its errors are handled. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -56,7 +56,10 @@ const exclusive = (): DesiredInstance['exclusive'] => ({
   epoch: 4,
 });
 
-/** One running container of the older description `s1`; `create` answers for the engine. `old`: whose it is, and what it mounts. */
+/**
+ * Sets up one running container with the outdated spec `s1`. `create` mocks container creation, and `old` sets the
+ * container's instance and mounts.
+ */
 function rig(
   wanted: DesiredInstance,
   create: () => Promise<{ id: string }>,
@@ -67,7 +70,7 @@ function rig(
 ) {
   const stops: unknown[] = [];
   const refused: string[] = [];
-  /** Instances whose output was kept, and whether the container was still there and had been stopped. */
+  /** Records each instance whose logs were saved, and whether its container still existed and had been stopped. */
   const kept: unknown[] = [];
   const labels = {
     [label.cluster]: self.clusterId,
@@ -158,7 +161,7 @@ function rig(
   const view = { ...self, instances: [wanted], keep: [], routes: [] } as unknown as DesiredView;
   gates.setView(view);
   const reconcile = (): Promise<ReconcileOutcome> => containers.reconcile(view, forever);
-  /** Reconciles by another plan. */
+  /** Reconciles with a different desired instance. */
   const follow = (one: DesiredInstance): Promise<ReconcileOutcome> =>
     containers.reconcile({ ...view, instances: [one] }, forever);
   return { stops, kept, refused, gates, reconcile, follow, container, containers, formerLife };
@@ -168,7 +171,7 @@ const forever = new AbortController().signal;
 const made = (): Promise<{ id: string }> => Promise.resolve({ id: 'new' });
 
 test.each(['shared', 'exclusive'])(
-  'a container that is recreated ends within its present grace, and its last output is kept: %s',
+  'stops a recreated container with the current grace period and saves its last logs: %s',
   async (kind) => {
     const wanted = instance(kind === 'shared' ? {} : { exclusive: exclusive()! });
     const { stops, kept, reconcile } = rig(wanted, made);
@@ -178,7 +181,7 @@ test.each(['shared', 'exclusive'])(
   },
 );
 
-test('a host that leaves removes its containers after a reconcile that was given up has ended', async () => {
+test('waits for an aborted reconciliation to finish before removing the containers of a host that leaves the cluster', async () => {
   const { containers, formerLife, container } = rig(instance(), made);
   const begun = Promise.withResolvers<void>();
   const steps: string[] = [];
@@ -195,7 +198,7 @@ test('a host that leaves removes its containers after a reconcile that was given
   expect(steps).toEqual(['given up', 'removed']);
 });
 
-test('a running container is replaced only when its turn has come', async () => {
+test('replaces a running container only after its dependencies are met', async () => {
   const waits = { what: 'job to be done' as string | null };
   const { stops, reconcile } = rig(instance(), made, undefined, () => waits.what);
   await reconcile();
@@ -205,7 +208,7 @@ test('a running container is replaced only when its turn has come', async () => 
   expect(stops).toEqual([90]);
 });
 
-test('a program that is not in the new image is the fault of that, and a port that is taken is not', async () => {
+test('blames the new revision for a missing executable, but not for a port conflict', async () => {
   const replacement = {
     mayBegin: true,
     isNewFirst: false,
@@ -225,13 +228,13 @@ test('a program that is not in the new image is the fault of that, and a port th
   expect(await after('driver failed: port is already allocated')).toEqual([]);
 });
 
-test('a service that an operator stops ends within its present grace', async () => {
+test('uses the current grace period when an operator stops a service', async () => {
   const { stops, reconcile } = rig(instance({ spec: 's1', isEnabled: false }), made);
   await reconcile();
   expect(stops).toEqual([90]);
 });
 
-describe('a service that takes the place of another', () => {
+describe('a service that replaces another one', () => {
   const mounts = [{ source: '/srv/shop/volumes/data', target: '/data', isReadOnly: false }];
   const after = async (Source: string, stop: () => Promise<void> = () => Promise.resolve()) => {
     const asked: string[] = [];
@@ -248,20 +251,20 @@ describe('a service that takes the place of another', () => {
     return [...asked, ...failures.map(({ item }) => item)];
   };
 
-  test('starts when the other has ended, where both write to the same files', async () => {
+  test('starts after the other has stopped if both write to the same files', async () => {
     expect(await after('/srv/shop/volumes/data')).toEqual(['stopped', 'create']);
     expect(await after('/srv/shop')).toEqual(['stopped', 'create']);
     expect(await after('/srv/blog')).toEqual(['create', 'stopped']);
   });
 
-  test('does not start while the other one cannot be ended', async () => {
+  test('does not start while the other cannot be stopped', async () => {
     const stuck = () => Promise.reject(new Error('stuck'));
     const name = containerNameOf(self, 'gone-0');
     expect(await after('/srv/shop/volumes/data', stuck)).toEqual([name, 'db-0']);
   });
 });
 
-describe('a container that cannot be made while its lease is held', () => {
+describe('a container that cannot be created while its lease is held', () => {
   const codesAfter = async (error: unknown, changes: Partial<DesiredInstance> = {}) => {
     const wanted = instance({ exclusive: exclusive()!, ...changes });
     const { reconcile } = rig(wanted, () => Promise.reject(error as Error));
@@ -270,7 +273,7 @@ describe('a container that cannot be made while its lease is held', () => {
   };
   const tooMuch = refusal('create db', Object.assign(new Error('8 CPUs'), { statusCode: 400 }));
 
-  test('counts as a failed start, so that another host gets its turn', async () => {
+  test('counts as a failed start, so that another host can try', async () => {
     const [first] = await codesAfter(tooMuch);
     expect(first).toMatchObject({
       code: 'START_FAILED',
@@ -278,7 +281,7 @@ describe('a container that cannot be made while its lease is held', () => {
     });
   });
 
-  test('does not count as one when the engine is away, the old one still has its name, or nothing is to run', async () => {
+  test('does not count as a failed start if the engine is unreachable, the name is still in use or the service is stopped', async () => {
     const isGivenUp = async (...given: Parameters<typeof codesAfter>): Promise<boolean> =>
       (await codesAfter(...given)).some(({ code }) => code === 'START_FAILED');
     const taken = refusal('create db', Object.assign(new Error('in use'), { statusCode: 409 }));
@@ -288,7 +291,7 @@ describe('a container that cannot be made while its lease is held', () => {
   });
 });
 
-test('a container that could not be made stays reported as failed until its image arrives', async () => {
+test('keeps reporting a container as failed until its image starts to download', async () => {
   const wanted = instance();
   const said: (string | undefined)[] = [];
   const unreached = new Error('no such host');
@@ -309,7 +312,7 @@ test('a container that could not be made stays reported as failed until its imag
   expect(containers.situations.of('db-0')).toBe(null);
 });
 
-test('a failure of a former description is not reported for the present one', async () => {
+test('does not report a failure of the previous spec for the current one', async () => {
   const fetched = Promise.withResolvers<string>();
   const begun = Promise.withResolvers<void>();
   const { containers, reconcile, follow } = rig(instance(), made, undefined, undefined, () => {
@@ -324,7 +327,7 @@ test('a failure of a former description is not reported for the present one', as
   fetched.reject(new Error('no such image'));
   await Promise.all([first, second]);
   expect(containers.situations.of('db-0')).toBe(null);
-  // Asked for again, it is of now.
+  // When the failing spec is requested again, its failure is reported.
   await follow(instance());
   expect(containers.situations.faultOf('db-0')).toBe('no such image');
 });
@@ -336,7 +339,7 @@ test.each([
   'runc create failed: container with given ID already exists: unknown',
   `failed to start shim: mkdir /run/containerd/moby/${'f'.repeat(64)}: file exists`,
 ])(
-  'containers that an engine cannot start again after it was killed are recreated at once: %s',
+  'immediately recreates a container that the engine cannot restart after being killed: %s',
   async (said) => {
     const wanted = instance({ spec: 's1' });
     const made: string[] = [];
@@ -358,7 +361,7 @@ test.each([
   },
 );
 
-test('any other refusal to start leaves the container as it is', async () => {
+test('keeps the container after any other start error', async () => {
   const { reconcile, container } = rig(
     instance({ spec: 's1' }),
     () => Promise.reject(new Error()),
@@ -369,7 +372,7 @@ test('any other refusal to start leaves the container as it is', async () => {
   expect((await reconcile()).failures).toMatchObject([{ code: 'ENGINE_REFUSED' }]);
 });
 
-test('nothing is made or ended while work of a former membership may still run', async () => {
+test('creates and stops nothing while containers from a previous cluster membership may still be running', async () => {
   const makes: string[] = [];
   const { stops, reconcile, formerLife } = rig(instance(), () => {
     makes.push('new');

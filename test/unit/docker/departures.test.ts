@@ -43,7 +43,7 @@ function leaver(ends: Promise<void> = Promise.resolve()) {
 
 const leaving = [{ instance: 'site-0', drainMs: 1_000 }];
 
-test('an instance that leaves is said to do so, and ends once nobody needs it', async () => {
+test('reports an instance as draining, and stops it once it has no traffic', async () => {
   const { departures, retired, gone, follow, said } = leaver();
   follow({ leaving, isEarly: true });
   expect(departures.isLeaving('site-0')).toBe(false);
@@ -58,7 +58,7 @@ test('an instance that leaves is said to do so, and ends once nobody needs it', 
   expect(departures.isLeaving('site-0')).toBe(false);
 });
 
-test('an instance that is wanted again stays', async () => {
+test('keeps a draining instance that is needed again', async () => {
   const { departures, retired, gone, follow } = leaver();
   follow({ leaving });
   follow({});
@@ -68,7 +68,7 @@ test('an instance that is wanted again stays', async () => {
   await eventually(() => retired.length === 1, soon);
 });
 
-test('an instance that is wanted again while its program is being stopped gets no traffic, and is made anew', async () => {
+test('recreates an instance that is needed again while it is stopping, and sends it no traffic until then', async () => {
   const { promise, resolve: end } = Promise.withResolvers<void>();
   const { departures, retired, requests, gone, follow } = leaver(promise);
   follow({ leaving });
@@ -84,7 +84,7 @@ test('an instance that is wanted again while its program is being stopped gets n
   expect([departures.isLeaving('site-0'), departures.ending()]).toEqual([false, []]);
 });
 
-test('an instance that comes while another host serves for it is starting until it serves', async () => {
+test('reports an instance moving in from another host as starting until it is ready', async () => {
   let isRunning = false;
   const arrivals = new Arrivals({
     context,
@@ -116,7 +116,7 @@ test('an instance that comes while another host serves for it is starting until 
   await eventually(() => !arrivals.isStarting('site-0'), soon);
   isRunning = false;
   expectOne({});
-  // Nobody serves elsewhere any more: it counts as soon as it runs.
+  // Once no other host serves the instance, it no longer counts as starting.
   arrivals.follow([]);
   await eventually(() => !arrivals.isStarting('site-0'), soon);
 });

@@ -1,4 +1,7 @@
-/** Words of engines, runtimes and shells about a program that ended or could not begin. The texts are theirs. */
+/**
+ * Tests how container exits and start failures are explained. The sample messages come from real engines, runtimes and
+ * shells.
+ */
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -67,16 +70,16 @@ test.each([
     'sh: nothere: not found\n',
     'program not found: a script calls nothere, which is not in the image',
   ],
-])('the reason of a failed start is found in its output: %s', (said, text) => {
+])('finds the reason for a failed start in the output: %s', (said, text) => {
   expect(startFaultIn(said)?.text).toBe(text);
 });
 
-test('ordinary output of a failed program is not given as the reason', () => {
+test('does not treat ordinary output of a failed process as the reason', () => {
   for (const said of ['', 'error: relation "x" not found\n', 'GET /favicon.ico: 404 not found\n'])
     expect(startFaultIn(said)).toBeNull();
 });
 
-test('an exit code is reported with its signal, and a lack of memory with the limit', () => {
+test('reports an exit code with its signal, and an out-of-memory kill with the limit', () => {
   const end = { atMs: 1, exitCode: 7, isOutOfMemory: false, said: '' };
   expect(endOf(end)).toEqual({ atMs: 1, exitCode: 7, text: 'exit code 7' });
   expect(endOf({ ...end, exitCode: 139 }).text).toBe('exit code 139 (SIGSEGV)');
@@ -108,7 +111,7 @@ function ownEnds(wallMs = () => 0): OwnEnds {
   return new OwnEnds(join(stateDir, 'own-ends.json'), context);
 }
 
-test('a host that leaves deletes its notes about ends, and late events do not bring them back', async () => {
+test('deletes its records of intended stops when the host leaves, and does not recreate them for late events', async () => {
   const own = ownEnds();
   own.add('c');
   await own.forget();
@@ -119,7 +122,7 @@ test('a host that leaves deletes its notes about ends, and late events do not br
   expect(existsSync(file)).toBe(false);
 });
 
-test('the end of a run is kept while the next one goes on, and explained by its output', async () => {
+test('keeps the last exit during the next run, and explains it from the output', async () => {
   const lastWords = async (): Promise<string> => 'exec /arm: exec format error';
   let changes = 0;
   const own = ownEnds();
@@ -134,7 +137,7 @@ test('the end of a run is kept while the next one goes on, and explained by its 
   expect(ends.of('c')?.why).toBe('memory');
 });
 
-test('an end is reported with the length of the last runs, also of one that began before the daemon', () => {
+test('reports an exit with the duration of recent runs, including one that started before the daemon', () => {
   let wallMs = 100_000;
   const own = ownEnds();
   const ends = new LastEnds({
@@ -155,13 +158,13 @@ test('an end is reported with the length of the last runs, also of one that bega
   expect(ends.of('c')?.runsMs).toBe(undefined);
 });
 
-describe('an end that Trellis itself has caused', () => {
+describe('an exit caused by Trellis', () => {
   const killed = (atMs: number): InstanceEnd => ({ atMs, exitCode: 137, text: 'exit code 137' });
   let wallMs = 0;
   const endsWith = (own: OwnEnds): LastEnds =>
     new LastEnds({ lastWords: async () => '', wallMs: () => wallMs, onChange: () => {}, own });
 
-  test('is no failure while the program stops, after it was started again, nor for the next daemon', async () => {
+  test('is not a failure while stopping, after a restart of the container or after a restart of the daemon', async () => {
     wallMs = 10_000;
     const own = ownEnds(() => wallMs);
     const ends = endsWith(own);
@@ -176,7 +179,7 @@ describe('an end that Trellis itself has caused', () => {
     next.saw('c', killed(20_050));
     expect(next.of('c')).toBeNull();
     ends.onEvent(event('start'), now);
-    // An answer of before the start may come after it.
+    // A response from before the start may arrive after it.
     ends.saw('c', killed(20_050));
     expect(ends.of('c')).toBeNull();
     ends.saw('c', killed(20_500));
@@ -186,22 +189,25 @@ describe('an end that Trellis itself has caused', () => {
   test.each([
     [304, 'exit code 1'],
     [500, undefined],
-  ])('is none when the program had ended before: the engine says %i', async (statusCode, text) => {
-    const ends = endsWith(ownEnds());
-    const stop = () => Promise.reject(Object.assign(new Error('no'), { statusCode }));
-    const lifecycle = new Lifecycle({
-      lastEnds: ends,
-      engine: {
-        call: (_: string, run: (signal: null) => unknown) => run(null),
-        docker: { getContainer: () => ({ stop }) },
-      },
-    } as unknown as ConstructorParameters<typeof Lifecycle>[0]);
-    await lifecycle.stopGated('c', 1_000).catch(() => undefined);
-    ends.saw('c', { atMs: 1, exitCode: 1, text: 'exit code 1' });
-    expect(ends.of('c')?.text).toBe(text);
-  });
+  ])(
+    'is not assumed if the process had already exited (stop returns %i)',
+    async (statusCode, text) => {
+      const ends = endsWith(ownEnds());
+      const stop = () => Promise.reject(Object.assign(new Error('no'), { statusCode }));
+      const lifecycle = new Lifecycle({
+        lastEnds: ends,
+        engine: {
+          call: (_: string, run: (signal: null) => unknown) => run(null),
+          docker: { getContainer: () => ({ stop }) },
+        },
+      } as unknown as ConstructorParameters<typeof Lifecycle>[0]);
+      await lifecycle.stopGated('c', 1_000).catch(() => undefined);
+      ends.saw('c', { atMs: 1, exitCode: 1, text: 'exit code 1' });
+      expect(ends.of('c')?.text).toBe(text);
+    },
+  );
 
-  test('may come from the guard of its lease, whichever report arrives first', () => {
+  test('may be caused by the guard process, whichever report arrives first', () => {
     wallMs = 10_000;
     const ends = endsWith(ownEnds(() => wallMs));
     ends.onEvent(event('die', '137'), now);
@@ -214,7 +220,7 @@ describe('an end that Trellis itself has caused', () => {
     expect(ends.of('c')).toBeNull();
   });
 
-  test('does not hide a failure from before the gate closed, which explains why nobody holds the lease', () => {
+  test('does not hide a failure from before the gate closed, which explains why the lease has no holder', () => {
     const ends = endsWith(ownEnds());
     ends.onEvent(event('die', '3'), now);
     ends.gateIsClosed('c');
@@ -228,7 +234,7 @@ describe('an end that Trellis itself has caused', () => {
     expect(ends.of('c')?.why).toBe('memory');
   });
 
-  test('is told apart from a power cut, after which an engine only knows that something ran', () => {
+  test('includes exit code 255 after a power loss, but not when the process really exited with it', () => {
     const lost = { ...killed(1), exitCode: 255 };
     const ends = endsWith(ownEnds());
     ends.gateIsClosed('c', lost);
@@ -240,7 +246,7 @@ describe('an end that Trellis itself has caused', () => {
     expect(ends.of('c')?.exitCode).toBe(255);
   });
 
-  test('is not counted while its container is being removed, which an engine calls dead', () => {
+  test('is not a failure while the engine reports the container as dead during removal', () => {
     const labels = { 'trellis.instance': 'a-0', 'trellis.service': 'a', 'trellis.spec': 's' };
     const one = { id: 'c', name: 'c', state: 'failed', reason: deadReason, labels, ended: null };
     const view = { instances: [{ instance: 'a-0', containerName: 'c', ports: [] }], routes: [] };
@@ -255,7 +261,7 @@ describe('an end that Trellis itself has caused', () => {
     expect(told(true)?.reason).toBeUndefined();
   });
 
-  test('is reported by its host without a reason', () => {
+  test('is reported without a failure reason', () => {
     const labels = { 'trellis.instance': 'a-0', 'trellis.service': 'a', 'trellis.spec': 's' };
     const one = { id: 'c', name: 'c', state: 'exited', labels, ended: killed(1) };
     const seen = [one] as unknown as Seen[];
@@ -290,7 +296,7 @@ const factsOf = (known: Partial<Known>): InstanceFact[] =>
     ...known,
   });
 
-test('a container that is being replaced keeps the name of its image', () => {
+test('keeps reporting the image name of a container that is being replaced', () => {
   const desired = {
     service: 'site',
     instance: 'site-0',
@@ -306,7 +312,7 @@ test('a container that is being replaced keeps the name of its image', () => {
   expect(factsOf({ view, seen })[0]?.image).toBe(image);
 });
 
-test('a job that has ended well is reported as done together with its end', () => {
+test('reports a job as done as soon as it exits successfully', () => {
   const desired = { service: 'job', instance: 'job-0', spec: 's', containerName: 'c', ports: [] };
   const labels = { 'trellis.instance': 'job-0', 'trellis.service': 'job', 'trellis.spec': 's' };
   const seen = [{ id: 'c', name: 'c', state: 'exited', labels, ended: null }] as unknown as Seen[];
@@ -320,11 +326,11 @@ test('a job that has ended well is reported as done together with its end', () =
   expect(doneAfter(0, { whenEnded: 'on-error' })).toBe(true);
   expect(doneAfter(1, { whenEnded: 'never' })).toBe(false);
   expect(doneAfter(0, {})).toBe(false);
-  // Another one is to run in its place.
+  // The spec has changed, so a new job must run instead.
   expect(doneAfter(0, { whenEnded: 'never', spec: 'new' })).toBe(false);
 });
 
-test('a job that has ended on another host is done here too, though its container has never run', () => {
+test('reports a job that finished on another host as done, although the local container never ran', () => {
   const desired = { service: 'job', instance: 'job-0', spec: 's', containerName: 'c', ports: [] };
   const instances = [{ ...desired, whenEnded: 'never', work: 'w' }];
   const view = { instances, routes: [] } as unknown as DesiredView;
@@ -338,7 +344,7 @@ test('a job that has ended on another host is done here too, though its containe
   expect(factsOf({ view, seen })[0]).toMatchObject({ state: 'created' });
 });
 
-test('reports about few instances are whole, those about hundreds are cut to fit into a fact', () => {
+test('reports a few instances in full, and truncates hundreds to fit into a status fact', () => {
   const manyOf = (count: number): InstanceFact[] => {
     const instances = Array.from({ length: count }, (_, i) => ({
       service: `service-${i}`,
@@ -361,7 +367,7 @@ test('reports about few instances are whole, those about hundreds are cut to fit
   expect(JSON.stringify(many).length).toBeLessThan(230 << 10);
 });
 
-test('a server that ends with 0 is not reported as done while it is on trial', () => {
+test('does not report a server that exits with 0 during its trial as done', () => {
   const labels = { 'trellis.instance': 'web-0', 'trellis.service': 'web', 'trellis.spec': 's' };
   const seen = [{ id: 'c', name: 'c', state: 'exited', labels, ended: null }] as unknown as Seen[];
   const isDoneWith = (port: object): boolean => {

@@ -6,7 +6,7 @@ import { text } from 'node:stream/consumers';
 import { expect, onTestFinished, test } from 'vitest';
 import { EngineClient } from '../../../plugins/docker/engine-client.ts';
 
-test('request bodies, which may hold passwords, stay out of the URL', async () => {
+test('keeps request bodies, which may contain passwords, out of the URL', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'trellis-client-'));
   const requests: { url: string | undefined; body: string }[] = [];
   const server = createServer((request, response) => {

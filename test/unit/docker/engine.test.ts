@@ -1,4 +1,4 @@
-/** No answer of an engine may harm the daemon. The engine is a server with bad manners. */
+/** Tests against a misbehaving mock engine that no response can harm the daemon. */
 import { type RequestListener, createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -39,7 +39,7 @@ async function engineThat(answer: RequestListener): Promise<Engine> {
 }
 
 test.each(['http', 'https', 'nowhere'])(
-  'a redirect is an error of the call, and no other server is asked: %s',
+  'treats a redirect as an error and does not follow it: %s',
   async (kind) => {
     let asked = 0;
     const { port } = await serve((_, response) => {
@@ -58,7 +58,7 @@ test.each(['http', 'https', 'nowhere'])(
   },
 );
 
-test('an engine that hangs over one container is there; one that cannot list them is not', async () => {
+test('marks the engine as hung when listing containers times out, but not when inspecting one does', async () => {
   const engine = await engineThat(({ url = '' }, response) => {
     if (url.includes('/containers/')) return;
     response.setHeader('content-type', 'application/json');
@@ -85,11 +85,11 @@ test('an engine that hangs over one container is there; one that cannot list the
 test.each([
   ['1.41', '/v1.41'],
   ['1.52', '/v1.52'],
-  // Newer than what is known here: such an engine speaks older versions too.
+  // An engine with a newer API than Trellis knows also supports the older versions.
   ['1.60', '/v1.52'],
   ['2.0', '/v1.52'],
   [undefined, ''],
-])('calls name the version that both know: %s', async (said, named) => {
+])('uses the newest API version that both sides support: %s', async (said, named) => {
   const asked: string[] = [];
   const engine = await engineThat(({ url = '' }, response) => {
     asked.push(url);
@@ -103,7 +103,7 @@ test.each([
   expect(asked).toEqual(['/_ping', `${named}/version`, `${named}/containers/json`, '/_ping']);
 });
 
-test('an endpoint in the configuration wins over DOCKER_HOST', async () => {
+test('prefers the configured endpoint over DOCKER_HOST', async () => {
   const before = process.env['DOCKER_HOST'];
   process.env['DOCKER_HOST'] = 'tcp://127.0.0.1:9';
   try {
@@ -125,7 +125,7 @@ test.each([
   ['Podman Engine', '3.4.4', undefined, 'Podman 3.4.4 refuses the addresses'],
   ['Podman Engine', '5.2.5', undefined, ''],
 ])(
-  '%s %s with the firewall backend %s is checked for what containers need',
+  'checks the compatibility of %s %s with the firewall backend %s',
   async (Name, Version, Driver, said) => {
     const engine = await engineThat(({ url = '' }, response) => {
       response.setHeader('content-type', 'application/json');

@@ -1,4 +1,4 @@
-/** The pure parts of what the docker plugin does with exclusive containers. */
+/** Tests the Docker plugin's logic for exclusive containers without a container engine. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -80,7 +80,7 @@ function actions(
   );
 }
 
-test('a new daemon neither replaces nor removes anything before it knows what runs elsewhere', () => {
+test('replaces and removes nothing after a daemon start until it knows what runs on other hosts', () => {
   const old = container('running', { [label.spec]: 'old' });
   const input = { self, keep: new Set<string>(), isClosed: () => false };
   const wanted = [{ instance: db, bind: 'b', gate: 'open' as const }];
@@ -92,7 +92,7 @@ test('a new daemon neither replaces nor removes anything before it knows what ru
     expect([early.actions, early.postponed]).toEqual([[], [db.containerName]]);
     expect(diff({ ...input, ...rest, wanted: names }).actions).toHaveLength(1);
   }
-  // The port may still belong to an old container that stays for now.
+  // The port may still be used by an old container that is being kept for now.
   const ports = [
     { name: 'sql', container: 1, host: 5432, protocol: 'tcp', expose: 'members' },
   ] as const;
@@ -100,14 +100,14 @@ test('a new daemon neither replaces nor removes anything before it knows what ru
   const waiting = [{ instance: next, bind: 'b', gate: 'open' as const }];
   const both = diff({ ...input, wanted: waiting, containers: [old], isEarly: true });
   expect([both.actions, both.postponed]).toEqual([[], [db.containerName, 'pg']]);
-  // Ended containers are replaced early as well, and missing ones are made.
+  // Exited containers are still replaced immediately, and missing ones are created.
   const ended = [container('exited', { [label.spec]: 'old' })];
   expect(diff({ ...input, wanted, containers: ended, isEarly: true }).actions).toHaveLength(1);
   expect(diff({ ...input, wanted, containers: [], isEarly: true }).actions).toHaveLength(1);
 });
 
-describe('containers behind a gate', () => {
-  test('are not started while it is closed, and active ones are not touched', () => {
+describe('containers in a cgroup gate', () => {
+  test('are not started or modified while the gate is closed', () => {
     expect(actions('closed', [])).toEqual(['create']);
     expect(actions('closed', [container('created')])).toEqual([]);
     expect(actions('closed', [container('exited')])).toEqual([]);
@@ -115,24 +115,24 @@ describe('containers behind a gate', () => {
       expect(actions('closed', [container(state, { [label.spec]: 'old' })])).toEqual([]);
   });
 
-  test('are recreated for a new description while they are passive', () => {
+  test('are recreated for a new spec while on standby', () => {
     expect(actions('closed', [container('created', { [label.spec]: 'old' })])).toEqual([
       'recreate',
     ]);
   });
 
-  test('are started while it is open, and recreated in place', () => {
+  test('are started and recreated in place while the gate is open', () => {
     expect(actions('open', [container('exited')])).toEqual(['start']);
     expect(actions('open', [container('running')])).toEqual([]);
     expect(actions('open', [container('running', { [label.spec]: 'old' })])).toEqual(['recreate']);
   });
 
-  test('are not started while it rests, and running ones go on', () => {
+  test('keep running but are not started while the gate is open with starts disallowed', () => {
     expect(actions('resting', [container('exited')])).toEqual([]);
     expect(actions('resting', [container('running')])).toEqual([]);
   });
 
-  test('are removed once they have ended, or while the gate is open', () => {
+  test('are removed only after they have exited or while the gate is open', () => {
     expect(actions('closed', [container('exited')], { wanted: [] })).toEqual(['remove']);
     expect(actions('closed', [container('running')], { wanted: [] })).toEqual([]);
     expect(actions('closed', [container('running')], { wanted: [], open: [lease] })).toEqual([
@@ -140,7 +140,7 @@ describe('containers behind a gate', () => {
     ]);
   });
 
-  test('replace a service that ran freely at once, and give way to a free one by the state of the old gate', () => {
+  test('replace a non-exclusive container immediately, and are replaced by one only while the gate is open', () => {
     const { [label.lease]: _, ...free } = container('running').labels;
     const plain = { ...container('running'), labels: { ...free, [label.spec]: 'old' } };
     expect(actions('closed', [plain])).toEqual(['recreate']);
@@ -153,7 +153,7 @@ describe('containers behind a gate', () => {
   });
 });
 
-test('a job that was changed while it ran is not begun a second time', () => {
+test('does not start a job a second time if it was changed while running', () => {
   const job = { ...db, run: { number: 8, mayStart: true }, spec: 'new' };
   for (const state of ['running', 'exited'])
     expect(actions('open', [container(state, { [label.run]: '8' })], { wanted: [job] })).toEqual(
@@ -169,23 +169,23 @@ test('a job that was changed while it ran is not begun a second time', () => {
   expect(actions('open', [running], { wanted: [stopped] })).toEqual(['stop']);
 });
 
-describe('a program that ends', () => {
+describe('a process that exits', () => {
   const attempt = { epoch: 4, spec: 's1', startPeriodMs: 5_000 };
 
-  test('is started again at once after a long run, and after growing pauses when its runs are short', () => {
+  test('is restarted immediately after a long run, and with increasing delays after short runs', () => {
     const restarts = new Restarts();
     expect(restarts.dueMs('db-0', attempt, 1_000)).toBeLessThanOrEqual(1_000);
     restarts.started('db-0', attempt, 1_000);
     expect(restarts.dueMs('db-0', attempt, 20_000)).toBe(20_000);
     restarts.started('db-0', attempt, 20_000);
     expect(restarts.dueMs('db-0', attempt, 20_100)).toBe(20_100 + restartPauseMsMin);
-    // Asked again before it was started: nothing more has happened.
+    // Asking again before the restart does not increase the delay.
     expect(restarts.dueMs('db-0', attempt, 20_200)).toBe(20_100 + restartPauseMsMin);
     restarts.started('db-0', attempt, 21_000);
     expect(restarts.dueMs('db-0', attempt, 21_100)).toBe(21_100 + 2 * restartPauseMsMin);
   });
 
-  test('because its database is not there yet does not count as failed for half a minute, and is tried for ever', () => {
+  test('repeatedly counts as failed only after half a minute, and is retried indefinitely', () => {
     const restarts = new Restarts();
     const failureAt = (nowMs: number): string | null => restarts.failureOf('db-0', attempt, nowMs);
     let nowMs = 0;
@@ -200,12 +200,12 @@ describe('a program that ends', () => {
     expect(failsFromMs).toBeGreaterThan(25_000);
     expect(failsFromMs).toBeLessThan(40_000);
     expect(failureAt(nowMs)).toMatch(/10 times within 5000 ms/);
-    // Another epoch or description has no past.
+    // A new epoch or spec starts without a failure history.
     expect(restarts.failureOf('db-0', { ...attempt, epoch: 5 }, nowMs)).toBeNull();
     expect(restarts.dueMs('db-0', { ...attempt, spec: 's2' }, nowMs)).toBeLessThanOrEqual(nowMs);
   });
 
-  test('ceases to count as failed once it stays up', () => {
+  test('no longer counts as failed once it stays up', () => {
     const restarts = new Restarts();
     restarts.refused('db-0', attempt, { why: 'port in use', nowMs: 0 });
     expect(restarts.failureOf('db-0', attempt, 0)).toBe('port in use');
@@ -215,7 +215,7 @@ describe('a program that ends', () => {
     expect(restarts.failureOf('db-0', attempt, dueMs + attempt.startPeriodMs)).toBeNull();
   });
 
-  test('because somebody stopped it starts without a past', () => {
+  test('because it was stopped on purpose restarts without a failure history', () => {
     const restarts = new Restarts();
     restarts.refused('db-0', attempt, { why: 'no such program', nowMs: 0 });
     restarts.forget('db-0');
@@ -223,10 +223,13 @@ describe('a program that ends', () => {
   });
 });
 
-describe('a service that cannot start under the lease of its project', () => {
+describe("a service that cannot start under its project's lease", () => {
   const app = { ...db, service: 'app', instance: 'app-0', containerName: 'app' };
 
-  /** The guard's gate for `app` is nowhere, so that its start fails. What the host says then, with `db` as it is. */
+  /**
+   * Starts `app`, which fails because its gate does not exist, and returns the failures that the host reports for the
+   * given `db`.
+   */
   async function saidOf(db_: Partial<DesiredInstance> | null, waits: string[] = []) {
     const gates = new Gates();
     gates.set(new Map([[lease, { epoch: 1, mayStart: true }]]));
@@ -247,7 +250,7 @@ describe('a service that cannot start under the lease of its project', () => {
     return exclusive.failures({ instances } as unknown as DesiredView, []);
   }
 
-  test('counts against this host only where nothing else runs, or could run before it', async () => {
+  test('counts against the host only if no other service runs or could start before it', async () => {
     const [beside] = await saidOf({});
     expect(beside).toMatchObject({ item: 'app-0', details: { lease, isNoneUp: false } });
     for (const alone of [await saidOf(null), await saidOf({}, ['db-0'])])
@@ -257,14 +260,14 @@ describe('a service that cannot start under the lease of its project', () => {
       expect(alone).toMatchObject([{ details: { isNoneUp: true } }]);
   });
 
-  test('does not take the lease from the database beside it', async () => {
+  test('does not cause the database in the same project to lose the lease', async () => {
     expect(startFailuresIn({ failures: await saidOf({}) }).size).toBe(0);
     const alone = startFailuresIn({ failures: await saidOf(null) });
     expect(alone.get(lease)).toMatchObject({ epoch: 1, item: 'app-0', spec: 's1' });
   });
 });
 
-/** Why a host is not ready that has a container for `db` and for nothing else. */
+/** Returns why a host that has only the `db` container is not ready for a lease. */
 function unpreparedReason(
   of: string,
   view: Partial<DesiredView>,
@@ -283,7 +286,7 @@ function unpreparedReason(
     .unpreparedReason(of);
 }
 
-test('a stopped service does not keep the others from being ready', () => {
+test("does not let a stopped service block the lease's other services from being ready", () => {
   const side = {
     ...db,
     service: 'side',
@@ -302,7 +305,7 @@ test('a stopped service does not keep the others from being ready', () => {
   );
 });
 
-test('containers that are only made ready can wait, and those that this host itself is to run cannot', () => {
+test('may postpone creating standby containers, but not those that this host must run', () => {
   const options = { bindOf: () => 'b' } as unknown as ConstructorParameters<typeof Exclusive>[0];
   const exclusive = new Exclusive(options);
   const control = exclusive.control({
@@ -330,7 +333,7 @@ test('containers that are only made ready can wait, and those that this host its
   ]);
 });
 
-test('a container that waits for others is looked at again as soon as more is known of them', async () => {
+test('rechecks a container that waits for others as soon as their status changes', async () => {
   let looks = 0;
   const context = {
     clock: { monotonicMs: () => performance.now() },
@@ -342,13 +345,13 @@ test('a container that waits for others is looked at again as soon as more is kn
   exclusive.factChanged();
   exclusive.lookAgain();
   await eventually(() => looks === 1, { withinMs: 1_500, everyMs: 5 });
-  // Without a change the next look is seconds away.
+  // Without a status change, the next check would be seconds away.
   exclusive.lookAgain();
   exclusive.factChanged();
   await eventually(() => looks === 2, { withinMs: 1_500, everyMs: 5 });
 });
 
-test('a container that could not be made for a while leaves the rest ready, sooner where no host can make it', () => {
+test('treats the other containers as ready after one has failed to be created for a while, sooner if it fails on every host', () => {
   const side = { ...db, service: 'side', instance: 'side-0', containerName: 'side' };
   const isReady = (
     instances: readonly DesiredInstance[],
@@ -368,23 +371,23 @@ test('a container that could not be made for a while leaves the rest ready, soon
       .isReadyButForFaults(lease, isSharedFault);
   expect([1_000, 30_000].map((ms) => isReady([db, side], ms))).toEqual([false, true]);
   expect([0, 999, 1_000].map((ms) => isReady([db, side], ms, true))).toEqual([false, false, true]);
-  // A container in the network of a faulty one can only wait, and holds up nothing else either.
+  // A container that shares the failing container's network has to wait, so it does not block the others either.
   const client = { ...side, service: 'client', instance: 'client-0', containerName: 'client' };
   const joining = { ...client, settings: { networkMode: 'with:side' } };
   const faults = { 'side-0': 30_000 };
   expect([client, joining].map((one) => isReady([db, side, one], faults))).toEqual([false, true]);
-  // Nothing of it could run.
+  // The lease is not ready if none of its containers could run.
   expect(isReady([side], 30_000)).toBe(false);
 });
 
-test('storage that no service follows is ready as soon as it is known', () => {
+test('treats storage without services as ready as soon as it is known', () => {
   const storage = [{ lease: 'storage/prod/00000000000000bb' }] as DesiredView['storage'] & object;
   const view = { instances: [db], storage };
   expect(unpreparedReason('storage/prod/00000000000000bb', view)).toBeNull();
   expect(unpreparedReason('storage/prod/00000000000000cc', view)).toMatch(/not been told/);
 });
 
-test('a gate counts as closed until its state is told, and that counts more than the view', () => {
+test("treats a gate as closed until its state is known, and prefers the guard's state over the desired view", () => {
   const gates = new Gates();
   const view = { instances: [{ ...db, exclusive: { ...db.exclusive, epoch: 3 } }] } as never;
   expect(gates.stateOf(lease)).toBe('closed');
@@ -397,14 +400,14 @@ test('a gate counts as closed until its state is told, and that counts more than
   expect(gates.isOpen(lease)).toBe(false);
 });
 
-test("a gate is written as the engine's cgroup driver wants it", () => {
+test("formats the cgroup parent for the engine's cgroup driver", () => {
   expect(cgroupParentOf('trellis-x-1a-2b', 'cgroupfs')).toBe('/trellis-x-1a-2b');
   expect(cgroupParentOf('trellis-x-1a-2b', 'systemd')).toBe(
     String.raw`trellis\x2dx\x2d1a\x2d2b.slice`,
   );
 });
 
-test('an exclusive container is made in its gate, with its lease and its directories', () => {
+test('creates an exclusive container in its cgroup gate, with its lease and storage mounted', () => {
   const options = createOptions(db, {
     view: { ...self, env: 'prod', advertise: '10.0.0.1' },
     network: 'n',
@@ -426,7 +429,7 @@ test('an exclusive container is made in its gate, with its lease and its directo
   expect(options.Labels?.[label.lease]).toBe(lease);
 });
 
-test('a container is recognised from the list alone', () => {
+test("derives a container's state from the container list alone", () => {
   const info = {
     Id: 'id',
     Names: ['/trellis-cc-db-0'],

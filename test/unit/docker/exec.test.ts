@@ -2,7 +2,7 @@ import { Duplex } from 'node:stream';
 import { expect, test } from 'vitest';
 import { exec } from '../../../plugins/docker/sessions.ts';
 
-test('a command runs as the user and in the directory that somebody names, else as the container has them', async () => {
+test("runs a command with the given user and directory, and otherwise with the container's defaults", async () => {
   const asked: Record<string, unknown>[] = [];
   const session = {
     start: () =>

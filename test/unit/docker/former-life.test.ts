@@ -1,4 +1,7 @@
-/** A host finds on its engine what it ran as another member, beside containers of daemons that live there. The engine is a script. */
+/**
+ * Tests with a mock engine how a host handles containers from its previous cluster membership, next to containers of
+ * other daemons.
+ */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -24,7 +27,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(dir, { recursive: true, force: true }));
 
-/** Made by a daemon with that state directory. */
+/** Builds a container as created by a daemon with the given state directory. */
 function container(maker: Self, service: string, more: { state?: string; name?: string } = {}) {
   const instance = `${service}-0`;
   const Source = join(dir, more.state ?? 'own', 'hosts', instance, 'hosts');
@@ -85,7 +88,7 @@ test.each([
   ['another cluster', memberOf('d', 'b')],
   ['another cluster, under the same identity', memberOf('d', 'a')],
 ])(
-  'containers that this host ran as a member of %s are ended and removed, and their data is kept',
+  'stops and removes containers from a previous membership in %s, and keeps their data',
   async (_, former) => {
     const { life, asked, report, left } = rig([container(self, 'web'), container(former, 'db')]);
     await life.end();
@@ -101,7 +104,7 @@ test.each([
   },
 );
 
-test('a host takes no work while such a container cannot be removed', async () => {
+test('fails until every container from a previous membership has been removed', async () => {
   const former = memberOf('c', 'b');
   const { life, stuck } = rig([container(former, 'db'), container(former, 'web')]);
   stuck.add('db-bb');
@@ -112,8 +115,8 @@ test('a host takes no work while such a container cannot be removed', async () =
   expect(life.ended).toHaveLength(2);
 });
 
-describe('containers that may belong to others are not touched', () => {
-  test('those of a daemon that has its state on this machine, running or not', async () => {
+describe('containers that may belong to others', () => {
+  test('are left alone if their daemon has its state on this machine, even if it is not running', async () => {
     const other = container(memberOf('c', 'b'), 'db', { state: 'second' });
     const file = other.Mounts[0]?.Source ?? '';
     mkdirSync(dirname(file), { recursive: true });
@@ -123,7 +126,7 @@ describe('containers that may belong to others are not touched', () => {
     expect([asked, report()]).toEqual([[], { changes: [], failures: [] }]);
   });
 
-  test('those whose maker nobody can find, which are named with the command that removes them', async () => {
+  test('are reported with a command to remove them if their owner is unknown', async () => {
     const lost = container(memberOf('c', 'b'), 'db', { state: 'elsewhere' });
     const { life, asked, report } = rig([lost]);
     await life.end();
@@ -134,20 +137,20 @@ describe('containers that may belong to others are not touched', () => {
     ]);
   });
 
-  test('those that somebody made from an image with our labels, or renamed', async () => {
+  test('are left alone if they were renamed or created from an image with Trellis labels', async () => {
     const { life, asked, report } = rig([container(memberOf('c', 'b'), 'db', { name: 'mine' })]);
     await life.end();
     expect([asked, report().failures]).toEqual([[], []]);
   });
 
-  test('those on the engine of another machine, where the same path is another directory', async () => {
+  test('are left alone on a remote engine, where the same path is a different directory', async () => {
     const { life, asked } = rig([container(memberOf('c', 'b'), 'db')], 'tcp://10.0.0.2:2375');
     await life.end();
     expect(asked).toEqual([]);
   });
 });
 
-test('processes of a container are found by their cgroups, in all ways of writing them', () => {
+test("finds a container's processes by their cgroups in every path format", () => {
   const id = 'f'.repeat(64);
   const cgroups = {
     '12': `4:freezer:/trellis-x-cc-bb/${id}\n`,
@@ -160,15 +163,15 @@ test('processes of a container are found by their cgroups, in all ways of writin
   }
   mkdirSync(join(dir, 'self'));
   expect(processesOf(id, dir)).toEqual([12, 13]);
-  // Only gates are opened, and only where there is one.
+  // Only existing Trellis gates are thawed, and none exists here.
   expect(gatesOf(Object.values(cgroups).join(''))).toEqual([]);
 });
 
-test('processes that an engine has forgotten are ended before the same work is started anew', async () => {
+test('kills processes that the engine has lost track of', async () => {
   const id = 'e'.repeat(64);
   const child = spawn('sleep', ['60'], { stdio: 'ignore' });
   const ended = once(child, 'exit') as Promise<[number | null, NodeJS.Signals | null]>;
-  // As the kernel has it: gone with the process.
+  // Like the kernel, remove the /proc entry when the process exits.
   const entry = join(dir, String(child.pid));
   mkdirSync(entry);
   writeFileSync(join(entry, 'cgroup'), `0::/docker/${id}\n`);
@@ -177,7 +180,7 @@ test('processes that an engine has forgotten are ended before the same work is s
   expect(await ended).toEqual([null, 'SIGKILL']);
 });
 
-test('an incomplete identifier finds no processes', () => {
+test('finds no processes for an incomplete container ID', () => {
   mkdirSync(join(dir, '12'));
   writeFileSync(join(dir, '12', 'cgroup'), '0::/docker/abc\n');
   expect([processesOf('', dir), processesOf('abc', dir)]).toEqual([[], []]);

@@ -1,4 +1,4 @@
-/** Parts that are taken out of an engine's export. Layers come as the image store of that engine keeps them. */
+/** Tests extracting layers from an image export. Their compression depends on the engine's image store. */
 import { createHash } from 'node:crypto';
 import { gzipSync, zstdCompressSync } from 'node:zlib';
 import tar from 'tar-stream';
@@ -8,7 +8,7 @@ import { exportImage } from '../../../plugins/docker/image-export.ts';
 
 const hashOf = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex');
 
-/** Keeps nothing but hashes and sizes. */
+/** A mock blob store that only computes hashes and sizes. */
 const blobs = {
   put: async (content: Uint8Array | AsyncIterable<Uint8Array>) => {
     const parts: Uint8Array[] = [];
@@ -22,7 +22,7 @@ const blobs = {
 
 const layer = Buffer.concat([Buffer.alloc(200_000, 'files'), Buffer.from('the end')]);
 const cut = 150_000;
-/** As zstd:chunked ends: a frame that decoders pass over, here with three bytes. */
+/** A skippable frame with a three-byte payload, like the one at the end of a zstd:chunked layer. */
 const note = Buffer.from([0x50, 0x2a, 0x4d, 0x18, 3, 0, 0, 0, 1, 2, 3]);
 
 function exported(stored: Uint8Array): NodeJS.ReadableStream {
@@ -58,12 +58,12 @@ test.each<[string, Uint8Array]>([
       zstdCompressSync(layer.subarray(-7)),
     ]),
   ],
-])('a layer is unpacked whole: %s', async (_, stored) => {
+])('extracts a complete layer: %s', async (_, stored) => {
   const { layers } = await exportImage(exported(stored), options);
   expect(layers).toEqual([{ hash: hashOf(layer), sizeBytes: layer.length }]);
 });
 
-test('a zstd layer that is cut off is a failure, and no shorter layer', async () => {
+test('fails on a truncated zstd layer instead of returning a shorter one', async () => {
   const stored = zstdCompressSync(layer);
   await expect(exportImage(exported(stored.subarray(0, -2)), options)).rejects.toThrow(/zstd/);
 });

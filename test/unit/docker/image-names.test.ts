@@ -1,4 +1,4 @@
-/** Names of images that `docker ps` shows, on an engine that is a map of names. */
+/** Tests the image names that `docker ps` shows, using a mock engine. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -12,7 +12,7 @@ import { Lifecycle } from '../../../plugins/docker/lifecycle.ts';
 const quiet = (): void => undefined;
 const [meant, other] = ['sha256:aaaaaaaaaaaa', 'sha256:bbbbbbbbbbbb'] as const;
 let stateDir: string;
-/** Ids of images by their names, as the engine has them. */
+/** The mock engine's image IDs by name. */
 let tags: Map<string, string>;
 
 beforeEach(() => {
@@ -49,10 +49,10 @@ const names = (): ImageNames =>
     context: { stateDir, log: { debug: quiet } },
   } as unknown as ConstructorParameters<typeof ImageNames>[0]);
 
-test('an image without a name on this host gets the one of its file, and still counts as ours after a restart', async () => {
+test('tags an untagged image with its configured name, and remembers after a restart that Trellis added the tag', async () => {
   expect(await names().nameFor('postgres:16', meant)).toBe('postgres:16');
   expect([tags.get('postgres:16'), await names().isGiven('postgres:16')]).toEqual([meant, true]);
-  // The next version of the same tag.
+  // A newer image for the same tag moves the tag.
   expect(await names().nameFor('postgres:16', other)).toBe('postgres:16');
   expect(tags.get('postgres:16')).toBe(other);
   await names().takeBack(meant);
@@ -61,7 +61,7 @@ test('an image without a name on this host gets the one of its file, and still c
   expect(tags.has('postgres:16')).toBe(false);
 });
 
-test('a name that people gave is used where it fits, and never moved or removed', async () => {
+test("uses a user's tag if it matches the image, and never moves or removes it", async () => {
   tags.set('site:1', other);
   expect(await names().nameFor('site:1', meant)).toBe(null);
   expect(await names().nameFor('site:1', other)).toBe('site:1');
@@ -81,14 +81,14 @@ test.each([
   ['docker.io/library/postgres:16', 'postgres:16'],
   ['r.test:5000/a/b', 'r.test:5000/a/b:latest'],
   [`postgres:16@sha256:${'a'.repeat(64)}`, 'postgres:16'],
-  // An image without a tag would pass for the newest.
+  // Without a tag, the image would be mistaken for `latest`.
   [`postgres@sha256:${'a'.repeat(64)}`, null],
   [`sha256:${'a'.repeat(64)}`, null],
-])('%s is listed as %s', (image, name) => {
+])('lists %s as %s', (image, name) => {
   expect(plainName(image)).toBe(name);
 });
 
-test('a name that moves while a container is made does not change what that runs', async () => {
+test('runs the intended image even if its tag moves while the container is created', async () => {
   const made = new Map<string, string>();
   const asked: (string | undefined)[] = [];
   const engine = {

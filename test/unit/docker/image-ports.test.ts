@@ -1,9 +1,9 @@
-/** Ports that a local image declares. The engine is a script with one image. */
+/** Tests reading the ports that a local image exposes, using a mock engine with one image. */
 import { expect, test } from 'vitest';
 import { defaultDockerConfig } from '../../../plugins/docker/config.ts';
 import { imagesOf } from '../../../plugins/docker/images.ts';
 
-test('ports of a local image are listed, and none of an image that is not here', async () => {
+test('lists the exposed ports of a local image, and none for a missing image', async () => {
   const missing = Object.assign(new Error('no such image'), { statusCode: 404 });
   const image = { Config: { ExposedPorts: { '8123/tcp': {}, '53/udp': {} } } };
   const engine = {

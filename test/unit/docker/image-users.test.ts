@@ -9,11 +9,11 @@ test.each([
   ['app', { uid: 1000, gid: 50 }],
   ['app:staff', { uid: 1000, gid: 60 }],
   ['app:7', { uid: 1000, gid: 7 }],
-  // Without an entry for the user the engine takes root's group.
+  // If the user is not in /etc/passwd, the engine uses root's group.
   ['4242', { uid: 4242, gid: 0 }],
   ['4242:7', { uid: 4242, gid: 7 }],
   ['nobody-knows', null],
-])('the numbers of user %j are read from the image', (user, ids) => {
+])('resolves the UID and GID of user %j from the image', (user, ids) => {
   const users = 'root:x:0:0:root:/root:/bin/sh\napp:x:1000:50::/app:/bin/sh\n';
   expect(userIds(user, { users, groups: 'root:x:0:\nstaff:x:60:app\n' })).toEqual(ids);
 });

@@ -6,7 +6,7 @@ import type { LogPiece } from '../../../plugins/docker/output-lines.ts';
 const first = '2026-01-02T03:04:05.000000001Z ';
 const second = '2026-01-02T03:04:05.000000002Z ';
 
-/** Cuts the entries into pieces of `size` bytes. A terminal has no frames. */
+/** Passes log entries through the filter in chunks of `size` bytes. Terminal output is not split into frames. */
 async function filtered(entries: readonly string[], size: number, isTty = false): Promise<string> {
   const pieces: LogPiece[] = [];
   for (const entry of isTty ? [entries.join('')] : entries) {
@@ -24,7 +24,7 @@ async function filtered(entries: readonly string[], size: number, isTty = false)
 }
 
 test.each([1, 7, 1_000])(
-  'a long line has one timestamp, when read in pieces of %i bytes',
+  'prints one timestamp for a long line that is read in chunks of %i bytes',
   async (size) => {
     const entries = [
       `${first}größe 2`,
@@ -40,7 +40,7 @@ test.each([1, 7, 1_000])(
   },
 );
 
-test('the next run starts a new line after output without a line feed', async () => {
+test('starts a new line for the next run after output without a trailing newline', async () => {
   expect(await filtered([`${first}bye 2`, `${second}hello\n`], 5)).toBe(
     `${first}bye 2\n${second}hello\n`,
   );
