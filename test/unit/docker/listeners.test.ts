@@ -1,4 +1,4 @@
-/** Ports on which a program listens, read from the kernel, and when a missing one is worth a word. */
+/** Tests reading a container's listening ports from the kernel, and when a missing listener is reported. */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -55,7 +55,7 @@ async function faultAfter(ms: number): Promise<string | null> {
   return listeners.faultOf('site-0');
 }
 
-test('a program on another port than its file says is reported after a while, until it listens there', async () => {
+test('reports a process that listens on a different port than configured, after a delay and until it is fixed', async () => {
   say(any80);
   watch();
   expect(await faultAfter(5_000)).toBe(null);
@@ -64,12 +64,12 @@ test('a program on another port than its file says is reported after a while, un
   say(any80 + row('00000000:1F91'));
   expect(await faultAfter(31_000)).toBe(null);
   expect(changes).toBe(2);
-  // The program has listened, and may close its port again.
+  // Once the process has listened on its port, closing the port is not reported.
   say('');
   expect(await faultAfter(90_000)).toBe(null);
 });
 
-test('a program that took long before gets longer the next time', async () => {
+test('gives a process that started slowly before more time at its next start', async () => {
   say('');
   watch();
   expect(await faultAfter(50_000)).toBe('nothing listens on port 8081');
@@ -88,13 +88,13 @@ test.each<[string, () => void]>([
   ['that is not seen from here', () => undefined],
   ['that leads connections on', () => ((process = { pid: 7, mayForward: true }), say(''))],
   ['of which the engine says nothing', () => ((process = null), say(''))],
-])('a program %s is not reported', async (_what, prepare) => {
+])('does not report a container %s', async (_what, prepare) => {
   prepare();
   watch({ ports: [8081, 8082] });
   expect(await faultAfter(60_000)).toBe(null);
 });
 
-test('a job has to listen only on its published ports, and no program has to on UDP ports', () => {
+test('expects a job to listen only on its published ports, and never checks UDP ports', () => {
   const ports = [
     { name: 'web', container: 80, protocol: 'tcp', expose: 'public', host: 9090 },
     { name: 'own', container: 81, protocol: 'tcp', expose: 'members' },
@@ -104,7 +104,7 @@ test('a job has to listen only on its published ports, and no program has to on 
   expect(portsToServe({ ports, whenEnded: 'never' })).toEqual([80]);
 });
 
-test('a program that listens only on loopback counts as not reached', async () => {
+test('reports a process that listens only on loopback as unreachable', async () => {
   say(local8081);
   watch();
   expect(await faultAfter(60_000)).toMatch(/^listens on port 8081 only at 127\.0\.0\.1/);

@@ -11,7 +11,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(root, { recursive: true, force: true }));
 
-/** As the engine lists it; with a file in it unless `isEmpty`. */
+/** Builds a volume as the engine lists it. It contains a file unless `isEmpty` is set. */
 function volume(Name: string, more: object = {}, isEmpty = false) {
   const Mountpoint = join(root, Name);
   mkdirSync(Mountpoint);
@@ -26,7 +26,7 @@ async function found(...Volumes: readonly object[]) {
   return await othersVolumes({ docker, call } as unknown as Engine);
 }
 
-test('volumes with files that somebody else made are listed with their project', async () => {
+test('lists non-empty unmanaged volumes with their Compose project', async () => {
   const Labels = {
     'com.docker.compose.project': 'notes',
     'com.docker.compose.volume': 'data',
@@ -44,7 +44,7 @@ test('volumes with files that somebody else made are listed with their project',
   ]);
 });
 
-test('a directory of the host that is mounted as a volume is looked into where it lies', async () => {
+test('checks a bind-mounted volume at its host directory', async () => {
   mkdirSync(join(root, 'disk'));
   writeFileSync(join(root, 'disk/rows'), 'x');
   const device = join(root, 'disk');
@@ -53,7 +53,7 @@ test('a directory of the host that is mounted as a volume is looked into where i
   expect(await found(bound, far)).toMatchObject([{ name: 'bound', directory: device }]);
 });
 
-test('a directory that cannot be looked into counts as full', async () => {
+test('treats an unreadable volume directory as non-empty', async () => {
   const hidden = { ...volume('hidden'), Mountpoint: join(root, 'gone') };
   expect(await found(hidden)).toMatchObject([{ name: 'hidden' }]);
 });

@@ -1,4 +1,4 @@
-/** Small pure parts of the docker plugin. */
+/** Tests small helpers of the Docker plugin that need no container engine. */
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -22,7 +22,7 @@ import { demux } from '../../../plugins/docker/sessions.ts';
 import { hostnameOf } from '../../../plugins/docker/spec.ts';
 import { Tasks, newBatch } from '../../../plugins/docker/tasks.ts';
 
-test('the configuration has defaults, and bad fields are refused by name', () => {
+test('applies configuration defaults and names an invalid field in the error', () => {
   expect(parseDockerConfig(undefined)).toEqual(defaultDockerConfig);
   expect(parseDockerConfig({ endpoint: 'unix:///x', subnets: ['10.0.0.0/22'] })).toMatchObject({
     endpoint: 'unix:///x',
@@ -39,7 +39,7 @@ test('the configuration has defaults, and bad fields are refused by name', () =>
   }
 });
 
-test('frames of output are split correctly however the bytes are cut', async () => {
+test('demultiplexes output frames however the bytes are chunked', async () => {
   const frame = (stream: number, text: string): Buffer => {
     const header = Buffer.alloc(8);
     header[0] = stream;
@@ -78,7 +78,7 @@ test('frames of output are split correctly however the bytes are cut', async () 
   );
 });
 
-test('a part of a blob can be asked for', () => {
+test('parses Range headers for blob requests', () => {
   expect(parseRange(undefined, 10)).toBeNull();
   expect(parseRange('bytes=2-5', 10)).toEqual({ start: 2, end: 5 });
   expect(parseRange('bytes=2-', 10)).toEqual({ start: 2, end: 9 });
@@ -89,7 +89,7 @@ test('a part of a blob can be asked for', () => {
   expect(parseRange('bytes=1-2,4-5', 10)).toBeNull();
 });
 
-test('manifests are read as they were written, equal images give equal bytes, and garbage gives null', () => {
+test('round-trips manifests deterministically and returns null for invalid ones', () => {
   const ref = (digit: string, sizeBytes: number) => ({ hash: digit.repeat(64) as Hash, sizeBytes });
   const image = { config: ref('a', 1), layers: [ref('b', 2), ref('c', 3)] };
   expect(decodeManifest(encodeManifest(image))).toEqual(image);
@@ -108,7 +108,7 @@ test('manifests are read as they were written, equal images give equal bytes, an
   expect(diffIdsOf(Buffer.from('{"rootfs":{"diff_ids":["nope"]}}'))).toBeNull();
 });
 
-test('hosts files are rewritten in place, only for sane names, and removed when they are not needed', async () => {
+test('rewrites hosts files in place, rejects unsafe names and removes unused files', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'trellis-hosts-'));
   try {
     const files = new HostsFiles(dir);
@@ -139,13 +139,13 @@ test('hosts files are rewritten in place, only for sane names, and removed when 
   }
 });
 
-test('a host name that is cut keeps the end that tells instances apart', () => {
+test('keeps the distinguishing suffix when truncating a hostname', () => {
   expect(hostnameOf('web-0')).toBe('web-0');
   expect(hostnameOf(`${'x'.repeat(80)}-7`)).toHaveLength(63);
   expect(hostnameOf(`${'x'.repeat(80)}-7`)).toMatch(/x-7$/);
 });
 
-test('a limiter never lets more than its number run, and forgets no task', async () => {
+test('limits the number of concurrent tasks and runs all of them', async () => {
   const limiter = new Limiter(3);
   let running = 0;
   let most = 0;
@@ -163,7 +163,7 @@ test('a limiter never lets more than its number run, and forgets no task', async
   expect(done).toHaveLength(20);
 });
 
-test('work that outlives its reconcile is not started twice, and the next one reports its failure', async () => {
+test('does not restart a task that outlives its reconciliation, and reports its failure in a later one', async () => {
   const late: string[] = [];
   const tasks = new Tasks({
     toFailure: (item, error) => ({
@@ -197,7 +197,7 @@ test('work that outlives its reconcile is not started twice, and the next one re
   expect(runs).toBe(1);
 });
 
-test('health: a server that answers is healthy, an impossible path or a closed port is not', async () => {
+test('reports a responding server as healthy, and an invalid path or closed port as unhealthy', async () => {
   const server = createServer((request, response) => {
     response.statusCode = request.url === '/ok' ? 204 : 500;
     response.end();
@@ -254,7 +254,7 @@ test('health: a server that answers is healthy, an impossible path or a closed p
   }
 });
 
-test('health: a program that starts slowly has its retries at the interval, also when the wall clock jumps back', async () => {
+test('counts health check retries of a slow starter at the configured interval, even if the wall clock jumps back', async () => {
   const now = { wallMs: 1_000_000, monotonicMs: 0 };
   const clock = { wallMs: () => now.wallMs, monotonicMs: () => now.monotonicMs };
   let answers = 0;
@@ -294,7 +294,7 @@ test('health: a program that starts slowly has its retries at the interval, also
   }
 });
 
-test('a call that nobody waits for any more when it begins leaves no stream open and no error unhandled', async () => {
+test('leaves no open stream or unhandled rejection when a call is aborted before it starts', async () => {
   const unheard: unknown[] = [];
   const listen = (reason: unknown): void => void unheard.push(reason);
   process.on('unhandledRejection', listen);
@@ -312,6 +312,6 @@ test('a call that nobody waits for any more when it begins leaves no stream open
   }
 });
 
-test('one container is reported at once, and many that start together are reported now and then', () => {
+test("publishes one container's status immediately, and batches updates when many start together", () => {
   expect([0, 1, 2, 10, 1_000].map(publishDelay)).toEqual([20, 20, 40, 200, 500]);
 });

@@ -1,4 +1,4 @@
-/** Lines with their times from an engine's log, and what is left of earlier tries. */
+/** Tests reading timestamped lines from container logs, and keeping the logs of earlier runs. */
 import { mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -13,7 +13,7 @@ import { withEnd, withFound, withStart } from '../../../plugins/docker/run-list.
 import type { Runs } from '../../../plugins/docker/run-list.ts';
 import { exactMoment, exactMomentOf } from '../../../plugins/shared/moments.ts';
 
-/** Second `s` of a minute, and nanoseconds after it. */
+/** Returns a timestamp at second `s` and the given nanoseconds of a fixed minute. */
 const at = (s: number, nano = 0): string =>
   `2026-12-20T14:02:${String(s).padStart(2, '0')}.${String(nano).padStart(9, '0')}Z`;
 const signal = new AbortController().signal;
@@ -28,7 +28,7 @@ async function* pieces(list: readonly LogPiece[]): AsyncGenerator<LogPiece> {
   yield* list;
 }
 
-/** One entry of the log as a frame, cut in two somewhere. */
+/** Returns one log entry as a frame that is split into two chunks. */
 function frame(text: string | Buffer, stream: LogPiece['stream'] = 'stdout'): LogPiece[] {
   const bytes = Buffer.from(text);
   const cut = Math.floor(bytes.length / 3);
@@ -38,7 +38,7 @@ function frame(text: string | Buffer, stream: LogPiece['stream'] = 'stdout'): Lo
   ];
 }
 
-test('exact times can be compared as texts, and people may write them in many ways', () => {
+test('parses many time formats into timestamps that sort as text', () => {
   expect(exactMoment('2026-12-20T14:02:11.034123456Z')).toBe(at(11, 34_123_456));
   expect(exactMoment('2026-12-20 14:02:11Z')).toBe(at(11));
   expect(exactMoment('2026-12-20T15:02:11.5+01:00')).toBe(at(11, 500_000_000));
@@ -60,7 +60,7 @@ test('exact times can be compared as texts, and people may write them in many wa
     expect([text, readMoment(text, nowMs)]).toEqual([text, null]);
 });
 
-test('lines have the time of their entry, however the log was cut into pieces and the lines were ended', async () => {
+test("gives each line its entry's timestamp, regardless of chunking and line endings", async () => {
   const long = 'a'.repeat(16_384);
   const lines = await all(
     readLines(
@@ -68,9 +68,9 @@ test('lines have the time of their entry, however the log was cut into pieces an
         ...frame(`${at(1)} one\r\n`),
         ...frame(`${at(2)} ${long}`),
         ...frame(`${at(3)} wrong: \u001b[31mred\u001b[0m\n`, 'stderr'),
-        // The rest of a long line has the time of its beginning.
+        // The continuation of a long line has the timestamp of its first part.
         ...frame(`${at(2)} b\n`),
-        // A program ended without a line feed, and was started again.
+        // The process exited without a trailing newline and was restarted.
         ...frame(`${at(4)} bye`),
         ...frame(Buffer.concat([Buffer.from(`${at(5)} `), Buffer.from([0xff, 0x0a])])),
         ...frame(`${at(6)} \n`),
@@ -89,7 +89,7 @@ test('lines have the time of their entry, however the log was cut into pieces an
   ]);
 });
 
-test('output of a terminal has no frames, and a line that is too long is cut between two letters', async () => {
+test('reads unframed terminal output, and truncates an overlong line at a character boundary', async () => {
   const bytes = Buffer.from(`${at(1)} one\r\n${at(2)} ${'x'.repeat(16_384)}${at(2)} y\r\n`);
   const cut = [bytes.subarray(0, 10), bytes.subarray(10, 40), bytes.subarray(40)];
   const lines = await all(readLines(pieces(cut.map((one) => ({ stream: 'stdout', bytes: one })))));
@@ -100,7 +100,7 @@ test('output of a terminal has no frames, and a line that is too long is cut bet
   expect(line?.text).toBe(`x${'ü'.repeat(lineBytesMax / 2 - 1)}…`);
 });
 
-/** A log with one line for each second, and how many entries were asked for. */
+/** Creates a log with one line per second that records how many entries each read requested. */
 function logOf(count: number): {
   asked: (number | undefined)[];
   read: (tail: number | undefined) => AsyncIterable<ReadLine>;
@@ -123,7 +123,7 @@ const outputAt = (s: number): OutputLine => ({
   text: String(s),
 });
 
-test('lines before a moment are read from the end of the log, and go on in former containers', async () => {
+test('reads lines before a given time from the end of the log, and continues into previous containers', async () => {
   const { asked, read } = logOf(20_000);
   const kept = [0, 1].map((i): OutputLine => ({
     stream: 'stdout',
@@ -146,7 +146,7 @@ test('lines before a moment are read from the end of the log, and go on in forme
   expect(await ask(3, 200)).toEqual([5, 'k0', '2']);
   expect(await ask(null, 5, 19_997)).toEqual([2, '19998', '19999']);
   expect(await ask(null, 0)).toEqual([0, undefined, undefined]);
-  // Kept already, and not removed yet.
+  // The container's lines were already saved, but the container has not been removed yet.
   const twice = { read, former: () => [...kept, outputAt(0)] };
   const span = { before: exactMomentOf(3_000), after: null, tail: 200, signal };
   expect((await newestLines(twice, span)).map(({ text }) => text)).toEqual([
@@ -156,33 +156,33 @@ test('lines before a moment are read from the end of the log, and go on in forme
     '1',
     '2',
   ]);
-  // After a short break little is read, also for a reader that would take much.
+  // After a short disconnect, only a few entries are read even if the client asks for many.
   expect(await ask(null, 100_000, 19_500)).toEqual([499, '19501', '19999']);
   expect(asked.at(-1)).toBe(1_000);
 });
 
-test('runs of a program are told apart whether the host listened or not', () => {
+test('tracks the runs of a container whether or not the daemon saw their events', () => {
   const end = { exitCode: 1, text: 'exit code 1' };
   let runs: Runs = withStart([], at(1));
   runs = withEnd(runs, { at: at(5), ...end });
   expect(runs).toEqual([{ startedAt: at(1), endedAt: at(5), ...end }]);
-  // The engine's own record says the same a moment off, and so does an event that comes late.
+  // The engine's record and a late event describe the same run with slightly different times.
   expect(withFound(runs, { startedAt: at(1, 9), end: { at: at(4, 999), ...end } })).toBe(runs);
   expect(withStart(runs, at(1, 9))).toBe(runs);
   runs = withStart(runs, at(6));
   expect(withFound(runs, { startedAt: at(6, 5), end: { at: at(5), ...end } })).toBe(runs);
-  // The host was off meanwhile: it ended, and runs again.
+  // While the daemon was down, the container exited and started again.
   const later = withFound(runs, { startedAt: at(30), end: { at: at(20), ...end } });
   expect(later.slice(1)).toMatchObject([
     { startedAt: at(6), endedAt: at(20), exitCode: null },
     { startedAt: at(30), endedAt: null },
   ]);
-  // The program ended, and nobody has started it again.
+  // The container exited and was not restarted.
   const over = withFound(later, { startedAt: at(30, 1), end: { at: at(40), ...end } });
   expect(over.at(-1)).toEqual({ startedAt: at(30), endedAt: at(40), ...end });
-  // An answer of the engine from before that.
+  // An outdated response from the engine is ignored.
   expect(withFound(over, { startedAt: at(30, 1), end: { at: at(20), ...end } })).toBe(over);
-  // A start that nobody saw end.
+  // A new start ends a previous run whose exit was never seen.
   expect(withStart(runs, at(50)).slice(1)).toMatchObject([
     { startedAt: at(6), endedAt: at(50), exitCode: null },
     { startedAt: at(50), endedAt: null },
@@ -216,7 +216,7 @@ function pastOf(output: Readonly<Record<string, readonly string[]>>, warned: str
   });
 }
 
-test('the last output of former containers is kept within limits, and removed with the instance', async () => {
+test('keeps a limited amount of logs from previous containers, and removes them with the instance', async () => {
   const warned: string[] = [];
   const big = Array.from({ length: 10 }, (_, i) => `${i}${'x'.repeat(keptBytesMax / 8)}`);
   const many = Array.from({ length: 2 * keptLinesMax }, (_, i) => String(i));
@@ -226,7 +226,7 @@ test('the last output of former containers is kept within limits, and removed wi
   past.onEvent({ type: 'container', action: 'die', id: 'a', labels, at: at(2) });
   await past.keep('site-0', 'a');
   await past.keep('site-0', 'b');
-  // The engine could not remove the container, which is to be recreated once more.
+  // The engine failed to remove the container, so its logs are saved a second time.
   await past.keep('site-0', 'b');
   await past.keep('site-0', 'gone');
   expect(warned).toEqual(['docker.output-not-kept']);
@@ -237,7 +237,7 @@ test('the last output of former containers is kept within limits, and removed wi
   expect(again.runs('site-0')).toEqual([
     { startedAt: at(1), endedAt: at(2), exitCode: 3, text: 'a 3', isOwn: true },
   ]);
-  // The daemon died over it.
+  // Simulate a temporary file left by a daemon crash.
   writeFileSync(join(dir, 'past/site-0/lines.json.tmp'), '{"v":1,"li');
   await past.keep('site-0', 'big');
   expect(readdirSync(join(dir, 'past/site-0'))).toEqual(['lines.json', 'runs.json']);

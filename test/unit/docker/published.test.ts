@@ -17,12 +17,12 @@ const rules = { canForward: () => true } as unknown as PortForwarding;
 const at = (advertise: string, forwarding: PortForwarding | null = null) =>
   bindOf(instanceOf(), { address: '172.16.0.2', advertise, forwarding });
 
-test('the engine publishes those ports that no rules lead to a container', () => {
+test('lets the engine publish ports only when Trellis rules cannot forward them', () => {
   expect(at('10.0.0.1')).toBe('172.16.0.2 0.0.0.0:8081>81/tcp 10.0.0.1:8080>80/tcp');
   expect(at('10.0.0.1', rules)).toBe('172.16.0.2');
 });
 
-test('a container that an engine published for an earlier release is kept, at whatever address', () => {
+test('keeps a container whose ports the engine published under an earlier release, at any address', () => {
   const instance = instanceOf();
   for (const bind of [at('10.0.0.1', rules), at('10.0.0.9', rules), at('10.0.0.9')])
     expect(bindFault(at('10.0.0.1'), { bind, instance })).toBe(null);
@@ -30,7 +30,7 @@ test('a container that an engine published for an earlier release is kept, at wh
   expect(unpublished(at('10.0.0.1'), at('10.0.0.9', rules))).toEqual([]);
 });
 
-test('a container whose ports are open to more than its file says is recreated', () => {
+test('recreates a container whose ports are more widely exposed than configured', () => {
   const bind = at('10.0.0.1', rules);
   const faultOf = (publish: DesiredInstance['publish']) =>
     bindFault(at('10.0.0.1'), { bind, instance: instanceOf(publish) });

@@ -1,4 +1,4 @@
-/** Words of engines when an image does not come, and what people read instead. */
+/** Tests how the engine's image pull errors are translated into messages for users. */
 import { expect, test } from 'vitest';
 import { pullFaultWords, withoutOwnPort } from '../../../plugins/docker/pull-faults.ts';
 
@@ -44,11 +44,11 @@ test.each([
   ],
   ['write /var/lib/docker/tmp/x: no space left on device', 'no space is left for it'],
   ['something that nobody has seen before', null],
-])('%s', (said, words) => {
+])('explains the pull error: %s', (said, words) => {
   expect(pullFaultWords(said)).toBe(words);
 });
 
-test('the same fault has the same text, whatever port the registry was asked from', () => {
+test('produces the same error text regardless of the local source port', () => {
   const said = (port: number): string =>
     `read udp [::1]:${port}->[::1]:53: read: connection refused`;
   expect(withoutOwnPort(said(49_292))).toBe(withoutOwnPort(said(55_445)));

@@ -1,4 +1,4 @@
-/** Reports about an image that does not come. The engine is a script that refuses every pull. */
+/** Tests the errors reported for an unavailable image, using a mock engine that fails every pull. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -16,7 +16,7 @@ const hash = (digit: string): Hash => digit.repeat(64) as Hash;
 const said = 'Get "https://r.test/v2/": manifest unknown';
 const missing = Object.assign(new Error('no such image'), { statusCode: 404 });
 
-/** `pulled`: gets the names that the engine was asked for. */
+/** Creates an image puller whose pulls fail. `pulled` collects the image names that the engine was asked to pull. */
 function pulls(refusal = said, pulled: string[] = []): ImagePulls {
   const manifest = join(directory, 'manifest');
   const config = { hash: hash('a'), sizeBytes: 1 };
@@ -45,7 +45,7 @@ function pulls(refusal = said, pulled: string[] = []): ImagePulls {
   } as unknown as Parameters<typeof imagesOf>[0]).pulls;
 }
 
-test('faults of a registry are reported in plain words, beside those of the engine', async () => {
+test("reports a registry error in plain language along with the engine's message", async () => {
   const pulling = pulls().resolve({ image: 'r.test/x:1', clusterImage: null });
   await expect(pulling).rejects.toMatchObject({
     code: 'IMAGE_UNAVAILABLE',
@@ -53,7 +53,7 @@ test('faults of a registry are reported in plain words, beside those of the engi
   });
 });
 
-test('a full disk is reported in the same words, wherever the image comes from', async () => {
+test('reports a full disk the same way for registry and cluster images', async () => {
   const full = 'failed to register layer: write /big: no space left on device';
   const clusterImage = { manifest: hash('b'), imageId: `sha256:${hash('a')}` };
   for (const from of [clusterImage, null])
@@ -62,7 +62,7 @@ test('a full disk is reported in the same words, wherever the image comes from',
     });
 });
 
-test('the version that was found when somebody applied is fetched, and never another one', async () => {
+test('pulls exactly the digest that was resolved at apply time', async () => {
   const pulled: string[] = [];
   const pull = (image: string) =>
     pulls(said, pulled).resolve({
@@ -71,12 +71,12 @@ test('the version that was found when somebody applied is fetched, and never ano
       settings: { imageVersion: `x:1@sha256:${hash('c')}` },
     });
   await expect(pull('x:1')).rejects.toThrow();
-  // Somebody has named another image since.
+  // The stored digest is ignored once the service names a different image.
   await expect(pull('x:2')).rejects.toThrow();
   expect(pulled).toEqual([`x:1@sha256:${hash('c')}`, 'x:2']);
 });
 
-test('a failure inside the cluster is not reported as a fault of a registry', async () => {
+test('does not report a failed transfer within the cluster as a registry error', async () => {
   const clusterImage = { manifest: hash('b'), imageId: `sha256:${hash('a')}` };
   const pulling = pulls().resolve({ image: 'x:1', clusterImage });
   await expect(pulling).rejects.toMatchObject({ details: { reason: said } });

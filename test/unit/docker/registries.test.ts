@@ -1,4 +1,4 @@
-/** Registries: that of the cluster as engines ask it, and the logins that this host has at others. */
+/** Tests the cluster's built-in registry and this host's credentials for other registries. */
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -19,7 +19,7 @@ afterEach(() => {
 
 const quiet = (): void => undefined;
 
-test('an engine that tries TLS first gets an answer in HTTP', async () => {
+test('sends an HTTP error to an engine that tries TLS first', async () => {
   const log = { debug: quiet, info: quiet, warn: quiet, error: quiet };
   const fetch = (): Promise<string> => Promise.reject(new Error('nothing is offered'));
   const registry = await Registry.open({ log, stateDir: dir, fetch });
@@ -32,7 +32,7 @@ test('an engine that tries TLS first gets an answer in HTTP', async () => {
     });
     const port = Number(/:(\d+)\//.exec(offer.reference)?.[1]);
     const socket = connect(port, '127.0.0.1');
-    // The beginning of a TLS greeting.
+    // Send the start of a TLS ClientHello.
     socket.write(Buffer.from([0x16, 0x03, 0x01, 0x00, 0x05, 0x01, 0x00, 0x00, 0x01, 0x00]));
     let answer = '';
     for await (const chunk of socket) answer += String(chunk);
@@ -46,7 +46,7 @@ function configure(config: object): void {
   writeFileSync(join(dir, 'config.json'), JSON.stringify(config));
 }
 
-test('logins that `docker login` has kept are sent along', async () => {
+test('uses the credentials stored by `docker login`', async () => {
   expect(await loginFor('registry.test/app:1', dir)).toBeNull();
   const auth = Buffer.from('anna:se:cret').toString('base64');
   configure({
@@ -66,7 +66,7 @@ test('logins that `docker login` has kept are sent along', async () => {
   expect(await loginFor('other.test/app', dir)).toBeNull();
 });
 
-test('a login helper is asked, and one that has none or fails is reported', async () => {
+test('queries credential helpers, and handles missing credentials and failing helpers', async () => {
   const helper = join(dir, 'docker-credential-box');
   writeFileSync(
     helper,

@@ -1,4 +1,7 @@
-/** How a container is replaced: what may stand beside what, which address is whose, and when a new one has proved itself. */
+/**
+ * Tests container replacement: when two containers may run side by side, how their addresses are assigned, and when a
+ * new one passes its trial.
+ */
 import { mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -68,7 +71,7 @@ function container(called: string, changes: Partial<Observed> = {}, spec = 's1')
   };
 }
 
-describe('what is done about a container that does not fit', () => {
+describe('an outdated container', () => {
   const look = (
     instance: DesiredInstance,
     containers: readonly Observed[],
@@ -85,7 +88,7 @@ describe('what is done about a container that does not fit', () => {
   };
   const kinds = ({ actions }: Difference): string[] => actions.map(({ kind }) => kind);
 
-  test('it waits for its turn while it runs, and needs none when it does not', () => {
+  test('waits for its rollout step while it is running, and is replaced immediately otherwise', () => {
     const waits = web({ replacement: { ...newFirst, mayBegin: false } });
     const { actions, waiting } = look(waits, [container(name)]);
     expect(actions).toEqual([]);
@@ -95,17 +98,17 @@ describe('what is done about a container that does not fit', () => {
     expect(kinds(look(waits, []))).toEqual(['create']);
   });
 
-  test('a revision that did not serve is not tried again', () => {
+  test('is not replaced with a revision that has already failed', () => {
     const { actions, waiting } = look(web(), [container(name)], { isRefused: true });
     expect([actions, waiting.length]).toEqual([[], 1]);
   });
 
-  test('one that took the place of another and did not serve needs no turn to go', () => {
+  test('is replaced without a rollout step if it is a failed replacement itself', () => {
     const former = web({ replacement: { ...newFirst, mayBegin: false } });
     expect(kinds(look(former, [container(name)], { isBroken: true }))).toEqual(['recreate']);
   });
 
-  test('the new one comes first, unless both would need the same thing', () => {
+  test('is replaced start-first unless both containers would need the same resource', () => {
     expect(kinds(look(web(), [container(name)]))).toEqual(['replace']);
     const alone: [Partial<DesiredInstance>, Partial<Observed>?][] = [
       [{ replacement: { ...newFirst, isNewFirst: false } }],
@@ -114,7 +117,7 @@ describe('what is done about a container that does not fit', () => {
       [{ settings: { addresses: { net: '10.0.0.9' } } }],
       [{ mounts: [{ source: '/d', target: '/d', isReadOnly: false }] }, { writes: ['/d/x'] }],
       [{}, { volumes: [{ name: 'v', path: '/v' }] }],
-      // Published by the engine, before rules of ours could lead there.
+      // The engine published this port before Trellis rules could forward it.
       [{}, { labels: { [label.bind]: 'b 0.0.0.0:80>80/tcp' } }],
     ];
     for (const [changes, old] of alone)
@@ -133,12 +136,12 @@ describe('what is done about a container that does not fit', () => {
     expect(kinds(look(web(), [container(name)], { others }))).toContain('recreate');
   });
 
-  test('without a word on replacement it is made anew at once', () => {
+  test('is recreated immediately if it has no replacement settings', () => {
     const { replacement: _, ...plain } = web();
     expect(kinds(look(plain, [container(name)]))).toEqual(['recreate']);
   });
 
-  test('a next container goes when nobody needs it; with nobody else it gets the name', () => {
+  test('has its unneeded `.next` container removed, or renamed if no other container has the name', () => {
     const next = container(nextNameOf(name), {}, 's2');
     expect(kinds(look(web(), [container(name), next]))).toEqual(['replace']);
     const fits = container(name, {}, 's2');
@@ -149,7 +152,7 @@ describe('what is done about a container that does not fit', () => {
   });
 });
 
-test('containers of an instance take turns on its places; the address of one that still ends connections is not given away', () => {
+test("alternates an instance's addresses, and does not reuse the address of a container that is still draining", () => {
   const places = new Places(self);
   const at = (called: string, place?: string): Observed =>
     container(called, place === undefined ? {} : { labels: { [label.place]: place } });
@@ -168,7 +171,7 @@ test('containers of an instance take turns on its places; the address of one tha
   expect(places.of('web-0')).toBe('web-0.3');
 });
 
-describe('a trial', () => {
+describe('the trial of a new container', () => {
   const good: Look = {
     fault: null,
     isRunning: true,
@@ -184,7 +187,7 @@ describe('a trial', () => {
     trial = new Trial({ watchMs: 1_000, untilMs: 10_000 });
   });
 
-  test('is passed after serving for as long as it is watched', () => {
+  test('passes after the container has been ready for the monitoring period', () => {
     expect([0, 500, 999, 1_000].map((ms) => trial.judge(good, ms))).toEqual([
       'watched',
       'watched',
@@ -193,12 +196,12 @@ describe('a trial', () => {
     ]);
   });
 
-  test('is failed by not serving in time', () => {
+  test('fails if the container does not become ready in time', () => {
     expect(trial.judge(bad, 9_999)).toBe('starting');
     expect(trial.judge(bad, 10_000)).toEqual({ refusal: '500 for /' });
   });
 
-  test('is failed by the third end of a program, whoever starts it again', () => {
+  test('fails at the third exit, regardless of who restarts the container', () => {
     const told = { refusal: 'exit code 1: no config' };
     expect(['a', 'b', 'c'].map((startedAt) => trial.judge({ ...ended, startedAt }, 0))).toEqual([
       'starting',
@@ -211,7 +214,7 @@ describe('a trial', () => {
     );
   });
 
-  test('is failed by an end, or by bad answers, once it has served', () => {
+  test('fails on an exit or repeated failed checks after the container was ready', () => {
     trial.judge(good, 0);
     expect(trial.judge(ended, 100)).toEqual({ refusal: 'exit code 1: no config' });
     trial = new Trial({ watchMs: 5_000, untilMs: 10_000 });
@@ -224,7 +227,7 @@ describe('a trial', () => {
     ]);
   });
 
-  test('begins to be watched anew after one bad answer', () => {
+  test('restarts the monitoring period after one failed check', () => {
     trial.judge(good, 0);
     trial.judge(bad, 900);
     expect(trial.judge(good, 1_100)).toBe('watched');
@@ -232,7 +235,7 @@ describe('a trial', () => {
   });
 });
 
-describe('what was tried', () => {
+describe('trial records', () => {
   let stateDir: string;
   const quiet = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} };
   const open = (): Tries => new Tries({ stateDir, log: quiet });
@@ -241,7 +244,7 @@ describe('what was tried', () => {
   });
   afterEach(() => rmSync(stateDir, { recursive: true }));
 
-  test('and did not serve is remembered by the next daemon, until it is described in another way', async () => {
+  test('remember a failed revision across daemon restarts until a different spec is deployed', async () => {
     await open().refuse(web(), 'no');
     const tries = open();
     tries.follow([web()]);
@@ -264,18 +267,15 @@ describe('what was tried', () => {
   test.each([
     ['its container', { spec: 'corrected' }],
     ['its files', { files: { hash: 'corrected' } }],
-  ])(
-    'and did not serve is forgotten when %s are others under the same revision',
-    async (_what, more) => {
-      const tries = open();
-      await tries.refuse(web(), 'no');
-      tries.follow([{ ...web(), ...more } as never]);
-      expect(tries.refusalOf('web-0')).toBe(null);
-      await tries.written();
-    },
-  );
+  ])('forget a failure when %s changed under the same revision', async (_what, more) => {
+    const tries = open();
+    await tries.refuse(web(), 'no');
+    tries.follow([{ ...web(), ...more } as never]);
+    expect(tries.refusalOf('web-0')).toBe(null);
+    await tries.written();
+  });
 
-  test('and is not decided yet is carried on with', async () => {
+  test('continue an unfinished trial after a daemon restart', async () => {
     await open().begin(web());
     const tries = open();
     tries.follow([web()]);
@@ -286,7 +286,7 @@ describe('what was tried', () => {
   });
 });
 
-test('files that a container sees stay, also when its service carries others by now', async () => {
+test('keeps deployed files that a container still mounts after its service has switched to new ones', async () => {
   const stateDir = mkdtempSync(join(tmpdir(), 'trellis-carried-'));
   const dir = join(stateDir, 'carried');
   for (const name of ['old', 'gone']) mkdirSync(join(dir, name), { recursive: true });
@@ -296,7 +296,7 @@ test('files that a container sees stay, also when its service carries others by 
   rmSync(stateDir, { recursive: true });
 });
 
-test('a container has the ports and the check of its own description', () => {
+test('uses the ports and health check from the spec that a container was created with', () => {
   const port = (number: number) =>
     ({ name: 'http', container: number, protocol: 'tcp', expose: 'members' }) as const;
   const descriptions = new Descriptions();
@@ -311,7 +311,7 @@ test('a container has the ports and the check of its own description', () => {
   expect(anew.of(told)).toEqual({ revision: 'r1', ports: [port(80)] });
 });
 
-test('connections of others to the ports of a program count, and not its own to others', () => {
+test("counts inbound connections to a container's ports, but not its outbound connections", () => {
   const row = (local: string, remote: string, state: string): string =>
     `   0: ${local} ${remote} ${state} 00000000:00000000 00:00000000 00000000     0        0 1\n`;
   const listens = row('00000000:0050', '00000000:0000', '0A');

@@ -1,4 +1,4 @@
-/** Labels that let containers read their files where the engine goes by the labels of SELinux. */
+/** Tests the SELinux labels that let containers read their files when the engine enforces SELinux. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -16,7 +16,7 @@ afterAll(() => rmSync(dir, { recursive: true, force: true }));
 const quiet = (): void => undefined;
 const log = { debug: quiet, info: quiet, warn: quiet, error: quiet };
 
-/** `label`: as `stat` prints that of every path; `options`: as the engine describes itself. */
+/** Sets up mocks. `label` is what `stat` prints for every path, and `options` are the engine's security options. */
 function rig(label: string, options: readonly string[] = ['name=seccomp', 'name=selinux']) {
   const commands: string[] = [];
   const labels = new SelinuxLabels({
@@ -38,25 +38,25 @@ const labelled = (path: string): string => `chcon -R -t container_file_t -l s0 -
 
 test.each([
   ['system_u:object_r:var_t:s0', true],
-  // Made for one container alone.
+  // This label restricts access to a single container.
   ['system_u:object_r:container_file_t:s0:c12,c34', true],
   ['system_u:object_r:container_file_t:s0', false],
-  // Other programs need these.
+  // Other software depends on these labels.
   ['system_u:object_r:samba_share_t:s0', false],
   ['unconfined_u:object_r:user_home_t:s0', false],
-])('%s becomes the label of containers: %s', async (label, isChanged) => {
+])('changes the label %s to the shared container label: %s', async (label, isChanged) => {
   const { labels, commands } = rig(label);
   await labels.keep([dir, join(dir, 'missing')]);
   expect(commands).toEqual(isChanged ? [labelled(dir)] : []);
 });
 
-test('an engine that does not go by labels needs none', async () => {
+test('changes no labels if the engine does not use SELinux', async () => {
   const { labels, commands } = rig('system_u:object_r:var_t:s0', ['name=seccomp']);
   await labels.keep([dir]);
   expect(commands).toEqual([]);
 });
 
-test('names, lease and storage are labelled before a start, paths that the service names are not', async () => {
+test("labels hosts files, the lease directory and storage before a start, but not the service's host paths", async () => {
   const kept: unknown[] = [];
   const surroundings = new Surroundings({
     engine: {},

@@ -1,4 +1,4 @@
-/** The time limit of a pull counts from its last progress. The engine is a server that reports progress slowly. */
+/** Tests that the pull timeout is measured from the last progress report, using a slow mock engine. */
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer } from 'node:http';
@@ -39,10 +39,10 @@ async function pull(ending: 'finish' | 'stall'): Promise<string> {
   return await imagesOf(parts as Parameters<typeof imagesOf>[0]).pulls.byName('r.test/large:1');
 }
 
-test('a pull that makes progress may take longer than the time limit', async () => {
+test('lets a pull that makes progress exceed the timeout', async () => {
   expect(await pull('finish')).toBe('sha256:pulled');
 });
 
-test('a pull that stalls is aborted', async () => {
+test('aborts a pull that stalls', async () => {
   await expect(pull('stall')).rejects.toMatchObject({ code: 'IMAGE_UNAVAILABLE' });
 });

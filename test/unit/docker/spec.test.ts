@@ -1,4 +1,4 @@
-/** Every setting of `crdt/containers/container-settings.ts`, and what the engine is asked for it. */
+/** Tests how each setting in `crdt/containers/container-settings.ts` maps to the engine's create options. */
 import { mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -46,7 +46,7 @@ function asked(settings?: ContainerSettings, more: Partial<DesiredInstance> = {}
 
 const hostConfig = (settings: ContainerSettings) => asked(settings).HostConfig;
 
-describe('a container is made as `docker run` would make it', () => {
+describe('container create options', () => {
   test.each<[ContainerSettings, object]>([
     [{ privileged: true }, { Privileged: true }],
     [{ capAdd: ['SYS_ADMIN'] }, { CapAdd: ['SYS_ADMIN'] }],
@@ -77,16 +77,16 @@ describe('a container is made as `docker run` would make it', () => {
     [{ groupAdd: ['video'] }, { GroupAdd: ['video'] }],
     [{ pidsMax: 50 }, { PidsLimit: 50 }],
     [{ cpuSet: '0-1' }, { CpusetCpus: '0-1' }],
-  ])('%j', (settings, expected) => {
+  ])('match `docker run` for %j', (settings, expected) => {
     expect(hostConfig(settings)).toMatchObject(expected);
   });
 
-  test('for the platform that was asked for, and without a host name in the network of the host', () => {
+  test("include the requested platform, and omit the hostname in the host's UTS namespace", () => {
     expect(asked({ platform: 'linux/arm64' })).toMatchObject({ platform: 'linux/arm64' });
     expect(asked({ utsMode: 'host' }).Hostname).toBeUndefined();
   });
 
-  test('with paths of the host as mounts, so that the engine never makes them', () => {
+  test('use mounts for host paths, so that the engine never creates missing ones', () => {
     const { Mounts } = hostConfig({
       hostPaths: {
         '/photos': '/mnt/photos:ro,rslave',
@@ -112,7 +112,7 @@ describe('a container is made as `docker run` would make it', () => {
     expect(own.Mounts?.map(({ Source }) => Source)).toEqual(['/etc/hosts']);
   });
 
-  test('with devices under their names outside and inside, and with their permissions', () => {
+  test('include devices with their host path, container path and permissions', () => {
     const device = (outside: string, inside = outside, access = 'rwm') => ({
       PathOnHost: outside,
       PathInContainer: inside,
@@ -130,15 +130,15 @@ describe('a container is made as `docker run` would make it', () => {
     });
   });
 
-  test('with a label that keeps Watchtower away, unless its file says otherwise', () => {
+  test('disable Watchtower with a label unless the service overrides it', () => {
     const name = 'com.centurylinklabs.watchtower.enable';
     expect(asked().Labels?.[name]).toBe('false');
     expect(asked({ labels: { [name]: 'true' } }).Labels?.[name]).toBe('true');
   });
 });
 
-describe('the network of a container', () => {
-  test('of its own has a fixed address, and the ports that it publishes', () => {
+describe('container networking', () => {
+  test('assigns a fixed address and publishes ports by default', () => {
     expect(asked()).toMatchObject({
       Hostname: 'app-0',
       ExposedPorts: { '80/tcp': {} },
@@ -149,7 +149,7 @@ describe('the network of a container', () => {
     });
   });
 
-  test("that is the host's has no address and publishes nothing", () => {
+  test('assigns no address and publishes no ports in host mode', () => {
     const options = asked({ networkMode: 'host' });
     expect(options.HostConfig).toMatchObject({ NetworkMode: 'host' });
     expect(options.HostConfig?.PortBindings).toBeUndefined();
@@ -157,7 +157,7 @@ describe('the network of a container', () => {
     expect(asked({ networkMode: 'host', hostname: 'hub' }).Hostname).toBe('hub');
   });
 
-  test("that is another container's belongs to that very one, which has name and ports", () => {
+  test("joins another container's network by ID, without a hostname or ports", () => {
     const options = asked({ networkMode: 'with:vpn', pidMode: 'with:vpn' });
     expect(options.HostConfig).toMatchObject({
       NetworkMode: 'container:id-of-vpn',
@@ -167,7 +167,7 @@ describe('the network of a container', () => {
     expect(options.Labels?.['trellis.joined']).toBe('id-of-vpn');
   });
 
-  test('without a way out is only one of its project', () => {
+  test("attaches an internal container only to its project's network", () => {
     expect(asked({ internal: true })).toMatchObject({
       HostConfig: { NetworkMode: 'own-shop' },
       NetworkingConfig: {
@@ -179,7 +179,7 @@ describe('the network of a container', () => {
     expect(asked({ internal: true }).HostConfig?.PortBindings).toBeUndefined();
   });
 
-  test('never gives away an address that a service has chosen', () => {
+  test('excludes static addresses of services from the dynamic range', () => {
     const subnet = parseSubnet('172.30.9.0/24')!;
     const beside = (...chosen: string[]) =>
       rangeBeside(
@@ -198,8 +198,8 @@ describe('the network of a container', () => {
   });
 });
 
-describe('problems before a container starts', () => {
-  test('a missing device is noticed', () => {
+describe('checks before a container starts', () => {
+  test('detect a missing device', () => {
     const host =
       (...paths: string[]) =>
       (path: string) =>
@@ -213,7 +213,7 @@ describe('problems before a container starts', () => {
     expect(missingDevice({ gpus: 'all' }, host('/dev/nvidiactl'))).toBeNull();
   });
 
-  test('a link in the storage that leads into the system is refused', async () => {
+  test('reject a symlink in the storage that points to a system directory', async () => {
     const dir = mkdtempSync(join(tmpdir(), 'trellis-detour-'));
     try {
       symlinkSync('/etc', join(dir, 'out'));
@@ -228,7 +228,7 @@ describe('problems before a container starts', () => {
     }
   });
 
-  test('errors of engines and runtimes are put into our words', () => {
+  test('explain engine and runtime errors about missing paths', () => {
     for (const said of [
       'invalid mount config for type "bind": bind source path does not exist: /mnt/photos',
       'runc create failed: error mounting "/mnt/photos" to rootfs at "/photos": stat /mnt/photos: no such file or directory',
@@ -252,11 +252,11 @@ test.each([
   ['failed to bind host port [::]:53/udp: address already in use', 53],
   ['address already in use', Number.NaN],
   ['no such image', null],
-])('the port that an engine could not open: %s', (said, port) => {
+])("extracts the conflicting port from the engine's error: %s", (said, port) => {
   expect(takenPortIn(said)).toEqual(port);
 });
 
-test('less processor time than engines take is the least that they take', () => {
+test('raises a CPU limit to the minimum that engines accept', () => {
   const limit = (cpu: number) => asked(undefined, { resources: { cpu } }).HostConfig?.NanoCpus;
   expect([0.005, 0.01, 1.5].map(limit)).toEqual([1e7, 1e7, 1.5e9]);
 });

@@ -1,6 +1,6 @@
 /**
- * Owners of the files that containers mount. The engine is a few lines here; a real one has its part in
- * `conformance/docker/surroundings`.
+ * Tests the ownership of mounted directories with a mock engine. `conformance/docker/surroundings` covers a real
+ * engine.
  */
 import { spawnSync } from 'node:child_process';
 import {
@@ -30,7 +30,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(dir, { recursive: true, force: true }));
 
-/** An image that runs as `user` and has the lists above. */
+/** Sets up an image that runs as `user` and contains the test's /etc/passwd and /etc/group. */
 function partsFor(user: string): StorageParts {
   const archiveOf = ({ path }: { path: string }): Readable =>
     Readable.from([spawnSync('tar', ['-c', '-C', join(dir, 'etc'), path.slice(5)]).stdout]);
@@ -54,7 +54,7 @@ function partsFor(user: string): StorageParts {
   });
 }
 
-test('a storage whose directory is gone is not made, and the report says what to do', async () => {
+test('does not recreate a missing storage directory, and says what to do in the error', async () => {
   const storage = join(dir, 'gone');
   const part = { storage, begin: 'nothing' as const };
   const mount = { source: join(storage, 'data'), part, target: '/x', isReadOnly: false };
@@ -83,7 +83,7 @@ async function ownersFor(user: string, said?: string): Promise<string[]> {
   chownSync(join(storage, 'theirs'), 7, 8);
   const part = { storage, begin: 'nothing' as const };
   const parts = ['new', 'full', 'theirs'].map((name) => ({ source: join(storage, name), part }));
-  // All of a storage has been made, or mounted, before.
+  // The root directory of a storage has always been created or mounted beforehand.
   const mounts = [...parts, { source: join(storage, 'fresh') }];
   await partsFor(user).prepare(
     mounts.map((mount) => ({ ...mount, target: '/x', isReadOnly: false })),
@@ -95,7 +95,7 @@ async function ownersFor(user: string, said?: string): Promise<string[]> {
   });
 }
 
-test("a new directory belongs to the user of the container; one with files, or that is not root's, keeps its owner", async () => {
+test("gives a new directory to the container's user, and keeps the owner of one that has files or is not owned by root", async () => {
   const kept = ['full 0:0', 'theirs 7:8'];
   expect(await ownersFor('app')).toEqual(['new 1000:50', ...kept, 'fresh 1000:50']);
   expect(await ownersFor('app', '1234:staff')).toEqual(['new 1234:60', ...kept, 'fresh 1234:60']);

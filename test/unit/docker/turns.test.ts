@@ -1,4 +1,4 @@
-/** Containers that wait for others of their project, and programs that have ended for good. */
+/** Tests the start order of containers within a project, and containers that have exited permanently. */
 import { mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -45,11 +45,11 @@ const ended = (exitCode: number, atMs = 1): Partial<InstanceFact> => ({
   lastEnd: { atMs, exitCode, text: '' },
 });
 
-describe('a container that waits for others', () => {
+describe('a container with dependencies', () => {
   const web = one('web', { waitFor: { db: 'healthy', setup: 'done' } });
   const view = { instances: [web, one('db'), one('setup')] };
 
-  test('runs once they are as far as it asks, and needs no check where they have none', () => {
+  test('starts once their conditions are met, and treats a running one without a health check as healthy', () => {
     const order = turns();
     expect(order.waitsFor(web, null, view)).toBe('db to be healthy');
     facts.set('db-0', { state: 'running', health: 'starting' });
@@ -63,34 +63,34 @@ describe('a container that waits for others', () => {
     expect(order.waitsFor(web, null, view)).toBeNull();
   });
 
-  test('is not satisfied by a job that ran before a change', () => {
+  test('ignores a job run from before the job was changed', () => {
     facts.set('db-0', { state: 'running', health: 'healthy' });
     facts.set('setup-0', { ...ended(0), spec: 'before' });
     expect(turns().waitsFor(web, null, view)).toBe('setup to be done');
   });
 
-  test('does not wait when it has run before, nor for services that are stopped or not here', () => {
+  test('does not wait if it has run before, or for services that are stopped or on other hosts', () => {
     expect(turns().waitsFor(web, { state: 'exited' }, view)).toBeNull();
     const stopped = { instances: [web, one('db', { isEnabled: false })] };
     expect(turns().waitsFor(web, null, stopped)).toBeNull();
   });
 
-  test('accepts a job that it wants to be healthy and that is over already', () => {
+  test('accepts a completed job as a healthy dependency', () => {
     facts.set('db-0', ended(0));
     facts.set('setup-0', ended(0));
     expect(turns().waitsFor(web, null, view)).toBeNull();
   });
 });
 
-describe('a container that has ended', () => {
-  test('well is done until its description or its lease changes', async () => {
+describe('an exited container', () => {
+  test('is done after exit code 0 until its spec or lease changes', async () => {
     const job = one('job', { whenEnded: 'on-error' });
     const alone = { instances: [job] };
     const first = turns();
     expect(first.isOver(job, '1', alone)).toBeUndefined();
     facts.set('job-0', ended(0));
     expect(first.isOver(job, '1', alone)).toBe(true);
-    // A daemon that was started anew has not seen it run, and does not run it again.
+    // A restarted daemon has not seen the job run, but does not run it again.
     await eventually(
       () => turns().isOver(job, '1', alone) === true && turns().hasEnded(job, alone),
       {
@@ -102,7 +102,7 @@ describe('a container that has ended', () => {
     expect(turns().isOver(job, null, alone)).toBe(false);
   });
 
-  test('with an error is started again as often as its file says', () => {
+  test('is restarted after an error as often as its restart policy allows', () => {
     const order = turns();
     const ends = (whenEnded: string | undefined, atMs: number) => {
       facts.set('job-0', ended(1, atMs));
@@ -121,7 +121,7 @@ describe('a container that has ended', () => {
   });
 });
 
-describe('a job that runs once', () => {
+describe('a one-time job', () => {
   const lease = 'storage/prod/1';
   const exclusive = { lease } as DesiredInstance['exclusive'] & object;
   const job = one('job', { whenEnded: 'on-error', work: 'w', exclusive });
@@ -132,7 +132,7 @@ describe('a job that runs once', () => {
   });
   const newer = { ...job, work: 'changed' };
 
-  test('does not run again where its project goes on, unless its service was changed or the data are older', async () => {
+  test('does not run again when its project moves, unless it was changed or the data is older', async () => {
     mkdirSync(join(dir, 'shop'));
     const view = project();
     const [here, there] = [turns('h1'), turns('h2')];
@@ -145,12 +145,12 @@ describe('a job that runs once', () => {
     expect([there.isOver(job, null, view), there.hasEnded(job, view)]).toEqual([true, true]);
     expect(there.isBeforeItsJobs(web, view)).toBe(false);
     expect([there.endOf(newer, view), there.isOver(newer, null, view)]).toEqual([null, false]);
-    // A copy of before it ended has to be worked on again, also on the host that has done so once.
+    // With data from before the job finished, it must run again, even on the host that already ran it.
     rmSync(join(dir, 'shop'), { recursive: true });
     for (const host of [here, there]) expect(host.endOf(job, view)).toBeNull();
   });
 
-  test('is remembered by each host where a program has the whole storage for itself, or where there is none', async () => {
+  test('is recorded on each host if a container mounts the whole storage or there is no replicated storage', async () => {
     mkdirSync(join(dir, 'shop'));
     const view = project();
     const mounts = [{ source: join(dir, 'shop'), target: '/data', isReadOnly: false }];
@@ -160,7 +160,7 @@ describe('a job that runs once', () => {
       facts.set('job-0', ended(0));
       expect(here.isOver(job, '1', known)).toBe(true);
       facts.clear();
-      // Under the next lease, after a boot, and by a daemon that was started anew.
+      // The job stays done under the next lease, after a reboot and after a daemon restart.
       expect([here.isOver(job, null, known), here.isOverHere(job, null, known)]).toEqual([
         true,
         true,
@@ -171,14 +171,14 @@ describe('a job that runs once', () => {
       expect(turns('h2').endOf(job, known)).toBeNull();
       const there = turns(`after-${job.whenEnded}-${known.instances.length}`);
       expect(there.endOf({ ...job, endedElsewhere: end }, known)).toEqual(end);
-      // The host that ran it was drained, and says nothing of it any more.
+      // The result is remembered after the host that ran the job is drained and stops reporting it.
       expect(there.endOf(job, known)).toEqual(end);
       await there.written();
     }
     expect(readdirSync(join(dir, 'shop'))).toEqual([]);
   });
 
-  test('runs again after a boot when nobody waits for it, unless its file says never', () => {
+  test('runs again after a reboot if nothing depends on it and its restart policy allows', () => {
     const alone = { instances: [job] };
     const here = turns();
     facts.set('job-0', ended(0));

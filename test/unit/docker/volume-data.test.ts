@@ -17,7 +17,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(root, { recursive: true, force: true }));
 
-test('files that the image put into a volume are no data, and files that a program writes there are', async () => {
+test('counts files that a container writes to a volume as data, but not files copied from the image', async () => {
   const data = open();
   await data.expect('v', null);
   mkdirSync(join(volume, 'conf'));
@@ -25,14 +25,14 @@ test('files that the image put into a volume are no data, and files that a progr
   await data.begin('v', volume);
   mkdirSync(join(volume, 'cache'));
   expect(await data.holdsData('v', volume)).toBe(false);
-  // Also by a daemon that was not there when it was made.
+  // A restarted daemon reaches the same result.
   expect(await open().holdsData('v', volume)).toBe(false);
   writeFileSync(join(volume, 'cache/f'), 'kept');
   expect(await data.holdsData('v', volume)).toBe(true);
   expect(await open().holdsData('v', volume)).toBe(true);
 });
 
-test('files that were there before the container count as data, and so does what cannot be looked into', async () => {
+test('counts preexisting files and unreadable volumes as data', async () => {
   const data = open();
   expect(await data.holdsData('v', volume)).toBe(false);
   writeFileSync(join(volume, 'rows'), 'older');

@@ -1,4 +1,4 @@
-/** The balancer with an adopted configuration, and on a host with SELinux. */
+/** Tests the load balancer with an adopted HAProxy configuration and on a host with SELinux. */
 import { mkdirSync, mkdtempDisposableSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -16,7 +16,7 @@ test.each([
   ['use_backend %[path,map_beg(DIR/paths.map)]', 'paths.map', true],
   ['acl blocked src -f DIR/blocked', 'blocked', true],
   ['server-state-file DIR/state\n# crt DIR/state', 'state', false],
-])('with %j, a write to %s causes a reload: %s', async (lines, file, isReloaded) => {
+])('with %j, reloads after a write to %s: %s', async (lines, file, isReloaded) => {
   using dir = mkdtempDisposableSync(join(tmpdir(), 'trellis-lb-'));
   mkdirSync(join(dir.path, 'certs'));
   writeFileSync(join(dir.path, 'a.pem'), 'old');
@@ -34,22 +34,21 @@ test.each([
   ['global\n  log /dev/log local0', null],
   ['global\n  log 127.0.0.1 local2\n  chroot /var/lib/haproxy', null],
   ['global\n  log /dev/log local0\n  chroot /a:/etc%h', null],
-])('%j needs /dev/log at %s', (config, socket) => expect(chrootedLogSocket(config)).toBe(socket));
+])('finds that %j needs the log socket at %s', (config, socket) =>
+  expect(chrootedLogSocket(config)).toBe(socket),
+);
 
 test.each([
   [0, 'haproxy_connect_any --> off\n', ['chcon', 'chcon', 'setsebool']],
   [0, 'haproxy_connect_any --> on\n', ['chcon', 'chcon']],
   [255, '', []],
-])(
-  'when getsebool exits with %i and prints %j, the balancer runs %j',
-  async (code, stdout, programs) => {
-    using dir = mkdtempDisposableSync(join(tmpdir(), 'trellis-lb-'));
-    const ran: string[] = [];
-    await allowInSelinux({ stateDir: dir.path, runDir: join(dir.path, 'run') }, async (program) => {
-      if (program === 'getsebool') return { code, stdout, stderr: '', isMissing: false };
-      ran.push(program);
-      return { code: 0, stdout: '', stderr: '', isMissing: false };
-    });
-    expect(ran).toEqual(programs);
-  },
-);
+])('when getsebool exits with %i and prints %j, runs %j', async (code, stdout, programs) => {
+  using dir = mkdtempDisposableSync(join(tmpdir(), 'trellis-lb-'));
+  const ran: string[] = [];
+  await allowInSelinux({ stateDir: dir.path, runDir: join(dir.path, 'run') }, async (program) => {
+    if (program === 'getsebool') return { code, stdout, stderr: '', isMissing: false };
+    ran.push(program);
+    return { code: 0, stdout: '', stderr: '', isMissing: false };
+  });
+  expect(ran).toEqual(programs);
+});
