@@ -1,4 +1,4 @@
-/** Sites as people write them in files: what is taken, in which form, and what is refused with which words. */
+/** Tests parsing sites in configuration files: accepted forms, normalization and error messages. */
 import { expect, test } from 'vitest';
 import { readNetwork } from '../../../crdt/addresses/networks.ts';
 import { parseDesiredFile } from '../../../crdt/file/desired-file.ts';
@@ -21,7 +21,7 @@ test.each([
   ['localhost', 'localhost'],
   ['203.0.113.7', '203.0.113.7'],
   ['5432', ':5432'],
-])('the name %s is kept as %s', (typed, name) => {
+])('normalizes the site name %s to %s', (typed, name) => {
   expect(readSiteName(typed)).toEqual({ name });
 });
 
@@ -42,7 +42,7 @@ test.each([
   'a.example\nglobal',
   'ü@b.example',
   `${'a'.repeat(64)}.example`,
-])('the name %j is refused', (typed) => expect(readSiteName(typed)).toHaveProperty('fault'));
+])('rejects the site name %j', (typed) => expect(readSiteName(typed)).toHaveProperty('fault'));
 
 test.each([
   ['10.1.2.3/8', '10.0.0.0/8'],
@@ -53,9 +53,9 @@ test.each([
   ['10.0.0.0/33', null],
   ['010.0.0.1', null],
   ['example.com', null],
-])('the network %s is %s', (typed, network) => expect(readNetwork(typed)).toBe(network));
+])('parses the network %s as %s', (typed, network) => expect(readNetwork(typed)).toBe(network));
 
-test('other spellings give the same site', () => {
+test('parses alternative spellings to the same site', () => {
   const clean = read(
     '  a.test: { service: shop, tls: "off", aliases: [www.a.test], allow: [10.0.0.0/8, 192.0.2.1/32], include: "option forwardfor\\nretries 1" }',
   );
@@ -115,7 +115,7 @@ test.each([
   [`a.test: { service: shop, basicAuth: "ann:${bcrypt('14')}" }`, 'too slow'],
   [`a.test: { service: shop, basicAuth: "ann:${bcrypt('05')}' groups x" }`, 'no bcrypt'],
   [`a.test: { service: shop, basicAuth: "a #n:${bcrypt('05')}" }`, 'is not USER:HASH'],
-])('%s is refused with its line', (site, words) => {
+])('rejects %s and reports its line number', (site, words) => {
   const { errors } = read(`  ${site}`) as { errors: { line: number; message: string }[] };
   expect(errors.map(({ message }) => message).join('\n')).toContain(words);
   expect(errors[0]?.line).toBeGreaterThanOrEqual(6);

@@ -1,4 +1,4 @@
-/** Certificates as people upload them, and who is given a key. */
+/** Tests uploaded certificates and which hosts receive private keys. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -33,7 +33,7 @@ test.each([
     `Bag Attributes\n${leaf}\n\nsubject=x\n${certPem}${keyPem}`,
   ],
   ['indented, as from a file of YAML', (certPem + keyPem).replaceAll(/^/gm, '    ')],
-])('a certificate %s is the same', (_, text) => {
+])('reads the same certificate from a file %s', (_, text) => {
   expect(good.names).toEqual(['a.test']);
   expect(readCertificate(text)).toEqual(good);
 });
@@ -44,17 +44,17 @@ test.each([
   [certPem + other.keyPem, 'the key belongs to another certificate'],
   [certPem + keyPem.replaceAll('PRIVATE KEY', 'ENCRYPTED PRIVATE KEY'), 'its key has a passphrase'],
   [certPem.replace(/\n.{20}/, '\n') + keyPem, 'is damaged'],
-])('what is of no use is refused with its cause (%#)', (text, words) => {
+])('rejects an unusable certificate file and gives the reason (%#)', (text, words) => {
   expect(readCertificate(text)).toEqual({ fault: expect.stringContaining(words) });
 });
 
-test('a wildcard covers one label', () => {
+test('matches exactly one DNS label with a wildcard', () => {
   expect(
     ['x.a.test', 'a.test', 'y.x.a.test', '*.a.test'].map((domain) => covers(['*.a.test'], domain)),
   ).toEqual([true, false, false, true]);
 });
 
-test('a file that is damaged while no daemon runs is named, and the others are held', () => {
+test('reports a certificate file that was corrupted while the daemon was down, and loads the others', () => {
   const store = new CertificateStore(join(dir, 'damaged'));
   for (const id of ['acme/a.test', 'own/office']) store.put({ ...good, id, origin: '' });
   writeFileSync(store.pathOf('own/office'), '');
@@ -65,7 +65,7 @@ test('a file that is damaged while no daemon runs is named, and the others are h
   ]);
 });
 
-test('a key is given to the balancers of its sites, and to no other member', async () => {
+test('sends a private key only to the load balancers of its sites', async () => {
   const node = new FakeNode(['h1', 'h2', 'h3', 'h4']);
   for (const [name, role] of Object.entries({ h1: 'lb', h2: 'lb', h3: 'web', h4: 'edge' }))
     node.host(name).roles = [role];

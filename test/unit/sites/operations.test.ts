@@ -1,4 +1,4 @@
-/** Sites in plans and answers, and what each host is to carry. */
+/** Tests site operations: how sites appear in plans and API responses, and what each host serves. */
 import { beforeEach, expect, test } from 'vitest';
 import { exportFile } from '../../../crdt/file/export-file.ts';
 import { balancerTopic } from '../../../crdt/facts/balancer-fact.ts';
@@ -55,7 +55,7 @@ beforeEach(() => {
   for (const host of node.hostList) host.roles = host.name === 'h3' ? [] : ['web'];
 });
 
-test('a plan has a line for a site that comes, changes, moves and goes, and a second apply has none', async () => {
+test('lists a site in the plan when it is added, changed, moved or removed, but not on an identical apply', async () => {
   expect(lines(await apply('a.test: { service: shop, tls: off }'))).toEqual([
     'site a.test: leads to shop:8080, through h1 and h2 | plain HTTP',
   ]);
@@ -78,13 +78,13 @@ test('a plan has a line for a site that comes, changes, moves and goes, and a se
   ]);
 });
 
-test('a site that nobody has planned makes the plan stale', async () => {
+test('marks the plan as stale when a site is added without planning', async () => {
   await apply('');
   await apply('a.test: { service: shop }', { noPlan: true });
   expect(isPlanStale(node)).toBe(true);
 });
 
-test('export gives the sites back', async () => {
+test('includes sites in an export', async () => {
   await apply(
     'a.test/api: { service: shop, timeout: 5m, sticky: true }, ":5432": { service: shop }',
   );
@@ -94,12 +94,12 @@ test('export gives the sites back', async () => {
   });
 });
 
-test('below its level neither a site nor a setting for sites is written', async () => {
+test('rejects sites below the required feature level', async () => {
   node.doc.edit(session.id, 'level', [levelPut(5)]);
   await expect(apply('a.test: { service: shop }')).rejects.toMatchObject({ code: 'LEVEL_TOO_LOW' });
 });
 
-test('a service cannot take port 80 from the balancers, nor go while a site of another file leads to it', async () => {
+test("rejects a service that takes port 80 from the load balancers, and the removal of a service that another file's site uses", async () => {
   await apply('a.test: { service: shop }');
   const other = (text: string, more = {}) =>
     run('desired/apply', {
@@ -114,7 +114,7 @@ test('a service cannot take port 80 from the balancers, nor go while a site of a
   await expect(apply('', { prune: true }, '')).rejects.toThrow('site b.test needs service shop');
 });
 
-test('a site is said to serve only by balancers that have the plan, its ports and somebody to answer', async () => {
+test('reports a site as serving only when its load balancers have the plan, their ports and a responding instance', async () => {
   await apply('a.test: { service: shop, tls: off }');
   expect(await row()).toMatchObject({ state: 'coming', url: 'http://a.test' });
   says('h1');
@@ -136,7 +136,7 @@ test('a site is said to serve only by balancers that have the plan, its ports an
     reason: 'no instance of shop answers on port 8080 (h1: status 500)',
   });
   expect(siteTroubles(node, 0)).toMatchObject([{ subject: 'site a.test' }]);
-  // A plan about something else does not end the alert.
+  // An unrelated plan change does not clear the alert.
   await apply(
     'a.test: { service: shop, tls: off }',
     {},
@@ -148,7 +148,7 @@ test('a site is said to serve only by balancers that have the plan, its ports an
   expect(await row()).toMatchObject({ state: 'partly', reason: 'h2 does not answer' });
 });
 
-test('a site without a balancer is warned of, and ends the wait for it', async () => {
+test('warns about a site without a load balancer, and fails instead of waiting for it', async () => {
   const site = 'a.test: { service: shop, lb: edge }';
   expect((await apply(site)).plan?.warnings).toContain(
     'site a.test is served nowhere, because no host has role edge',
@@ -185,7 +185,7 @@ test.each([
     '1 in all, since the image keeps data in /data, role web',
   ],
 ])(
-  'an image that says %j of itself fills in the plan of site add',
+  'derives the defaults of `site add` from the image metadata %j',
   async (hints, given, port, place) => {
     const runtime = {
       imageHints: async () => ({ ports: [], volumes: [], labels: {}, ...hints }),
@@ -206,7 +206,7 @@ test.each([
   },
 );
 
-test('site add changes of an existing site only what it is told', async () => {
+test('changes only the given fields when `site add` updates an existing site', async () => {
   await apply('":5000": { service: shop, allow: 10.0.0.0/8, timeout: 5m }');
   const remote = async () => ({ host: 'h1', isInstalled: true, taken: [], counts: [] });
   await run('site/add', { site: ':5000', allow: ['none'], sticky: true, noWait: true }, { remote });
@@ -215,7 +215,7 @@ test('site add changes of an existing site only what it is told', async () => {
   });
 });
 
-test('settings for certificates are checked, and taken away by off', async () => {
+test('validates certificate settings and clears them with `off`', async () => {
   const set = (key: string, value: string) => run('env/set', { key, value });
   await set('acme.directory', 'staging');
   await set('lb.trust', '10.1.0.0/8, 2001:db8::/32');
@@ -233,7 +233,7 @@ test('settings for certificates are checked, and taken away by off', async () =>
   expect(node.envView().siteSettings?.acmeDirectory).toBeUndefined();
 });
 
-test('a path that opens what an allow list has closed is warned of, when it comes and when it goes', async () => {
+test('warns when adding or removing a path bypasses an allowlist', async () => {
   const closed = '{ service: shop, tls: off, allow: 10.0.0.0/8 }';
   const open = '{ service: shop, tls: off }';
   const come = await apply(
@@ -249,7 +249,7 @@ test('a path that opens what an allow list has closed is warned of, when it come
 });
 
 test.each([true, false])(
-  'the first host of role lb is told to take the sites from others (dry run: %s)',
+  'warns that the first host with role lb takes over the sites from other hosts (dry run: %s)',
   async (dryRun) => {
     await apply('a.test: { service: shop, tls: off }');
     const { warnings } = await run<SiteAddAnswer>('role/add', {
@@ -263,7 +263,7 @@ test.each([true, false])(
   },
 );
 
-test('a service is removed by command only if a command has made it and nothing needs it', async () => {
+test('lets `service rm` remove only unused services that were created by a command', async () => {
   await apply('');
   await expect(run('service/rm', { service: 'shop' })).rejects.toThrow('take it out of the file');
   const remote = async () => ({ host: 'h1', isInstalled: true, taken: [], counts: [] });
@@ -277,14 +277,14 @@ test('a service is removed by command only if a command has made it and nothing 
   expect(node.committed?.inputs.services.map(({ name }) => name)).toEqual(['shop']);
 });
 
-test('half the name of a service of a project is answered with the whole', async () => {
+test("suggests the full name of a project's service when given its short name", async () => {
   const services = `${shop.replace('shop:', 'blog-web:')}, ${shop.replace('shop:', 'ws:')}`;
   await expect(apply('a.test: { service: web }', {}, services)).rejects.toThrow(
     'did you mean blog-web?',
   );
 });
 
-test('site add says that flags for a new service do nothing to one that exists', async () => {
+test('warns that `site add` flags for a new service have no effect on an existing one', async () => {
   await apply('":5000": { service: shop }');
   const remote = async () => ({ host: 'h1', isInstalled: true, taken: [], counts: [] });
   const given = { site: ':5000', image: 'shop:1', environment: { A: 'b' }, noWait: true };
@@ -292,7 +292,7 @@ test('site add says that flags for a new service do nothing to one that exists',
   expect(warnings?.join()).toContain('--set-env is for a new service, and shop exists');
 });
 
-test('the plan of site add names the command that opens a port in another firewall', async () => {
+test('lists the command that opens a port in another firewall in the plan of `site add`', async () => {
   await apply('');
   const openings = ['ufw allow 80/tcp comment trellis'];
   const remote = async () => ({ host: 'h1', isInstalled: true, taken: [], openings, counts: [] });
@@ -301,7 +301,7 @@ test('the plan of site add names the command that opens a port in another firewa
   expect(parts).toContainEqual(expect.objectContaining({ who: 'h1', what: openings[0] }));
 });
 
-test('a role that a service has is no typo, also where nobody has created it', async () => {
+test('does not warn about an undeclared role that a service uses', async () => {
   await apply('');
   const warnings = async (role: string) =>
     (await run<EditAnswer>('role/add', { roles: [role], hosts: ['h3'] })).warnings ?? [];
@@ -309,7 +309,7 @@ test('a role that a service has is no typo, also where nobody has created it', a
   expect(await warnings('wbe')).toEqual([expect.stringContaining('no role wbe')]);
 });
 
-test('site add sets protocol, users and prefix, and only exports have the hash', async () => {
+test('sets the protocol, users and prefix with `site add`, and shows password hashes only in exports', async () => {
   await apply('');
   const remote = async () => ({ host: 'h1', isInstalled: true, taken: [], counts: [] });
   const { entry } = await run<{ entry: string }>('site/hash-password', {
@@ -346,14 +346,17 @@ test('site add sets protocol, users and prefix, and only exports have the hash',
 
 const users = `basicAuth: "ann:$2y$05$${'a'.repeat(53)}"`;
 
-test.each([users, 'protocol: https', 'stripPrefix: true'])('%s needs level 7', async (field) => {
-  node.doc.edit(session.id, 'level', [levelPut(6)]);
-  await expect(apply(`a.test/x: { service: shop, ${field} }`)).rejects.toMatchObject({
-    code: 'LEVEL_TOO_LOW',
-  });
-});
+test.each([users, 'protocol: https', 'stripPrefix: true'])(
+  'requires feature level 7 for %s',
+  async (field) => {
+    node.doc.edit(session.id, 'level', [levelPut(6)]);
+    await expect(apply(`a.test/x: { service: shop, ${field} }`)).rejects.toMatchObject({
+      code: 'LEVEL_TOO_LOW',
+    });
+  },
+);
 
-test('the plan warns of a path without a password below a site that has one', async () => {
+test('warns about a path without a password below a password-protected site', async () => {
   const { plan } = await apply(`a.test: { service: shop, ${users} }, a.test/x: { service: shop }`);
   expect(plan?.warnings).toEqual([expect.stringContaining('site a.test/x requires no password')]);
 });
@@ -362,7 +365,7 @@ test.each([
   ['timeout: 5m', '', ['timeout of 5m, but shop drains for only 30s']],
   ['', 'update: { drain: 5s }, ', ['timeout of 1m, but shop drains for only 5s']],
   ['timeout: 5m', 'update: { drain: 5m }, ', []],
-])('with site {%s} and service {%s} the plan warns of %j', async (site, service, warnings) => {
+])('with site {%s} and service {%s}, warns about %j', async (site, service, warnings) => {
   const { plan } = await apply(
     `a.test: { service: shop, ${site} }`,
     {},
@@ -371,14 +374,14 @@ test.each([
   expect(plan?.warnings).toEqual(warnings.map((words) => expect.stringContaining(words)));
 });
 
-test('a site whose balancers see only errors is down, with an alert', async () => {
+test('reports a site as down and raises an alert when its load balancers see only errors', async () => {
   await apply('a.test: { service: shop, tls: off }');
   for (const host of ['h1', 'h2']) says(host, { failing: ['a.test'] });
   expect(await row()).toMatchObject({ state: 'down', todo: expect.stringContaining('--protocol') });
   expect(siteTroubles(node, 0)).toMatchObject([{ subject: 'site a.test' }]);
 });
 
-test('health checks use the domain of a site, and a wildcard only as a last resort', async () => {
+test("uses a site's domain for health checks, and a wildcard only as a last resort", async () => {
   const requests = async (sites: string) => {
     await apply(`"*.a.test": { service: shop, tls: off }, ":5000": { service: shop }, ${sites}`);
     return siteRequests(resolveSites(node.committed!.inputs)).get('shop');
@@ -391,7 +394,7 @@ test('health checks use the domain of a site, and a wildcard only as a last reso
   });
 });
 
-test('site add takes port 80 over from its service, whose file can be applied unchanged afterwards', async () => {
+test('lets `site add` take over port 80 from its service, whose file still applies unchanged', async () => {
   const ports =
     '[{ name: http, container: 8080, host: 80, expose: public, reach: cluster }, "2222:22"]';
   const applyProject = () => apply('', {}, `shop: { role: web, image: "shop:1", ports: ${ports} }`);

@@ -1,4 +1,7 @@
-/** Orders and renewals over months of a clock that the test moves, against an authority on loopback. */
+/**
+ * Tests certificate orders and renewals over months of simulated time, against a mock certificate authority on
+ * loopback.
+ */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -27,7 +30,7 @@ const withLease: WithLease = (name, _options, work) => {
   return work({ name, epoch: 1, signal: new AbortController().signal, assertHeld() {} });
 };
 
-/** As a daemon that starts on the same disk. */
+/** Simulates a daemon start with the existing state directory. */
 function start(): void {
   store = new CertificateStore(dir);
   const clock = { wallMs: () => nowMs, monotonicMs: () => nowMs };
@@ -94,7 +97,7 @@ beforeEach(async () => {
   const text =
     'apiVersion: trellis/v1\nservices: { shop: { role: web, image: "shop:1", ports: [80] } }\nsites: { 192.0.2.7: { service: shop } }';
   await runOperation(applyOperations, 'desired/apply', { text }, { node });
-  // No operator can name an authority without TLS.
+  // Override the setting directly, because operators cannot configure a certificate authority without TLS.
   const view = { ...node.envView(), siteSettings: { acmeDirectory: authority.directory } };
   node.envView = () => view;
   start();
@@ -105,7 +108,7 @@ afterEach(() => {
   rmSync(dir, { recursive: true });
 });
 
-test('an address is ordered with the profile that authorities have for it, and renewed when a third of its life is left', async () => {
+test('orders an IP certificate with the short-lived profile, and renews it with a third of its lifetime left', async () => {
   expect(await after(0)).toBe(1);
   expect(authority.orders[0]).toEqual({
     identifiers: [{ type: 'ip', value: '192.0.2.7' }],
@@ -117,7 +120,7 @@ test('an address is ordered with the profile that authorities have for it, and r
   expect(await after(2 * hourMs)).toBe(2);
 });
 
-test("a renewal comes in the authority's window, which is asked for every six hours, and names the certificate before", async () => {
+test("renews within the authority's suggested window, polls it every six hours and names the replaced certificate", async () => {
   const iso = (days: number): string => new Date(nowMs + days * dayMs).toISOString();
   authority.window = { start: iso(10), end: iso(11) };
   await after(0);
@@ -130,7 +133,7 @@ test("a renewal comes in the authority's window, which is asked for every six ho
   expect(authority.orders[1]).toMatchObject({ replaces: '-_8.AIAB' });
 });
 
-test('a renewal is ordered plainly where the one before was replaced already', async () => {
+test('retries a renewal without `replaces` if the previous certificate was already replaced', async () => {
   await after(0);
   const before = store.held.get(id)?.fingerprint;
   authority.refuse = ({ replaces }) =>
@@ -139,7 +142,7 @@ test('a renewal is ordered plainly where the one before was replaced already', a
   expect(store.held.get(id)?.fingerprint).not.toBe(before);
 });
 
-test('a time that the authority names holds over restarts and against operators, and an alert says it at once', async () => {
+test('honors Retry-After across restarts and manual renewals, and raises an alert immediately', async () => {
   authority.refuse = () => ({
     status: 429,
     detail: 'too many certificates',
@@ -159,7 +162,7 @@ test('a time that the authority names holds over restarts and against operators,
   expect(alerts()).toEqual([]);
 });
 
-test('a renewal that fails is tried after 15 minutes, an hour, six hours and then daily, and told of after a day', async () => {
+test('retries a failed renewal after 15 minutes, one hour, six hours and then daily, and alerts after a day', async () => {
   await after(0);
   authority.refuse = () => ({ status: 403, detail: 'CAA forbids it' });
   const tried = async (ms: number): Promise<boolean> => {
@@ -176,7 +179,7 @@ test('a renewal that fails is tried after 15 minutes, an hour, six hours and the
   ]);
 });
 
-test('without a majority nobody orders', async () => {
+test('orders no certificate without a quorum', async () => {
   hasMajority = false;
   expect(await after(0)).toBe(0);
   expect(await after(dayMs)).toBe(0);
@@ -185,7 +188,7 @@ test('without a majority nobody orders', async () => {
   expect(await after(minuteMs)).toBe(1);
 });
 
-test('an authority that nobody can reach is named, with the cause', async () => {
+test('reports an unreachable certificate authority with the cause', async () => {
   authority.stop();
   await after(0);
   expect(alerts().join()).toMatch(/127\.0\.0\.1:\d+ does not answer: .*ECONNREFUSED/);

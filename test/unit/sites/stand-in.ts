@@ -1,4 +1,7 @@
-/** An authority that answers what Pebble 2.4 does not know: windows for renewal, profiles, addresses, and "not before". It proves nothing. */
+/**
+ * A mock ACME server for features that Pebble 2.4 lacks: renewal windows, profiles, IP certificates and Retry-After. It
+ * does not validate challenges.
+ */
 import { webcrypto } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
@@ -17,7 +20,7 @@ export interface Refusing {
 }
 
 export class StandIn {
-  /** As they were asked for, also those that were refused. */
+  /** All order requests received, including rejected ones. */
   readonly orders: Record<string, unknown>[] = [];
   readonly windowsAsked: string[] = [];
   refuse: (order: Record<string, unknown>) => Refusing | null = () => null;

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { upstreamServers } from '../../../daemon/certificates/upstream-dns.ts';
 
-test('DNS checks skip a local stub, which would answer from the hosts file', () => {
+test('skips a local stub resolver in DNS checks, because it would answer from the hosts file', () => {
   const dir = mkdtempSync(join(tmpdir(), 'trellis-dns-'));
   onTestFinished(() => rmSync(dir, { recursive: true }));
   const [own, upstream] = [join(dir, 'own'), join(dir, 'upstream')];

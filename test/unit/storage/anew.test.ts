@@ -1,4 +1,4 @@
-/** An original that differs from the one that was copied: how it is recognised, and what its copies make of it. */
+/** Tests how a recreated primary directory is detected, and how its replicas respond. */
 import { mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -24,7 +24,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(dir, { recursive: true, force: true }));
 
-/** Directories that were made at about the same time are not told apart. */
+/** Waits briefly, because directories created at nearly the same time cannot be told apart. */
 const later = async (): Promise<void> => {
   const fromMs = Date.now();
   await eventually(() => Date.now() > fromMs + 30, { withinMs: 5_000 });
@@ -40,7 +40,7 @@ const active = (changes: Partial<StorageState>): StorageState => ({
   ...changes,
 });
 
-describe('a directory counts as another one', () => {
+describe('a storage directory', () => {
   const replace = (place: string): void => {
     rmSync(join(path, place), { recursive: true });
     mkdirSync(join(path, place), { recursive: true });
@@ -76,7 +76,7 @@ describe('a directory counts as another one', () => {
     expect(isAnother(before, await rootsOf(path, ['data', 'link', 'more']))).toBe(expected);
   });
 
-  test('when it was seen to be gone, also where the file system does not show it', () => {
+  test('counts as replaced after it was seen missing, even if the file system gives no evidence', () => {
     const unknown = { '': '0' };
     expect(isAnother(unknown, unknown)).toBe(false);
     expect(isAnother(withoutRoot(unknown), unknown)).toBe(true);
@@ -85,7 +85,7 @@ describe('a directory counts as another one', () => {
   });
 });
 
-describe('under the next epoch', () => {
+describe('promotion to the next epoch', () => {
   test.each([
     ['an original that is as it was goes on with its versions', false, { epoch: 3, version: 7 }],
     ['one that was made anew meanwhile begins with none', true, { epoch: 0, version: 0 }],
@@ -102,13 +102,13 @@ describe('under the next epoch', () => {
     expect(after.past?.[0]).toEqual(from);
   });
 
-  test('a missing original is not made', async () => {
+  test('does not recreate a missing primary directory', async () => {
     const layout = new Layout(path, id);
     rmSync(path, { recursive: true });
     await expect(layout.promote(active({}), 4)).rejects.toThrow('is gone');
   });
 
-  test('a host that gave its files up, and is forced to begin, has nothing of what others have', () => {
+  test('starts without any history on a host that gave up its files and is forced to become primary', () => {
     expect(promoted(active({ role: 'none' }), 4)).toMatchObject({
       from: { epoch: 0, version: 0 },
       past: [{ epoch: 0, version: 0 }],
@@ -116,7 +116,7 @@ describe('under the next epoch', () => {
   });
 });
 
-test('an original from before this release that is gone at a start is recognised later as another one', async () => {
+test('detects a primary from an earlier release as replaced if it was missing at startup', async () => {
   const layout = new Layout(path, id);
   await layout.write(active({}));
   rmSync(path, { recursive: true });
@@ -127,7 +127,7 @@ test('an original from before this release that is gone at a start is recognised
   expect(await layout.promote(await layout.open(), 4)).toMatchObject({ from: { epoch: 0 } });
 });
 
-describe('copies of an original that was made anew under its epoch', () => {
+describe('replicas of a primary that was recreated within its epoch', () => {
   const anew = begunAnew(active({ from: { epoch: 2, version: 9 } }), 8, { '': '5' });
   const said = (state: StorageState) => {
     const { epoch, version, since, from, past } = state;
@@ -138,13 +138,13 @@ describe('copies of an original that was made anew under its epoch', () => {
     return (copy: number, of = 3) => known.isTakenOver({ epoch: of, version: copy }, state.epoch);
   };
 
-  test('hold data that is nowhere else, if they are from before', () => {
+  test('contain unique data if they predate the recreation', () => {
     const isTakenOver = said(anew);
     expect([isTakenOver(7), isTakenOver(8), isTakenOver(9)]).toEqual([false, false, true]);
     expect(isTakenOver(9, 2)).toBe(false);
   });
 
-  test('hold it also when they are seen again under a later epoch', () => {
+  test('still contain unique data when they return in a later epoch', () => {
     const later: StorageState = {
       ...promoted({ ...anew, version: 12 }, 4),
       role: 'active',

@@ -34,7 +34,7 @@ const copy = (version: number): StorageState => ({
   knownVersion: version,
 });
 
-/** A copy of version 100 that has heard so at time zero and every second since, for a minute. */
+/** Creates a replica at version 100 that has been confirmed as current every second for a minute. */
 function inSync(): { known: Known; nowMs: number } {
   const known = new Known(copy(100));
   let nowMs = 0;
@@ -42,15 +42,15 @@ function inSync(): { known: Known; nowMs: number } {
   return { known, nowMs: nowMs - 1_000 };
 }
 
-describe('the lag of a copy', () => {
-  test('is nothing while the active host says that there is nothing newer, and after its end', () => {
+describe('replication lag', () => {
+  test('is zero while the primary reports nothing newer, and after the primary stops', () => {
     const { known, nowMs } = inSync();
     expect(known.lagMs(copy(100))).toBe(0);
     known.learn(id, [fact(row(100), 60_000)], nowMs + 60_000);
     expect(known.lagMs(copy(100))).toBe(0);
   });
 
-  test('grows from the last time that the copy was the newest, and stays when the active host is gone', () => {
+  test('grows from the last time the replica was current, and stops growing when the primary is offline', () => {
     const { known, nowMs } = inSync();
     known.learn(id, [fact(row(101))], nowMs + 1_000);
     expect(known.lagMs(copy(100))).toBe(1_000);
@@ -58,29 +58,29 @@ describe('the lag of a copy', () => {
     expect(known.lagMs(copy(100))).toBe(9_000);
     known.learn(id, [fact(row(101), 30_000)], nowMs + 39_000);
     expect(known.lagMs(copy(100))).toBe(9_000);
-    // Idle, but there.
+    // The primary is idle but online.
     known.learn(id, [fact(row(101))], nowMs + hourMs);
     expect(known.lagMs(copy(100))).toBe(hourMs);
   });
 
-  test('is unknown when the copy was away, however little it has heard since', () => {
+  test('is unknown after the replica was offline, until it catches up', () => {
     const known = new Known(copy(100));
     known.learn(id, [fact(row(5_000), 30_000)], 1_000);
     expect(known.lagMs(copy(100))).toBeNull();
-    // Neither when the active host answers it itself.
+    // It also stays unknown after a fresh report from the primary.
     known.learn(id, [fact(row(5_001))], 3_000);
     expect(known.lagMs(copy(100))).toBeNull();
     known.learn(id, [fact(row(5_001))], 4_000);
     expect(known.lagMs(copy(5_001))).toBe(0);
   });
 
-  test('counts the time of a partition, though it has just heard of what was written in it', () => {
+  test('includes the duration of a partition, even if the replica only just learned of the writes', () => {
     const { known, nowMs } = inSync();
     known.learn(id, [fact(row(5_000))], nowMs + hourMs);
     expect(known.lagMs(copy(100))).toBe(hourMs);
   });
 
-  test('grows while the active host cannot look at its files, or does not get round to it', () => {
+  test('grows while the primary cannot scan its files or is late in scanning them', () => {
     for (const blind of [{ reason: 'more than 200000 files' }, { isLate: true }] as const) {
       const { known, nowMs } = inSync();
       known.learn(id, [fact(row(100, blind))], nowMs + hourMs);
@@ -90,7 +90,7 @@ describe('the lag of a copy', () => {
     }
   });
 
-  test('is nothing after the last copy, though the active host was too busy to look at its files for long', () => {
+  test("is zero after the final sync, even if the primary's last scan is old", () => {
     const { known, nowMs } = inSync();
     const atMs = nowMs + 40_000;
     known.learn(id, [fact(row(101, { isLate: true }))], atMs);
@@ -100,7 +100,7 @@ describe('the lag of a copy', () => {
     expect(known.lagMs(copy(100))).toBe(40_000);
   });
 
-  test('stays what it was when the directory of the original is gone, though its host lives on', () => {
+  test("stops growing when the primary's directory is lost but its host is still online", () => {
     const { known, nowMs } = inSync();
     known.learn(id, [fact(row(101))], nowMs + 2_500);
     known.learn(id, [fact(row(101, { isLost: true }))], nowMs + hourMs, 0);
@@ -109,16 +109,16 @@ describe('the lag of a copy', () => {
     expect(known.lagMs(copy(100))).toBe(hourMs);
   });
 
-  test('grows while the lease is held by a host whose daemon does not answer', () => {
+  test('grows while the lease is held by a host whose daemon does not respond', () => {
     const { known, nowMs } = inSync();
     known.learn(id, [fact(row(100), hourMs)], nowMs + hourMs, 0);
     expect(known.lagMs(copy(100))).toBe(hourMs);
-    // The host died then, too.
+    // The lag stops growing once the host itself has died.
     known.learn(id, [fact(row(100), 2 * hourMs)], nowMs + 2 * hourMs);
     expect(known.lagMs(copy(100))).toBe(hourMs);
   });
 
-  test('is none when others have heard of a later epoch: the copy is stale', () => {
+  test('is unknown when other hosts report a later epoch, because the replica is stale', () => {
     const { known, nowMs } = inSync();
     const other = row(100, { state: 'replica', newest: { epoch: 2, version: 7 } });
     known.learn(id, [fact(other)], nowMs + 1_000);

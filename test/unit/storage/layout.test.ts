@@ -48,19 +48,19 @@ const crashedWith = (found: StorageState): void => {
   writeFileSync(join(work, 'state.json'), JSON.stringify(found));
 };
 
-describe('after a crash in the middle', () => {
-  test('of a promotion before the copy was moved: the promotion is finished', async () => {
+describe('crash recovery', () => {
+  test('completes a promotion that was interrupted before the replica was moved', async () => {
     crashedWith(state({ role: 'promoting', epoch: 2 }));
     put(join(work, 'copy'), 'copied');
     expect(await new Layout(path, 'x').open()).toMatchObject({ role: 'active', epoch: 2 });
     expect(readFileSync(join(path, 'row'), 'utf8')).toBe('copied');
   });
 
-  test('of giving up an original that another host took over: it becomes the copy, at the next start or sooner', async () => {
+  test('completes an interrupted demotion of a primary to a replica, at the next start or earlier', async () => {
     const layout = new Layout(path, 'x');
     await layout.open();
     put(path, 'given up');
-    // The last write fails as in a crash: nothing happens after the rename.
+    // Simulate a crash after the rename by failing the last write.
     const write = layout.write.bind(layout);
     layout.write = async (next) => {
       if (next.role === 'copy') throw new Error('crashed');
@@ -74,7 +74,7 @@ describe('after a crash in the middle', () => {
     expect(readFileSync(join(path, 'row'), 'utf8')).toBe('given up');
   });
 
-  test('of giving up an original: an older copy is never taken for it', async () => {
+  test('never mistakes an older replica for the primary after an interrupted demotion', async () => {
     const layout = new Layout(path, 'x');
     await layout.open();
     put(layout.copy, 'older');
@@ -82,20 +82,20 @@ describe('after a crash in the middle', () => {
     expect((await new Layout(path, 'x').open()).role).toBe('none');
   });
 
-  test('of setting an original aside: an empty path is not called the original', async () => {
+  test('does not treat an empty path as the primary after an interrupted quarantine', async () => {
     const layout = new Layout(path, 'x');
     await layout.open();
     put(path, 'of nobody else');
     await layout.write(state({ role: 'active' }));
     const left = await layout.leave(state({ role: 'active' }));
-    // Nothing is written after it was moved.
+    // Fail every write after the directory has been moved.
     layout.write = () => Promise.reject(new Error('crashed'));
     await layout.demote(left, false);
     expect((await new Layout(path, 'x').open()).role).toBe('none');
     expect(readdirSync(path)).toEqual([]);
   });
 
-  test('of a promotion after the copy was moved: the files stay where they are', async () => {
+  test('keeps the files in place after a promotion that was interrupted after the move', async () => {
     crashedWith(state({ role: 'promoting', epoch: 2 }));
     put(path, 'copied');
     expect(await new Layout(path, 'x').open()).toMatchObject({ role: 'active', epoch: 2 });
@@ -103,7 +103,7 @@ describe('after a crash in the middle', () => {
   });
 
   test.each(['before', 'between', 'after'] as const)(
-    '%s the renames of a finished copy: that one is the copy',
+    'uses a finished replica after a crash %s its renames',
     async (when) => {
       crashedWith(state({ role: 'adopting', version: 5 }));
       if (when === 'before') put(join(work, 'copy'), 'old');
@@ -118,7 +118,7 @@ describe('after a crash in the middle', () => {
     },
   );
 
-  test('of a copy that is not finished: the former one stays', async () => {
+  test('keeps the previous replica if the new one is incomplete', async () => {
     crashedWith(state({}));
     put(join(work, 'copy'), 'old');
     put(join(work, 'next'), 'half');
@@ -133,7 +133,7 @@ describe('after a crash in the middle', () => {
     expect(readFileSync(join(layout.copy, 'row'), 'utf8')).toBe('new');
   });
 
-  /** A layout on which the write of that state fails once, as on a full disk. */
+  /** Creates a layout in which writing the given state fails once, as on a full disk. */
   const failingOnce = async (role: StorageState['role']): Promise<Layout> => {
     const layout = new Layout(path, 'x');
     await layout.open();
@@ -150,7 +150,7 @@ describe('after a crash in the middle', () => {
   const rowOf = (place: string): string => readFileSync(join(place, 'row'), 'utf8');
 
   describe.each(['adopting', 'copy'] as const)(
-    'of a disk that was full when %s was to be written',
+    'after the disk was full while writing the state %s',
     (role) => {
       const adoptInVain = async (): Promise<Layout> => {
         const layout = await failingOnce(role);
@@ -162,7 +162,7 @@ describe('after a crash in the middle', () => {
         return layout;
       };
 
-      test('a copy in the making is never taken for the finished one', async () => {
+      test('never mistakes a partial replica for the finished one', async () => {
         const layout = await adoptInVain();
         put(layout.next, 'half');
         const after = await new Layout(path, 'x').open();
@@ -171,7 +171,7 @@ describe('after a crash in the middle', () => {
         );
       });
 
-      test('the next copy is adopted after it', async () => {
+      test('adopts the next replica', async () => {
         const layout = await adoptInVain();
         put(layout.next, 'newer');
         const after = await layout.adoptNext(state({}), { epoch: 1, version: 6, past: [] });
@@ -180,7 +180,7 @@ describe('after a crash in the middle', () => {
         expect(await new Layout(path, 'x').open()).toMatchObject({ role: 'copy', version: 6 });
       });
 
-      test('the finished copy is the one that is promoted', async () => {
+      test('promotes the finished replica', async () => {
         const layout = await adoptInVain();
         const after = await layout.promote(state({}), 2);
         expect(after).toMatchObject({ role: 'active', epoch: 2, from: { epoch: 1, version: 5 } });
@@ -193,7 +193,7 @@ describe('after a crash in the middle', () => {
     ['is damaged', '{"v":1,"role":"act', false],
     ['has the form of a later release', '{"v":2,"id":"x","role":"active","epoch":3}', true],
     ['has a role of a later release', JSON.stringify({ ...state({}), role: 'lent' }), false],
-  ])('a state that %s is reported, and everything stays as it is', async (_, text, isActive) => {
+  ])('reports a state file that %s, and changes nothing', async (_, text, isActive) => {
     mkdirSync(work, { recursive: true });
     writeFileSync(join(work, 'state.json'), text);
     put(path, 'a database runs on this');
@@ -201,7 +201,7 @@ describe('after a crash in the middle', () => {
     expect(rowOf(path)).toBe('a database runs on this');
     expect(readdirSync(work)).toEqual(['state.json']);
     expect(readFileSync(join(work, 'state.json'), 'utf8')).toBe(text);
-    // Work that runs on the storage already goes on.
+    // A workload that already uses the storage keeps running.
     expect(await Layout.isActive(path, 'x', 3)).toBe(isActive);
     expect(await Layout.isActive(path, 'x', 4)).toBe(false);
   });
@@ -212,7 +212,7 @@ test.each([
   ['of an earlier one is not, as what was not on disk is lost', 'before', false],
   ['of an earlier release is not', undefined, false],
 ] as const)(
-  'a copy that was the original %s, until there is a newer one',
+  'treats a former primary %s, until a newer replica replaces it',
   async (_, when, isProven) => {
     const boot = when === 'now' ? await bootId() : when;
     const from = { epoch: 1, version: 4 };
@@ -231,7 +231,7 @@ test.each([
 test.each([
   ['fetched is proven', null, true],
   ['given up is not', { epoch: 1, version: 4 }, false],
-])('a copy that an earlier release has %s', async (_, from, isProven) => {
+])('treats a replica that an earlier release %s', async (_, from, isProven) => {
   const { boot: _boot, ...found } = state({ from });
   crashedWith(found as StorageState);
   const layout = new Layout(path, 'x');
@@ -239,7 +239,7 @@ test.each([
   expect(await layout.basis(await layout.open())).toMatchObject({ isProven });
 });
 
-test('files that are not proven are read in full once, however many passes a copy takes', async () => {
+test('reads unverified files in full only once, however many passes a sync takes', async () => {
   const layout = new Layout(path, 'x');
   await layout.open();
   put(layout.copy, 'perhaps lost');
@@ -249,11 +249,11 @@ test('files that are not proven are read in full once, however many passes a cop
   expect(await layout.basis(before)).toBeNull();
   put(layout.next, 'new');
   await layout.adoptNext(before, { epoch: 1, version: 5, past: [] });
-  // The next copy has to begin anew.
+  // The next sync has to verify the files again.
   expect(await layout.basis(before)).toMatchObject({ isProven: false });
 });
 
-test('files that were put under the path before the storage was there are its original', async () => {
+test('uses files that already exist under the path as the primary of a new storage', async () => {
   put(join(path, 'volumes'), 'put there by hand');
   const layout = new Layout(path, 'x');
   const active = await layout.promote(await layout.open(), 1);
@@ -261,29 +261,29 @@ test('files that were put under the path before the storage was there are its or
   expect(readFileSync(join(path, 'volumes/row'), 'utf8')).toBe('put there by hand');
 });
 
-describe('a storage made anew under an old path', () => {
-  test('begins with the files that were active here', async () => {
+describe('a storage recreated at an old path', () => {
+  test('starts with the files of the old primary', async () => {
     crashedWith(state({ id: 'old-one', role: 'active' }));
     put(path, 'of the old one');
     expect(await new Layout(path, 'x').open()).toMatchObject({ role: 'none', epoch: 0 });
     expect(readFileSync(join(path, 'row'), 'utf8')).toBe('of the old one');
   });
 
-  test('begins with those also when they were about to become active', async () => {
+  test('starts with the files of an old replica that was being promoted', async () => {
     crashedWith(state({ id: 'old-one', role: 'promoting' }));
     put(join(work, 'copy'), 'of the old one');
     expect(await new Layout(path, 'x').open()).toMatchObject({ role: 'none', epoch: 0 });
     expect(readFileSync(join(path, 'row'), 'utf8')).toBe('of the old one');
   });
 
-  test('sets the copy of another storage aside, which may be the last one', async () => {
+  test("quarantines the old storage's replica, which may be the last one", async () => {
     crashedWith(state({ id: 'old-one', role: 'copy' }));
     put(join(work, 'copy'), 'of the old one');
     await new Layout(path, 'x').open();
     expect(readdirSync(work)).toEqual(['aside-copy-old-one-1-4']);
   });
 
-  test('begins with files that people have put there since, where there was a copy', async () => {
+  test('starts with files that a user added to the path on a host that had a replica', async () => {
     crashedWith(state({ id: 'old-one', role: 'copy' }));
     put(join(work, 'copy'), 'of the old one');
     put(path, 'put there by hand');
@@ -294,14 +294,14 @@ describe('a storage made anew under an old path', () => {
   });
 });
 
-describe('a storage made anew where another was active', () => {
+describe("a storage recreated at the path of another storage's primary", () => {
   const oldId = 'old-one-0';
   const left = async (): Promise<number> => {
     put(path, 'written last');
     mkdirSync(join(path, 'deep'));
     crashedWith(state({ id: oldId, role: 'active', epoch: 3, version: 7 }));
     const writtenMs = Date.now();
-    // The kernel's stamps are of some milliseconds ago or later.
+    // Wait, because the kernel's file timestamps can be off by several milliseconds.
     await eventually(() => Date.now() > writtenMs + 60, { withinMs: 5_000 });
     return Date.now() - 30;
   };
@@ -310,10 +310,10 @@ describe('a storage made anew where another was active', () => {
     return (await layout.promote(await layout.open(), 1)).inherited;
   };
 
-  test('names that one as its origin when all is as the last program left it', async () => {
+  test('records the old storage as its origin if the files are unchanged', async () => {
     await new Layout(path, oldId).rest(await left());
     expect(await begun()).toEqual([{ storage: oldId, epoch: 3, version: 8 }]);
-    // The storage stays heir of the old one under a later epoch.
+    // The origin is kept in later epochs.
     const again = new Layout(path, 'x');
     const later = await again.promote(await again.open(), 2);
     expect(later.inherited).toEqual([{ storage: oldId, epoch: 3, version: 8 }]);
@@ -327,17 +327,17 @@ describe('a storage made anew where another was active', () => {
       () => readdirSync(path).forEach((name) => rmSync(join(path, name), { recursive: true })),
     ],
     ['deleted it', () => rmSync(path, { recursive: true })],
-  ])('names no origin when somebody %s, before or after it was counted', async (_, change) => {
+  ])('records no origin if a user %s, before or after the last scan', async (_, change) => {
     const endedMs = await left();
     await new Layout(path, oldId).rest(endedMs);
     change();
-    // People were faster than the last look.
+    // Simulate a change that happened before the final scan.
     await new Layout(path, oldId).rest(endedMs);
     expect(await begun()).toBeUndefined();
   });
 });
 
-test('copies that were set aside are removed only when the original began with all that is in them', async () => {
+test('removes quarantined replicas only if the primary started with all of their data', async () => {
   const { asides } = new Layout(path, 'x');
   const names = [
     'copy-aaaaaaaa-1-4',
@@ -354,7 +354,7 @@ test('copies that were set aside are removed only when the original began with a
   expect(readdirSync(work)).toHaveLength(6);
 });
 
-test('data that nobody else has stays when everything of ours is removed', async () => {
+test('keeps data that exists nowhere else when Trellis files are purged', async () => {
   const layout = new Layout(path, 'x');
   await layout.open();
   put(path, 'of nobody else');
@@ -369,7 +369,7 @@ test('data that nobody else has stays when everything of ours is removed', async
   expect(existsSync(work)).toBe(false);
 });
 
-test('data that was set aside stays, however often that happens and under whichever name', async () => {
+test('keeps every quarantined directory, even if their names would collide', async () => {
   const layout = new Layout(path, 'x');
   await layout.open();
   for (const [content, epoch] of [
@@ -399,7 +399,7 @@ test('data that was set aside stays, however often that happens and under whiche
   expect(readdirSync(work).filter((name) => name.startsWith('aside-'))).toHaveLength(3);
 });
 
-test('a copy that becomes active does not overwrite what is in the way', async () => {
+test('quarantines files in the way when a replica is promoted, instead of overwriting them', async () => {
   const layout = new Layout(path, 'x');
   await layout.open();
   put(layout.copy, 'copied');

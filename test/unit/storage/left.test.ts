@@ -1,4 +1,4 @@
-/** Files that storage leaves under its path when it is taken away. */
+/** Tests reporting files that remain under a storage's path after it is removed. */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -9,7 +9,7 @@ import type { GroundsOptions } from '../../../plugins/storage/grounds.ts';
 const directory = mkdtempSync(join(tmpdir(), 'trellis-left-'));
 afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
-test('files under a path that is not used any more are reported until somebody deletes them', async () => {
+test('reports files under an unused storage path until they are deleted', async () => {
   const place = (name: string, dueMs: number | null) => {
     mkdirSync(join(directory, name));
     return { path: join(directory, name), id: name, dueMs };

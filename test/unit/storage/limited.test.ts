@@ -4,21 +4,21 @@ import { streamPair } from '../../conformance/storage/two-hosts.ts';
 
 const word = new Uint8Array([1]);
 
-test('messages of a copy that come within the limit are passed on', async () => {
+test('delivers replication messages that arrive within the timeout', async () => {
   const [near, far] = streamPair();
   const messages = limited(near, 1_000).messages[Symbol.asyncIterator]();
   await limited(far, 1_000).send(word);
   expect(await messages.next()).toEqual({ done: false, value: word });
 });
 
-test('a peer that vanished is given up, and so is the stream', async () => {
+test('aborts the stream when the peer stops responding', async () => {
   const [near] = streamPair();
   const messages = limited(near, 20).messages[Symbol.asyncIterator]();
   await expect(messages.next()).rejects.toThrow('silent for 20 ms');
   expect(near.ended.aborted).toBe(true);
 });
 
-test('a send that never ends is given up', async () => {
+test('aborts the stream when a send never completes', async () => {
   const [near] = streamPair();
   const stuck = { ...near, send: () => new Promise<void>(() => undefined) };
   await expect(limited(stuck, 20).send(word)).rejects.toThrow('silent');

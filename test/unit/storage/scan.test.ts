@@ -20,8 +20,8 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(dir, { recursive: true, force: true }));
 
-test('a file that was written a moment ago is not settled, and one at rest is', async () => {
-  // A machine that stands still between the two looks at what is at rest by then.
+test('treats a file that was just written as unsettled, and an idle one as settled', async () => {
+  // Retry, because if the machine stalls between the write and the scan, the file has already settled.
   await eventually(
     async () => {
       writeFileSync(join(dir, 'row'), '1');
@@ -34,21 +34,21 @@ test('a file that was written a moment ago is not settled, and one at rest is', 
   expect((await scanTree(dir)).fingerprint).toBe(rested.fingerprint);
 });
 
-test('a write after a settled look always shows, also when the size stays the same', async () => {
+test('detects every write after a settled scan, even if the size is unchanged', async () => {
   writeFileSync(join(dir, 'row'), '1');
   const before = await scanAtRest(dir);
   writeFileSync(join(dir, 'row'), '2');
   expect((await scanTree(dir)).fingerprint).not.toBe(before.fingerprint);
 });
 
-test('the rights of the directory itself count as content', async () => {
+test('includes the permissions of the root directory in the fingerprint', async () => {
   const before = await scanTree(dir);
   const { chmodSync } = await import('node:fs');
   chmodSync(dir, 0o711);
   expect((await scanTree(dir)).fingerprint).not.toBe(before.fingerprint);
 });
 
-test('a file that was changed as late as it was copied is distrusted, and one shared with an earlier copy is not', async () => {
+test('marks a file modified during the sync for copying again, unless it is shared with an earlier replica', async () => {
   const [next, copy] = [join(dir, 'next'), join(dir, 'copy')];
   mkdirSync(join(next, 'deep'), { recursive: true });
   mkdirSync(copy);

@@ -16,19 +16,19 @@ const at = (minutes: number, more: Partial<Snapshot> = {}): Snapshot =>
     ...more,
   });
 
-test('a name holds everything about its snapshot, and text from another host cannot leave the directory', () => {
+test('encodes all snapshot metadata in the name, and rejects names that would escape the directory', () => {
   const snapshot = at(5, { kind: 'manual', label: 'v1.2-rc' });
   expect(parseSnapshot(snapshot.name)).toEqual(snapshot);
   for (const name of [`../${snapshot.name}`, `${snapshot.name}/..`, `${snapshot.name}\n`, ''])
     expect(parseSnapshot(name)).toBeNull();
 });
 
-test('an unfinished snapshot is never listed, whatever its label', () => {
+test('never lists an unfinished snapshot, whatever its label', () => {
   for (const snapshot of [at(5), at(5, { kind: 'manual', label: 'good' })])
     expect(parseSnapshot(`${snapshot.name}+partial`)).toBeNull();
 });
 
-test('ten days of pruning leave the last snapshot of 24 hours and of 7 days, and every manual one', () => {
+test('keeps 24 hourly, 7 daily and all manual snapshots after ten days of pruning', () => {
   let all: Snapshot[] = [];
   let kept = retain(all, {}, []);
   for (let minutes = 0; minutes <= 10 * 24 * 60 + 150; minutes += 10) {
@@ -42,13 +42,13 @@ test('ten days of pruning leave the last snapshot of 24 hours and of 7 days, and
   expect(times('daily')).toEqual(
     ['04', '05', '06', '07', '08', '09', '10'].map((day) => `${day}T2350`),
   );
-  // The hour before midnight is listed as the daily one.
+  // The snapshot from the hour before midnight counts as the daily one.
   expect(times('hourly')).toHaveLength(23);
   expect([times('hourly')[0], times('hourly').at(-1)]).toEqual(['10T0250', '11T0150']);
   expect(all).toHaveLength(1 + 7 + 23 + 3);
 });
 
-test('the base of an absent host is kept, also across a change of epoch', () => {
+test('keeps the base snapshot of an offline host, even across an epoch change', () => {
   const all = [at(1), at(2), at(4), ...[5, 6, 7, 8].map((minutes) => at(minutes, { epoch: 2 }))];
   const kept = retain(all, { hourly: 0, daily: 0 }, [{ storageId: storage, epoch: 1, version: 3 }]);
   expect(all.filter(({ name }) => kept.has(name)).map(({ version }) => version)).toEqual([
@@ -56,12 +56,12 @@ test('the base of an absent host is kept, also across a change of epoch', () => 
   ]);
 });
 
-test('versions decide the order when a clock is wrong, and a previous storage comes first', () => {
+test('sorts snapshots by version when a clock is wrong, with those of a previous storage first', () => {
   const all = [at(9, { storage: '11111111', epoch: 7 }), at(5), at(1, { epoch: 2 })];
   expect(sortSnapshots(all.toReversed(), storage)).toEqual(all);
 });
 
-test("fstab entries escape their paths, replace each other, and leave the administrator's lines alone", () => {
+test("escapes paths in fstab entries, replaces its own entries and leaves the administrator's lines alone", () => {
   const theirs = '# /mnt/my\\040disk x-trellis\r\n/dev/sdb1\t/mnt/my\\040disk ext4 defaults 0 2';
   const entry = { source: '/pool/a\nb', type: 'none', options: 'bind' };
   const added = withFstabEntry(theirs, '/mnt/my disk', entry);

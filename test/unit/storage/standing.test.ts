@@ -4,7 +4,7 @@ import type { StorageFact } from '../../../crdt/facts/storage-fact.ts';
 import { Standing } from '../../../plugins/storage/standing.ts';
 import { freshState, withHeard } from '../../../plugins/storage/state.ts';
 
-test('a copy remembers over a boot that its original went on, also where no daemon counted the writes', () => {
+test('remembers across a reboot that the primary kept running, even if no daemon counted its writes', () => {
   const id = 'ab'.repeat(8) as ObjectId;
   const self = 'bb'.repeat(16) as HostId;
   const desired = {
@@ -25,7 +25,7 @@ test('a copy remembers over a boot that its original went on, also where no daem
   expect([standing.fitness().isFit, standing.toRemember()]).toEqual([true, null]);
   expect(standing.row(0).bytes).toBe(7);
 
-  // The holder's guard keeps the lease, and its daemon says nothing any more.
+  // The holder's guard process keeps the lease, but its daemon has stopped reporting.
   standing.learn([{ host, ageMs: 30_000, fact }], 30_000, 0);
   expect(standing.fitness().isFit).toBe(false);
   const remembered = standing.toRemember();
@@ -61,7 +61,7 @@ function replica(settings = {}) {
   return { standing, hear, host };
 }
 
-test('after a failover a replica is not listed as failed because of the previous primary', () => {
+test('does not list a replica as failed after a failover because of the previous primary', () => {
   const { standing, hear } = replica();
   hear(5, 0);
   standing.fault = 'HOST_UNREACHABLE';
@@ -69,7 +69,7 @@ test('after a failover a replica is not listed as failed because of the previous
   expect(standing.row(2_000)).toMatchObject({ state: 'replica', isInSync: false, reason: null });
 });
 
-test('a replica that can take over is not listed as failed because its primary is unreachable', () => {
+test('does not list a replica that can take over as failed because its primary is unreachable', () => {
   const { standing, hear } = replica();
   hear(5, 0);
   standing.fault = 'HOST_UNREACHABLE';
@@ -78,7 +78,7 @@ test('a replica that can take over is not listed as failed because its primary i
   expect(standing.row(20_000)).toMatchObject({ state: 'failed', isInSync: false });
 });
 
-test('a longer replication interval allows a replica that much more lag', () => {
+test('allows a replica more lag with a longer replication interval', () => {
   const { standing, hear } = replica({ intervalMs: 30_000 });
   hear(5, 0);
   hear(6, 35_000);
@@ -87,7 +87,7 @@ test('a longer replication interval allows a replica that much more lag', () => 
   expect(standing.fitness().isFit).toBe(false);
 });
 
-test('a failover reports the age of the data and how long the previous primary went on writing', () => {
+test('reports the age of the data after a failover, and how long the previous primary kept writing', () => {
   const { standing, hear, host } = replica();
   hear(5, 10_000);
   hear(8, 13_000);
