@@ -73,7 +73,7 @@ test('shows where and why a rollout is stalled, and rolls it back', async () => 
 test('keeps the previous version after an automatic rollback', async () => {
   const page = await at('services');
   await rowOf(page, 'api')
-    .getByText(/back (on|to) :1.*:2 .* on h\d/)
+    .getByText(/api was rolled back to :1: :2 did not become ready on h\d/)
     .waitFor();
   await page.getByRole('link', { name: 'api', exact: true }).click();
   const change = page.getByRole('region', { name: 'Automatically rolled back to :1' });

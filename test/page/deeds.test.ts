@@ -256,7 +256,7 @@ describe.each([
     const keyboard = await sit();
     await keyboard.press('g', 'd');
     await keyboard.use(/^Delete/);
-    await keyboard.page.getByRole('dialog').getByText('what may be nowhere else').waitFor();
+    await keyboard.page.getByRole('dialog').getByText('may exist nowhere else').waitFor();
   });
 
   test('starts actions from the command palette and restores the focus afterwards', async () => {

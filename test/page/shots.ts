@@ -86,6 +86,8 @@ async function shoot(
   view: View,
 ): Promise<void> {
   const { page, go, errors } = await pageOf(browser, at, view.isLoggedOut === true ? null : {});
+  // The first request builds the web UI, which can be slow on a busy machine.
+  page.setDefaultTimeout(120_000);
   await go(view.path);
   await view.open?.(page);
   await settled({ page });
