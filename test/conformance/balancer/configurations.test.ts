@@ -1,4 +1,7 @@
-/** Random sites, read from a file as people's are: haproxy accepts the configuration, and answers each request as it was meant. */
+/**
+ * Generates random sites and parses them like a user's file. HAProxy must accept the resulting configuration and route
+ * every request as intended.
+ */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -55,7 +58,7 @@ const plainName = fc.oneof(
   fc.constant('192.0.2.7'),
 );
 
-/** One in eight has something in it that means something to haproxy. */
+/** Inserts a character that is special to HAProxy into one of eight generated strings. */
 const spoilt = (text: fc.Arbitrary<string>): fc.Arbitrary<string> =>
   fc.oneof(
     { weight: 7, arbitrary: text },
@@ -91,7 +94,7 @@ const pools = [true, false].map((isExclusive, at) => ({
   ],
 }));
 
-/** Each site that the reader takes beside those before it. */
+/** Keeps each generated site that the parser accepts together with the ones before it. */
 function accepted(wishes: readonly (readonly [string, object])[]): readonly DesiredSite[] {
   const services = { web: { role: 'web', image: 'web:1', ports: [80] } };
   const existing = { services: new Map(), siteSettings: { acmeDnsHook: '/hook' } };
@@ -136,7 +139,7 @@ const routes: fc.Arbitrary<Routes> = fc
   }));
 
 test(
-  'haproxy accepts every configuration, which has the sections of its sites and no others',
+  'generates configurations that HAProxy accepts and that have only the expected sections',
   { timeout: 900_000 },
   async () => {
     await fc.assert(
@@ -152,7 +155,10 @@ test(
   },
 );
 
-/** By the rules of the manual, and by no code of the product: the longest name that fits, else a wildcard of one label. */
+/**
+ * Finds the site that should serve a request, following the manual instead of the production code: the longest matching
+ * name, or else a single-label wildcard.
+ */
 function meant(
   sites: readonly DesiredSite[],
   host: string,
@@ -166,7 +172,7 @@ function meant(
 }
 
 test(
-  'a running haproxy answers each name, path and visitor as the file has meant it',
+  'routes each host name, path and client as the file specifies',
   { timeout: 900_000 },
   async () => {
     await fc.assert(

@@ -1,4 +1,4 @@
-/** A real haproxy with one of our configurations, on ports of loopback that the kernel has given. */
+/** Runs a real HAProxy with a generated configuration on free loopback ports. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -69,7 +69,7 @@ export interface Asked {
   readonly path?: string;
   readonly method?: string;
   readonly headers?: Readonly<Record<string, string>>;
-  /** An address of loopback. */
+  /** The loopback address to send the request from. */
   readonly from?: string;
   readonly agent?: Agent;
   readonly body?: string | Buffer;
@@ -87,7 +87,7 @@ export interface Started extends AsyncDisposable {
   ask(host: string, asked?: Asked): Promise<Answer>;
 }
 
-/** A free port of loopback stands for port 80, and haproxy has no other. */
+/** Starts HAProxy with a free loopback port in place of port 80. It listens on no other TCP port. */
 export async function startHaproxy(
   routes: Routes,
   adopted: string | null = null,

@@ -1,4 +1,4 @@
-/** Servers on loopback that stand behind a test's haproxy, and the site that leads to them. */
+/** Backend servers on loopback for HAProxy tests, and a site that routes to them. */
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
@@ -29,7 +29,7 @@ export function serve(host: number, port: number, answer: RequestListener): Prom
   return listen(createServer({ keepAliveTimeout: 600_000 }, answer), host, port);
 }
 
-/** Site a.test with one pool. */
+/** Builds routes with the site a.test and one backend pool. */
 export function routes(
   number: number,
   candidates: readonly Candidate[],
@@ -53,7 +53,7 @@ export function routes(
   };
 }
 
-/** A new key with its certificate; both texts hold both. */
+/** Creates a self-signed certificate. Both returned fields contain the key and the certificate. */
 export function selfSigned(name = 'instance.test'): { key: string; cert: string } {
   const options = `req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout - -subj /CN=${name}`;
   const pem = execFileSync('openssl', options.split(' '), { encoding: 'utf8', stdio: 'pipe' });

@@ -1,4 +1,7 @@
-/** A request that an instance has received gets a status, and never a signal that tells the client to send it again. */
+/**
+ * A request that reached an instance must get an HTTP status, never a connection error that would make the client send
+ * it again.
+ */
 import { Agent } from 'node:http';
 import type { RequestListener } from 'node:http';
 import { connect } from 'node:http2';
@@ -9,7 +12,7 @@ import { candidate, freePort, startHaproxy } from './haproxy.ts';
 import type { Started } from './haproxy.ts';
 import { routes, serve } from './instances.ts';
 
-/** The status, or the way in which the request failed. */
+/** Sends a request and returns the status code or a description of the failure. */
 type Client = (method: string, path: string, body?: Buffer) => Promise<number | string>;
 
 function http1(haproxy: Started, keepAlive: boolean): Client {
@@ -24,7 +27,8 @@ function http1(haproxy: Started, keepAlive: boolean): Client {
 
 function http2(haproxy: Started): Client {
   const session = connect(`http://127.0.0.1:${haproxy.port}`);
-  // haproxy is killed first at the end of a test; an error before that also reaches the stream.
+  // Ignore the session error when HAProxy is killed at the end of a test. Earlier errors are also reported on the
+  // stream.
   session.on('error', () => session.destroy());
   onTestFinished(() => session.destroy());
   return (method, path, body) =>
@@ -44,7 +48,7 @@ const clients = {
 };
 
 test.each(Object.entries(clients))(
-  'with %s, a request whose instance exits gets 502 and arrives once',
+  'returns 502 and does not retry when the instance exits during a request, with %s',
   async (_, clientOf) => {
     const port = await freePort();
     const received: string[] = [];
@@ -75,7 +79,7 @@ test.each(Object.entries(clients))(
   },
 );
 
-test('a request that is cut off because its lease moves gets 502', async () => {
+test('returns 502 for a request that is interrupted by a lease move', async () => {
   const port = await freePort();
   const arrived = Promise.withResolvers<void>();
   await serve(1, port, () => arrived.resolve());
@@ -93,7 +97,7 @@ test('a request that is cut off because its lease moves gets 502', async () => {
   expect(await status).toBe(502);
 });
 
-test('a relayed request keeps its client, its rules and its headers', async () => {
+test('preserves the client address, rules and headers of a relayed request', async () => {
   const port = await freePort();
   const echo: RequestListener = ({ headers }, response) => {
     const { 'content-length': _length, ...rest } = headers;
@@ -127,13 +131,16 @@ test('a relayed request keeps its client, its rules and its headers', async () =
 test.each([
   ['the instance', {}, 413],
   ['basic authentication', { basicAuth: [`ann:$5$salt$${'a'.repeat(43)}`] }, 401],
-])('a large upload that %s rejects at once gets that status', async (_, more, status) => {
-  const port = await freePort();
-  await serve(1, port, (_request, response) => response.writeHead(413).end());
-  await using haproxy = await startHaproxy(routes(port, [candidate(1)], more));
-  const statuses = new Set<number | string>();
-  const upload = Buffer.alloc(4 << 20);
-  for (let round = extent({ quick: 20, full: 150 }); round > 0; round--)
-    statuses.add(await http2(haproxy)('POST', '/', upload));
-  expect([...statuses]).toEqual([status]);
-});
+])(
+  'returns the right status for a large upload that %s rejects immediately',
+  async (_, more, status) => {
+    const port = await freePort();
+    await serve(1, port, (_request, response) => response.writeHead(413).end());
+    await using haproxy = await startHaproxy(routes(port, [candidate(1)], more));
+    const statuses = new Set<number | string>();
+    const upload = Buffer.alloc(4 << 20);
+    for (let round = extent({ quick: 20, full: 150 }); round > 0; round--)
+      statuses.add(await http2(haproxy)('POST', '/', upload));
+    expect([...statuses]).toEqual([status]);
+  },
+);

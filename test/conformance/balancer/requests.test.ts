@@ -1,4 +1,7 @@
-/** Requests through a real haproxy to real servers: who gets them, what they say of the visitor, and that a swap loses none. */
+/**
+ * Sends requests through a real HAProxy to real servers. Tests routing, client headers, and that replacing an instance
+ * loses no request.
+ */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { Agent } from 'node:http';
@@ -15,9 +18,9 @@ import { routes, serve } from './instances.ts';
 
 const soon = { withinMs: 30_000 };
 
-test('swaps under load lose no request, and leave no connection to the instance before', async () => {
+test('loses no request when instances are replaced under load, and closes all connections to the old instance', async () => {
   const port = await freePort();
-  // A connection stays with the version that had the host's rule when it was made.
+  // A connection stays with the version that the host's forwarding rule pointed to when it was opened.
   let version = 0;
   const versions = new Map<object, number>();
   const server = await serve(1, port, (request, response) =>
@@ -58,7 +61,7 @@ test('swaps under load lose no request, and leave no connection to the instance 
   expect(statuses.filter((status) => status !== 200)).toEqual([]);
 }, 900_000);
 
-test('a connection that carried a long request is never used again, however many instances are replaced meanwhile', async () => {
+test("never reuses an old instance's connection after a long request, however many replacements happened meanwhile", async () => {
   const port = await freePort();
   const long = Promise.withResolvers<() => void>();
   let old: Socket | null = null;
@@ -88,14 +91,14 @@ test('a connection that carried a long request is never used again, however many
     await follow('third', nowMs);
     expect((await haproxy.ask('a.test', { agent })).body).toBe('new');
   }
-  // The first entry is back, which keeps its connections.
+  // The first server entry is active again, and it reuses its connections.
   const before = sockets.size;
   for (let round = 0; round < 10; round++) await haproxy.ask('a.test', { agent });
   expect(sockets.size - before).toBeLessThan(5);
   agent.destroy();
 });
 
-test('a host that was switched off serves again by itself when no other does', async () => {
+test('automatically falls back to a disabled host when no other host responds', async () => {
   const port = await freePort();
   const first = await serve(1, port, (_, response) => response.end('h1'));
   await serve(2, port, (_, response) => response.end('h2'));
@@ -107,7 +110,7 @@ test('a host that was switched off serves again by itself when no other does', a
   await eventually(async () => (await haproxy.ask('a.test')).body === 'h2', soon);
 });
 
-test('hosts get requests by the number of their instances, and a sticky visitor stays until its host is switched off', async () => {
+test('weights hosts by their instance count, and keeps a sticky client on its host until that host is disabled', async () => {
   const port = await freePort();
   for (const host of [1, 2]) await serve(host, port, (_, response) => response.end(`h${host}`));
   const at = (serving: number): Routes =>
@@ -126,7 +129,7 @@ test('hosts get requests by the number of their instances, and a sticky visitor 
   expect(await again()).toBe('h2');
 });
 
-test('a GET whose instance dies is sent elsewhere, and a POST never twice', async () => {
+test('retries a GET on another instance when its instance dies, but never a POST', async () => {
   const port = await freePort();
   const seen: string[] = [];
   await serve(1, port, (request) => request.socket.destroy());
@@ -145,7 +148,7 @@ test('a GET whose instance dies is sent elsewhere, and a POST never twice', asyn
   expect(seen.filter((method) => method === 'POST')).toHaveLength(2);
 });
 
-test("a visitor's word on who it is counts for nothing, and that of a trusted proxy does", async () => {
+test('ignores forwarding headers from clients and honors those from a trusted proxy', async () => {
   const port = await freePort();
   await serve(1, port, ({ headers }, response) =>
     response.end(
@@ -178,7 +181,7 @@ test("a visitor's word on who it is counts for nothing, and that of a trusted pr
   ]);
 });
 
-test('trusted proxies in X-Forwarded-For are skipped from the right', async () => {
+test('skips trusted proxies in X-Forwarded-For from the right', async () => {
   const port = await freePort();
   await serve(1, port, ({ headers }, response) => response.end(headers['x-forwarded-for']));
   const trust = ['127.0.0.7/32', '198.51.100.0/24', '2001:db8::/32'];
@@ -197,7 +200,7 @@ test('trusted proxies in X-Forwarded-For are skipped from the right', async () =
   }
 });
 
-test('sticky sites of one domain do not share a cookie', async () => {
+test('uses a separate cookie for each sticky site of a domain', async () => {
   const port = await freePort();
   await serve(1, port, (_, response) => response.end());
   const sites = ['a.test', 'a.test/x', 'a.test/y'].map((name) =>
@@ -211,7 +214,7 @@ test('sticky sites of one domain do not share a cookie', async () => {
   expect(names).toContain('trellis-host');
 });
 
-test('no spelling of a restricted path gets past its restriction, and ordinary paths are served', async () => {
+test('blocks every alternative spelling of a restricted path, and serves ordinary paths', async () => {
   const open = { include: ['http-request return status 200'] };
   const closed = { ...open, allow: ['192.0.2.0/24'] };
   const sites = [
@@ -238,9 +241,9 @@ test('no spelling of a restricted path gets past its restriction, and ordinary p
     expect(await served(host, [...escapes.split(' '), '/public/x'])).toEqual(['/public/x']);
 });
 
-test('the first visitor of a new haproxy gets 503 for a stopped exclusive service whose host is silent', async () => {
+test('returns 503 for the first request to a stopped exclusive service whose host is unresponsive', async () => {
   const port = await freePort();
-  // A program that accepts nothing: once its queue is full, nobody who connects gets an answer.
+  // This server never accepts connections, so new ones hang once its backlog is full.
   const program = `net.createServer().listen({ port: ${port}, host: '127.0.0.1', backlog: 1 }, () => {
     fs.writeSync(1, 'there');
     process.kill(process.pid, 'SIGSTOP');
@@ -259,7 +262,7 @@ test('the first visitor of a new haproxy gets 503 for a stopped exclusive servic
   expect((await haproxy.ask('a.test')).status).toBe(503);
 });
 
-test("a host that fails the service's own check gets nothing, and its answer is known", async () => {
+test("sends no requests to a host that fails the service's health check, and reports the response", async () => {
   const port = await freePort();
   await serve(1, port, ({ url }, response) => response.writeHead(url === '/up' ? 500 : 200).end());
   const balancer = routes(
@@ -279,7 +282,7 @@ test("a host that fails the service's own check gets nothing, and its answer is 
   expect((await haproxy.ask('a.test')).status).toBe(503);
 });
 
-test("an administrator's rules and headers go on for all domains that are not ours", async () => {
+test("keeps an administrator's rules and headers for all domains that Trellis does not manage", async () => {
   const own = `defaults
   mode http
   timeout connect 1s

@@ -1,4 +1,7 @@
-/** A site's protocol, password and stripped prefix, and the report of a site that only returns errors, with a real haproxy. */
+/**
+ * Tests a site's protocol, password and prefix stripping, and the reporting of sites that only return errors, with a
+ * real HAProxy.
+ */
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { Agent } from 'node:http';
@@ -16,7 +19,7 @@ import { listen, routes, selfSigned, serve } from './instances.ts';
 
 type Request = Pick<Http2ServerRequest, 'headers'>;
 
-/** Like a framework in production mode, which accepts only its own domain and insists on HTTPS. */
+/** Behaves like a web framework in production mode, which accepts only its own domain and requires HTTPS. */
 function production(
   { headers }: Request,
   response: Pick<Http2ServerResponse, 'statusCode'> & { end(): unknown },
@@ -41,7 +44,7 @@ test.each([
     (port: number) => listen(createSecureServer(selfSigned(), production), 1, port),
   ],
 ] as const)(
-  'a service that speaks only %s for its own domain passes both health checks and is served',
+  'passes both health checks and serves a service that accepts only %s for its own domain',
   async (_, protocol, start) => {
     const port = await freePort();
     await start(port);
@@ -75,7 +78,7 @@ test.each([
   },
 );
 
-test('a gRPC call streams in both directions and ends with its trailers', async () => {
+test('streams a gRPC call in both directions and forwards its trailers', async () => {
   const port = await freePort();
   const server = createServer().on('stream', (stream, headers) => {
     stream.respond({ 'content-type': 'application/grpc' }, { waitForTrailers: true });
@@ -104,7 +107,7 @@ test('a gRPC call streams in both directions and ends with its trailers', async 
   session.destroy();
 });
 
-test('a site that only returns errors is reported until it responds again', async () => {
+test('reports a site that only returns errors until it responds again', async () => {
   const port = await freePort();
   let isBroken = true;
   await serve(1, port, ({ socket }, response) => (isBroken ? socket.destroy() : response.end()));
@@ -126,7 +129,7 @@ test('a site that only returns errors is reported until it responds again', asyn
   expect(await failingAfter(1)).toEqual([]);
 });
 
-test('a site with basicAuth lets in only its own users, and the service sees no password', async () => {
+test("admits only a site's own basicAuth users, and hides the password from the service", async () => {
   const port = await freePort();
   await serve(1, port, ({ headers }, response) => response.end(headers.authorization));
   const sha = execFileSync('openssl', ['passwd', '-6', 'second'], { encoding: 'utf8' }).trim();
@@ -161,7 +164,7 @@ test('a site with basicAuth lets in only its own users, and the service sees no 
     }
 });
 
-test('a service below a stripped prefix sees its own paths, and its redirects stay below the prefix', async () => {
+test("strips the prefix from requests and adds it to the service's redirects", async () => {
   const port = await freePort();
   await serve(1, port, ({ url, headers }, response) => {
     if (headers['x-go'] !== undefined)

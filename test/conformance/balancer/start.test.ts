@@ -1,4 +1,4 @@
-/** The script that starts haproxy without a daemon. */
+/** Tests the script that starts HAProxy without the daemon. */
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, truncateSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -12,17 +12,19 @@ import { eventually } from '../../await.ts';
 test.each([
   [false, 'two'],
   [true, 'one'],
-])('with the newest map emptied by a power cut (%s) generation %s runs', async (isCut, name) => {
-  const dir = mkdtempSync(join(tmpdir(), 'trellis-lb-'));
-  const [stateDir, runDir] = [join(dir, 'state'), join(dir, 'run')];
-  const [control, generations] = [new Control(runDir), new Generations(stateDir)];
-  const balancer = new BalancerProcess({ stateDir, runDir });
-  onTestFinished(async () => {
-    await balancer.remove();
-    rmSync(dir, { recursive: true, force: true });
-  });
-  for (const one of ['one', 'two']) {
-    const config = `global
+])(
+  'starts the newest intact configuration (truncated by a power loss: %s, expected generation: %s)',
+  async (isCut, name) => {
+    const dir = mkdtempSync(join(tmpdir(), 'trellis-lb-'));
+    const [stateDir, runDir] = [join(dir, 'state'), join(dir, 'run')];
+    const [control, generations] = [new Control(runDir), new Generations(stateDir)];
+    const balancer = new BalancerProcess({ stateDir, runDir });
+    onTestFinished(async () => {
+      await balancer.remove();
+      rmSync(dir, { recursive: true, force: true });
+    });
+    for (const one of ['one', 'two']) {
+      const config = `global
   description ${one}
   maxconn 10
   stats socket ${control.socket}
@@ -31,17 +33,18 @@ frontend web
   bind ${runDir}/web.sock
   http-request deny unless { path,map_str(sites.map) -m found }
 `;
-    expect(await generations.put({ 'haproxy.cfg': config, 'sites.map': '/ yes\n' })).toBe(null);
-  }
-  if (isCut) truncateSync(join(generations.current, 'sites.map'));
-  await balancer.start();
-  const running = await eventually(() => control.running(), { withinMs: 30_000 });
-  expect(running.description).toBe(name);
-  // As while haproxy starts, or executes itself anew.
-  truncateSync(join(runDir, 'haproxy.pid'));
-  await balancer.remove();
-  await eventually(() => spawnSync('pgrep', ['-f', runDir]).status === 1, {
-    withinMs: 30_000,
-    what: 'nothing of the balancer runs',
-  });
-});
+      expect(await generations.put({ 'haproxy.cfg': config, 'sites.map': '/ yes\n' })).toBe(null);
+    }
+    if (isCut) truncateSync(join(generations.current, 'sites.map'));
+    await balancer.start();
+    const running = await eventually(() => control.running(), { withinMs: 30_000 });
+    expect(running.description).toBe(name);
+    // The PID file is also empty while HAProxy starts or re-executes itself.
+    truncateSync(join(runDir, 'haproxy.pid'));
+    await balancer.remove();
+    await eventually(() => spawnSync('pgrep', ['-f', runDir]).status === 1, {
+      withinMs: 30_000,
+      what: 'nothing of the balancer runs',
+    });
+  },
+);

@@ -1,4 +1,7 @@
-/** The command that a change has before its first new instance: it runs once, and where it fails the change is not tried. */
+/**
+ * Tests the command that runs before a rollout's first new instance. It runs once, and the rollout does not start if it
+ * fails.
+ */
 import { mkdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -13,7 +16,7 @@ const fast = { pingIntervalMs: 500, lookIntervalMs: 1_000, reconcileWaitMs: 1_00
 let host: TestHost;
 let plugin: PluginHost;
 
-/** `change`: its number; each writes a line into a file of the host. */
+/** Builds an instance for rollout number `change`. Its pre-rollout command appends a line to a file on the host. */
 const app = (revision: string, change: number, command = `echo ${revision} >> /log/ran`) => ({
   ...instance({
     service: 'app',
@@ -53,7 +56,7 @@ afterAll(async () => {
   await host?.destroy();
 });
 
-test('a command runs once before the first version and before each change', async () => {
+test('runs the command once before the first version and before each rollout', async () => {
   await keep(app('1', 1));
   await serves('1');
   expect(await ran()).toBe('1\n');
@@ -63,7 +66,7 @@ test('a command runs once before the first version and before each change', asyn
   expect(await ran()).toBe('1\n2\n');
 }, 90_000);
 
-test('where it fails, the former version serves on and says why', async () => {
+test('keeps the previous version running and reports the reason if the command fails', async () => {
   const before = await plugin.fact('app-0');
   await keep(app('3', 3, 'echo no such table; exit 4'));
   await eventually(async () => (await plugin.fact('app-0')).refused !== undefined, {
@@ -77,7 +80,7 @@ test('where it fails, the former version serves on and says why', async () => {
   expect(after.containerId).toBe(before.containerId);
 }, 90_000);
 
-test('a command that fails before the first version does not run again', async () => {
+test('does not rerun a command that failed before the first version', async () => {
   const first = app('1', 1, 'echo begun >> /log/first; exit 4');
   first.instance = 'first-0';
   first.containerName = 'first-0';

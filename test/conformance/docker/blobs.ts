@@ -1,4 +1,6 @@
-/** Blobs over a directory, and what a peer has over another: enough of the blob plane for the docker plugin. */
+/**
+ * A minimal directory-based blob store for Docker plugin tests. It fetches missing blobs from other hosts' directories.
+ */
 import { createHash, randomBytes } from 'node:crypto';
 import { createReadStream, createWriteStream, existsSync } from 'node:fs';
 import { mkdir, rename, stat } from 'node:fs/promises';
@@ -9,11 +11,11 @@ import type { Hash } from '../../../crdt/ids.ts';
 import { type Blobs, PluginError } from '../../../plugins/api.ts';
 
 export interface DirBlobs extends Blobs {
-  /** Hashes that came from a peer, in order. */
+  /** The hashes of the blobs fetched from peers, in order. */
   readonly fetched: readonly Hash[];
 }
 
-/** `peers` are directories of other hosts' blobs. */
+/** Opens the blob store. `peers` lists the blob directories of other hosts. */
 export async function openDirBlobs(dir: string, peers: readonly string[]): Promise<DirBlobs> {
   await mkdir(dir, { recursive: true });
   const fetched: Hash[] = [];

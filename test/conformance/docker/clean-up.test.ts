@@ -1,6 +1,6 @@
 /**
- * `docker system prune -af` on a host that stands by for a project, whose containers are made and never run there: to the engine all of
- * it is unused. What people type to get room on a disk must cost them nothing but a transfer.
+ * Tests `docker system prune -af` on a standby host. Its containers are created but never started, so Docker considers
+ * them all unused. Freeing disk space this way must cost no more than transferring the images again.
  */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -74,7 +74,7 @@ const containers = async (): Promise<string[]> =>
     .toSorted();
 const ready = [`${name('db')} shop:1 created`, `${name('web')} shop:1 created`];
 
-/** Reconciles whenever the plugin asks for it, as a daemon does. */
+/** Reconciles whenever the plugin requests it, as the daemon does, until the containers are ready. */
 async function untilReady(): Promise<void> {
   let seen = -1;
   await eventually(
@@ -91,7 +91,7 @@ async function untilReady(): Promise<void> {
 }
 
 test.each([[[]], [['--volumes']]])(
-  'after `docker system prune -af` with %j every container is recreated, and the project starts here with its data',
+  'recreates every container after `docker system prune -af` with %j, and starts the project with its data',
   async (more) => {
     await gate.clear();
     await plugin.call.setGates(new Map());

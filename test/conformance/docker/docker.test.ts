@@ -1,6 +1,6 @@
 /**
- * The docker plugin against real engines, each in namespaces of its own. Tests of one group share a host and build on
- * nothing but that its engine runs and its images are there.
+ * Tests the Docker plugin against real engines, each in its own namespaces. Tests in a group share a host, but assume
+ * only that its engine is running and has the images.
  */
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { eventually } from '../../await.ts';
@@ -46,7 +46,7 @@ describe('containers', { timeout: 60_000 }, () => {
     await host?.destroy();
   });
 
-  test('creates what is desired, and a second reconcile does nothing', async () => {
+  test('creates the desired containers and changes nothing on a second reconciliation', async () => {
     const wanted = [instance({ service: 'web' }), instance({ service: 'web', slot: '1' })];
     const first = await reconcile(wanted);
     expect(first.failures).toEqual([]);
@@ -79,7 +79,7 @@ describe('containers', { timeout: 60_000 }, () => {
     );
   });
 
-  test('a daemon that crashed adopts running containers without touching them', async () => {
+  test('adopts running containers unchanged after a daemon crash', async () => {
     const wanted = [instance({ service: 'web' }), instance({ service: 'web', slot: '1' })];
     await reconcile(wanted);
     const before = await Promise.all(['web-0', 'web-1'].map(inspect));
@@ -92,7 +92,7 @@ describe('containers', { timeout: 60_000 }, () => {
     );
   });
 
-  test('killed, stopped, paused and removed containers come back, with the same address', async () => {
+  test('restores killed, stopped, paused and removed containers with the same address', async () => {
     const wanted = [instance({ service: 'web' })];
     await reconcile(wanted);
     const before = await inspect('web-0');
@@ -120,7 +120,7 @@ describe('containers', { timeout: 60_000 }, () => {
     expect(address(before)).toMatch(/^\d/);
   });
 
-  test('only a changed description recreates a container, and unwanted containers are removed', async () => {
+  test('recreates a container only when its spec changes, and removes containers that are no longer needed', async () => {
     const other = instance({ service: 'other' });
     await reconcile([instance({ service: 'web' }), other]);
     const before = await Promise.all(['web-0', 'other-0'].map(inspect));
@@ -146,7 +146,7 @@ describe('containers', { timeout: 60_000 }, () => {
     expect(await namesOn(host)).toEqual([]);
   });
 
-  test('foreign containers stay, even under a name of ours, and so do copies of our containers', async () => {
+  test('keeps unmanaged containers, even under a Trellis name, and copies of managed ones', async () => {
     const run = async (name: string, labels: Record<string, string> = {}): Promise<void> => {
       const container = await host.docker.createContainer({
         name,
@@ -162,7 +162,7 @@ describe('containers', { timeout: 60_000 }, () => {
     await run('of-another-host', { ...ours, 'trellis.host': 'ffff', 'trellis.instance': 'web-0' });
     await run('of-another-instance', { ...ours, 'trellis.instance': 'not-ours-0' });
     await run('of-no-instance', ours);
-    // Imitates `docker run` of an image that `docker commit` has made of one of ours.
+    // Imitate `docker run` of an image that `docker commit` created from a managed container.
     await run('copy', { ...ours, 'trellis.instance': 'db-0' });
     const wanted = [instance({ service: 'web' }), instance({ service: 'db' })];
     const { failures } = await reconcile(wanted);
@@ -191,7 +191,7 @@ describe('containers', { timeout: 60_000 }, () => {
     expect((await reconcile(wanted)).failures).toEqual([]);
   });
 
-  test('a container that somebody renamed stays: it serves while it runs, and is kept beside its successor later', async () => {
+  test('uses a renamed container while it runs, and keeps it after its replacement is created', async () => {
     const web = instance({ service: 'web' });
     await reconcile([web]);
     const { Id } = await inspect('web-0');
@@ -211,8 +211,8 @@ describe('containers', { timeout: 60_000 }, () => {
     expect(await namesOn(host)).toEqual(['web-before']);
   });
 
-  test('a network that a clean-up removed is made again before it is needed', async () => {
-    // A container like those behind a lease: made, and never started.
+  test('recreates a pruned network before it is needed', async () => {
+    // Like a standby container, this one is created but never started.
     const ready = instance({ service: 'ready', isEnabled: false });
     await reconcile([ready]);
     await host.docker.pruneNetworks();
@@ -225,7 +225,7 @@ describe('containers', { timeout: 60_000 }, () => {
     expect(failures).toEqual([]);
   });
 
-  test('a port is published where it should be; one that is taken is reported with its owner', async () => {
+  test("publishes ports on the right addresses, and reports a port conflict with the port's owner", async () => {
     const port = { name: 'http', container: 80, protocol: 'tcp', expose: 'members' } as const;
     const serve = ['sh', '-c', 'echo hello > /tmp/index.html; exec httpd -f -p 80 -h /tmp'];
     const web = instance({ service: 'web', command: serve, ports: [{ ...port, host: 8080 }] });
@@ -273,7 +273,7 @@ describe('containers', { timeout: 60_000 }, () => {
     expect((await reconcile([], { advertise: '10.99.0.1' })).failures).toEqual([]);
   });
 
-  test('a changed address of the host recreates no container, whose written files would be lost', async () => {
+  test("does not recreate containers when the host's address changes, because their files would be lost", async () => {
     const ports = [
       { name: 'http', container: 80, host: 8080, protocol: 'tcp', expose: 'members' } as const,
     ];
@@ -287,7 +287,7 @@ describe('containers', { timeout: 60_000 }, () => {
     ]);
   });
 
-  test('limits, log bounds and hardening reach the kernel and the engine', async () => {
+  test('applies resource limits, log rotation and security options', async () => {
     await reconcile([
       instance({ service: 'small', resources: { cpu: 0.5, memoryBytes: 64 << 20 } }),
     ]);
@@ -310,10 +310,10 @@ describe('containers', { timeout: 60_000 }, () => {
       Number(await host.run('cat', `/sys/fs/cgroup/memory${path}/memory.limit_in_bytes`)),
     ).toBe(64 << 20);
   });
-  // Ids that the engine reports are those of its own namespace, where `run` is too.
+  // The engine reports PIDs from its own namespace, which `run` also uses, so no translation is needed.
   const pidInside = async (pid: number): Promise<number> => pid;
 
-  test('names of services are in /etc/hosts and change while the container runs', async () => {
+  test('updates service names in /etc/hosts while the container is running', async () => {
     const wanted = [instance({ service: 'web' })];
     const route = (service: string) => ({
       service,
@@ -334,7 +334,7 @@ describe('containers', { timeout: 60_000 }, () => {
     expect((await inspect('web-0')).Id).toBe(Id);
   });
 
-  test('health: http and tcp from the host, exec by the engine', async () => {
+  test('runs HTTP and TCP health checks from the host, and exec checks through the engine', async () => {
     const timing = { intervalMs: 300, timeoutMs: 500, retries: 2, startPeriodMs: 3_000 };
     const port = { name: 'http', container: 80, protocol: 'tcp', expose: 'members' } as const;
     const serve = ['sh', '-c', 'echo ok > /tmp/healthz; exec httpd -f -p 80 -h /tmp'];
@@ -402,20 +402,20 @@ describe('containers', { timeout: 60_000 }, () => {
     await eventually(async () => (await plugin.call.counts()).published > 0, { withinMs: 10_000 });
     const known =
       /^deaf (starting|unhealthy), exec healthy, http healthy, ill unhealthy, tcp healthy$/;
-    // The first fact waits for the first probes, and no longer than a second and a half.
+    // The first status report waits up to 1.5 s for the first health checks.
     const isInTime = performance.now() - restartedMs < 1_500;
     if (isInTime) expect(await health()).toMatch(known);
     await eventually(async () => known.test(await health()), { withinMs: 8_000 });
   });
 
-  test('a crash loop is reported and left to the engine; a container that cannot start does not stop the others', async () => {
+  test('reports a crash loop and leaves restarts to the engine, without affecting other containers', async () => {
     const wanted = [
       instance({ service: 'crash', command: ['sh', '-c', 'echo dying; exit 7'] }),
       instance({ service: 'broken', command: ['/no/such/program'] }),
       instance({ service: 'fine' }),
     ];
     const { failures } = await reconcile(wanted);
-    // With an init process a missing program is found inside the container: a crash loop too.
+    // With an init process, a missing executable is detected inside the container and also causes a crash loop.
     for (const { item } of failures) expect(item).toBe('broken-0');
     expect((await inspect('fine-0')).State.Running).toBe(true);
     const fact = await eventually(
@@ -432,7 +432,7 @@ describe('containers', { timeout: 60_000 }, () => {
     expect((await inspect('crash-0')).Id).toBe(Id);
   });
 
-  test('the end of a program is reported, also by a daemon that was not there', async () => {
+  test('reports why a container exited, even after a daemon restart', async () => {
     const wanted = [
       instance({ service: 'broken', command: ['/no/such/program'] }),
       instance({
@@ -456,12 +456,12 @@ describe('containers', { timeout: 60_000 }, () => {
     });
     await plugin.kill();
     plugin = await startPlugin(host, h1, { config: fast });
-    // The instance is kept from being started again: the report is about the run before.
+    // Keep the instance from restarting, so that the report describes its previous run.
     await reconcile(wanted, { keep: ['greedy-0'] });
     await eventually(async () => expect(await ends()).toMatch(expected), { withinMs: 15_000 });
   });
 
-  test('dependencies start first; a stopped service keeps its container', async () => {
+  test('starts dependencies first, and keeps the container of a stopped service', async () => {
     const db = instance({ service: 'db' });
     const web = instance({ service: 'web', dependsOn: [{ service: 'db', onChange: 'none' }] });
     await reconcile([]);
@@ -482,7 +482,7 @@ describe('containers', { timeout: 60_000 }, () => {
     expect((await inspect('web-0')).Id).toBe(Id);
   });
 
-  test('a container that was stopped and started on purpose is not reported as failed, nor by the next daemon', async () => {
+  test('does not report an intentional stop as a failure, even after a daemon restart', async () => {
     const web = instance({ service: 'web', stopGraceMs: 200 });
     await reconcile([web]);
     await reconcile([{ ...web, isEnabled: false }]);
@@ -496,12 +496,12 @@ describe('containers', { timeout: 60_000 }, () => {
     expect((await plugin.fact('web-0')).lastEnd).toBeUndefined();
   });
 
-  test('logs and exec: both streams, tail, follow, terminal, input, exit code', async () => {
+  test('supports logs and exec with both streams, tail, follow, a terminal, input and exit codes', async () => {
     const command = ['sh', '-c', 'echo one; echo two >&2; echo three; exec sleep 1000'];
     await reconcile([instance({ service: 'talk', command })]);
     const { Id } = await inspect('talk-0');
     expect(await plugin.call.follow(Id, 'three')).toContain('one\n');
-    // The engine copies the two streams each in its time.
+    // The engine copies stdout and stderr independently, so they may arrive at different times.
     await eventually(
       async () => {
         const all = await plugin.call.logs(Id, {});
@@ -525,7 +525,7 @@ describe('containers', { timeout: 60_000 }, () => {
       input: 'in\n',
     });
     expect(plain).toEqual({ stdout: 'in\n', stderr: 'bad\n', exitCode: 3 });
-    // Much input, read only after a while, does not cut off the writer.
+    // A large input that the process reads only after a delay must arrive in full.
     const slow = await plugin.call.exec(Id, {
       command: ['sh', '-c', 'sleep 1; busybox wc -c'],
       isTty: false,
@@ -540,7 +540,7 @@ describe('containers', { timeout: 60_000 }, () => {
     });
     expect(terminal.stdout).toContain('24 99');
     expect(terminal.exitCode).toBe(4);
-    // A person who closes a terminal leaves no program behind.
+    // Closing the terminal must not leave its process running.
     const left = { command: ['sh', '-c', 'echo here; exec sleep 4242'], isTty: true };
     await plugin.call.exec(Id, { ...left, leaveAt: 'here' });
     await eventually(
@@ -555,7 +555,7 @@ describe('containers', { timeout: 60_000 }, () => {
     ).rejects.toMatchObject({ code: 'NOT_FOUND' });
   });
 
-  test('many services start together, whatever the pace of the reconciles', async () => {
+  test('starts many services at once even if reconciliations time out early', async () => {
     const wanted = Array.from({ length: 8 }, (_, i) => instance({ service: `s${i}` }));
     await plugin.kill();
     plugin = await startPlugin(host, h1, { config: { ...fast, reconcileWaitMs: 50 } });
@@ -576,7 +576,7 @@ describe('containers', { timeout: 60_000 }, () => {
     expect(running).toHaveLength(8);
   });
 
-  test('purge removes all of ours and nothing else', async () => {
+  test('purges everything managed by Trellis and nothing else', async () => {
     await host.docker.createContainer({ name: `${prefix}-foreign`, Image: 'base:1' });
     await plugin.call.purge();
     expect(await namesOn(host)).toEqual([`${prefix}-foreign`]);
@@ -586,7 +586,7 @@ describe('containers', { timeout: 60_000 }, () => {
   });
 });
 
-describe('an engine', () => {
+describe('container engine failures', () => {
   let host: TestHost;
   let plugin: PluginHost;
   const wanted = [instance({ service: 'web' })];
@@ -601,7 +601,7 @@ describe('an engine', () => {
     await host?.destroy();
   });
 
-  test('that is absent is reported, and used as soon as it is there', async () => {
+  test('reports a missing engine and uses it as soon as it starts', async () => {
     const { failures } = await plugin.call.reconcile(view(h1, wanted));
     expect(failures).toMatchObject([
       { item: 'engine', code: 'ENGINE_UNREACHABLE', isTransient: true },
@@ -620,7 +620,7 @@ describe('an engine', () => {
     });
   });
 
-  test('that is killed and restarted leaves instances unknown for a while, then they are seen again', async () => {
+  test('reports instances as unknown while the engine is down, and recovers after it restarts', async () => {
     const { Id } = await host.docker.getContainer(`${prefix}-web-0`).inspect();
     const open = Promise.allSettled([
       plugin.call.follow(Id, 'never'),
@@ -630,7 +630,7 @@ describe('an engine', () => {
       withinMs: 5_000,
     });
     await host.killEngine();
-    // Streams that were open end; the plugin's process lives on.
+    // Open streams end, and the plugin's process keeps running.
     await open;
     await eventually(async () => (await plugin.fact('web-0')).state === 'unknown', {
       withinMs: 5_000,
@@ -641,8 +641,8 @@ describe('an engine', () => {
     await eventually(async () => (await plugin.call.counts()).requested > requested, {
       withinMs: 10_000,
     });
-    // An engine that finds the container alive stops it and takes that for our wish, so not it but the next reconcile may
-    // be who starts it again.
+    // A restarted engine stops containers that survived and treats that as intentional, so the next reconciliation may
+    // have to start the container.
     await eventually(
       async () => {
         const { failures } = await plugin.call.reconcile(view(h1, wanted));
@@ -654,10 +654,10 @@ describe('an engine', () => {
     expect((await plugin.facts()).engine.state).toBe('ok');
   });
 
-  test('that hangs is noticed, every call ends, and work goes on afterwards', async () => {
+  test('detects a hung engine, times out every call and recovers afterward', async () => {
     host.signalEngine('SIGSTOP');
     try {
-      // The engine's threads stop one after the other: a first call may still be answered.
+      // The engine's threads stop one by one, so the first call may still succeed.
       await eventually(
         async () => {
           const startedMs = performance.now();

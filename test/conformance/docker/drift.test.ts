@@ -1,4 +1,4 @@
-/** Settings that are changed on a container after its creation, on a real engine. */
+/** Tests on a real engine how settings changed after a container's creation are repaired. */
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import type { DesiredInstance } from '../../../plugins/api.ts';
 import { eventually } from '../../await.ts';
@@ -57,7 +57,7 @@ test.each([
   ['gets another restart policy', () => update({ RestartPolicy: { Name: 'no' } })],
   ['gets another memory limit', () => update({ Memory: 32 << 20, MemorySwap: 32 << 20 })],
 ])(
-  'a container that %s is repaired without a restart',
+  'repairs a container that %s without restarting it',
   async (_, change) => {
     await reconcile();
     await reconcile();
@@ -74,7 +74,7 @@ test.each([
   60_000,
 );
 
-test('a container that was created without its network gets it before its first start', async () => {
+test("attaches a missing network before a container's first start", async () => {
   await reconcile({ ...db, isEnabled: false });
   await disconnect(project);
   await host.docker.getNetwork(project).remove();
@@ -83,7 +83,7 @@ test('a container that was created without its network gets it before its first 
   expect(await state()).toMatchObject({ isRunning: true, hasAlias: true });
 }, 60_000);
 
-test('a limit that Docker cannot remove again is reported with the command that does', async () => {
+test('reports a limit that Docker cannot remove, along with a command that fixes it', async () => {
   await reconcile();
   await update({ NanoCpus: 1e8 });
   await eventually(async () => (await reconcile()).failures.length > 0, {

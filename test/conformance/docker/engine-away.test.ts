@@ -1,4 +1,7 @@
-/** Work is stopped for a handover although its engine is gone or hangs: real processes in a real gate, and no engine. */
+/**
+ * Tests stopping a workload for a handover while the container engine is down or hung, using real processes in a real
+ * cgroup gate.
+ */
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { type Server, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -26,7 +29,7 @@ beforeEach(async () => {
   dir = mkdtempSync(join(tmpdir(), 'trellis-away-'));
   gate = new TestGate(`trellis-x-t${process.pid}-away`);
   gate.open();
-  // Takes connections and never says a word, once it listens.
+  // Once it listens, this server accepts connections but never responds.
   server = createServer(quiet);
   plugin = await dockerPlugin().start(
     {
@@ -63,7 +66,7 @@ async function stopAll(script: string, stopGraceMs: number): Promise<void> {
 }
 
 test.each(['gone', 'hung'])(
-  'exclusive containers are stopped in order when the engine is %s',
+  'stops exclusive containers gracefully when the engine is %s',
   async (how) => {
     if (how === 'hung')
       await new Promise<void>((resolve) => server.listen(join(dir, 'engine'), resolve));
@@ -73,7 +76,7 @@ test.each(['gone', 'hung'])(
   },
 );
 
-test('processes that do not end within their grace are left to the guard of the gate', async () => {
+test('leaves processes that outlast their grace period to the guard process', async () => {
   await stopAll('trap "" TERM', 200);
   expect(gate.processes().length).toBeGreaterThan(0);
 });
