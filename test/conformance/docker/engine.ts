@@ -1,8 +1,8 @@
 /**
- * A host of its own for tests of the docker plugin: network, mount and process namespace with a real dockerd in them.
+ * An isolated host for Docker plugin tests: network, mount and PID namespaces with a real dockerd inside.
  *
- * Everything hangs on one shell that is process 1 of the namespace, reaps what dies and reads our pipe: when it ends (on
- * `destroy`, or because the test process died in whatever way), the kernel kills dockerd, containerd and every container.
+ * PID 1 of the namespace is a shell that reaps orphans and reads a pipe from the test. When it exits, on `destroy` or
+ * because the test process died, the kernel kills dockerd, containerd and every container.
  */
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { mkdir, mkdtemp, readdir, readFile, rm, rmdir, symlink, cp } from 'node:fs/promises';
@@ -18,19 +18,19 @@ export interface TestHost {
   readonly dir: string;
   readonly socket: string;
   readonly docker: Docker;
-  /** Starts dockerd and waits until it answers. */
+  /** Starts dockerd and waits until it responds. */
   startEngine(): Promise<void>;
-  /** SIGKILL, as the out-of-memory killer would. Containers stay. */
+  /** Sends dockerd SIGKILL, as the out-of-memory killer would. Containers keep running. */
   killEngine(): Promise<void>;
   signalEngine(signal: NodeJS.Signals): void;
-  /** Runs a command in the host's namespaces; rejects when it fails. */
+  /** Runs a command in the host's namespaces and rejects if it fails. */
   run(command: string, ...args: string[]): Promise<string>;
-  /** Starts a process in the host's namespaces; it dies with the host at the latest. */
+  /** Starts a process in the host's namespaces. It is killed when the host is destroyed. */
   spawn(command: string, args: readonly string[], options?: { ipc?: boolean }): ChildProcess;
   destroy(): Promise<void>;
 }
 
-/** `name` must be unique among the hosts that live at one time. */
+/** Creates a test host. `name` must be unique among the hosts that exist at the same time. */
 export async function createTestHost(name: string): Promise<TestHost> {
   const dir = await mkdtemp(join(tmpdir(), `trellis-${name}-`));
   const holder = spawn(
@@ -49,7 +49,8 @@ export async function createTestHost(name: string): Promise<TestHost> {
       '-c',
       `ip link set lo up && ip address add 10.99.0.1/24 dev lo && hostname ${name} && mount -t tmpfs tmpfs /run && echo ready && cat >/dev/null; exit 0`,
     ],
-    // unshare complains when it is ended with its child; a real failure shows in the missing 'ready'.
+    // Ignore stderr, because unshare prints an error when it is killed with its child. A real failure shows up as a
+    // missing 'ready'.
     { stdio: ['pipe', 'pipe', 'ignore'] },
   );
   await new Promise<void>((resolve, reject) => {
@@ -81,7 +82,8 @@ class NamespacedHost implements TestHost {
   }
 
   async startEngine(): Promise<void> {
-    // Options as in production packages, but nothing outside `dir`. The cgroup parent is the host's own, so that it can be removed.
+    // Use the same options as production packages, but keep all files in `dir`. Each host has its own cgroup parent, so
+    // that it can be removed afterward.
     const starter = this.spawn('dockerd', [
       '--data-root',
       join(this.dir, 'data'),
@@ -121,7 +123,7 @@ class NamespacedHost implements TestHost {
   signalEngine(signal: NodeJS.Signals): void {
     if (this.#engine === null) return;
     process.kill(this.#engine.pid, signal);
-    // nsenter stops itself when its child is stopped, and then reaps nothing.
+    // nsenter stops itself when its child is stopped, so it must be resumed too or it cannot reap the child.
     if (signal === 'SIGCONT') this.#engine.starter.kill('SIGCONT');
   }
 
@@ -162,7 +164,7 @@ class NamespacedHost implements TestHost {
   }
 }
 
-/** Outside id of the one process that `parent` has forked into the namespace. */
+/** Returns the PID, as seen from outside the namespace, of the only child of `parent`. */
 async function onlyChild(parent: ChildProcess): Promise<number> {
   const children = `/proc/${parent.pid}/task/${parent.pid}/children`;
   const first = async (): Promise<number | null> =>
@@ -174,7 +176,7 @@ async function onlyChild(parent: ChildProcess): Promise<number> {
   });
 }
 
-/** Empty cgroups stay behind when their processes are killed; only directories of this name are removed. */
+/** Removes the empty cgroups with this name that remain after their processes are killed. */
 async function removeCgroups(name: string): Promise<void> {
   const root = '/sys/fs/cgroup';
   const controllers = await readdir(root).catch(() => []);

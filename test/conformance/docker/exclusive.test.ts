@@ -1,6 +1,6 @@
 /**
- * Exclusive containers against a real engine and a real freezer: who guards the gate is this test, so the plugin is
- * shown every order in which a gate may open and close around its calls.
+ * Tests exclusive containers with a real engine and a real cgroup freezer. The test plays the guard process, so it can
+ * open and close the gate at any point around the plugin's calls.
  */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -27,7 +27,7 @@ const config = {
   pingIntervalMs: 500,
   callTimeoutMs: 3_000,
   startTimeoutMs: 15_000,
-  // Long: what happens is to be heard of, not found.
+  // Use a long polling interval, so that the plugin must learn of changes from events.
   lookIntervalMs: 60_000,
 };
 
@@ -59,7 +59,7 @@ describe('exclusive containers', () => {
     eventually(async () => (await stateOf()) === state, { withinMs: 10_000, everyMs: 20 });
   const whenFact = (state: string) =>
     eventually(async () => (await plugin.fact('db-0')).state === state, { withinMs: 10_000 });
-  /** A container that the plugin has not seen yet is left to the next reconcile, so that once may be too early. */
+  /** Retries the start, because the plugin leaves a container that it has not seen yet to the next reconciliation. */
   const startNow = () =>
     eventually(
       async () => {
@@ -68,7 +68,7 @@ describe('exclusive containers', () => {
       },
       { withinMs: 10_000, everyMs: 100 },
     );
-  /** Opens the gate as the guard would, and says so. */
+  /** Opens the gate as the guard process would, and notifies the plugin. */
   const acquire = async (epoch: number): Promise<void> => {
     writeFileSync(join(leaseDir, 'epoch'), `${epoch}\n`);
     await gate.clear();
@@ -98,7 +98,7 @@ describe('exclusive containers', () => {
     await host?.destroy();
   });
 
-  test('are created behind a closed gate, and not started', async () => {
+  test('are created but not started while their gate is closed', async () => {
     const first = await reconcile(db());
     expect(first.failures).toEqual([]);
     expect(first.changes).toContain(`created ${name}`);
@@ -116,7 +116,7 @@ describe('exclusive containers', () => {
     expect(gate.processes()).toEqual([]);
   });
 
-  test('start as soon as their gate opens; when it closes, the plugin only watches', async () => {
+  test('start as soon as their gate opens, and are left alone after it closes', async () => {
     await reconcile(db());
     await acquire(7);
     const beganMs = performance.now();
@@ -130,7 +130,7 @@ describe('exclusive containers', () => {
       isTty: false,
     });
     expect(inside).toMatchObject({ stdout: '7\n', exitCode: 0 });
-    // Frozen: everything goes on answering, and nothing is asked of it.
+    // While the container is frozen, the plugin stays responsive and sends the container no requests.
     await gate.close();
     await tell(null);
     const changed = db({ env: { NEW: '1' } });
@@ -144,7 +144,7 @@ describe('exclusive containers', () => {
     await gate.clear();
     await whenState('exited');
     await whenFact('exited');
-    // The guard of the gate has killed it.
+    // Being killed by the guard process does not count as a failure.
     expect((await plugin.fact('db-0')).lastEnd).toBeUndefined();
     expect((await reconcile(changed)).changes).toEqual([
       `recreated ${name} (its description changed)`,
@@ -152,9 +152,9 @@ describe('exclusive containers', () => {
     expect(await stateOf()).toBe('created');
   });
 
-  test('that meet a closed gate when they start hold up nobody, and do not start later', async () => {
+  test('do not block other containers or start later if their gate closes during the start', async () => {
     await reconcile(db());
-    // The gate was reported open too early, or closed again since: the engine's start then blocks.
+    // The gate was reported open too early or has closed again, so the engine's start call blocks.
     await tell(8);
     await startNow();
     await eventually(() => gate.processes().length > 0, { withinMs: 5_000 });
@@ -172,7 +172,7 @@ describe('exclusive containers', () => {
     await gate.clear();
     await working;
     expect(['created', 'exited']).toContain(await stateOf());
-    // Under the next lease it comes up as if nothing had been.
+    // Under the next lease, the container starts normally.
     await acquire(9);
     await eventually(
       async () => {
@@ -183,7 +183,7 @@ describe('exclusive containers', () => {
     );
   });
 
-  test('are not touched by a restarted daemon before it knows its gates', async () => {
+  test('are not modified by a restarted daemon before it knows the state of their gate', async () => {
     await reconcile(db());
     await acquire(3);
     await reconcile(db());
@@ -196,13 +196,13 @@ describe('exclusive containers', () => {
     await tell(3);
     expect((await reconcile(db())).changes).toEqual([]);
     expect([await idOf(), await stateOf()]).toEqual([before, 'running']);
-    // A new description while the lease is held: replaced in place, the gate stays open.
+    // When the spec changes while the lease is held, the container is replaced in place and the gate stays open.
     const { changes, failures } = await reconcile(db({ env: { NEW: '1' } }));
     expect([changes, failures]).toEqual([[`recreated ${name} (its description changed)`], []]);
     expect(await stateOf()).toBe('running');
   });
 
-  test('that end by themselves are started again after pauses, which does not count against this host', async () => {
+  test('are restarted with delays after they exit, without counting against the host', async () => {
     const broken = db({ command: ['false'] });
     await reconcile(broken);
     await acquire(4);
@@ -216,7 +216,7 @@ describe('exclusive containers', () => {
     await whenFact('exited');
   });
 
-  test('never start outside a gate, even if guard and engine mean different ones', async () => {
+  test('never start outside a gate, even if the guard and the engine disagree on its name', async () => {
     const lost = db({
       exclusive: { lease, gate: 'trellis-x-00000000-nowhere', leaseDir, epoch: null },
     });
@@ -230,14 +230,14 @@ describe('exclusive containers', () => {
   const inSubnet = (range: string): DesiredInstance =>
     db({ settings: { networks: { 'shop.n': ['db'] }, subnets: { 'shop.n': range } } });
 
-  test('are not created on a host that already uses the address range of their network', async () => {
+  test("are not created on a host that already uses their network's subnet", async () => {
     await host.run('ip', 'route', 'add', 'blackhole', '172.30.9.0/24');
     const { failures } = await reconcile(inSubnet('172.30.9.0/24'));
     expect(failures).toMatchObject([{ message: expect.stringContaining('has a route for') }]);
     expect(await stateOf()).toBe('absent');
   });
 
-  test('count as failed to start when their lost network cannot be restored', async () => {
+  test('count as a failed start if their deleted network cannot be recreated', async () => {
     const wanted = inSubnet('172.30.10.0/24');
     await reconcile(wanted);
     const networks = await host.docker.listNetworks();
@@ -255,7 +255,7 @@ describe('exclusive containers', () => {
     );
   });
 
-  test('get the promised time for a planned stop, and nothing is started meanwhile', async () => {
+  test('get their full grace period in a planned stop, and are not restarted meanwhile', async () => {
     const slow = db({
       command: [
         'sh',
@@ -277,13 +277,13 @@ describe('exclusive containers', () => {
     expect(output.map(({ text }) => text).join('')).toContain('bye');
     await whenFact('exited');
     expect((await plugin.fact('db-0')).lastEnd).toBeUndefined();
-    // Given up: it goes on here.
+    // The handover is aborted, so the container starts again on this host.
     await tell(6, true);
     await reconcile(slow);
     await whenState('running');
   });
 
-  test('one that was changed and does not come up is refused, and made anew as it was', async () => {
+  test('are rolled back when a new revision fails to start', async () => {
     const replacement = {
       mayBegin: true,
       isNewFirst: false,

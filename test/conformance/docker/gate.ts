@@ -1,4 +1,4 @@
-/** A freezer gate as the guard makes them, opened and closed by the test: for what runs behind it. */
+/** A cgroup freezer gate like those of the guard process, which the test opens and closes itself. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import {
   existsSync,
@@ -18,7 +18,7 @@ export class TestGate {
   readonly name: string;
   readonly #dir: string;
 
-  /** Closed. */
+  /** Creates the gate in the closed state. */
   constructor(name: string) {
     this.name = name;
     this.#dir = isV1 ? join(root, 'freezer', name) : join(root, name);
@@ -41,7 +41,7 @@ export class TestGate {
     this.#set(false);
   }
 
-  /** Kills what is inside and leaves it closed and empty. */
+  /** Kills all processes in the gate and leaves it closed. */
   async clear(): Promise<void> {
     this.#kill();
     this.open();
@@ -55,7 +55,7 @@ export class TestGate {
     await this.close();
   }
 
-  /** As an engine runs a container here: in a cgroup below, with a first process that has its own numbers. */
+  /** Runs a script the way an engine runs a container: in a child cgroup and its own PID namespace. */
   run(script: string): ChildProcess {
     const dir = join(this.#dir, 'container');
     mkdirSync(dir, { recursive: true });
@@ -63,7 +63,7 @@ export class TestGate {
     return spawn('/bin/sh', ['-c', enter, join(dir, 'cgroup.procs'), script], { stdio: 'ignore' });
   }
 
-  /** Process numbers inside. */
+  /** Returns the PIDs of all processes in the gate. */
   processes(): number[] {
     return below(this.#dir).flatMap((dir) => {
       const text = unlessGone(() => readFileSync(join(dir, 'cgroup.procs'), 'utf8'), '');
@@ -71,12 +71,14 @@ export class TestGate {
     });
   }
 
-  /** Also from the other controllers, where the engine makes a directory of the same name. */
+  /**
+   * Removes the gate, including the directories of the same name that the engine creates in other cgroup controllers.
+   */
   async dispose(): Promise<void> {
     await this.clear();
     const controllers = readdirSync(root).map((name) => join(root, name));
     const dirs = [root, ...controllers].map((top) => join(top, this.name));
-    // Killed processes leave the cgroup a moment later.
+    // Retry, because killed processes take a moment to leave the cgroup.
     await eventually(
       () => {
         for (const dir of dirs.filter((one) => existsSync(one)))
@@ -103,7 +105,10 @@ export class TestGate {
   }
 }
 
-/** The engine takes away what it has put there whenever a container of it has ended. */
+/**
+ * Returns a fallback if the cgroup has disappeared. The engine removes a container's cgroup whenever the container
+ * exits.
+ */
 function unlessGone<T>(look: () => T, gone: T): T {
   try {
     return look();
@@ -113,7 +118,7 @@ function unlessGone<T>(look: () => T, gone: T): T {
   }
 }
 
-/** Deepest first, the directory itself last. */
+/** Lists a directory and its subdirectories, deepest first. */
 function below(dir: string): string[] {
   const entries = unlessGone(() => readdirSync(dir, { withFileTypes: true }), []);
   const subs = entries.filter((entry) => entry.isDirectory());

@@ -1,6 +1,6 @@
 /**
- * Runs the docker plugin inside a test host's namespaces, where its engine's loopback, routes and containers are, and
- * answers the test over the parent's channel. One call in, one answer out.
+ * Runs the Docker plugin inside a test host's namespaces, where it can reach the engine's loopback, routes and
+ * containers. It serves calls from the test over IPC, with one response per call.
  */
 import { join } from 'node:path';
 import type { ClusterId, HostId } from '../../../crdt/ids.ts';
@@ -22,10 +22,13 @@ export interface HostCalls {
     changes: readonly string[];
     failures: readonly { item: string; code: string; message: string; isTransient: boolean }[];
   }>;
-  /** From now on looks by itself whenever something changes, and leads traffic to what serves. */
+  /**
+   * Sets the desired view. From then on, the host reconciles automatically on every change and routes traffic to ready
+   * containers.
+   */
   keep(view: DesiredView): Promise<void>;
   facts(): Promise<unknown>;
-  /** How often the fact was published, and a reconcile asked for. */
+  /** Returns how often the plugin has published its status and requested a reconciliation. */
   counts(): Promise<{ published: number; requested: number }>;
   engine(): Promise<{ state: string; version?: string; reason?: string }>;
   compare(
@@ -49,7 +52,7 @@ export interface HostCalls {
     span: { after?: string; before?: string; tail: number },
   ): Promise<readonly OutputLine[]>;
   runs(instance: string): Promise<readonly InstanceRun[]>;
-  /** Follows for as long as it takes to see `until` in the output. */
+  /** Follows the container's logs until they contain `until`. */
   follow(containerId: string, until: string): Promise<string>;
   exec(
     containerId: string,
@@ -59,7 +62,7 @@ export interface HostCalls {
       input?: string;
       inputMiB?: number;
       columns?: number;
-      /** The caller goes away when this was said. */
+      /** Disconnect as soon as this text appears in the output. */
       leaveAt?: string;
     },
   ): Promise<{ stdout: string; stderr: string; exitCode: number }>;

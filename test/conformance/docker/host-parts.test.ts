@@ -1,4 +1,7 @@
-/** Containers with parts of their host, in its network or in that of another container: on a real engine, as `docker run` makes them. */
+/**
+ * Tests on a real engine that containers with host resources, host networking or another container's network behave as
+ * with `docker run`.
+ */
 import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -61,7 +64,7 @@ async function run(service: string, ...command: string[]): Promise<string> {
   return (stdout + stderr).trim();
 }
 
-/** Repeats reconciles, as a daemon does, until all run. */
+/** Reconciles repeatedly, as the daemon does, until all instances are running. */
 async function untilUp(...instances: DesiredInstance[]): Promise<void> {
   await eventually(
     async () => {
@@ -75,7 +78,7 @@ async function untilUp(...instances: DesiredInstance[]): Promise<void> {
   );
 }
 
-test('paths of the host are mounted, single files too; a missing one is reported and never made', async () => {
+test('mounts host directories and files, and reports a missing path without creating it', async () => {
   const photos = join(dir, 'photos');
   mkdirSync(photos);
   writeFileSync(join(photos, 'a.txt'), 'picture');
@@ -90,7 +93,7 @@ test('paths of the host are mounted, single files too; a missing one is reported
   expect(existsSync(missing)).toBe(false);
 }, 60_000);
 
-test('rights, devices and limits are set as the file asks', async () => {
+test('applies the configured capabilities, devices and limits', async () => {
   await untilUp(
     app('some', { devices: ['/dev/null:/dev/nothing:rw'], capAdd: ['SYS_ADMIN'], pidsMax: 60 }),
     app('plain', {}),
@@ -106,13 +109,13 @@ test('rights, devices and limits are set as the file asks', async () => {
   expect(await failuresOf(app('some', { devices: ['/dev/trellis-none'] }))).toEqual([
     'h1 has no /dev/trellis-none',
   ]);
-  // Only made: a machine for tests may not have all rights itself, which starting it would take.
+  // Only create the privileged container, because the test machine may lack the privileges to start it.
   expect(await failuresOf(app('all', { privileged: true }, { isEnabled: false }))).toEqual([]);
   const { HostConfig: made } = await host.docker.getContainer(`${prefix}-all-0`).inspect();
   expect(made.Privileged).toBe(true);
 }, 60_000);
 
-test('a program in the network of its host has its ports and its health checks there', async () => {
+test('serves ports and runs health checks on the host for a container in host network mode', async () => {
   const port = { name: 'http', container: 8123, host: 8123, protocol: 'tcp', expose: 'members' };
   const health = { kind: 'http', port: 'http', path: '/', intervalMs: 200, timeoutMs: 1_000 };
   await untilUp(
@@ -128,7 +131,7 @@ test('a program in the network of its host has its ports and its health checks t
   expect(await run('hub', 'cat', '/etc/hosts')).toContain('10.0.0.7\told.test');
 }, 60_000);
 
-test("a container in another one's network starts after it, and follows it when that is recreated or restarted", async () => {
+test('starts a container after the one whose network it shares, and follows that one when it is recreated or restarted', async () => {
   const networks = { 'shop.default': ['vpn'] };
   const vpn = (text: string) => app('vpn', { networks }, { env: { TEXT: text } });
   const client = app('client', { networkMode: 'with:vpn' }, { command: page('client', 80) });
@@ -140,7 +143,7 @@ test("a container in another one's network starts after it, and follows it when 
   await eventually(ask, { withinMs });
   const [before, old] = [await plugin.fact('client-0'), await plugin.fact('vpn-0')];
   expect(before.address).toBe(old.address);
-  // By somebody else, as by the engine after a crash: its network is another one now.
+  // Restart the container outside of Trellis, as the engine does after a crash. That gives it a new network namespace.
   await host.docker.getContainer(old.containerId).restart({ t: 0 });
   await eventually(
     async () => {
@@ -161,7 +164,7 @@ test("a container in another one's network starts after it, and follows it when 
   );
 }, 90_000);
 
-test('a network has the range and the addresses of its file, and is refused where the host uses that range', async () => {
+test("uses a network's configured subnet and addresses, and rejects a subnet that the host already uses", async () => {
   const settings = (name: string, range: string): ContainerSettings => ({
     networks: { 'shop.n': [name] },
     subnets: { 'shop.n': range },
@@ -178,13 +181,13 @@ test('a network has the range and the addresses of its file, and is refused wher
     { withinMs },
   );
   expect(await run('app', 'wget', '-qO-', 'http://names:53/')).toBe('names');
-  // 10.99.0.0/24 is the host's own.
+  // The test host already uses 10.99.0.0/24.
   expect(await failuresOf(app('app', settings('app', '10.99.0.0/24')))).toEqual([
     'h1 has a route for 10.99.0.0/24',
   ]);
 }, 60_000);
 
-test('stopped containers start again after a clean-up removed their unused networks', async () => {
+test('starts stopped containers after their unused networks were pruned', async () => {
   const settings = (name: string) => ({
     networks: { 'shop.n': [name] },
     subnets: { 'shop.n': '172.30.8.0/24' },
@@ -204,7 +207,7 @@ test('stopped containers start again after a clean-up removed their unused netwo
   expect(await run('web', 'wget', '-qO-', 'http://127.0.0.1/')).toBe('db');
 }, 60_000);
 
-test('a container without a way out reaches members of its own networks and nobody else', async () => {
+test('lets an internal container reach only members of its own networks', async () => {
   const networks = (name: string) => ({ networks: { 'shop.back': [name] } });
   const web = app('web', networks('web'), { command: page('web', 80) });
   await untilUp(web, app('db', { ...networks('db'), internal: true }));

@@ -1,4 +1,6 @@
-/** Images between two real engines: pushed on one host, run on another that has no registry. */
+/**
+ * Tests image transfer between two real engines: an image is pushed on one host and run on another without a registry.
+ */
 import { readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -34,7 +36,7 @@ afterAll(async () => {
   await Promise.all([a?.destroy(), b?.destroy()]);
 });
 
-/** base:1 and a small layer on top. */
+/** Creates an image that adds a small layer to base:1. */
 async function layer(reference: string, text: string): Promise<void> {
   const container = await a.docker.createContainer({
     Image: 'base:1',
@@ -70,7 +72,7 @@ async function runOnB(
   );
 }
 
-test('an image of one host runs on another; only missing layers are fetched', async () => {
+test("runs one host's image on another host and fetches only the missing layers", async () => {
   const one = await pluginA.call.push('app:1');
   expect(one.imageId).toBe((await a.docker.getImage('app:1').inspect()).Id);
   expect(await pluginA.call.push('app:1')).toEqual(one);
@@ -93,7 +95,7 @@ test('an image of one host runs on another; only missing layers are fetched', as
   expect(containers.map(({ ImageID }) => ImageID).toSorted()).toEqual(
     [one.imageId, two.imageId].toSorted(),
   );
-  // As `docker ps` shows them.
+  // These are the image names that `docker ps` shows.
   expect(containers.map(({ Image }) => Image).toSorted()).toEqual(['app:1', 'app:2']);
   const names = (await b.docker.listImages()).flatMap(({ RepoTags, RepoDigests }) => [
     ...(RepoTags ?? []),
@@ -103,7 +105,7 @@ test('an image of one host runs on another; only missing layers are fetched', as
   expect([others.toSorted(), names.length]).toEqual([['app:1', 'app:2'], 4]);
 });
 
-test('an image name that somebody moved stays there, and the container still runs the intended image', async () => {
+test('leaves a tag that a user moved in place, and still runs the intended image', async () => {
   const one = await pluginA.call.push('app:1');
   const two = await pluginA.call.push('app:2');
   await runOnB([from(one, 'one'), from(two, 'two')]);
@@ -117,7 +119,7 @@ test('an image name that somebody moved stays there, and the container still run
   await b.docker.getImage('app:1').remove();
 });
 
-test('of two images under one name the older is known as such, also on a host that has only one of them', async () => {
+test('reports whether a local image is the same as, older than or newer than a pushed one', async () => {
   const one = await pluginA.call.push('app:1');
   const two = await pluginA.call.push('app:2');
   const found = [
@@ -128,7 +130,7 @@ test('of two images under one name the older is known as such, also on a host th
   expect(found).toEqual(['same', 'older', 'newer']);
 });
 
-test('of several images under one name the intended one is copied', async () => {
+test('pushes the intended image when a repository has several tags', async () => {
   const container = await a.docker.createContainer({ Image: 'base:1' });
   for (const tag of ['1', 'latest', '2'])
     await container.commit({ repo: 'many', tag, changes: `CMD ["echo","${tag}"]` });
@@ -143,7 +145,7 @@ test('of several images under one name the intended one is copied', async () => 
   }
 });
 
-test('an image of ours that nothing uses is removed; one in use stays', async () => {
+test('removes unused managed images and keeps those in use', async () => {
   const one = await pluginA.call.push('app:1');
   const two = await pluginA.call.push('app:2');
   await runOnB([from(one, 'one'), from(two, 'two')]);
@@ -152,7 +154,7 @@ test('an image of ours that nothing uses is removed; one in use stays', async ()
   await eventually(async () => expect(await ids()).toEqual([two.imageId]), { withinMs: 10_000 });
 });
 
-test('a layer that another local image has is not fetched', async () => {
+test('does not fetch a layer that another local image already has', async () => {
   const three = await (async () => {
     await layer('app:3', 'three');
     return await pluginA.call.push('app:3');
@@ -160,7 +162,7 @@ test('a layer that another local image has is not fetched', async () => {
   const c = await createTestHost('ic');
   try {
     await c.startEngine();
-    // The same base by other means: the engine cannot know that it is the layer that the manifest names.
+    // Load the base image directly, so that the engine cannot know it is the layer named in the manifest.
     await a.run('sh', '-c', `docker -H unix://${a.socket} save base:1 -o ${a.dir}/base.tar`);
     await c.run('sh', '-c', `docker -H unix://${c.socket} load -i ${a.dir}/base.tar`);
     const pluginC = await startPlugin(c, h2, { config, peers: [blobDir(a)] });
@@ -175,11 +177,11 @@ test('a layer that another local image has is not fetched', async () => {
   }
 });
 
-test('a corrupt layer is refused, by the engine too', async () => {
+test('fails on a corrupt layer that only the engine detects', async () => {
   await layer('app:4', 'four');
   const four = await pluginA.call.push('app:4');
   const wanted = [from(four, 'four')];
-  // As if the blob store had not noticed: the bytes under the layer's name are others.
+  // Corrupt the layer on disk, bypassing the blob store's hash check.
   await writeFile(join(blobDir(b), four.layers[1] ?? ''), 'not this layer');
   const { failures } = await pluginB.call.reconcile(view(h2, wanted));
   expect(failures).toMatchObject([{ item: 'four-0', code: 'IMAGE_UNAVAILABLE' }]);
@@ -187,7 +189,7 @@ test('a corrupt layer is refused, by the engine too', async () => {
   expect((await b.docker.listImages()).map(({ Id }) => Id)).not.toContain(four.imageId);
 });
 
-test('an image that no host has is reported, and the other services run', async () => {
+test('reports an image that no host has, and runs the other services', async () => {
   const one = await pluginA.call.push('app:1');
   const nowhere = instance({ service: 'nowhere', image: 'registry.invalid/none:1' });
   const lost = { ...from({ ...one, manifest: 'f'.repeat(64) }, 'lost') };
@@ -208,7 +210,7 @@ test('an image that no host has is reported, and the other services run', async 
   });
 });
 
-test('purge leaves no image, network or file of ours', async () => {
+test('purges all managed images, networks and files', async () => {
   await pluginB.call.purge();
   expect(await b.docker.listImages()).toEqual([]);
   expect(await b.docker.listContainers({ all: true })).toEqual([]);

@@ -6,7 +6,7 @@ const h1 = '11112222333344445555666677778888';
 let host: TestHost | undefined;
 afterAll(async () => host?.destroy());
 
-test("containers get the MTU of the host's network, in all their networks", async () => {
+test("uses the host's MTU in all of a container's networks", async () => {
   host = await createTestHost('dm');
   await host.run(
     'sh',

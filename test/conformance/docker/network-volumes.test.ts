@@ -41,7 +41,7 @@ function secret(options: string): string {
   return `x-secret=${hash}`;
 }
 
-test('a container that is only created does not mount its volume', async () => {
+test('does not mount the volume of a container that is only created', async () => {
   const networkVolumes = { '/bin': ':/export nfs addr=127.0.0.1,nfsvers=4' };
   const wanted = instance({ service: 'db', isEnabled: false, settings: { networkVolumes } });
   expect((await reconcile(wanted)).failures).toEqual([]);
@@ -57,7 +57,7 @@ test.each([
   ['is filled from the image', '/bin', ''],
   ['is mounted at the start', '/data', ',x-nocopy'],
 ])(
-  'a mount that fails when it %s names host and share, and never the password',
+  'names the host and share but never the password if a volume fails when it %s',
   async (_, target, flags) => {
     const options = 'addr=127.0.0.1,username=ann,password=hun,,ter: 2';
     const networkVolumes = { [target]: `//127.0.0.1/files cifs ${secret(options)}${flags}` };
@@ -78,13 +78,13 @@ test.each([
   60_000,
 );
 
-test('secret options cannot turn a volume into a bind mount', async () => {
+test('does not let secret options turn a volume into a bind mount', async () => {
   const networkVolumes = { '/data': `/${host.dir}/blobs cifs ${secret('password=x,bind')}` };
   const { failures } = await reconcile(instance({ service: 'db', settings: { networkVolumes } }));
   expect(failures).toMatchObject([{ message: expect.stringContaining('o cannot contain bind') }]);
 }, 60_000);
 
-test('a missing directory is created if it is local to each host, and not if it is shared', async () => {
+test('creates a missing host directory if it is local to each host, but not if it is shared', async () => {
   const parent = mkdtempSync('/srv/trellis-scopes-');
   onTestFinished(() => rmSync(parent, { recursive: true }));
   const mounting = async (path: string, scope: string) => {

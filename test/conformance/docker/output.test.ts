@@ -1,4 +1,6 @@
-/** Output of an instance, run by run: in the engine's log, which goes on over restarts, and after its container was recreated. */
+/**
+ * Tests an instance's logs for each run, both across restarts of its container and after the container is recreated.
+ */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -29,7 +31,7 @@ const run = async (command: string, settings: object = {}): Promise<string> => {
 };
 const ended = (runs: readonly InstanceRun[]): InstanceRun[] =>
   runs.filter(({ endedAt }) => endedAt !== null);
-/** Of the try at this place: all that was said after the one before it. */
+/** Returns the log lines of the run at this index, which are those written after the previous run ended. */
 const saidIn = async (containerId: string, runs: readonly InstanceRun[], place: number) => {
   const after = runs[place - 1]?.endedAt ?? undefined;
   const before = runs[place]?.endedAt ?? undefined;
@@ -38,7 +40,7 @@ const saidIn = async (containerId: string, runs: readonly InstanceRun[], place: 
   return lines.map(({ text }) => text);
 };
 
-test('each run of a program has its own log lines, also unfinished and long ones, and after an update', async () => {
+test('keeps separate logs for each run, including unterminated and long lines, and across an update', async () => {
   const long = "head -c 40000 /dev/zero | tr '\\0' x; echo";
   const id = await run(`echo begin; ${long}; printf 'no line feed'; exit 3`);
   const runs = await eventually(
@@ -63,12 +65,12 @@ test('each run of a program has its own log lines, also unfinished and long ones
   expect((await plugin.call.pastLines(former, { tail: 1 }))[0]?.text).toBe('no line feed');
 });
 
-test('a host that was off knows that a program has ended meanwhile and runs again', async () => {
+test('detects that a container restarted while the daemon was down', async () => {
   const id = await run('echo one; exec sleep 1000');
   await eventually(async () => (await saidIn(id, [], 0)).at(-1) === 'one', { withinMs: 10_000 });
   const before = await plugin.call.runs('talk-0');
   expect(before.at(-1)).toMatchObject({ endedAt: null });
-  // Only what is on disk outlives the kill.
+  // Wait until the run history is on disk, or it would not survive the kill.
   const file = join(host.dir, 'state/past/talk-0/runs.json');
   await eventually(() => readFileSync(file, 'utf8').includes(JSON.stringify(before)), {
     withinMs: 10_000,
@@ -91,7 +93,7 @@ test('a host that was off knows that a program has ended meanwhile and runs agai
   expect(await saidIn(id, after, after.length - 2)).toEqual(['one']);
 });
 
-test('a program with a terminal has its log lines, too', async () => {
+test('returns the log lines of a container with a terminal', async () => {
   const id = await run("echo one; head -c 20000 /dev/zero | tr '\\0' x; echo; exec sleep 1000", {
     tty: true,
   });
@@ -108,7 +110,7 @@ test('a program with a terminal has its log lines, too', async () => {
   ]);
 });
 
-test.each([false, true])('a long line has one timestamp (terminal: %s)', async (tty) => {
+test.each([false, true])('prints one timestamp for a long line (terminal: %s)', async (tty) => {
   const id = await run("head -c 40000 /dev/zero | tr '\\0' y; echo; exec sleep 1000", {
     tty,
     stopSignal: 'SIGKILL',

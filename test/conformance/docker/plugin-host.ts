@@ -1,4 +1,4 @@
-/** Starts the plugin in a test host and calls it. */
+/** Starts the Docker plugin in a test host and forwards calls to it. */
 import type { ChildProcess } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { join } from 'node:path';
@@ -14,7 +14,7 @@ export interface PluginHost {
   readonly call: HostCalls;
   facts(): Promise<InstancesFact>;
   fact(instance: string): Promise<InstanceFact>;
-  /** SIGKILL, like a crash of the daemon. */
+  /** Ends the plugin's process abruptly, like a daemon crash. */
   kill(): Promise<void>;
 }
 
@@ -98,7 +98,7 @@ export type InstanceChanges = Partial<Omit<DesiredInstance, 'instance' | 'contai
   slot?: string;
 };
 
-/** A desired instance whose spec follows from its content. */
+/** Builds a desired instance whose spec hash is computed from its content. */
 export function instance(changes: InstanceChanges): DesiredInstance {
   const slot = changes.slot ?? '0';
   const base: Omit<DesiredInstance, 'spec'> = {

@@ -1,6 +1,6 @@
 /**
- * A running container is replaced under traffic, with the rules of the host in between: nobody who asks for its service may notice. One
- * that does not serve never gets traffic.
+ * Tests replacing a running container under traffic that passes through the host's forwarding rules. Clients must not
+ * notice, and a container that is not ready must never receive traffic.
  */
 import type { ChildProcess } from 'node:child_process';
 import { cp, mkdir } from 'node:fs/promises';
@@ -15,7 +15,7 @@ import { firstNumber } from './small-daemon.ts';
 
 const h1 = '11112222333344445555666677778888';
 const web = `trellis-${clusterId.slice(0, 8)}-web-0`;
-/** Success returns at once; a machine with much to do takes its time. */
+/** A generous timeout for busy machines. Successful waits return immediately. */
 const withinMs = 150_000;
 const fast = { pingIntervalMs: 500, lookIntervalMs: 1_000, reconcileWaitMs: 1_000 };
 const newFirst: Replacement = {
@@ -34,12 +34,12 @@ interface Answers {
   readonly slow: Readonly<Record<string, number>>;
 }
 
-describe('replacement', { timeout: 600_000 }, () => {
+describe('container replacement', { timeout: 600_000 }, () => {
   let host: TestHost;
   let plugin: PluginHost;
   let client: ChildProcess | null = null;
 
-  /** `revision`: version that it answers with. */
+  /** Builds a web server instance that responds with `revision` as its version. */
   const site = (revision: string, changes: Partial<DesiredInstance> = {}): DesiredInstance => {
     const { env, replacement = newFirst, ...others } = changes;
     return {
@@ -111,12 +111,12 @@ describe('replacement', { timeout: 600_000 }, () => {
     await host?.destroy();
   });
 
-  test('a new one that is started later than it was made asks to be watched', async () => {
+  test('requests monitoring of a new container that is started later than it was created', async () => {
     const restart = async (config: object): Promise<void> => {
       await plugin.kill();
       plugin = await startPlugin(host, h1, { config });
     };
-    // A view that is kept, and work that outlasts its reconcile, are looked at again anyway.
+    // Avoid `keep` and short reconciliation timeouts, because both trigger another reconciliation anyway.
     await restart({ ...fast, reconcileWaitMs: 50_000 });
     onTestFinished(() => restart(fast));
     const replacement = { ...newFirst, isNewFirst: false };
@@ -142,7 +142,7 @@ describe('replacement', { timeout: 600_000 }, () => {
     await reconcile(later, ({ state, health }) => state === 'running' && health === 'none');
   });
 
-  test('new first: no request is lost, whether connections are new, kept or slow', async () => {
+  test('loses no request in a start-first update, on new, keep-alive or slow connections', async () => {
     await keep(site('1'));
     await serves('1');
     const before = await plugin.fact('web-0');
@@ -161,11 +161,11 @@ describe('replacement', { timeout: 600_000 }, () => {
     expect(seen.kept).toMatchObject({ 2: expect.any(Number) });
   });
 
-  test('a container that runs waits for its turn, which is no work of its host; one that does not needs none', async () => {
+  test('waits for the rollout step before replacing a running container, without reporting pending work, but creates a missing one immediately', async () => {
     const waits = { ...newFirst, mayBegin: false };
     await keep(site('1'));
     await serves('1');
-    // The replacement of what the test before has left is told of only when it is over.
+    // Wait until the previous test's container has been replaced, because that is reported only once it completes.
     await eventually(async () => (await names()).length === 1, { withinMs });
     const { containerId } = await plugin.fact('web-0');
     await keep(site('2', { replacement: waits }));
@@ -188,7 +188,7 @@ describe('replacement', { timeout: 600_000 }, () => {
     ['it answers badly after a moment', 'bad', { BAD_AFTER_MS: '700' }, '500 for /'],
     ['it never serves', 'mute', { START_MS: '600000' }, /^refused at /],
   ])(
-    'one that does not serve gets no traffic, and is not tried again: %s',
+    'sends no traffic to a failing new container and does not retry it: %s',
     async (_, revision, env, reason) => {
       const health = {
         kind: 'http',
@@ -200,7 +200,7 @@ describe('replacement', { timeout: 600_000 }, () => {
       } as const;
       await keep(site('1', { health }));
       await serves('1');
-      // The container of the test before may still end its connections.
+      // The previous test's container may still be draining.
       await eventually(async () => (await names()).length === 1, { withinMs });
       const { containerId } = await plugin.fact('web-0');
       await ask();
@@ -230,7 +230,7 @@ describe('replacement', { timeout: 600_000 }, () => {
     },
   );
 
-  test('what does not serve under the same revision, as with other metadata of its host, leaves the old one alone until it is corrected', async () => {
+  test('keeps the old container when a new spec of the same revision fails, until the spec is corrected', async () => {
     await keep(site('same'));
     await serves('same');
     const { containerId } = await plugin.fact('web-0');
@@ -247,7 +247,7 @@ describe('replacement', { timeout: 600_000 }, () => {
     expect((await plugin.fact('web-0')).containerId).not.toBe(containerId);
   });
 
-  test('where only one can be at a time, others get its traffic before it ends', async () => {
+  test('moves traffic to other instances before stopping a container in a stop-first update', async () => {
     const oldFirst = { ...newFirst, isNewFirst: false };
     const waits = { ...oldFirst, mayBegin: false };
     const other = { slot: '1', instance: 'web-1', containerName: web.replace(/0$/, '1') };
@@ -257,7 +257,7 @@ describe('replacement', { timeout: 600_000 }, () => {
     await serves('1');
     await serves('1', 'web-1');
     await ask();
-    // On a busy machine the old one has left before the plugins come to rest.
+    // Watch concurrently, because on a busy machine the old container finishes draining before the plugins become idle.
     await Promise.all([
       both(site('2', { replacement: oldFirst }), site('2', { replacement: waits })),
       eventually(async () => (await plugin.fact('web-0')).isLeaving, { withinMs }),
@@ -269,7 +269,7 @@ describe('replacement', { timeout: 600_000 }, () => {
     const seen = await answers();
     expect(failedOf(seen)).toEqual([]);
     expect(seen.fresh).toMatchObject({ 1: expect.any(Number), 2: expect.any(Number) });
-    // The container that takes its place has to serve as well.
+    // In a stop-first update, the new container must become ready too.
     await both(site('ends', { replacement: oldFirst, env: { EXIT: '7' } }), site('2'));
     const { refused } = await eventually(
       async () => {
@@ -284,7 +284,7 @@ describe('replacement', { timeout: 600_000 }, () => {
   });
 
   test.each(['is gone', 'has ended'])(
-    'a version that serves nowhere yet is tried without a turn too, where the container before it %s',
+    'puts an unproven version on trial even without a rollout step, if the previous container %s',
     async (fate) => {
       const waits = { ...newFirst, isNewFirst: false, mayBegin: false };
       const once = { whenEnded: 'never', restart: 'no' } as const;
@@ -305,11 +305,11 @@ describe('replacement', { timeout: 600_000 }, () => {
     },
   );
 
-  test('one that keeps ending gives way while it waits for its next start', async () => {
+  test('replaces a crash-looping container while it waits for its next restart', async () => {
     await plugin.call.keep(view(h1, []));
     await eventually(async () => (await names()).length === 0, { withinMs });
     await keep(site('looping', { command: ['/bin/false'] }));
-    // The engine doubles its pause with every end: by now it is longer than a replacement takes.
+    // The engine doubles its restart delay after each exit, so by now the delay is longer than a replacement takes.
     await eventually(async () => (await host.docker.getContainer(web).inspect()).RestartCount > 7, {
       withinMs,
     });
@@ -330,8 +330,8 @@ describe('replacement', { timeout: 600_000 }, () => {
     expect(failures).toEqual([]);
   });
 
-  test('the kernel has forgotten the closed connections of the old one before the engine ends it', async () => {
-    // The shell takes no notice of the request to end, so that there is time to look.
+  test("removes the old container's closed connections from conntrack before stopping it", async () => {
+    // The shell ignores the stop signal, which leaves time for the check.
     const command = ['/bin/sh', '-c', '/node/node /web/web-server.mjs; true'];
     await keep(site('deaf', { command, stopGraceMs: 15_000 }));
     await serves('deaf');
@@ -345,13 +345,13 @@ describe('replacement', { timeout: 600_000 }, () => {
       await eventually(async () => !(await closed()).includes('TIME_WAIT'), { withinMs });
       return (await host.docker.getContainer(containerId).inspect()).State.Running;
     };
-    // On a busy machine `keep` returns only after the old container has ended.
+    // Check concurrently, because on a busy machine `keep` returns only after the old container has stopped.
     const [isRunning] = await Promise.all([isRunningOnceForgotten(), keep(site('1'))]);
     expect(isRunning).toBe(true);
     await eventually(async () => (await names()).length === 1, { withinMs });
   });
 
-  test('a stop during the trial says nothing against the version', async () => {
+  test('does not reject a version because its service was stopped during the trial', async () => {
     await keep(site('1'));
     await serves('1');
     const replacement = { ...newFirst, isNewFirst: false, watchMs: 600_000 };
@@ -367,7 +367,7 @@ describe('replacement', { timeout: 600_000 }, () => {
     expect((await plugin.fact('web-0')).refused).toBe(undefined);
   });
 
-  test('the new one need not be watched once the old one serves no more', async () => {
+  test('skips the rest of the monitoring period once the old container stops serving', async () => {
     await keep(site('1'));
     await serves('1');
     const { containerId } = await plugin.fact('web-0');
@@ -380,7 +380,7 @@ describe('replacement', { timeout: 600_000 }, () => {
     await serves('2');
   });
 
-  test('a daemon that is started anew carries on wherever the one before it has ended', async () => {
+  test('resumes a replacement after a daemon restart at any step', async () => {
     const inspect = (name: string) => host.docker.getContainer(name).inspect();
     const restart = async (): Promise<void> => {
       await plugin.kill();
@@ -389,7 +389,7 @@ describe('replacement', { timeout: 600_000 }, () => {
     await keep(site('1'));
     await serves('1');
     await ask();
-    // While the new one proves itself.
+    // Restart the daemon while the new container is on trial.
     void keep(site('2', { replacement: { ...newFirst, watchMs: 600_000 } })).catch(() => undefined);
     const next = await eventually(
       async () => {
@@ -402,7 +402,7 @@ describe('replacement', { timeout: 600_000 }, () => {
     await keep(site('2'));
     await serves('2');
     expect((await plugin.fact('web-0')).containerId).toBe(next.Id);
-    // While the old one ends its connections, and between the two changes of names.
+    // Restart the daemon while the old container is draining, between the two renames.
     await restart();
     void keep(site('3', { replacement: { ...newFirst, watchMs: 600_000 } })).catch(() => undefined);
     const third = await eventually(
@@ -422,7 +422,7 @@ describe('replacement', { timeout: 600_000 }, () => {
     expect(failedOf(await answers())).toEqual([]);
   });
 
-  test('neighbours that ask for it by a name of their network notice nothing either', async () => {
+  test('loses no request from containers that connect through a network alias', async () => {
     const settings = { networks: { shop: ['web'] } };
     const neighbour: DesiredInstance = {
       ...site('client', { settings: { networks: { shop: ['client'] } } }),

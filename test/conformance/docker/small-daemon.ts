@@ -1,6 +1,6 @@
 /**
- * As much of a daemon as it takes to replace containers under traffic: it keeps one view, leads the traffic to whatever the docker
- * plugin says that serves, and looks again whenever one of the two plugins asks for it.
+ * A minimal daemon for testing container replacement under traffic. It keeps one desired view, routes traffic to the
+ * containers that the Docker plugin reports as ready, and reconciles whenever either plugin requests it.
  */
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -9,7 +9,7 @@ import type { DesiredView, PluginContext, RoutePort } from '../../../plugins/api
 import type { RunningDocker } from '../../../plugins/docker/plugin.ts';
 import { type RunningNames, namesPlugin } from '../../../plugins/names/names.ts';
 
-/** Number of the first port of the first service; the others follow. */
+/** The port number assigned to the first port of the first service. The others count up from it. */
 export const firstNumber = 20_000;
 
 export class SmallDaemon {
@@ -30,7 +30,7 @@ export class SmallDaemon {
     return this.#names;
   }
 
-  /** Resolves when both plugins have looked at the view once. */
+  /** Sets the desired view, and resolves once both plugins have reconciled it. */
   async keep(view: DesiredView): Promise<void> {
     if (this.#names === null) {
       const stateDir = join(this.#context.stateDir, '../names');
@@ -43,13 +43,13 @@ export class SmallDaemon {
     while (this.#running !== null) await this.#running;
   }
 
-  /** The docker plugin has said what runs: before that, nobody knows where traffic is to go. */
+  /** Called when the Docker plugin reports its containers. Traffic cannot be routed before the first report. */
   heard(): void {
     this.#hasHeard = true;
     this.look();
   }
 
-  /** Something has changed. */
+  /** Schedules a reconciliation after a change. */
   look(): void {
     this.#isDue = true;
     if (this.#view === null) return;
