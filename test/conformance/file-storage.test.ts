@@ -19,7 +19,7 @@ import type { StorageHarness } from './storage.ts';
 
 describeStorage('files', makeHarness);
 
-/** On a small file system of its own, so that it can be filled for real. Needs root. */
+/** Creates the harness on a small tmpfs, so that the disk can really be filled. Requires root. */
 async function makeHarness(): Promise<StorageHarness> {
   const base = mkdtempSync(join(tmpdir(), 'trellis-storage-'));
   const disk = join(base, 'disk');

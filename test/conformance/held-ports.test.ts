@@ -1,10 +1,10 @@
-/** Held ports beside other programs, in a network namespace that has a second address of IPv6. */
+/** Tests ports that Trellis reserves alongside other listeners, in a network namespace with a second IPv6 address. */
 import { execFileSync } from 'node:child_process';
 import { expect, test } from 'vitest';
 
 const source = new URL('../../plugins/names/held-ports.ts', import.meta.url);
 
-test('a port is passed on from ::1 where another program has it at some other address of IPv6', () => {
+test('forwards a port from ::1 while another process uses it on a different IPv6 address', () => {
   const program = `
     import { once } from 'node:events';
     import { connect, createServer } from 'node:net';

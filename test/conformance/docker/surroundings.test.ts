@@ -1,4 +1,4 @@
-/** Containers of a project on a real engine: parts of storage, names of their own, and settings as they were asked for. */
+/** Tests a project's containers on a real engine: storage subdirectories, network aliases and container settings. */
 import { execFileSync } from 'node:child_process';
 import {
   chownSync,
@@ -30,11 +30,11 @@ import {
 
 const h1 = '11112222333344445555666677778888';
 const prefix = `trellis-${clusterId.slice(0, 8)}`;
-/** Name of a container with which a daemon looks into images. */
+/** Returns the name of a helper container that the daemon uses to inspect images. */
 const left = (purpose: string): string => `${prefix}-${h1.slice(0, 4)}-${purpose}-17-1`;
 let host: TestHost;
 let plugin: PluginHost;
-/** Of one test. */
+/** The storage directory of the current test. */
 let storage = join(tmpdir(), 'trellis-parts-none');
 
 beforeAll(async () => {
@@ -53,7 +53,7 @@ afterEach(async () => {
   rmSync(storage, { recursive: true, force: true });
 });
 
-/** Has a directory of its user 1000 at /data, and declares /cache as a volume. */
+/** Imports an image whose /data directory is owned by user 1000 and that declares /cache as a volume. */
 async function importData(reference: string): Promise<void> {
   const root = mkdtempSync(join(tmpdir(), 'trellis-data-'));
   try {
@@ -114,7 +114,7 @@ async function reconcile(instances: readonly DesiredInstance[]): Promise<void> {
   expect((await plugin.call.reconcile(view(h1, instances))).failures).toEqual([]);
 }
 
-test('services of a project find each other by name, and no others', async () => {
+test('resolves service names within a project, but not across projects', async () => {
   storage = mkdtempSync(join(tmpdir(), 'trellis-parts-'));
   const db = (text: string): string[] => [
     'sh',
@@ -135,12 +135,13 @@ test('services of a project find each other by name, and no others', async () =>
   await eventually(async () => (await ask('shop-web', 'db')) === 'shop', { withinMs: 10_000 });
   await eventually(async () => (await ask('blog-web', 'db')) === 'blog', { withinMs: 10_000 });
   expect(await ask('shop-web', 'store')).toBe('shop');
-  // The engine hands on what it does not know, and nobody answers: asked as usual, that takes ten seconds.
+  // The engine forwards unknown names to a resolver that does not respond, which takes ten seconds with the default
+  // options.
   const once = `export RES_OPTIONS='timeout:1 attempts:1'; exec wget -qO- http://store:5432/`;
   expect(await run('blog-web', 'sh', '-c', once)).toContain('bad address');
 }, 60_000);
 
-test("an empty part of a storage begins with the image's files, owner and mode; a full one is left alone", async () => {
+test("initializes an empty storage directory with the image's files, owner and mode, and leaves a non-empty one alone", async () => {
   storage = mkdtempSync(join(tmpdir(), 'trellis-parts-'));
   const wanted = member('shop-db', {
     mounts: [part('volumes/data', '/data'), part('files/empty', '/empty', 'nothing')],
@@ -151,7 +152,7 @@ test("an empty part of a storage begins with the image's files, owner and mode; 
   expect([data.uid, data.gid, data.mode & 0o777]).toEqual([1000, 1000, 0o750]);
   expect(await run('shop-db', 'cat', '/data/index.html')).toBe('first');
   expect(readdirSync(join(storage, 'files/empty'))).toEqual([]);
-  // A volume that the image declares and nobody mounts is in the storage as well.
+  // A volume that the image declares but the service does not mount is also placed in the storage.
   expect(readdirSync(join(storage, 'image/shop-db/cache'))).toEqual(['file']);
   await run('shop-db', 'sh', '-c', 'echo second >/data/index.html; echo new >/cache/file');
   await reconcile([{ ...wanted, spec: 'another' }]);
@@ -162,7 +163,7 @@ test("an empty part of a storage begins with the image's files, owner and mode; 
   expect(readdirSync(join(storage, 'volumes'))).toEqual(['data']);
 }, 60_000);
 
-test("a new directory belongs to the container's user; one with files keeps its owner", async () => {
+test("gives a new directory to the container's user, and keeps the owner of one with files", async () => {
   storage = mkdtempSync(join(tmpdir(), 'trellis-parts-'));
   const ownerOf = (name: string): readonly number[] => {
     const { uid, gid } = statSync(join(storage, name));
@@ -179,7 +180,7 @@ test("a new directory belongs to the container's user; one with files keeps its 
     [0, 0],
     [7, 8],
   ]);
-  // All of a storage, as the first start finds it.
+  // Mount an entire storage, in the state it has at the first start.
   const whole = join(storage, 'whole');
   mkdirSync(whole, { mode: 0o700 });
   const mounts = [{ source: whole, target: whole, isReadOnly: false }];
@@ -190,7 +191,7 @@ test("a new directory belongs to the container's user; one with files keeps its 
   );
 }, 60_000);
 
-test('a single file that a container may write keeps its changes until other content is brought', async () => {
+test("keeps a container's changes to a writable file until new content is deployed", async () => {
   storage = mkdtempSync(join(tmpdir(), 'trellis-parts-'));
   const file = join(storage, 'single/acme.json');
   const of = (text: string) => {
@@ -216,7 +217,7 @@ test('a single file that a container may write keeps its changes until other con
   expect([uid, mode & 0o777]).toEqual([1000, 0o600]);
   expect(await run('shop-reader', 'cat', '/acme.json')).toBe('certificate');
   expect(await run('shop-reader', 'sh', '-c', 'echo x >/acme.json')).toContain('Read-only');
-  // Made anew for another reason.
+  // Recreate the containers for an unrelated reason.
   await reconcile(of('{}').map((one) => ({ ...one, spec: `${one.spec.slice(1)}0` })));
   expect(await run('shop-proxy', 'cat', '/acme.json')).toBe('certificate');
   await reconcile(of('{"new":1}'));
@@ -224,7 +225,7 @@ test('a single file that a container may write keeps its changes until other con
   expect(await run('shop-reader', 'cat', '/acme.json')).toBe('{"new":1}');
 }, 60_000);
 
-test('no part of a storage is made where the storage itself is missing', async () => {
+test('creates no subdirectory if the storage directory itself is missing', async () => {
   storage = join(tmpdir(), 'trellis-parts-missing');
   const outcome = await plugin.call.reconcile(
     view(h1, [member('shop-db', { mounts: [part('volumes/data', '/data')] })]),
@@ -233,7 +234,7 @@ test('no part of a storage is made where the storage itself is missing', async (
   expect(existsSync(storage)).toBe(false);
 }, 60_000);
 
-test('a container is made as its settings say, and as without settings where they say nothing', async () => {
+test("applies a container's settings, and uses defaults for those it omits", async () => {
   storage = mkdtempSync(join(tmpdir(), 'trellis-parts-'));
   await reconcile([
     instance({ service: 'plain', image: 'data:1' }),
@@ -276,7 +277,7 @@ test('a container is made as its settings say, and as without settings where the
   );
 }, 60_000);
 
-test('containers that a daemon made to look into images are removed, even if that daemon died', async () => {
+test('removes helper containers left behind by a daemon that died', async () => {
   const names = async (): Promise<readonly string[]> => [
     ...(await host.docker.listContainers({ all: true })).flatMap(({ Names }) => Names),
     ...((await host.docker.listVolumes()).Volumes ?? []).map(({ Name }) => Name),

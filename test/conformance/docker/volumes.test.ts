@@ -1,4 +1,4 @@
-/** Data that images declare as volumes outlive every container: shown on a real engine. */
+/** Tests on a real engine that data in volumes declared by an image outlives its containers. */
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -31,7 +31,7 @@ afterEach(async () => {
   if (storage !== undefined) rmSync(storage, { recursive: true, force: true });
 });
 
-/** Keeps its data where /srv/pg is mounted, one level deeper, and its uploads in /uploads. */
+/** Imports an image that declares volumes for its data in /srv/pg/data and its uploads in /uploads. */
 async function importDatabase(reference: string): Promise<void> {
   const root = mkdtempSync(join(tmpdir(), 'trellis-db-'));
   const script = `cp "$(command -v busybox)" "$0/bin/busybox"
@@ -80,9 +80,9 @@ async function saysData(wanted: Readonly<Record<string, boolean>>): Promise<void
   );
 }
 
-test("an image's data is there again in every later container, and is deleted only by name", async () => {
+test("preserves an image's volumes across containers, and deletes them only on explicit request", async () => {
   await reconcile([database()]);
-  // Files of the image do not count as data; files that its program writes do.
+  // Files from the image do not count as data, but files that the container writes do.
   await saysData({ '/srv/pg/data': false, '/uploads': false });
   await run('echo rows >/srv/pg/data/rows');
   await saysData({ '/srv/pg/data': true, '/uploads': false });
@@ -92,7 +92,7 @@ test("an image's data is there again in every later container, and is deleted on
   expect(await run(read)).toBe('mine\nrows\ndb:1\n');
   expect(await reconcile([database({ image: 'db:2' })])).toHaveLength(1);
   expect(await run(read)).toBe('mine\nrows\ndb:1\n');
-  // Moved away, and back.
+  // The instance moves to another host and then back.
   await reconcile([]);
   await eventually(
     async () => {
@@ -117,7 +117,7 @@ test("an image's data is there again in every later container, and is deleted on
   expect(await run('ls /uploads; cat /srv/pg/data/rows')).toBe('rows\n');
 }, 120_000);
 
-test('image data below a mounted storage is put into that storage, as the image has it', async () => {
+test("stores an image volume below a storage mount in that storage, with the image's files and owner", async () => {
   storage = mkdtempSync(join(tmpdir(), 'trellis-pg-'));
   await reconcile([inStorage()]);
   await run('echo rows >/srv/pg/data/rows');
@@ -129,7 +129,7 @@ test('image data below a mounted storage is put into that storage, as the image 
   expect((await plugin.call.volumes()).map(({ path }) => path)).toEqual(['/uploads']);
 }, 120_000);
 
-test('a container of the first release hands its data on to the next one', async () => {
+test('migrates the data of a container created by the first release', async () => {
   storage = mkdtempSync(join(tmpdir(), 'trellis-pg-'));
   const made = await host.docker.createContainer({
     name: `${prefix}-db-0`,
@@ -154,7 +154,7 @@ test('a container of the first release hands its data on to the next one', async
   const read = 'cat /uploads/a /srv/pg/data/rows';
   expect(await run(read)).toBe('mine\nrows\n');
   expect(readFileSync(join(storage, 'data/rows'), 'utf8')).toBe('rows\n');
-  // And on: also by a daemon that never saw the first container.
+  // The data is also found by a daemon that never saw the first container.
   await reconcile([]);
   await plugin.kill();
   plugin = await startPlugin(host, h1, { config: fast });

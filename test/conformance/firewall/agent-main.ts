@@ -1,4 +1,7 @@
-/** Lives in one network namespace of the rig: listens, connects, and says what came of it. One JSON line in, one out. */
+/**
+ * A test agent that runs in one network namespace. It listens and connects on request, reading one JSON command per
+ * line and writing one JSON result.
+ */
 import { createSocket } from 'node:dgram';
 import { connect, createServer, isIPv6, type Socket } from 'node:net';
 import { createInterface } from 'node:readline';
@@ -10,7 +13,10 @@ export interface Way {
   readonly isUdp?: true;
 }
 
-/** `silent`: dropped. `reset`: the packet got through, and nobody listens. */
+/**
+ * The result of a connection attempt. `silent` means that the packet was dropped, and `reset` that it arrived at a port
+ * with no listener.
+ */
 export type Outcome = 'open' | 'silent' | 'reset';
 
 const held = new Map<string, { socket: Socket; heard: number }>();
@@ -37,7 +43,7 @@ function attempt({ from, to, port, isUdp }: Way, patienceMs: number): Promise<Ou
 
 const commands = {
   attempt,
-  /** `chats`: speaks first, fifty times a second. */
+  /** Listens on a port. With `chats`, the server sends data unprompted, fifty times a second. */
   listen: (port: number, how: 'tcp' | 'udp' | 'chats' = 'tcp') =>
     new Promise<void>((resolve) => {
       if (how === 'udp') {
@@ -57,7 +63,7 @@ const commands = {
       one.socket.on('data', (bytes) => (one.heard += bytes.length)).on('error', () => undefined);
       held.set(name, one);
     }),
-  /** Sends on a held connection, and says whether anything came back in time. */
+  /** Sends data on an open connection and returns whether a response arrived in time. */
   answers: (name: string, patienceMs: number) =>
     new Promise<boolean>((resolve) => {
       const socket = held.get(name)?.socket;
@@ -71,7 +77,7 @@ const commands = {
     const timer = setInterval(() => tries.push(attempt(way, patienceMs)), everyMs);
     hammers.set(name, { timer, tries });
   },
-  /** Outcomes in the order of their tries. */
+  /** Stops the repeated connection attempts and returns their results in order. */
   rest: (name: string) => {
     clearInterval(hammers.get(name)?.timer);
     return Promise.all(hammers.get(name)?.tries ?? []);

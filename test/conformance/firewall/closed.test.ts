@@ -1,4 +1,7 @@
-/** The policy `closed` with real packets: what it takes over, what it never closes, and rules on trial. */
+/**
+ * Tests the `closed` firewall policy with real packets: the ports it adopts, the ports it never closes, and rules on
+ * trial.
+ */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
@@ -47,7 +50,7 @@ function said(
   return { protocol, first: port, last: port, from, askedBy: 'an operator' };
 }
 
-/** Ports that lead to a container without anybody listening on the host: nothing takes them over. */
+/** Forwards ports to a container without a listener on the host, so the firewall does not adopt them. */
 function publish(...ports: readonly number[]): void {
   for (const port of ports) rig.publish(port, 80);
 }
@@ -55,12 +58,12 @@ function publish(...ports: readonly number[]): void {
 const stateOf = async (daemon: Daemon): Promise<string | undefined> =>
   (await daemon.plugin.describe())?.state;
 const atBoot = (): string => readFileSync(join(rig.stateDir, 'kept.nft'), 'utf8');
-/** Another member, which says nothing. */
+/** Simulates another member that never responds. */
 const mute: Partial<FirewallPorts> = {
   peers: () => [{ host: memberId, isAlive: true, seenAt: [] }],
 };
 
-test('closed takes over what listens, closes the rest, and lets ports be allowed and struck out', async () => {
+test('adopts listening ports and closes the rest, and lets operators allow or close ports', async () => {
   publish(8080, 9000, 9001);
   const daemon = await rig.start();
   expect((await daemon.want(closed())).failures).toEqual([]);
@@ -106,7 +109,7 @@ test.each([
   ['sshd', `echo port ${sshPort}`],
   ['systemctl', `echo 'Listen=[::]:${sshPort} (Stream)'`],
 ])(
-  'B05: with everything struck out, our ports and that of SSH stay open, as %s names it',
+  'B05: keeps the Trellis ports and the SSH port reported by %s open, even if an operator closes them',
   async (tool, script) => {
     rig.tool(tool, script);
     await rig.lan.ask('hold', tool, way(stranger.v4, sshPort));
@@ -125,7 +128,7 @@ test.each([
   },
 );
 
-test('rules on trial run out in the kernel when the daemon is gone, and are never those of the next boot', async () => {
+test('expires trial rules in the kernel when the daemon is down, and never loads them at boot', async () => {
   publish(9000);
   const daemon = await rig.start({ trialMs: 6_000, ports: mute });
   await daemon.want({ ...closed(), rules: [fixedRule(3000, friends)] });
@@ -135,7 +138,7 @@ test('rules on trial run out in the kernel when the daemon is gone, and are neve
   expect(atBoot()).not.toMatch(/^goto shut$/m);
 });
 
-test('rules are kept when a member has made a new connection, and only then end connections', async () => {
+test('confirms trial rules once a member connects, and only then terminates existing connections', async () => {
   rig.host.sh('iptables -A INPUT -m conntrack --ctstate INVALID');
   await rig.lan.ask('hold', 'struck', way(stranger.v4, 3000));
   let fact: unknown = { reached: { [selfId]: 'an earlier trial' } };
@@ -155,7 +158,7 @@ test('rules are kept when a member has made a new connection, and only then end 
   await expectWays(rig.lan, { open: both(stranger, 3001), closed: both(stranger, 3000) });
 });
 
-test('a member that is asked says that it got in only when it did', async () => {
+test("confirms another member's trial only after connecting to it successfully", async () => {
   let knocks = 0;
   const fact = { trial: { id: 'abc', asks: [selfId] } };
   const knock = (): Promise<boolean> => Promise.resolve(++knocks > 1);
@@ -164,7 +167,7 @@ test('a member that is asked says that it got in only when it did', async () => 
   expect([knocks, daemon.fact]).toEqual([2, { trial: null, reached: { [memberId]: 'abc' } }]);
 });
 
-test('B05: rules that would lock out an SSH session are taken back, the port is named, and a person may keep them', async () => {
+test('B05: reverts rules that would lock out an SSH session, names the port and lets an operator keep them', async () => {
   rig.tool('sshd', `echo port ${sshPort}`);
   rig.host.sh(`iptables -t nat -A PREROUTING -p tcp --dport 443 -j REDIRECT --to ${sshPort}`);
   await rig.lan.ask('hold', 'ssh', way(stranger.v4, 443));
@@ -187,7 +190,7 @@ test('B05: rules that would lock out an SSH session are taken back, the port is 
   await expectWays(rig.lan, { closed: [way(stranger.v4, 443)] });
 });
 
-test('a tunnel that may carry an SSH session holds the rules on trial', async () => {
+test('keeps rules on trial if they close a tunnel that may carry an SSH session', async () => {
   rig.tool('sshd', `echo port ${sshPort}`);
   const daemon = await rig.start();
   await daemon.want(closed());

@@ -1,4 +1,4 @@
-/** The cast of the firewall's tests, and desired firewalls made of it. */
+/** The hosts and addresses used in firewall tests, and helpers that build desired firewall states from them. */
 import type { ClusterId, HostId } from '../../../crdt/ids.ts';
 import type { DesiredFirewall, DesiredRule } from '../../../plugins/firewall-api.ts';
 
@@ -54,13 +54,13 @@ export function numberRule(port: number, group = 0): DesiredRule {
   };
 }
 
-/** `networks` absent: for everybody. */
+/** Builds a rule for a fixed port. Without `networks`, the port is open to everyone. */
 export function fixedRule(port: number, networks?: readonly string[]): DesiredRule {
   const from = networks === undefined ? {} : { from: { group: 0, networks } };
   return { kind: 'fixed', protocol: 'tcp', port, ...from, askedBy: 'shop/http, its fixed port' };
 }
 
-/** Ports from 30000 on, each for a network of its own. */
+/** Builds rules for consecutive ports from 30000, each open to a different network. */
 export function manyRules(count: number, round: number): readonly DesiredRule[] {
   return Array.from({ length: count }, (_, index) =>
     fixedRule(30_000 + index, [`${100 + round}.${index >> 8}.${index & 255}.0/24`]),

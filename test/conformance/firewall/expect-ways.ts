@@ -1,9 +1,12 @@
-/** Assertions about packets. */
+/** Assertions about which connections the firewall allows. */
 import { expect } from 'vitest';
 import type { Way } from './agent-main.ts';
 import type { Namespace } from './rig.ts';
 
-/** Closed means dropped: a reset would show that the packet got through. */
+/**
+ * Asserts which connections succeed. Closed ones must be dropped, because a reset would show that the packet got
+ * through.
+ */
 export async function expectWays(
   from: Namespace,
   { open = [], closed = [] }: { readonly open?: readonly Way[]; readonly closed?: readonly Way[] },

@@ -1,4 +1,7 @@
-/** Ports of sites in ufw and firewalld. Both are stand-ins that keep their rules in a file, and answer in the words of the real ones. */
+/**
+ * Tests opening the ports of sites in ufw and firewalld. Both are mocks that store their rules in a file and imitate
+ * the real output.
+ */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, onTestFinished, test } from 'vitest';
@@ -6,7 +9,7 @@ import type { DesiredRule } from '../../../plugins/firewall-api.ts';
 import { desired, fixedRule, friends } from './desired.ts';
 import { Rig } from './rig.ts';
 
-// The daemon's language must not change what ufw prints.
+// The daemon's locale must not affect the output of ufw.
 process.env['LANGUAGE'] = 'de';
 
 let rig: Rig;
@@ -35,7 +38,7 @@ function ufw(status: string, own: readonly string[]): void {
   );
 }
 
-test('ufw: ports of sites are opened and taken back, and rules of the administrator are never changed', async () => {
+test("opens and closes site ports in ufw, and never changes the administrator's rules", async () => {
   const own = ['ufw allow 80/tcp', 'ufw deny 5432/tcp'];
   ufw('active', own);
   const daemon = await rig.start();
@@ -62,7 +65,7 @@ test('ufw: ports of sites are opened and taken back, and rules of the administra
   expect(rules()).toEqual(own);
 });
 
-test('ufw: nothing is opened where it is off, and a port for some networks only while our table guards it', async () => {
+test('opens nothing if ufw is inactive, and opens a restricted port only while the Trellis table protects it', async () => {
   ufw('inactive', []);
   await (await rig.start()).want(desired({ rules: [site(443)] }));
   expect(rules()).toEqual([]);
@@ -75,7 +78,7 @@ test('ufw: nothing is opened where it is off, and a port for some networks only 
   expect(rules()).toEqual([]);
 });
 
-test('firewalld: ports are opened in the zones of the advertised interface and the default route, and closed again', async () => {
+test('opens and closes ports in the firewalld zones of the advertised interface and the default route', async () => {
   const own = ['public 80/tcp now', 'public 81/tcp --permanent', 'dmz 443/tcp now'];
   writeFileSync(file(), `${own.join('\n')}\n`);
   rig.tool(

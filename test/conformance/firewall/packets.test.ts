@@ -1,4 +1,4 @@
-/** The policies `own` and `declared` with real packets. */
+/** Tests the `own` and `declared` firewall policies with real packets. */
 import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
@@ -46,7 +46,7 @@ afterAll(() => rig.remove());
 
 const tables = (): string => rig.host.sh('nft list tables');
 
-test('own: a number is for members, the addresses of services for nobody outside, and a foreign port is left alone', async () => {
+test('with policy own, limits assigned ports to members, blocks service addresses from outside and ignores unmanaged ports', async () => {
   rig.publish(20_003, 5432);
   const sneaking = [way(stranger.v4, 20_003, virtualAddress), way(member.v4, 20_003, dbAddress)];
   await expectWays(rig.lan, { open: [way(stranger.v4, 20_003), ...sneaking] });
@@ -78,7 +78,7 @@ test('own: a number is for members, the addresses of services for nobody outside
   });
 });
 
-test('a number is closed only at the address at which it was opened, and at all where that is translated', async () => {
+test('restricts an assigned port only on its address, or on all addresses if that one is behind NAT', async () => {
   const daemon = await rig.start();
   await daemon.want(desired({ rules: [numberRule(5000)] }));
   await expectWays(rig.lan, { open: [way(stranger.v6, 5000)], closed: [way(stranger.v4, 5000)] });
@@ -87,7 +87,7 @@ test('a number is closed only at the address at which it was opened, and at all 
   await expectWays(rig.lan, { open: both(member, 5000), closed: both(stranger, 5000) });
 });
 
-test('B01: a published port lets one client in and not the other, over IPv4 and IPv6, also when it is published anew', async () => {
+test('B01: allows only permitted clients on a published port over IPv4 and IPv6, even after it is republished', async () => {
   rig.publish(8080, 443);
   await expectWays(rig.lan, { open: both(stranger, 8080) });
   const udp = { ...fixedRule(5353, friends), protocol: 'udp' } as const;
@@ -104,7 +104,7 @@ test('B01: a published port lets one client in and not the other, over IPv4 and 
   await expectWays(rig.lan, ways);
 });
 
-test('B02: a rule is about the published port, not about the one inside the container', async () => {
+test('B02: applies a rule to the published port, not the container port', async () => {
   rig.publish(8443, 443);
   rig.publish(9443, 443);
   await (
@@ -116,7 +116,7 @@ test('B02: a rule is about the published port, not about the one inside the cont
   });
 });
 
-test('B03: the table is back after a flush and after a deleted rule, and the rules of the administrator stay', async () => {
+test("B03: restores the table after a flush or a deleted rule, and keeps the administrator's rules", async () => {
   const daemon = await rig.start();
   await daemon.want(desired({ rules: [fixedRule(5000, friends)] }));
   const theirs =
@@ -135,7 +135,7 @@ test('B03: the table is back after a flush and after a deleted rule, and the rul
   expect((await daemon.plugin.describe())?.others).toEqual(['table inet theirs, chain input']);
 });
 
-test('B04: a machine behind a bridge of its own keeps its network before, with and after the strictest policy', async () => {
+test('B04: keeps a guest on a separate bridge connected before, during and after the strictest policy', async () => {
   const guest = new Namespace('g');
   try {
     rig.host
@@ -167,7 +167,7 @@ test('B04: a machine behind a bridge of its own keeps its network before, with a
   }
 });
 
-test('declared: only the hosts and the containers of callers get through, also a container that comes later', async () => {
+test('with policy declared, allows only the hosts and containers of declared callers, including containers started later', async () => {
   rig.publish(20_003, 5432);
   rig.publish(5432, 5432);
   rig.host.sh('iptables -t nat -A POSTROUTING -s 10.99.0.0/24 -j MASQUERADE');
@@ -224,7 +224,7 @@ test('declared: only the hosts and the containers of callers get through, also a
   expect((await daemon.plugin.describe())?.refused.map(({ from }) => from)).toEqual([boxes.shop]);
 });
 
-test('connections that a change forbids are ended, also where the server speaks first, and others go on', async () => {
+test('terminates only the connections that a change forbids, even if the server sends first', async () => {
   rig.publish(6000, 6000);
   const daemon = await rig.start();
   const ports = [5000, 6000, 6001];
@@ -244,7 +244,7 @@ test('connections that a change forbids are ended, also where the server speaks 
   expect(ended!.filter((_, index) => answering[index])).toEqual([]);
 });
 
-test('a member gets in from where its connections come, also when it has not been heard since; after a move only from the new place', async () => {
+test("allows a member's observed source address across restarts, and only its new address after it moves", async () => {
   const rules = [fixedRule(5000, [])];
   const peers = () => [{ host: memberId, isAlive: true, seenAt: [friend.v4] }];
   const first = await rig.start({ ports: { peers } });
@@ -265,7 +265,7 @@ test('a member gets in from where its connections come, also when it has not bee
   });
 });
 
-test('a shared network stays shut for a daemon that starts without an engine, until the engine says that it is gone', async () => {
+test('keeps a shared network closed when the daemon starts without an engine, until the engine reports it removed', async () => {
   const [wanted, bridge] = [desired({ rules: [fixedRule(5000, friends)] }), 'br-0123456789ab'];
   const isShutBy = async (bridges: readonly string[] | null): Promise<boolean> => {
     const daemon = await rig.start({ ports: { sharedBridges: () => bridges } });
@@ -280,7 +280,7 @@ test('a shared network stays shut for a daemon that starts without an engine, un
   ]);
 });
 
-test('the rules are loaded at boot without a daemon, and a daemon that finds them in force changes nothing', async () => {
+test('loads the rules at boot without the daemon, which changes nothing if they are already active', async () => {
   const wanted = desired({ rules: [fixedRule(5000, friends)] });
   const first = await rig.start();
   await first.want(wanted);
@@ -295,7 +295,7 @@ test('the rules are loaded at boot without a daemon, and a daemon that finds the
   await expectWays(rig.lan, { open: both(friend, 5000), closed: both(stranger, 5000) });
 });
 
-test('the tables of two daemons on one machine stand beside each other, until one is known to be of a former member', async () => {
+test("keeps another daemon's table on the same machine until it is known to belong to a previous membership", async () => {
   const former = { clusterId, hostId: memberId };
   const theirs = `table inet ${tableNameOf(former)} { chain c { type filter hook prerouting priority -160; tcp dport 3000 drop; }; }`;
   rig.host.sh('nft -f -', theirs);
@@ -306,7 +306,7 @@ test('the tables of two daemons on one machine stand beside each other, until on
   await expectWays(rig.lan, { open: [way(stranger.v4, 3000)], closed: [way(stranger.v4, 5000)] });
 });
 
-test('a load that has failed once is tried again without waiting for the next view', async () => {
+test('retries a failed rule load without waiting for the next change', async () => {
   const [failed, nft] = [join(rig.dir, 'bin', 'failed'), rig.host.sh('command -v nft').trim()];
   rig.tool(
     'nft',
@@ -317,7 +317,7 @@ test('a load that has failed once is tried again without waiting for the next vi
   await eventually(() => tables().includes(tableName), soon);
 });
 
-test('no table where nothing is closed, the firewall is off or the level too low; and no tool runs while nothing changes', async () => {
+test('creates no table if nothing is closed, the firewall is off or the feature level is too low, and runs no tool while nothing changes', async () => {
   const calls = join(rig.dir, 'calls');
   for (const name of ['nft', 'ss', 'conntrack'])
     rig.tool(
@@ -344,7 +344,7 @@ test('no table where nothing is closed, the firewall is off or the level too low
   }, soon);
 });
 
-test('without nft the package is named, rules that nft refuses leave the former ones, and a lack of right is no alarm by default', async () => {
+test('names the package if nft is missing, keeps the previous rules if nft rejects new ones, and tolerates missing privileges by default', async () => {
   const wanted = desired({ rules: [numberRule(5000)] });
   const without = await rig.start({ hasRight: false });
   expect(await without.want(wanted)).toEqual({ changes: [], failures: [] });
@@ -385,7 +385,7 @@ test('without nft the package is named, rules that nft refuses leave the former 
 });
 
 test(
-  'before, during and after swaps of 10,000 rules nobody slips through, nobody is lost, and the counts go on',
+  'allows and blocks the right clients and keeps counting while 10,000 rules are swapped',
   { timeout: 180_000 },
   async () => {
     rig.publish(8080, 443);
@@ -411,7 +411,7 @@ test(
     expect(new Set(passed)).toEqual(new Set(['open']));
     expect(new Set(tried)).toEqual(new Set(['silent']));
     await expectWays(rig.lan, { closed: both(stranger, 39_998) });
-    // A first packet that was dropped would have been sent again, and counted as refused or once more.
+    // A dropped first packet would have been retransmitted, and would show up in one of these counters.
     const row = (await daemon.plugin.describe())?.rows.find(({ port }) => port === '8080/tcp');
     expect(row?.letIn).toBe(passed?.length);
     expect(row?.refused).toBe(tried?.length);

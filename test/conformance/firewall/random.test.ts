@@ -1,4 +1,6 @@
-/** Random firewalls, each swapped in for the one before: nft accepts them, and the kernel has what was meant. */
+/**
+ * Loads random firewalls one after another. nft must accept each one, and the kernel's rules must behave as intended.
+ */
 import { writeFileSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -27,7 +29,7 @@ afterAll(() => {
   rmSync(dir, { recursive: true });
 });
 
-/** Each would leave the word `evil` in the text, or open everything. */
+/** If injected, each of these would put the word `evil` into the rules or open every port. */
 const hostileTexts = [
   '" accept; } } table inet evil { chain c {',
   '1.2.3.4 accept\ninclude "evil"',
@@ -155,7 +157,7 @@ function firewallOf(made: World): { wanted: DesiredFirewall; around: Surrounding
   };
 }
 
-/** The manual's words on a packet from outside, written without any code of the plugin. */
+/** Decides whether an external packet should be accepted, following the manual instead of the plugin's code. */
 function isMeantFromOutside(
   made: World,
   { source, destination, port, protocol: kind, isForHost, out }: Packet,
@@ -255,7 +257,7 @@ function packetsFor(made: World): readonly Packet[] {
 }
 
 test(
-  'nft accepts random firewalls, the kernel has what was meant, and hostile texts get nowhere',
+  'loads random firewalls that behave as intended, and keeps malicious text out of the rules',
   { timeout: 1_200_000 },
   () => {
     let formerNumbered: number | null = null;

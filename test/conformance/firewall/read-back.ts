@@ -1,4 +1,7 @@
-/** Runs a table as the kernel has it, from what `nft -j list table` prints. An expression that it does not know is an error. */
+/**
+ * Interprets the kernel's rules from the output of `nft -j list table`. Throws on an expression that it does not
+ * support.
+ */
 import { BlockList, isIPv6 } from 'node:net';
 import { groupsOf, written } from '../../../crdt/addresses/host-address.ts';
 import type { Attempt } from '../../../plugins/firewall/verdict.ts';
@@ -6,7 +9,7 @@ import type { Attempt } from '../../../plugins/firewall/verdict.ts';
 export interface Packet extends Attempt {
   readonly link: string;
   readonly isForHost: boolean;
-  /** Interface by which it would leave. */
+  /** The interface through which the packet would leave. */
   readonly out: string;
 }
 
@@ -30,7 +33,10 @@ function maskedBy(address: string, mask: string): string {
   return isIPv6(address) ? written(parts) : parts.join('.');
 }
 
-/** Null: the packet has no such field, and no rule about it applies. */
+/**
+ * Evaluates an expression for a packet. Returns null if the packet has no such field, in which case the rule does not
+ * match.
+ */
 function valueOf(expression: Json | undefined, packet: Packet): Json {
   const { meta, payload, fib, ct, concat, '&': masked } = fields(expression);
   const family = isIPv6(packet.source) ? 'ip6' : 'ip';
@@ -93,7 +99,7 @@ function isWithin(value: Json, [first, last]: readonly Json[]): boolean {
   return all.check(value as string, family);
 }
 
-/** True: the packet is accepted. */
+/** Returns a function that reports whether the ruleset accepts a packet. */
 export function readBack(json: string): (packet: Packet) => boolean {
   const all = list(fields(JSON.parse(json) as Json)['nftables']).map(fields);
   const chains = Map.groupBy(

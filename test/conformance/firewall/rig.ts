@@ -1,6 +1,6 @@
 /**
- * A host with the real plugin, a network outside it, and containers behind its bridge: three network namespaces. Rules are loaded in the
- * host's namespace only.
+ * A test setup with three network namespaces: a host with the real firewall plugin, an external network, and containers
+ * behind the host's bridge. Rules are loaded only in the host's namespace.
  */
 import { execFileSync, spawn } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -35,7 +35,9 @@ const self = { clusterId, hostId: selfId, env: 'default' };
 export const bridge = bridgeNameOf(self);
 export const tableName = tableNameOf(self);
 
-/** An answer on these links takes well under a millisecond; one that has not come by then was dropped. */
+/**
+ * Responses on these links take well under a millisecond, so a packet without a response after this time was dropped.
+ */
 export const silenceMs = 400;
 export const patienceMs = 15_000;
 
@@ -75,7 +77,7 @@ export class Namespace {
     return new Promise((resolve) => this.#waiting.set(id, resolve as (answer: unknown) => void));
   }
 
-  /** The outcome of each way, for `toEqual`. Those that are expected to be open get all the time that they need. */
+  /** Attempts each connection and returns the results for `toEqual`. Those expected to succeed get a long timeout. */
   async outcomes(
     ways: readonly Way[],
     expected: Outcome,
@@ -105,7 +107,7 @@ export class Namespace {
   }
 }
 
-/** To the host, over both protocols. */
+/** Returns connections to a port of the host over IPv4 and IPv6. */
 export function both(from: Place, port: number): readonly Way[] {
   return [way(from.v4, port), way(from.v6, port)];
 }
@@ -140,13 +142,13 @@ export class Rig {
     this.box.sh(linkScript(inside, ['10.99.0.1', 'fd99::1']));
   }
 
-  /** As an engine or the forwarding rules do it: the port leads to the first container, over both protocols. */
+  /** Forwards a port to the first container over IPv4 and IPv6, as a container engine or the forwarding rules would. */
   publish(port: number, inside: number): void {
     const rule = `-t nat -A PREROUTING -m addrtype --dst-type LOCAL -p tcp --dport ${port} -j DNAT --to`;
     this.host.sh(`iptables ${rule} ${boxes.db}:${inside}; ip6tables ${rule} [fd99::2]:${inside}`);
   }
 
-  /** Puts a program of this name ahead of those of the machine. */
+  /** Installs a mock command that takes precedence over the real one in PATH. */
   tool(name: string, script: string): void {
     mkdirSync(join(this.dir, 'bin'), { recursive: true });
     writeFileSync(join(this.dir, 'bin', name), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
@@ -156,9 +158,9 @@ export class Rig {
     return join(this.dir, 'state');
   }
 
-  /** On the state directory of the one before, if there was one. */
+  /** Starts a daemon, reusing the previous daemon's state directory. */
   async start(options: DaemonOptions = {}): Promise<Daemon> {
-    // Other firewalls and SSH of the machine itself are never asked.
+    // Hide the test machine's own firewall and SSH tools.
     const absent = ['ufw', 'firewall-cmd', 'firewall-offline-cmd', 'sshd', 'systemctl'];
     mkdirSync(join(this.dir, 'absent'), { recursive: true });
     for (const name of absent)
@@ -175,7 +177,7 @@ export class Rig {
     return daemon;
   }
 
-  /** Between tests. Listeners stay. */
+  /** Resets the daemons and rules between tests. Listeners keep running. */
   async clear(): Promise<void> {
     for (const daemon of this.#daemons.splice(0)) await daemon.plugin.stop();
     this.host.sh('nft flush ruleset; conntrack -F 2>/dev/null');
@@ -210,14 +212,14 @@ function linkScript(addresses: readonly string[], gateways: readonly string[]): 
 interface DaemonOptions {
   readonly trialMs?: number;
   readonly hasRight?: boolean;
-  /** Absent ones: a host that is alone, without containers. */
+  /** Overrides for the plugin's dependencies. The defaults describe a single host without containers. */
   readonly ports?: Partial<FirewallPorts>;
 }
 
-/** As much of a daemon as the plugin needs: it reconciles the last view whenever the plugin asks for that. */
+/** A minimal daemon for the firewall plugin. It reconciles the latest view whenever the plugin requests it. */
 export class Daemon {
   plugin!: RunningFirewall;
-  /** Of the newest reconcile. */
+  /** The result of the most recent reconciliation. */
   outcome: ReconcileOutcome = { changes: [], failures: [] };
   readonly changes: string[] = [];
   fact: unknown = null;
