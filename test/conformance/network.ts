@@ -1,6 +1,6 @@
 /**
- * Rules for every implementation of Network, run on libp2p and on the simulator's links. Only what the port promises: frames may be
- * lost, repeated or reordered there, so the harness is asked for a quiet network.
+ * Conformance tests for the `Network` interface, run against libp2p and the simulator. The interface allows frames to
+ * be lost, duplicated or reordered, so the harness must provide a network without faults.
  */
 import { describe, expect, test } from 'vitest';
 import type { NodeId } from '../../crdt/ids.ts';
@@ -9,14 +9,14 @@ import type { Network } from '../../daemon/ports.ts';
 export interface NetworkHarness {
   readonly nodes: readonly { readonly id: NodeId; readonly network: Network }[];
   readonly frameBytesMax: number;
-  /** Lets time pass until `check` holds; throws when it does not within a generous time. */
+  /** Advances time until `check` returns true, and throws after a generous timeout. */
   readonly until: (check: () => boolean) => Promise<void>;
-  /** Ends the process of this node; its connections are reset. */
+  /** Stops a node's process, which resets its connections. */
   readonly stop: (index: number) => Promise<void>;
   readonly close: () => Promise<void>;
 }
 
-/** `make` calls `prepare` with each node's port before anything may arrive there. */
+/** Defines the test suite. `make` must call `prepare` for each node before any frame can arrive. */
 export function describeNetwork(
   name: string,
   make: (
@@ -59,7 +59,7 @@ export function describeNetwork(
 
   describe(`Network: ${name}`, () => {
     test(
-      'everybody is connected to everybody else, never to itself, and was told so',
+      'connects each node to all others but not to itself, and reports the connections',
       withNodes(3, async ({ nodes }, seen) => {
         for (const [index, { id, network }] of nodes.entries()) {
           const others = nodes.map((node) => node.id).filter((other) => other !== id);
@@ -76,7 +76,7 @@ export function describeNetwork(
     );
 
     test(
-      'a frame reaches only its addressee, with its sender, and both sides may use the bytes afterwards',
+      "delivers a frame only to its recipient, with the sender's ID and a private copy of the bytes",
       withNodes(3, async ({ nodes, until }, seen) => {
         const frame = new Uint8Array([1, 2, 3]);
         at(nodes, 0).network.send(at(nodes, 1).id, frame);
@@ -93,7 +93,7 @@ export function describeNetwork(
     );
 
     test(
-      'sending to nobody, to itself and too much at once neither throws nor arrives',
+      'silently drops oversized frames and frames sent to an unknown node or to itself',
       withNodes(2, async ({ nodes, until, frameBytesMax }, seen) => {
         const { id, network } = at(nodes, 0);
         const other = at(nodes, 1).id;
@@ -109,7 +109,7 @@ export function describeNetwork(
     );
 
     test(
-      'a peer whose process ends is no longer connected, and the others are told',
+      'disconnects a peer whose process exits, and notifies the others',
       withNodes(3, async ({ nodes, until, stop }, seen) => {
         const gone = at(nodes, 2).id;
         await stop(2);

@@ -7,7 +7,7 @@ import { Trace } from '../sim/trace.ts';
 import { describeStorage } from './storage.ts';
 import type { StorageHarness } from './storage.ts';
 
-/** Damages what the suite asks for instead of what the seed says. */
+/** Lets the test choose which record is corrupted, instead of the random seed. */
 class ChosenRandom extends SimRandom {
   chosen = 0;
 

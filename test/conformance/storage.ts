@@ -1,22 +1,22 @@
 /**
- * Rules for every implementation of Storage, run on the files of production and on the simulator's disk, so that the two cannot drift
- * apart. The caller gives a harness; `settle` lets outstanding writes finish.
+ * Conformance tests for the `Storage` interface, run against real files and the simulator's disk so that the two cannot
+ * diverge. The caller provides a harness whose `settle` waits for pending writes.
  */
 import { describe, expect, test } from 'vitest';
 import type { Storage } from '../../daemon/ports.ts';
 
 export interface StorageHarness {
-  /** The storage of one run of a daemon. The second call ends the earlier run cleanly. */
+  /** Opens the storage as a starting daemon would. Calling it again first closes the previous one cleanly. */
   open(): Promise<Storage>;
-  /** Resolves when every callback that is due has fired. */
+  /** Resolves once all pending callbacks have fired. */
   settle(): Promise<void>;
-  /** Between runs: puts garbage behind the last record. */
+  /** Appends garbage after a log's last record. Call it between runs. */
   tearTail(log: string): Promise<void>;
-  /** Between runs: changes one byte inside the record with this index. */
+  /** Corrupts one byte of the record with this index. Call it between runs. */
   damageRecord(log: string, index: number): Promise<void>;
-  /** Between runs: changes one byte of a file written with writeFile. */
+  /** Corrupts one byte of a file written with `writeFile`. Call it between runs. */
   damageFile(name: string): Promise<void>;
-  /** While true, writes fail as on a full disk. */
+  /** Makes writes fail as on a full disk, or lets them succeed again. */
   setFull(isFull: boolean): Promise<void>;
   close(): Promise<void>;
 }
@@ -35,7 +35,7 @@ export function describeStorage(name: string, makeHarness: () => Promise<Storage
     }
   };
 
-  /** Appends and returns what each `synced` was told, in the order of the calls back. */
+  /** Appends records and returns whether each one was synced, in callback order. */
   const appendAll = async (
     harness: StorageHarness,
     storage: Storage,
@@ -53,7 +53,7 @@ export function describeStorage(name: string, makeHarness: () => Promise<Storage
 
   describe(`Storage: ${name}`, () => {
     test(
-      'a new log and a new file are empty and undamaged',
+      'reads a new log and a new file as empty and undamaged',
       withHarness(async (harness) => {
         const storage = await harness.open();
         expect(storage.readLog('env/prod')).toEqual({ records: [], damage: null });
@@ -62,7 +62,7 @@ export function describeStorage(name: string, makeHarness: () => Promise<Storage
     );
 
     test(
-      'appended records come back after a restart, oldest first, logs apart',
+      "returns each log's records in order after a restart",
       withHarness(async (harness) => {
         const storage = await harness.open();
         const told = await appendAll(harness, storage, 'env/prod', ['a', 'b', '', 'c']);
@@ -84,7 +84,7 @@ export function describeStorage(name: string, makeHarness: () => Promise<Storage
     );
 
     test(
-      'the caller may change its buffer after the call',
+      'lets the caller modify its buffer after a write call',
       withHarness(async (harness) => {
         const storage = await harness.open();
         const log = record('log');
@@ -101,7 +101,7 @@ export function describeStorage(name: string, makeHarness: () => Promise<Storage
     );
 
     test(
-      'rewriteLog replaces everything before it and nothing after it',
+      'replaces earlier records with rewriteLog and keeps later appends',
       withHarness(async (harness) => {
         const storage = await harness.open();
         const told: string[] = [];
@@ -115,7 +115,7 @@ export function describeStorage(name: string, makeHarness: () => Promise<Storage
     );
 
     test(
-      'writeFile: the latest call wins and every call is answered',
+      'keeps the content of the last writeFile call and runs every callback',
       withHarness(async (harness) => {
         const storage = await harness.open();
         let answers = 0;
@@ -131,7 +131,7 @@ export function describeStorage(name: string, makeHarness: () => Promise<Storage
     );
 
     test(
-      'the torn end of a log is cut off and reported, and the log goes on',
+      'truncates and reports a torn log tail, and accepts further appends',
       withHarness(async (harness) => {
         await appendAll(harness, await harness.open(), 'l', ['a', 'b']);
         await harness.tearTail('l');
@@ -147,14 +147,14 @@ export function describeStorage(name: string, makeHarness: () => Promise<Storage
     );
 
     test(
-      'a changed byte loses its own record, never an earlier one, and is reported',
+      'reports a corrupted record and keeps all records before it',
       withHarness(async (harness) => {
         await appendAll(harness, await harness.open(), 'l', ['first', 'second', 'third']);
         await harness.damageRecord('l', 1);
         const storage = await harness.open();
         const { records, damage } = storage.readLog('l');
         const kept = texts(records);
-        // Records after the damage may be found again, or be lost.
+        // Records after the corrupted one may be recovered or lost.
         expect(kept.slice(0, 2)).toEqual(kept.length === 1 ? ['first'] : ['first', 'third']);
         expect(damage).toMatchObject({ name: 'l', kind: 'corrupt' });
         expect(damage?.setAside).not.toBeNull();
@@ -166,7 +166,7 @@ export function describeStorage(name: string, makeHarness: () => Promise<Storage
     );
 
     test(
-      'a damaged file is set aside, reported once, and can be written again',
+      'quarantines a corrupted file, reports it once and allows it to be rewritten',
       withHarness(async (harness) => {
         const storage = await harness.open();
         storage.writeFile('f', record('value'), () => {});
@@ -186,7 +186,7 @@ export function describeStorage(name: string, makeHarness: () => Promise<Storage
     );
 
     test(
-      'a full disk refuses the record, keeps nothing of it, and takes records again when there is room',
+      'rejects writes on a full disk without storing anything, and accepts them again once space is free',
       withHarness(async (harness) => {
         const storage = await harness.open();
         await appendAll(harness, storage, 'l', ['kept']);

@@ -1,4 +1,7 @@
-/** Disks that are small, late, elsewhere, or behind a link: nothing is filled, begun empty or replaced. */
+/**
+ * Tests storage on disks that are small, unmounted, swapped or behind a symlink. Trellis must never fill a disk, start
+ * with empty data or replace data.
+ */
 import { execFileSync } from 'node:child_process';
 import {
   existsSync,
@@ -45,8 +48,8 @@ const workOf = (host: RigHost): string => join(dirname(host.path), '.db.trellis'
 const fill = (host: RigHost, megabytes: number): void =>
   writeFileSync(join(host.path, 'large'), Buffer.alloc(megabytes << 20, 1));
 
-describe('a copy for which there is no room', () => {
-  test('is not begun, and the disk is as free as before', async () => {
+describe('replication without enough disk space', () => {
+  test('does not start, and uses no space', async () => {
     const a = await rig.add('aaaa');
     mount(join(rig.dir, 'bbbb'), 32);
     const b = await rig.add('bbbb');
@@ -57,7 +60,7 @@ describe('a copy for which there is no room', () => {
     expect(existsSync(join(workOf(b), 'next'))).toBe(false);
   });
 
-  test('beside a workload that never rests is not begun, and leaves it room to write', async () => {
+  test('does not stage a copy next to a busy workload, which can keep writing', async () => {
     mount(join(rig.dir, 'aaaa'), 64);
     const a = await rig.add('aaaa');
     const b = await rig.add('bbbb');
@@ -79,7 +82,7 @@ describe('a copy for which there is no room', () => {
     }
   }, 80_000);
 
-  test('is given up before the disk is full when other files fill it meanwhile', async () => {
+  test('is aborted before the disk is full if other files fill it meanwhile', async () => {
     const disk = join(rig.dir, 'small');
     mount(disk, 32);
     const work = (signal: AbortSignal): Promise<never> =>
@@ -93,9 +96,9 @@ describe('a copy for which there is no room', () => {
   });
 });
 
-describe('a disk that is not mounted', () => {
+describe('an unmounted disk', () => {
   test.each(['local', 'sync'] as const)(
-    'lets nothing begin in its place (%s), and all is as before when it is mounted again',
+    'blocks the storage from starting (%s) until the disk is mounted again',
     async (driver) => {
       const disk = join(rig.dir, 'aaaa', 'disk');
       mount(disk, 16);
@@ -105,7 +108,7 @@ describe('a disk that is not mounted', () => {
       put(a, 'row', 'on its disk');
       await until(() => expect(a.row()).toMatchObject({ hasFiles: true, use: 1 }));
       await a.running?.stop();
-      // Takes the disk away, as after a boot without it.
+      // Move the disk away, as if the host had booted without it.
       execFileSync('mount', ['--move', disk, away()]);
       await a.restart();
       await rig.hold(a, 2);
@@ -129,7 +132,7 @@ describe('a disk that is not mounted', () => {
     return point;
   };
 
-  test('lets nothing begin on another disk either, until an operator confirms that one', async () => {
+  test('blocks the storage from starting on a different disk until an operator accepts it', async () => {
     const disk = join(rig.dir, 'aaaa', 'disk');
     mount(disk, 16);
     const a = await rig.add('aaaa', 'disk/db');
@@ -146,7 +149,7 @@ describe('a disk that is not mounted', () => {
   });
 });
 
-test('a missing directory is not made again by itself', async () => {
+test('does not recreate a missing storage directory automatically', async () => {
   const a = await rig.add('aaaa');
   a.driver = 'local';
   await rig.hold(a, 1);
@@ -162,7 +165,7 @@ test('a missing directory is not made again by itself', async () => {
   expect(a.failures).toEqual([]);
 });
 
-test('a directory that was deleted after its storage was removed is made again for a new storage', async () => {
+test('creates the directory for a new storage if it was deleted after the old storage was removed', async () => {
   const a = await rig.add('aaaa');
   await rig.hold(a, 1);
   put(a, 'row', 'written');
@@ -175,8 +178,8 @@ test('a directory that was deleted after its storage was removed is made again f
   expect(readdirSync(a.path)).toEqual([]);
 });
 
-describe('a path that is a link', () => {
-  test('keeps its copies on the disk of the files, and stays a link', async () => {
+describe('a storage path that is a symlink', () => {
+  test("stays a symlink, and has its replicas on the target's disk", async () => {
     const a = await rig.add('aaaa');
     const b = await rig.add('bbbb');
     for (const host of [a, b]) {
@@ -196,7 +199,7 @@ describe('a path that is a link', () => {
     }
   });
 
-  test('that leads nowhere is refused with a reason', async () => {
+  test('is rejected with a reason if it is dangling', async () => {
     const a = await rig.add('aaaa');
     mkdirSync(dirname(a.path), { recursive: true });
     symlinkSync('/nowhere/at/all', a.path);
@@ -205,9 +208,9 @@ describe('a path that is a link', () => {
   });
 });
 
-test("a storage path that came with the system's image can be replaced by a copy like any other", async () => {
+test('replaces a storage directory from the lower layer of an overlay with a replica', async () => {
   const [image, root] = [join(rig.dir, 'image'), join(rig.dir, 'bbbb')];
-  // An overlay wants its own directories on something else than an overlay.
+  // The layers of an overlay cannot be on another overlay, so use a tmpfs.
   mount(image, 33);
   for (const name of ['lower/db', 'upper', 'work'])
     mkdirSync(join(image, name), { recursive: true });
@@ -235,7 +238,7 @@ test("a storage path that came with the system's image can be replaced by a copy
   expect(get(b, 'n')).toBe('2');
 });
 
-test('a storage with a mount below its path is refused at once, not at the first takeover', async () => {
+test('rejects a storage with a mount below its path immediately, not at the first failover', async () => {
   const a = await rig.add('aaaa');
   const wal = join(a.path, 'wal');
   mount(wal, 16);

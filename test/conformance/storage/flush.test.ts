@@ -1,4 +1,7 @@
-/** Writes through mapped memory change a file's time stamp again after each flush. Not on tmpfs. */
+/**
+ * Tests that after each flush, the next memory-mapped write updates the file's timestamp again. This does not work on
+ * tmpfs.
+ */
 import { mkdirSync, mkdtempSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
@@ -23,7 +26,7 @@ afterEach(async () => {
 });
 
 const stamp = (): bigint => statSync(file, { bigint: true }).ctimeNs;
-/** Does the next write leave one? */
+/** Writes to the mapped file and returns whether its timestamp changed. */
 const leavesStamp = async (): Promise<boolean> => {
   const before = stamp();
   await writer.write('y');
@@ -34,7 +37,7 @@ test.each([
   ['the first time everything', 0],
   ['then what was changed', 3],
   ['or all when that is much', 100],
-] as const)('%s is written back to the disk', async (what, others) => {
+] as const)('flushes %s', async (what, others) => {
   const flush = new Flush(dir);
   if (!what.startsWith('the first')) await flush.run();
   await writer.write('a');
@@ -49,7 +52,7 @@ test.each([
   expect(await leavesStamp()).toBe(true);
 });
 
-test('a clock that was set back hides no change', async () => {
+test('misses no change when the clock is set back', async () => {
   const flush = new Flush(dir);
   const now = Date.now;
   onTestFinished(() => {
@@ -63,7 +66,7 @@ test('a clock that was set back hides no change', async () => {
   expect(await leavesStamp()).toBe(true);
 });
 
-test('files that change during a flush are not settled; once at rest they are', async () => {
+test('treats files that change during a flush as unsettled until they are idle', async () => {
   const flush = new Flush(dir);
   await writer.write('a');
   let isWriting = true;
@@ -77,7 +80,7 @@ test('files that change during a flush are not settled; once at rest they are', 
   expect(await scanFlushed(dir, busy)).toMatchObject({ isSettled: true });
 });
 
-test('a directory that is a link is followed', async () => {
+test('follows a directory that is a symlink', async () => {
   const link = `${dir}-link`;
   symlinkSync(dir, link);
   onTestFinished(() => rmSync(link));
@@ -88,6 +91,6 @@ test('a directory that is a link is followed', async () => {
   expect(await leavesStamp()).toBe(true);
 });
 
-test('a missing directory is an error', async () => {
+test('fails on a missing directory', async () => {
   await expect(new Flush(join(dir, 'none')).run()).rejects.toThrow(/none/);
 });

@@ -1,4 +1,4 @@
-/** Hazards for a storage that no plan foresees: names, moments and places that lose data elsewhere. */
+/** Tests storage with unusual file names, timing and paths that commonly cause data loss. */
 import { execFileSync } from 'node:child_process';
 import {
   mkdirSync,
@@ -36,12 +36,12 @@ const inSync = (): Promise<unknown> =>
   });
 const remembered = (host: RigHost): { epoch: number; version: number } =>
   JSON.parse(readFileSync(join(workOf(host), 'known.json'), 'utf8'));
-/** All others fetch it. */
+/** Makes a host a standby that replicates from `active`. */
 const passive = (host: RigHost, active: RigHost, epoch: number): Promise<void> =>
   host.desire({ epoch: null, active: active.id, activeEpoch: epoch });
 
-describe('a stale copy does not take over', () => {
-  test('after a restart, when no other host knows of a newer one', async () => {
+describe('a stale replica', () => {
+  test('does not take over after a restart, even if no other host knows of newer data', async () => {
     await rig.hold(a, 1);
     put(a, 'row', '1');
     await inSync();
@@ -60,14 +60,14 @@ describe('a stale copy does not take over', () => {
     expect(b.row()).toMatchObject({ isInSync: false, newest: { epoch: 1 } });
   });
 
-  test('of an earlier epoch, after a restart', async () => {
+  test('does not take over after a restart if it is from an earlier epoch', async () => {
     await rig.hold(a, 1);
     put(a, 'row', '1');
     await inSync();
     const c = await rig.add('cccc');
     await rig.hold(a, 1);
     await until(() => expect(c.row()?.isInSync).toBe(true));
-    // The next original is heard of and not to be copied.
+    // Other hosts learn of the next primary but cannot replicate from it.
     b.isServing = false;
     await rig.hold(b, 2);
     await until(() => expect(c.running?.fitness(storageId)).toMatchObject({ isFit: false }));
@@ -76,7 +76,7 @@ describe('a stale copy does not take over', () => {
     await c.restart();
     await passive(c, b, 2);
     expect(c.running?.fitness(storageId).why).toMatch(/epoch 1, the newest is 2/);
-    // Host a knows even less after its restart, and hears of the newest epoch from c.
+    // Host a restarts with even older data, and learns the newest epoch from c.
     rig.cut.delete(a.id);
     rig.cut.add(b.id);
     await a.restart();
@@ -84,12 +84,12 @@ describe('a stale copy does not take over', () => {
     expect(a.running?.fitness(storageId)).toMatchObject({ isFit: false });
   });
 
-  test("at a switch that came after the active host's last look at its files", async () => {
+  test("does not take over in a switchover until it has the writes made after the primary's last scan", async () => {
     await rig.hold(a, 1);
     put(a, 'row', '1');
     await inSync();
     put(a, 'row', 'committed just before the stop');
-    // Host b has not heard yet who has the storage.
+    // Host b does not know yet which host is the primary.
     await b.desire({ epoch: null, active: a.id, activeEpoch: 1 }, [
       { id: storageId, active: null, epoch: null },
     ]);
@@ -101,7 +101,7 @@ describe('a stale copy does not take over', () => {
   });
 });
 
-test('nothing starts before the host knows what lies under the path', async () => {
+test('delays activation until the host knows the state of the storage path', async () => {
   await rig.hold(a, 1);
   put(a, 'row', '1');
   await inSync();
@@ -114,7 +114,7 @@ test('nothing starts before the host knows what lies under the path', async () =
   expect(get(b, 'row')).toBe('1');
 });
 
-test('a storage that cannot be opened is not active, and its workload does not start', async () => {
+test('does not activate a storage that cannot be opened', async () => {
   mkdirSync(dirname(b.path), { recursive: true });
   writeFileSync(b.path, 'a file');
   await passive(b, a, 1);
@@ -124,7 +124,7 @@ test('a storage that cannot be opened is not active, and its workload does not s
   expect(await b.running?.settle(storageId, a.id)).toMatchObject({ isFit: false });
 });
 
-test('files with names that are no UTF-8 are copied, too', async () => {
+test('replicates files whose names are not valid UTF-8', async () => {
   await rig.hold(a, 1);
   const odd = Buffer.concat([Buffer.from(`${a.path}/caf`), Buffer.from([0xe9])]);
   writeFileSync(odd, 'one');
@@ -140,7 +140,7 @@ test('files with names that are no UTF-8 are copied, too', async () => {
   expect(get(b, '-rf\n--delete')).toBe('odd');
 });
 
-test('files with holes are copied with their holes', async () => {
+test('keeps sparse files sparse', async () => {
   await rig.hold(a, 1);
   put(a, 'sparse', '');
   truncateSync(join(a.path, 'sparse'), 64 << 20);
@@ -150,11 +150,11 @@ test('files with holes are copied with their holes', async () => {
   expect({ size, isSparse: blocks * 512 < 1 << 20 }).toEqual({ size: 64 << 20, isSparse: true });
 });
 
-test('files that were set aside stay as they were, whatever is written afterwards', async () => {
+test('does not change quarantined files when the storage is written to later', async () => {
   await rig.hold(a, 1);
   put(a, 'table', 'the same on both');
   put(a, 'row', 'copied');
-  // Time stamps from longer ago than anything that is copied once more for safety.
+  // Use timestamps old enough that the files are not copied again as a precaution.
   for (const name of ['table', 'row']) utimesSync(join(a.path, name), 1_700_000_000, 1_700_000_000);
   await inSync();
   rig.cut.add(a.id);
@@ -164,14 +164,14 @@ test('files that were set aside stay as they were, whatever is written afterward
   await rig.hold(b, 2);
   await until(() => expect(a.row()).toMatchObject({ state: 'replica', epoch: 2, isInSync: true }));
   await rig.hold(a, 3);
-  // Written in place, as databases do.
+  // Overwrite the file in place, as databases do.
   writeFileSync(join(a.path, 'table'), 'THE NEXT', { flag: 'r+' });
   const aside = join(workOf(a), 'aside-1');
   expect(readFileSync(join(aside, 'row'), 'utf8')).toBe('of nobody else');
   expect(readFileSync(join(aside, 'table'), 'utf8')).toBe('the same on both');
 });
 
-test('files that were set aside are not reused by their time stamps: after a power cut these may lack contents', async () => {
+test('does not trust the timestamps of quarantined files, whose content a power loss may have destroyed', async () => {
   await rig.hold(a, 1);
   const stamp = 1_700_000_000;
   put(a, 'table', 'whole');
@@ -188,7 +188,7 @@ test('files that were set aside are not reused by their time stamps: after a pow
   expect(get(a, 'table')).toBe('whole');
 });
 
-test('files that come and go all the time do not keep the others from being copied', async () => {
+test('replicates other files while some are constantly created and deleted', async () => {
   await rig.hold(a, 1);
   for (let i = 0; i < 3_000; i++) put(a, `file-${i}`, String(i));
   let isRunning = true;
@@ -208,7 +208,7 @@ test('files that come and go all the time do not keep the others from being copi
   }
 }, 120_000);
 
-test('a mount point is refused as a path at once, not at the first takeover', async () => {
+test('rejects a mount point as a storage path immediately, not at the first failover', async () => {
   mkdirSync(b.path, { recursive: true });
   execFileSync('mount', ['-t', 'tmpfs', 'none', b.path]);
   try {
@@ -221,68 +221,62 @@ test('a mount point is refused as a path at once, not at the first takeover', as
   }
 });
 
-describe(
-  'a copy that is newer than what the next host began with is set aside',
-  { timeout: 60_000 },
-  () => {
-    /** All but one have the newest row; that one becomes active, and is copied by the others. */
-    const takenByTheStaleOne = async (): Promise<RigHost> => {
-      const c = await rig.add('cccc');
-      await rig.hold(a, 1);
-      put(a, 'row', 'old');
-      await inSync();
-      await until(() =>
-        expect(c.row()).toMatchObject({ isInSync: true, version: a.row()?.version }),
-      );
-      rig.cut.add(c.id);
-      put(a, 'row', 'newer');
-      const had = b.row()?.version ?? 0;
-      await until(() => expect(b.row()?.version).toBeGreaterThan(had));
-      await inSync();
-      rig.cut.add(a.id);
-      rig.cut.delete(c.id);
-      await rig.hold(c, 2);
-      expect(get(c, 'row')).toBe('old');
-      await until(() => expect(b.row()).toMatchObject({ state: 'replica', epoch: 2 }));
-      return c;
-    };
-    const asidesOf = (host: RigHost): readonly string[] =>
-      readdirSync(workOf(host))
-        .filter((name) => name.startsWith('aside-'))
-        .map((name) => readFileSync(join(workOf(host), name, 'row'), 'utf8'));
+describe('a replica with newer data than the new primary started with', { timeout: 60_000 }, () => {
+  /** Promotes the only host that lacks the newest row, so that the others replicate from it. */
+  const takenByTheStaleOne = async (): Promise<RigHost> => {
+    const c = await rig.add('cccc');
+    await rig.hold(a, 1);
+    put(a, 'row', 'old');
+    await inSync();
+    await until(() => expect(c.row()).toMatchObject({ isInSync: true, version: a.row()?.version }));
+    rig.cut.add(c.id);
+    put(a, 'row', 'newer');
+    const had = b.row()?.version ?? 0;
+    await until(() => expect(b.row()?.version).toBeGreaterThan(had));
+    await inSync();
+    rig.cut.add(a.id);
+    rig.cut.delete(c.id);
+    await rig.hold(c, 2);
+    expect(get(c, 'row')).toBe('old');
+    await until(() => expect(b.row()).toMatchObject({ state: 'replica', epoch: 2 }));
+    return c;
+  };
+  const asidesOf = (host: RigHost): readonly string[] =>
+    readdirSync(workOf(host))
+      .filter((name) => name.startsWith('aside-'))
+      .map((name) => readFileSync(join(workOf(host), name, 'row'), 'utf8'));
 
-    test('on a living host', async () => {
-      await takenByTheStaleOne();
-      expect(asidesOf(b)).toEqual(['newer']);
-    });
+  test('is quarantined on a running host', async () => {
+    await takenByTheStaleOne();
+    expect(asidesOf(b)).toEqual(['newer']);
+  });
 
-    test('also when the host was away for several changes, and only then', async () => {
-      const c = await takenByTheStaleOne();
-      const d = await rig.add('dddd');
-      await rig.hold(c, 2);
-      await until(() => expect(d.row()).toMatchObject({ isInSync: true, epoch: 2 }));
-      rig.cut.add(d.id);
-      for (const [host, epoch] of [
-        [b, 3],
-        [c, 4],
-      ] as const) {
-        await until(() => expect(host.row()).toMatchObject({ isInSync: true }));
-        await host.running?.settle(storageId, (host === b ? c : b).id);
-        await rig.hold(host, epoch);
-        await until(() => expect(host.row()).toMatchObject({ state: 'active', epoch }));
-        await rig.hold(host, epoch);
-      }
-      for (const host of [a, d]) rig.cut.delete(host.id);
-      await rig.hold(c, 4);
-      for (const host of [a, d])
-        await until(() => expect(host.row()).toMatchObject({ state: 'replica', epoch: 4 }));
-      expect(asidesOf(d)).toEqual([]);
-      expect(asidesOf(a)).toEqual(['newer']);
-    });
-  },
-);
+  test('is quarantined on a host that missed several failovers, unlike a replica without newer data', async () => {
+    const c = await takenByTheStaleOne();
+    const d = await rig.add('dddd');
+    await rig.hold(c, 2);
+    await until(() => expect(d.row()).toMatchObject({ isInSync: true, epoch: 2 }));
+    rig.cut.add(d.id);
+    for (const [host, epoch] of [
+      [b, 3],
+      [c, 4],
+    ] as const) {
+      await until(() => expect(host.row()).toMatchObject({ isInSync: true }));
+      await host.running?.settle(storageId, (host === b ? c : b).id);
+      await rig.hold(host, epoch);
+      await until(() => expect(host.row()).toMatchObject({ state: 'active', epoch }));
+      await rig.hold(host, epoch);
+    }
+    for (const host of [a, d]) rig.cut.delete(host.id);
+    await rig.hold(c, 4);
+    for (const host of [a, d])
+      await until(() => expect(host.row()).toMatchObject({ state: 'replica', epoch: 4 }));
+    expect(asidesOf(d)).toEqual([]);
+    expect(asidesOf(a)).toEqual(['newer']);
+  });
+});
 
-test('a changing file that is too large for rsync is named, and pauses nothing', async () => {
+test('names a changing file that is too large for rsync, and does not pause the workload', async () => {
   await rig.hold(a, 1);
   put(a, 'row', 'small');
   await until(() => expect(b.row()).toMatchObject({ isInSync: true, state: 'replica' }));

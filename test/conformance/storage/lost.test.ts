@@ -1,4 +1,6 @@
-/** Originals that are lost: copies may be the last there is, and nothing that somebody types takes them away. */
+/**
+ * Tests losing the primary's directory. The replicas may then be the last copies, so no user action may destroy them.
+ */
 import { existsSync, mkdirSync, readFileSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
@@ -29,7 +31,7 @@ const inSync = (host: RigHost, with_: RigHost): Promise<unknown> =>
       version: with_.row()?.version,
     }),
   );
-/** Contents of the file `row` in each directory that was set aside beside the path. */
+/** Returns the content of the file `row` in each quarantined directory of a host. */
 const asidesOf = (host: RigHost): readonly string[] =>
   readdirSync(workOf(host))
     .filter((name) => name.startsWith('aside-'))
@@ -37,7 +39,7 @@ const asidesOf = (host: RigHost): readonly string[] =>
       const file = join(workOf(host), name, 'row');
       return existsSync(file) ? readFileSync(file, 'utf8') : '';
     });
-/** Reconciles when the plugin asks for it, as the daemon does. */
+/** Waits for the plugin to request a reconciliation and then runs it, as the daemon does. */
 const reconcileWhenAsked = async (host: RigHost, epoch: number, before: number): Promise<void> => {
   await until(() => expect(host.reconciles).toBeGreaterThan(before));
   await rig.hold(host, epoch);
@@ -49,8 +51,8 @@ const begin = async (): Promise<void> => {
   await inSync(b, a);
 };
 
-describe('the directory of an original is deleted and made again', () => {
-  test('while its host runs: the copy is set aside before anything empty arrives', async () => {
+describe("when the primary's directory is deleted and recreated", () => {
+  test('quarantines the replica before the empty directory is replicated', async () => {
     await begin();
     const before = a.reconciles;
     rmSync(a.path, { recursive: true });
@@ -61,12 +63,12 @@ describe('the directory of an original is deleted and made again', () => {
     put(a, 'row', 'begun anew');
     await inSync(b, a);
     expect(readFileSync(join(workOf(b), 'copy', 'row'), 'utf8')).toBe('begun anew');
-    // Later changes are copied as ever, and never set aside again.
+    // Later changes are replicated normally, without another quarantine.
     await rig.hold(b, 2);
     expect(get(b, 'row')).toBe('begun anew');
     await inSync(a, b);
     expect([asidesOf(a), asidesOf(b)]).toEqual([[], ['precious']]);
-    // The set-aside files are restored: the present ones are set aside once, and the other host gets a new copy.
+    // Restoring the quarantined files quarantines the current ones once, and updates the other host's replica.
     const [aside = ''] = readdirSync(workOf(b)).filter((name) => name.startsWith('aside-'));
     await b.running?.restoreAside(storageId, aside);
     expect(get(b, 'row')).toBe('precious');
@@ -77,7 +79,7 @@ describe('the directory of an original is deleted and made again', () => {
     await expect(b.running?.restoreAside(storageId, aside)).rejects.toThrow(`no ${aside} beside`);
   });
 
-  test('while its host was off, under another epoch', async () => {
+  test("quarantines the replica if it happened while the primary's host was down, under another epoch", async () => {
     await begin();
     await a.running?.stop();
     rmSync(a.path, { recursive: true });
@@ -87,7 +89,7 @@ describe('the directory of an original is deleted and made again', () => {
     await until(() => expect(asidesOf(b)).toEqual(['precious']));
   });
 
-  test('while the other host was off, and several epochs ago', async () => {
+  test("quarantines the replica if it happened several epochs ago while the replica's host was offline", async () => {
     await begin();
     rig.cut.add(b.id);
     const before = a.reconciles;
@@ -104,7 +106,7 @@ describe('the directory of an original is deleted and made again', () => {
     await until(() => expect(asidesOf(b)).toEqual(['precious']));
   });
 
-  test('with older content from a backup: that content counts, and the newer copy is set aside', async () => {
+  test('uses older content restored from a backup, and quarantines the newer replica', async () => {
     await begin();
     const before = a.reconciles;
     rmSync(a.path, { recursive: true });
@@ -117,7 +119,7 @@ describe('the directory of an original is deleted and made again', () => {
   });
 });
 
-test('when a part that a container mounts is deleted and made again, the copy is set aside', async () => {
+test('quarantines the replica when a mounted subdirectory is deleted and recreated', async () => {
   const mount = { source: join(a.path, 'data'), target: '/x', part: { storage: a.path } };
   a.instances = [{ isEnabled: true, mounts: [mount] }];
   await rig.hold(a, 1);
@@ -134,7 +136,7 @@ test('when a part that a container mounts is deleted and made again, the copy is
   expect(readFileSync(join(workOf(b), aside, 'data', 'row'), 'utf8')).toBe('precious');
 });
 
-test('a directory that comes back is still the original, and nothing is set aside', async () => {
+test('keeps using a primary directory that was moved away and back, and quarantines nothing', async () => {
   await begin();
   const before = a.reconciles;
   renameSync(a.path, `${a.path}.away`);
@@ -149,14 +151,14 @@ test('a directory that comes back is still the original, and nothing is set asid
   expect(asidesOf(b)).toEqual([]);
 });
 
-test('a host that starts after its directory has gone reports that as well', async () => {
+test('reports a lost primary directory after a daemon restart too', async () => {
   await begin();
   await a.running?.stop();
   rmSync(a.path, { recursive: true });
   await a.restart();
   await rig.hold(a, 1);
   expect(a.row()).toMatchObject({ state: 'active', epoch: 1, isLost: true });
-  // A copy falls no further behind what nobody writes to, though the lease is held.
+  // The replica's lag does not grow, because nothing can write to the lost primary even though the lease is held.
   b.heldAgoMs = 0;
   await until(() => expect(b.row()).toMatchObject({ isInSync: true }));
   const { lagMs } = b.row() ?? {};
@@ -164,7 +166,7 @@ test('a host that starts after its directory has gone reports that as well', asy
   expect(b.row()).toMatchObject({ isInSync: true, lagMs });
 });
 
-test('a host that was away is copied from as soon as it is back, however often that failed before', async () => {
+test("resumes replication as soon as the primary's host returns, however often it failed before", async () => {
   await begin();
   a.isServing = false;
   put(a, 'row', 'newer');
@@ -172,7 +174,7 @@ test('a host that was away is copied from as soon as it is back, however often t
   rig.cut.add(a.id);
   let tries = 0;
   rig.onOpen = () => void tries++;
-  // The next one would come after eight seconds.
+  // With backoff, the next attempt would come after eight seconds.
   await until(() => expect(tries).toBe(3), 20_000);
   rig.cut.delete(a.id);
   a.isServing = true;
@@ -181,12 +183,12 @@ test('a host that was away is copied from as soon as it is back, however often t
   expect(Date.now() - backMs).toBeLessThan(4_000);
 });
 
-test('while the directory is missing another host can continue with its copy, and this one follows it', async () => {
+test("lets another host take over with its replica while the primary's directory is missing, and then follows it", async () => {
   await begin();
   const before = a.reconciles;
   rmSync(a.path, { recursive: true });
   await reconcileWhenAsked(a, 1, before);
-  // The clocks advance by more than a copy may lag.
+  // Advance the clocks by more than the maximum replication lag.
   for (const host of [a, b]) host.aheadMs += 60_000;
   await until(() => expect(a.row()).toMatchObject({ reason: null }));
   await until(() => expect(b.running?.fitness(storageId)).toEqual({ isFit: true, why: '' }));

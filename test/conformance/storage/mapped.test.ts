@@ -1,4 +1,7 @@
-/** Writes that leave no stamp. Not on tmpfs, which never writes anything back. */
+/**
+ * Tests memory-mapped writes, which do not update timestamps. This does not work on tmpfs, which never writes pages
+ * back.
+ */
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,7 +13,7 @@ let rig: StorageRig;
 let a: RigHost;
 let b: RigHost;
 let writer: MappedWriter;
-/** A directory on another file system: syncs of the copy's host do nothing to the original. */
+/** The replica's directory. It is on another file system, so that syncing it does not flush the primary. */
 let elsewhere: string;
 
 beforeEach(async () => {
@@ -27,7 +30,7 @@ beforeEach(async () => {
   await writer.write('commit 0');
   const { mtimeNs, ctimeNs } = statSync(file, { bigint: true });
   await writer.write('commit 1');
-  // The write has changed neither time stamp, which is the case under test.
+  // The write changed neither timestamp, which is the case under test.
   expect(statSync(file, { bigint: true })).toMatchObject({ mtimeNs, ctimeNs });
 });
 
@@ -45,7 +48,7 @@ const inSync = (): Promise<unknown> =>
     expect(b.row()?.version).toBe(a.row()?.version);
   });
 
-test('a switchover loses no write of a program that maps its files into memory', async () => {
+test('loses no memory-mapped write in a switchover', async () => {
   await rig.hold(a, 1);
   await inSync();
   await writer.write('commit 2');
@@ -55,7 +58,7 @@ test('a switchover loses no write of a program that maps its files into memory',
   expect(rows()).toBe('commit 2');
 });
 
-test('a write to mapped memory counts: copies made before it soon cease to be in sync', async () => {
+test('detects and replicates a memory-mapped write', async () => {
   await rig.hold(a, 1);
   await inSync();
   const before = a.row()?.version ?? 0;
@@ -66,7 +69,7 @@ test('a write to mapped memory counts: copies made before it soon cease to be in
   expect(rows()).toBe('commit 2');
 });
 
-test('mapped files are copied again at each pause when other files never rest', async () => {
+test('copies mapped files again during each pause when other files change constantly', async () => {
   let count = 0;
   let isRunning = true;
   const busy = (async () => {

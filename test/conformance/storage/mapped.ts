@@ -1,15 +1,18 @@
-/** A program that writes to a file through memory, as some databases do: the kernel stamps only the first write to a page. */
+/**
+ * A helper process that writes to a file through mmap, as some databases do. The kernel updates the timestamp only on
+ * the first write to a page.
+ */
 import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface, type Interface } from 'node:readline';
 
-/** mmap and read, by architecture. */
+/** The system call numbers of mmap and read for each architecture. */
 const calls: Readonly<Record<string, readonly [number, number]>> = {
   x64: [9, 0],
   arm64: [222, 63],
 };
 
-/** A Perl program that reads its input straight into a mapped page of the file. */
+/** A Perl script that reads its input directly into a mapped page of the file. */
 const program = `
   my $file = shift;
   # As numbers: a text would be passed as its address.
@@ -33,7 +36,7 @@ export class MappedWriter {
     this.#lines = createInterface({ input: child.stdout! });
   }
 
-  /** `path`: a file of one page at least. Every write is of `bytes` at its start. */
+  /** Maps the file at `path`, which must be at least one page long. Each write overwrites its first `bytes` bytes. */
   static async open(path: string, bytes: number): Promise<MappedWriter> {
     const call = calls[process.arch];
     if (call === undefined) throw new Error(`no numbers of calls for ${process.arch}`);
@@ -46,7 +49,7 @@ export class MappedWriter {
     return writer;
   }
 
-  /** Resolves when it is in memory. */
+  /** Writes the text and resolves once it is in the mapped page. */
   async write(text: string): Promise<void> {
     if (Buffer.byteLength(text) !== this.#bytes) throw new Error('of another length');
     const written = once(this.#lines, 'line');
@@ -54,7 +57,7 @@ export class MappedWriter {
     await written;
   }
 
-  /** Lets the program end in order, which unmaps the file. */
+  /** Lets the process exit normally, which unmaps the file. */
   async end(): Promise<void> {
     if (this.#child.exitCode !== null) return;
     const ended = once(this.#child, 'exit');

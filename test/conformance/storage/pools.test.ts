@@ -1,4 +1,4 @@
-/** Pools and their mounts: growth, full disks, boots, and the end of a storage. */
+/** Tests btrfs pools and their mounts: growth, full disks, reboots and removal of a storage. */
 import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
@@ -17,7 +17,7 @@ afterEach(() => rig.dispose());
 
 const large = (): Buffer => randomBytes(16 << 20);
 
-test('a path on btrfs needs no pool', async () => {
+test('uses no pool for a path that is already on btrfs', async () => {
   const disk = { type: 'btrfs', megabytes: 1_000 } as const;
   const [a, b] = [await rig.addHost('aaaa', disk), await rig.addHost('bbbb', disk)];
   await rig.begin(a);
@@ -31,7 +31,7 @@ test('a path on btrfs needs no pool', async () => {
   expect([a, b].map((host) => existsSync(poolOf(host)))).toEqual([false, false]);
 });
 
-test('mounts return from fstab without the daemon, and a missing pool never becomes an empty directory', async () => {
+test('restores mounts from fstab without the daemon, and never replaces a missing pool with an empty directory', async () => {
   const a = await rig.addHost('aaaa');
   writeFileSync(rig.fstab, '# mine\r\nproc /proc proc defaults 0 0');
   await rig.begin(a);
@@ -59,7 +59,7 @@ test('mounts return from fstab without the daemon, and a missing pool never beco
   await expect(a.running!.activate(storageId, 3)).rejects.toThrow('is missing');
 });
 
-test('after leaving, the primary keeps its files mounted, and a standby keeps nothing', async () => {
+test("keeps the primary's files mounted and removes a standby's files when the hosts leave the cluster", async () => {
   const [a, b] = [await rig.addHost('aaaa'), await rig.addHost('bbbb')];
   await rig.begin(a);
   put(a, 'mark', 'one');
@@ -72,7 +72,7 @@ test('after leaving, the primary keeps its files mounted, and a standby keeps no
   expect(readFileSync(rig.fstab, 'utf8').trim().split('\n')).toHaveLength(2);
 });
 
-test('storage that is removed and created again continues incrementally; deleting its files frees the pool', async () => {
+test('replicates incrementally after a storage is removed and recreated, and frees the pool when its files are deleted', async () => {
   const [a, b] = [await rig.addHost('aaaa'), await rig.addHost('bbbb')];
   await rig.begin(a);
   writeFileSync(join(a.path, 'large'), large());
@@ -94,7 +94,7 @@ test('storage that is removed and created again continues incrementally; deletin
   expect(rig.mounts(diskOf(a))).toEqual([]);
 });
 
-test('a pool grows with its data, and on a full disk old snapshots give way and nothing is lost', async () => {
+test('grows a pool with its data, and deletes old snapshots on a full disk without losing data', async () => {
   const [a, b] = [
     await rig.addHost('aaaa', { type: 'ext4', megabytes: 1_000 }),
     await rig.addHost('bbbb', { type: 'ext4', megabytes: 640 }),
@@ -123,7 +123,7 @@ test('a pool grows with its data, and on a full disk old snapshots give way and 
   );
 }, 180_000);
 
-test('a pool grows ahead of a burst of writes that is still in the page cache', async () => {
+test('grows a pool ahead of a burst of writes that is still in the page cache', async () => {
   const a = await rig.addHost('aaaa', { type: 'ext4', megabytes: 30_000 });
   await rig.begin(a);
   await promisify(execFile)('dd', ['if=/dev/zero', `of=${a.path}/burst`, 'bs=1M', 'count=4000']);

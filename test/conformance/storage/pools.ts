@@ -1,4 +1,4 @@
-/** Storage hosts with real btrfs pools. Each host has a file system of its own, and all share a scratch fstab. */
+/** Test hosts with real btrfs pools. Each host has its own file system, and all share a temporary fstab. */
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, readFileSync, readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -46,7 +46,7 @@ export class PoolRig extends StorageRig {
     await this.hold(primary, epoch);
   }
 
-  /** A planned move: the final transfer, then the promotion. */
+  /** Performs a planned move: the final transfer and then the promotion. */
   async move(from: RigHost, to: RigHost, epoch: number): Promise<void> {
     expect(await to.running?.settle(to.storageId, from.id)).toEqual({ isFit: true, why: '' });
     await this.promote(to, epoch);

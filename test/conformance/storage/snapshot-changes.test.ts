@@ -1,4 +1,4 @@
-/** Snapshot replication through role changes, broken transfers and changes of the method. */
+/** Tests snapshot replication across role changes, interrupted transfers and changes of the replication method. */
 import { randomBytes } from 'node:crypto';
 import { closeSync, existsSync, openSync, readFileSync, readdirSync } from 'node:fs';
 import { writeFileSync } from 'node:fs';
@@ -15,7 +15,7 @@ afterEach(() => rig.dispose());
 
 const large = (): Buffer => randomBytes(16 << 20);
 
-test('hosts exchange roles incrementally and lose nothing, also while a third host is off', async () => {
+test('swaps primary and replica incrementally without data loss, even while a third host is down', async () => {
   const [a, b, c] = [
     await rig.addHost('aaaa'),
     await rig.addHost('bbbb'),
@@ -52,7 +52,7 @@ test('hosts exchange roles incrementally and lose nothing, also while a third ho
   expect([a, b, c].flatMap(asidesOf)).toEqual([]);
 });
 
-test('a transfer that is cut leaves the previous replica, and the next one completes', async () => {
+test('keeps the previous replica after an interrupted transfer, and completes the next one', async () => {
   const [a, b] = [await rig.addHost('aaaa'), await rig.addHost('bbbb')];
   await rig.begin(a);
   put(a, 'mark', 'old');
@@ -68,7 +68,7 @@ test('a transfer that is cut leaves the previous replica, and the next one compl
   sh('cmp "$1/large" "$2/large"', a.path, replicaOf(b));
 });
 
-test('rsync storage stays as it is until it is converted, in either direction, and its files are kept', async () => {
+test('changes the replication method only on conversion, and keeps the files in both directions', async () => {
   const [a, b] = [await rig.addHost('aaaa'), await rig.addHost('bbbb')];
   a.settings = b.settings = {};
   await rig.begin(a);
@@ -94,7 +94,7 @@ test('rsync storage stays as it is until it is converted, in either direction, a
   expect([existsSync(poolOf(a)), readFileSync(rig.fstab, 'utf8')]).toEqual([false, '']);
 });
 
-test('new storage takes over files that are there, unless a program still has them open', async () => {
+test('adopts existing files for a new storage unless a process still has them open', async () => {
   const a = await rig.addHost('aaaa');
   sh('mkdir "$1"; echo early > "$1/mark"', a.path);
   const open = openSync(join(a.path, 'mark'), 'r+');
@@ -113,7 +113,7 @@ test('new storage takes over files that are there, unless a program still has th
   expect(asidesOf(a)).toEqual(['aside-before-convert']);
 });
 
-test('new storage uses rsync if one of its hosts cannot use snapshots', async () => {
+test('uses rsync for a new storage if one of its hosts cannot use snapshots', async () => {
   const [a, b] = [
     await rig.addHost('aaaa'),
     await rig.addHost('bbbb', { type: 'ext4', megabytes: 100 }),
@@ -127,7 +127,7 @@ test('new storage uses rsync if one of its hosts cannot use snapshots', async ()
   ]);
 });
 
-test('a lease that arrives before its storage starts nothing until the storage is active', async () => {
+test("waits until the storage is active if the lease arrives before the storage's configuration", async () => {
   const a = await rig.addHost('aaaa');
   await a.drop();
   const activated = a.running!.activate(storageId, 1).then(() => a.row());
@@ -135,7 +135,7 @@ test('a lease that arrives before its storage starts nothing until the storage i
   expect(await activated).toMatchObject({ state: 'active', method: 'snapshots' });
 });
 
-test('a move succeeds however long its final transfer takes', async () => {
+test('completes a move however long its final transfer takes', async () => {
   const [a, b] = [await rig.addHost('aaaa'), await rig.addHost('bbbb')];
   await rig.begin(a);
   put(a, 'mark', 'one');
@@ -153,7 +153,7 @@ test('a move succeeds however long its final transfer takes', async () => {
   expect(await b.running!.settle(storageId, a.id)).toEqual({ isFit: true, why: '' });
 });
 
-test('a nested subvolume is named, and a move that would leave it behind is refused', async () => {
+test('reports a nested subvolume and rejects a move that would leave it behind', async () => {
   const [a, b] = [await rig.addHost('aaaa'), await rig.addHost('bbbb')];
   await rig.begin(a);
   put(a, 'mark', 'one');
@@ -166,7 +166,7 @@ test('a nested subvolume is named, and a move that would leave it behind is refu
   await until(() => expect(a.row()?.reason).toBeNull());
 });
 
-test('unusual files arrive unchanged after renames, links and a move', async () => {
+test('replicates unusual files unchanged after renames, links and a move', async () => {
   const [a, b] = [await rig.addHost('aaaa'), await rig.addHost('bbbb')];
   await rig.begin(a);
   sh(

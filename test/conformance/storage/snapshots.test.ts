@@ -1,4 +1,4 @@
-/** Replication with btrfs snapshots between storage plugins, on real pools. */
+/** Tests replication with btrfs snapshots between storage plugins, using real pools. */
 import { randomBytes } from 'node:crypto';
 import { readFileSync, readdirSync } from 'node:fs';
 import { writeFileSync } from 'node:fs';
@@ -15,7 +15,7 @@ afterEach(() => rig.dispose());
 
 const large = (): Buffer => randomBytes(16 << 20);
 
-test('a transfer carries only the change, services are never paused, and idle storage takes no snapshots', async () => {
+test('transfers only changes, never pauses services and takes no snapshots while idle', async () => {
   const [a, b] = [await rig.addHost('aaaa'), await rig.addHost('bbbb')];
   await rig.begin(a);
   writeFileSync(join(a.path, 'large'), large());
@@ -40,7 +40,7 @@ test('a transfer carries only the change, services are never paused, and idle st
   expect(snapshotsOf(a).length).toBeLessThanOrEqual(5);
 });
 
-test('after a failover the old primary keeps its unreplicated writes, catches up incrementally, and can restore them', async () => {
+test('lets the old primary keep and restore its unreplicated writes after a failover, and catch up incrementally', async () => {
   const [a, b] = [await rig.addHost('aaaa'), await rig.addHost('bbbb')];
   await rig.begin(a);
   writeFileSync(join(a.path, 'large'), large());
@@ -71,7 +71,7 @@ test('after a failover the old primary keeps its unreplicated writes, catches up
   expect(readdirSync(join(workOf(a), 'btrfs')).toSorted()).toEqual(['live', 'snapshots']);
 });
 
-test('manual snapshots reach standbys, survive pruning, and a rollback can itself be undone', async () => {
+test('replicates manual snapshots, keeps them during pruning and can undo a rollback', async () => {
   const [a, b] = [await rig.addHost('aaaa'), await rig.addHost('bbbb')];
   await rig.begin(a);
   put(a, 'mark', 'start');
@@ -98,7 +98,7 @@ test('manual snapshots reach standbys, survive pruning, and a rollback can itsel
   expect(snapshotsOf(b).map(({ name }) => name)).not.toContain(good.name);
 });
 
-test('a new image for a service takes a snapshot first', async () => {
+test('takes a snapshot before a service switches to a new image', async () => {
   const a = await rig.addHost('aaaa');
   const service = (image: string) => ({ service: 'db', image, mounts: [{ source: a.path }] });
   const update = (image: string) =>
