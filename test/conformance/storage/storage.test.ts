@@ -39,22 +39,22 @@ const inSync = async (host: RigHost): Promise<void> => {
   }, 15_000);
 };
 
-describe('a copied storage', () => {
-  test('has the files of the active host on the other one, with modes and links', async () => {
+describe('replicated storage', () => {
+  test("copies the primary's files to the other host with their modes", async () => {
     await rig.hold(a, 1);
     put(a, 'one', 'first');
     mkdirSync(join(a.path, 'deep'), { mode: 0o711 });
     put(a, 'deep/two', 'second');
     await inSync(b);
     expect(b.row()).toMatchObject({ lagMs: 0, reason: null });
-    // The copy does not lie under its path: a passive host's workload would see it.
+    // The replica is stored outside the storage path, where a standby host's workload cannot see it.
     expect(readdirSync(b.path)).toEqual([]);
     await b.running?.activate(storageId, 2);
     expect(get(b, 'deep/two')).toBe('second');
     expect(statSync(join(b.path, 'deep')).mode & 0o777).toBe(0o711);
   });
 
-  test('may begin on any host while none has files, and afterwards only where it ran', async () => {
+  test('may start on any host while none has files, and afterward only where it ran', async () => {
     const keepers = () => {
       const facts = [a, b].map((one) => [one.id, { v: 1, storage: [one.row()!] }] as const);
       const [files] = filesOf([{ id: storageId }], facts, new Map());
@@ -69,7 +69,7 @@ describe('a copied storage', () => {
     await until(() => expect(keepers()).toEqual(new Set([a.id])));
   });
 
-  test('is reported when its active host has not looked at the files for a while', async () => {
+  test('reports when the primary has not scanned its files for a while', async () => {
     await rig.hold(a, 1);
     expect(a.row()).toMatchObject({ state: 'active' });
     expect(a.row()).not.toHaveProperty('isLate');
@@ -80,7 +80,7 @@ describe('a copied storage', () => {
     expect(b.row()).not.toHaveProperty('isLate');
   });
 
-  test('has deletions copied, too', async () => {
+  test('replicates deletions', async () => {
     await rig.hold(a, 1);
     put(a, 'gone', 'x');
     put(a, 'kept', 'y');
@@ -93,7 +93,7 @@ describe('a copied storage', () => {
     expect(readdirSync(b.path)).toEqual(['kept']);
   });
 
-  test('loses no write at a switchover, and the former active host has the first copy', async () => {
+  test('loses no write in a switchover, and turns the previous primary into a replica', async () => {
     await rig.hold(a, 1);
     put(a, 'row', '1');
     await inSync(b);
@@ -108,7 +108,7 @@ describe('a copied storage', () => {
     expect(readdirSync(work).filter((name) => name.startsWith('aside'))).toEqual([]);
   });
 
-  test('is flushed to disk after a takeover, and compared byte by byte after a power cut', async () => {
+  test('flushes a demoted primary to disk, and compares it byte by byte after a power loss', async () => {
     const tools = join(rig.dir, 'tools');
     mkdirSync(tools);
     const log = join(tools, 'log');
@@ -128,12 +128,12 @@ describe('a copied storage', () => {
     const work = join(dirname(a.path), '.db.trellis');
     await until(() => expect(readFileSync(log, 'utf8')).toContain(`-f ${join(work, 'copy')}`));
     const [file, state] = [join(work, 'copy', 'row'), join(work, 'state.json')];
-    // So that nothing is compared after a reboot in order.
+    // Once the replica is flushed, it needs no comparison after a clean reboot.
     await until(() =>
       expect(JSON.parse(readFileSync(state, 'utf8'))).toMatchObject({ boot: null }),
     );
     await a.running?.stop();
-    // Sets time stamps to the nanosecond, which `utimes` does not.
+    // Use `touch`, because `utimes` cannot set timestamps with nanosecond precision.
     const stamp = join(tools, 'stamp');
     execFileSync('touch', ['-r', file, stamp]);
     writeFileSync(file, '\0'.repeat(7));
@@ -148,7 +148,7 @@ describe('a copied storage', () => {
     expect(get(a, 'row')).toBe('written');
   });
 
-  test('keeps its files when its host becomes active while a copy that was asked for before arrives', async () => {
+  test('keeps its files when a host is promoted while an earlier sync request is in progress', async () => {
     await rig.hold(a, 1);
     put(a, 'rows', 'all of them');
     await inSync(b);
@@ -160,7 +160,7 @@ describe('a copied storage', () => {
     expect(b.running?.facts().asides ?? []).toEqual([]);
   });
 
-  test('loses no file after a crash: those that nobody else has are set aside', async () => {
+  test('quarantines unreplicated files after a failover instead of losing them', async () => {
     await rig.hold(a, 1);
     put(a, 'row', 'copied');
     await inSync(b);
@@ -179,7 +179,7 @@ describe('a copied storage', () => {
     expect(get(a, 'row')).toBe('the new truth');
   });
 
-  test('has stale copies when they are of an older epoch, also after a restart alone', async () => {
+  test('treats a replica from an older epoch as stale', async () => {
     await rig.hold(a, 1);
     put(a, 'row', '1');
     await inSync(b);
@@ -191,7 +191,7 @@ describe('a copied storage', () => {
     put(b, 'row', '2');
     await inSync(a);
     rig.cut.delete(c.id);
-    // Host c has heard of epoch 2 and has no copy of it: its own facts alone rule it out.
+    // Host c has learned of epoch 2 but has no replica of it, so it reports itself as ineligible.
     await until(
       () => expect(c.running?.fitness(storageId)).toMatchObject({ isFit: false }),
       10_000,
@@ -199,7 +199,7 @@ describe('a copied storage', () => {
     expect(c.running?.fitness(storageId).why).toMatch(/epoch 1, the newest is 2/);
   });
 
-  test('does not become active on a host without a complete copy', async () => {
+  test('does not become active on a host without a complete replica', async () => {
     await rig.hold(a, 1);
     put(a, 'row', '1');
     await inSync(b);
@@ -212,17 +212,17 @@ describe('a copied storage', () => {
     });
   });
 
-  // Copies are tried again at the plugin's own pace, and here something else uses what is left of a core.
-  describe('that never rests', { timeout: 60_000 }, () => {
+  // These tests need a long timeout: the plugin retries at its own pace, and the writer uses all spare CPU time.
+  describe('with constant writes', { timeout: 60_000 }, () => {
     let count = 0;
     let isRunning = true;
     let writer: Promise<void>;
 
-    /** The second file is never ahead of the first, nor more than one behind. */
+    /** Writes two counters so that the second is never ahead of the first or more than one behind. */
     const write = async (): Promise<void> => {
       for (; isRunning; count++) {
         for (const name of ['first', 'second']) {
-          // Within one moment of nothing else.
+          // Do not write while the workload is paused.
           while (a.isPaused && isRunning) await new Promise((done) => setImmediate(done));
           put(a, name, String(count).padStart(9));
           await new Promise((done) => setImmediate(done));
@@ -242,7 +242,7 @@ describe('a copied storage', () => {
       await writer;
     });
 
-    test('is copied as it was in one moment, while it was paused', async () => {
+    test('pauses the workload to replicate a consistent state', async () => {
       await until(() => expect(b.row()).toMatchObject({ state: 'replica', reason: null }), 40_000);
       expect(a.pauses).toBeGreaterThan(0);
       await b.running?.activate(storageId, 2);
@@ -251,7 +251,7 @@ describe('a copied storage', () => {
       expect(get(b, 'large')).toHaveLength(1 << 20);
     });
 
-    test('is paused only once for all copies', async () => {
+    test('shares one pause between all replicas', async () => {
       const others = [b, await rig.add('cccc'), await rig.add('eeee')];
       await rig.hold(a, 1);
       const newer = { state: 'replica', version: expect.toSatisfy((version) => version > 3) };
@@ -262,7 +262,7 @@ describe('a copied storage', () => {
       expect(pauses).toBeLessThanOrEqual(new Set(versions).size * 3);
     });
 
-    test('is copied although files become shorter while they are read', async () => {
+    test('replicates files that shrink while they are read', async () => {
       const bytes = 8 << 20;
       const shrink = async (): Promise<void> => {
         while (isRunning) {
@@ -283,17 +283,17 @@ describe('a copied storage', () => {
       expect([0, bytes]).toContain(get(b, 'large').length);
     });
 
-    test('has no copy when it cannot be paused, and says so', async () => {
+    test('reports a failure and creates no replica if the workload cannot be paused', async () => {
       a.pauseWorks = false;
       await until(() => expect(b.row()?.reason).toMatch(/could not be paused/), 40_000);
       expect(b.row()).toMatchObject({ state: 'failed', isInSync: false });
-      // The failure concerned a copy, and b has the original now.
+      // The replication failure no longer applies, because b is now the primary.
       await b.running?.activate(storageId, 2);
       expect(b.row()).toMatchObject({ state: 'active', epoch: 2, reason: null });
     });
   });
 
-  test('is copied whether there is much or little in it, to several hosts at once', async () => {
+  test('replicates a large file to several hosts at once', async () => {
     const c = await rig.add('cccc');
     const bytes = randomBytes(24 << 20);
     mkdirSync(a.path, { recursive: true });
@@ -308,7 +308,7 @@ describe('a copied storage', () => {
     expect(readFileSync(join(c.path, 'large')).equals(bytes)).toBe(true);
   });
 
-  test('has a file copied again that was changed within the second in which it was copied', async () => {
+  test('copies a file again if it changed within the same second as its last copy', async () => {
     await rig.hold(a, 1);
     const change = (text: string, seconds: number): void => {
       put(a, 'row', text);
@@ -323,7 +323,7 @@ describe('a copied storage', () => {
     expect(get(b, 'row')).toBe('after!');
   });
 
-  test('begins with the files that were there before; on other hosts such files are set aside', async () => {
+  test("starts with the primary's existing files, and quarantines existing files on other hosts", async () => {
     mkdirSync(a.path, { recursive: true });
     mkdirSync(b.path, { recursive: true });
     put(a, 'old', 'of a');
@@ -337,7 +337,7 @@ describe('a copied storage', () => {
     expect(readFileSync(join(work, aside, 'old'), 'utf8')).toBe('of b');
   });
 
-  test('sends no byte to a host outside its role', async () => {
+  test('sends no data to a host outside its role', async () => {
     await rig.hold(a, 1);
     put(a, 'row', 'secret');
     const stranger = await rig.add('dddd');
@@ -349,7 +349,7 @@ describe('a copied storage', () => {
   });
 });
 
-test('files that may have been lost are compared once, however often they are written to meanwhile', async () => {
+test('compares possibly lost files in full only once, however often they change meanwhile', async () => {
   const tools = join(rig.dir, 'tools');
   const log = join(tools, 'log');
   const real = execFileSync('which', ['rsync'], { encoding: 'utf8' }).trim();
@@ -361,7 +361,7 @@ test('files that may have been lost are compared once, however often they are wr
   const found = JSON.parse(readFileSync(state, 'utf8')) as object;
   writeFileSync(state, JSON.stringify({ ...found, boot: 'before' }));
   mkdirSync(tools);
-  // The real one, and a workload that writes during each pass.
+  // Wrap the real rsync to simulate a workload that writes during each pass.
   const script = `#!/bin/sh
 case "$*" in
 *--sender*) date +%N >${join(a.path, 'busy')} ;;
@@ -382,14 +382,14 @@ exec ${real} "$@"
   expect(passes.map((pass) => pass.includes('--ignore-times'))).toEqual([true, false, false]);
 });
 
-test('a host that is too busy to copy within a short pause says so, and gets longer ones', async () => {
+test('reports a host that is too slow to copy within a short pause, and then uses longer pauses', async () => {
   const tools = join(rig.dir, 'tools');
   const real = execFileSync('which', ['rsync'], { encoding: 'utf8' }).trim();
   await rig.hold(a, 1);
   put(a, 'row', 'written');
   await inSync(b);
   mkdirSync(tools);
-  // A workload that writes during each pass, and a machine on which each pass takes longer than a pause may.
+  // Simulate a workload that writes during each pass, on a machine where each pass takes longer than the maximum pause.
   const script = `#!/bin/sh
 case "$*" in
 *--sender*) date +%N >${join(a.path, 'row')} ;;
@@ -407,7 +407,7 @@ exec ${real} "$@"
   await until(() => expect(b.row()).toMatchObject({ isInSync: true, reason: null }), 60_000);
 }, 150_000);
 
-describe('a host that has lost a storage', () => {
+describe('a host whose storage was removed', () => {
   const workOf = (host: RigHost): string => join(dirname(host.path), '.db.trellis');
 
   beforeEach(async () => {
@@ -416,7 +416,7 @@ describe('a host that has lost a storage', () => {
     await inSync(b);
   });
 
-  test('keeps its copy for a day, and an original for good', async () => {
+  test('keeps a replica for a day and a primary permanently', async () => {
     await b.drop();
     expect(existsSync(join(workOf(b), 'copy', 'row'))).toBe(true);
     b.aheadMs = 2 * 86_400_000;
@@ -429,7 +429,7 @@ describe('a host that has lost a storage', () => {
     expect(get(a, 'row')).toBe('1');
   });
 
-  test('sets its copy aside when other storage has the path, and leaves the original', async () => {
+  test('quarantines its replica but keeps a primary when another storage takes the path', async () => {
     const other = { id: 'cd'.repeat(16) as ObjectId, driver: 'local', epoch: null } as const;
     await b.drop([{ ...other, path: b.path }]);
     expect(readdirSync(workOf(b))).toEqual([expect.stringMatching(/^aside-copy-/)]);
@@ -438,7 +438,7 @@ describe('a host that has lost a storage', () => {
     expect(get(a, 'row')).toBe('1');
   });
 
-  describe('and gets it again as a new storage', () => {
+  describe('and then recreated', () => {
     const again = async (change: () => void): Promise<void> => {
       for (const host of [a, b]) await host.drop();
       put(a, 'row', 'written at the end');
@@ -454,13 +454,13 @@ describe('a host that has lost a storage', () => {
     const asides = (): readonly string[] =>
       readdirSync(workOf(b)).filter((name) => name.startsWith('aside-'));
 
-    test('drops its copy when the new storage began with the same files', async () => {
+    test('deletes its old replica if the new storage started with the same files', async () => {
       await again(() => undefined);
       await until(() => expect(asides()).toEqual([]));
       expect(readFileSync(join(workOf(b), 'copy', 'row'), 'utf8')).toBe('written at the end');
     });
 
-    test('keeps its copy when somebody has changed the files meanwhile', async () => {
+    test('keeps its old replica if the files were changed in between', async () => {
       await again(() => put(a, 'row', 'by hand'));
       expect(a.row()).not.toHaveProperty('inherited');
       expect(asides()).toHaveLength(1);
@@ -468,14 +468,14 @@ describe('a host that has lost a storage', () => {
     });
   });
 
-  /** All that is left beside its path: one copy, set aside. */
+  /** Asserts that only one quarantined replica remains, and returns the content of its `row` file. */
   const kept = (host: RigHost): string => {
     const names = readdirSync(workOf(host));
     expect(names).toEqual([expect.stringMatching(/^aside-copy-1-\d+$/)]);
     return readFileSync(join(workOf(host), names[0] ?? '', 'row'), 'utf8');
   };
 
-  test('keeps its copy when the host of the original is gone, and after a week asks people', async () => {
+  test("keeps its replica if the primary's host is gone, and quarantines it after a week", async () => {
     rig.cut.add(a.id);
     b.aheadMs = 60_000;
     await b.drop();
@@ -491,14 +491,14 @@ describe('a host that has lost a storage', () => {
     expect(kept(b)).toBe('1');
   });
 
-  test('keeps its copy when it leaves while the host of the original is gone', async () => {
+  test("keeps its replica when it leaves the cluster while the primary's host is gone", async () => {
     rig.cut.add(a.id);
     b.aheadMs = 60_000;
     await b.running?.purge(new AbortController().signal);
     expect(kept(b)).toBe('1');
   });
 
-  test('keeps nothing of it when it leaves, also when it lost it while its daemon was down', async () => {
+  test('keeps nothing when it leaves the cluster, even if the storage was removed while its daemon was down', async () => {
     await b.restart();
     await b.drop();
     expect(existsSync(workOf(b))).toBe(true);
@@ -507,7 +507,7 @@ describe('a host that has lost a storage', () => {
   });
 });
 
-test('an active storage stays active when its daemon is restarted, whatever is wrong with its path by then', async () => {
+test('keeps an active storage active after a daemon restart, even if its path has become invalid', async () => {
   await rig.hold(a, 1);
   a.reserved = [a.path];
   await a.restart();
@@ -518,8 +518,8 @@ test('an active storage stays active when its daemon is restarted, whatever is w
   expect(a.running?.fitness(storageId)).toMatchObject({ isFit: false });
 });
 
-describe('a storage that is changed while it is used', () => {
-  test('is copied from now on when it was a directory of one host alone', async () => {
+describe('a storage that is reconfigured while in use', () => {
+  test('starts replicating when it changes from local to replicated', async () => {
     a.driver = b.driver = 'local';
     await rig.hold(a, 1);
     put(a, 'row', 'as it was');
@@ -532,7 +532,7 @@ describe('a storage that is changed while it is used', () => {
     expect(get(b, 'row')).toBe('as it was');
   });
 
-  test('has everything copied that was written while nothing was copied', async () => {
+  test('replicates everything that was written while replication was off', async () => {
     await rig.hold(a, 1);
     put(a, 'row', 'copied');
     await inSync(b);
@@ -551,7 +551,7 @@ describe('a storage that is changed while it is used', () => {
     expect(get(a, 'row')).toBe('written where nothing was copied');
   });
 
-  test('takes its copies along to another path, however much was written under the old one', async () => {
+  test('keeps replicating after its path changes, however high its old version was', async () => {
     await rig.hold(a, 1);
     for (const text of ['one', 'two', 'three']) {
       const before = a.row()?.version ?? 0;
@@ -559,24 +559,24 @@ describe('a storage that is changed while it is used', () => {
       await until(() => expect(a.row()?.version).toBeGreaterThan(before));
     }
     await inSync(b);
-    // The host of the copy hears of the change first.
+    // The replica's host learns of the change first.
     b.path = join(dirname(b.path), 'db2');
     await b.desire({ epoch: null, active: a.id, activeEpoch: 1 });
     a.path = join(dirname(a.path), 'db2');
     await rig.hold(a, 1);
     put(a, 'row', 'under the new one');
     await inSync(b);
-    // Otherwise its lag would grow, and after a while nobody might take over.
+    // If the lag kept growing, eventually no host would be allowed to take over.
     await until(() => expect(b.row()?.lagMs).toBe(0), 5_000);
     await rig.hold(b, 2);
     expect(get(b, 'row')).toBe('under the new one');
   });
 });
 
-test('two storages have one path: a host with both roles keeps the one that was there first', async () => {
+test('keeps the existing storage when a second one on the same host has the same path', async () => {
   await rig.hold(a, 1);
   put(a, 'row', 'the first');
-  // Sorts before it.
+  // This ID sorts before that of the existing storage.
   const other = 'aa'.repeat(16) as ObjectId;
   for (const both of [() => Promise.resolve(), () => a.running?.stop().then(() => a.start())]) {
     await both();
@@ -589,7 +589,7 @@ test('two storages have one path: a host with both roles keeps the one that was 
   }
 });
 
-test("a path among Trellis's own files is refused, and nothing starts on it", async () => {
+test("rejects a storage path inside Trellis's own files, and starts nothing on it", async () => {
   const c = await rig.add('cccc', 'state/plugins/db');
   await c.desire({ epoch: null, active: a.id, activeEpoch: 1 });
   expect(c.failures).toMatchObject([{ item: 'storage dbdata', isTransient: false }]);
@@ -599,7 +599,7 @@ test("a path among Trellis's own files is refused, and nothing starts on it", as
   expect(existsSync(c.path)).toBe(false);
 });
 
-describe("another host's rsync may ask for", () => {
+describe('rsync arguments from another host', () => {
   const good = [
     'x',
     'rsync',
@@ -611,7 +611,7 @@ describe("another host's rsync may ask for", () => {
     '/',
   ];
 
-  test("a copy of the storage's path, whatever path it names", () => {
+  test("always read from the storage's path, whichever path they name", () => {
     expect(senderArgs(good, '/srv/db')?.at(-1)).toBe('/srv/db/');
   });
 
@@ -619,16 +619,16 @@ describe("another host's rsync may ask for", () => {
     [[...good.slice(0, 5), '.', '/', '/etc']],
     [['x', 'rsync', '--server', '-lHogDtpAXre.iLsfxCIvu', '--numeric-ids', '.', '/']],
     [[...good.slice(0, 5), '--log-file=/etc/cron.d/x', '.', '/']],
-    // Arguments anew from the stream, and ways out of the storage by links or names.
+    // These options would read more arguments from the stream, or escape the storage through links or relative names.
     ...['s', 'L', 'k', 'K', 'R'].map((letter) => [
       good.map((one) => one.replace('-lH', `-l${letter}H`)),
     ]),
-    // A plain `e` says nothing of the sender's abilities: rsync would take the next argument for them.
+    // A bare `e` has no capability list, so rsync would use the next argument as one.
     [good.map((one) => one.replace(/e\..*/, 'e'))],
     [[...good.slice(0, -1), '/a', '/etc']],
     [['x', 'rsync', '--server', '--sender', '--rsh=sh', '--numeric-ids', '.', '/']],
     [[]],
-  ])('nothing else: %j', (args) => {
+  ])('are rejected if they request anything else: %j', (args) => {
     expect(senderArgs(args, '/srv/db')).toBeNull();
   });
 });

@@ -1,10 +1,13 @@
-/** How often the program that copies is looked for: each look is a process on a host that may have dozens of edits a minute. */
+/**
+ * Tests how often the plugin checks for rsync. Each check starts a process, and a host may see dozens of configuration
+ * changes a minute.
+ */
 import { chmodSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { StorageRig } from './two-hosts.ts';
 
-test('rsync is looked for once, and again while it is missing', async () => {
+test('checks for rsync only once, and again only while it is missing', async () => {
   const rig = new StorageRig();
   const path = process.env['PATH'];
   onTestFinished(async () => {

@@ -1,4 +1,7 @@
-/** Two or more storage plugins with real directories and a real rsync, and streams between them that can be cut. */
+/**
+ * A test setup with several storage plugins, real directories and a real rsync, connected by streams that can be
+ * interrupted.
+ */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -20,19 +23,19 @@ export const storageId = 'ab'.repeat(16) as ObjectId;
 export class StorageRig {
   readonly dir: string;
   readonly hosts = new Map<HostId, RigHost>();
-  /** Hosts whose facts and streams others do not get. */
+  /** The partitioned hosts, whose status facts and streams do not reach the others. */
   readonly cut = new Set<HostId>();
-  /** A host asks another one for a copy. */
+  /** Called when a host opens a replication stream to another host. */
   onOpen: () => void = () => undefined;
 
-  /** A host serves a message to another one. */
+  /** Called when a host sends a replication message to another host. */
   onSend: () => void = () => undefined;
-  /** Bytes that hosts have served to each other. */
+  /** The total number of bytes that hosts have served to each other. */
   sentBytes = 0;
-  /** Streams break once `sentBytes` is above this. */
+  /** Streams are aborted once `sentBytes` exceeds this value. */
   cutAtBytes = Infinity;
 
-  /** `base`: where everything lies. */
+  /** Creates the setup in a temporary directory below `base`. */
   constructor(base = tmpdir()) {
     this.dir = mkdtempSync(join(base, 'trellis-storage-'));
   }
@@ -44,7 +47,7 @@ export class StorageRig {
     return host;
   }
 
-  /** `active` holds the lease under `epoch`; everybody is told, as far as reachable. */
+  /** Tells all reachable hosts that `active` holds the lease with `epoch`. */
   async hold(active: RigHost, epoch: number): Promise<void> {
     for (const host of this.hosts.values()) {
       if (this.cut.has(host.id)) continue;
@@ -68,36 +71,36 @@ export class StorageRig {
 
 export class RigHost {
   readonly id: HostId;
-  /** As operators want it; `hold` makes it known. */
+  /** The configured storage path. `hold` passes it to the plugin. */
   path: string;
   driver: DesiredStorage['driver'] = 'sync';
   storageId = storageId;
-  /** Further fields of the storage, such as its replication method. */
+  /** Additional storage settings, such as the replication method. */
   settings: Partial<DesiredStorage> = {};
   mountProblem: string | null = null;
-  /** Instances on this host, as far as the plugin looks at them. */
+  /** The instances on this host, with only the fields that the plugin reads. */
   instances: readonly object[] = [];
   readonly #rig: StorageRig;
   readonly #stateDir: string;
   running: RunningStorage | null = null;
   fact: StorageFact | null = null;
-  /** Failures of the last reconcile. */
+  /** Failures from the most recent reconciliation. */
   failures: readonly ItemFailure[] = [];
   pauses = 0;
-  /** How often the plugin wanted the instances to be started again. */
+  /** How often the plugin requested a restart of the instances. */
   restarts = 0;
-  /** How often the plugin asked for another reconcile. */
+  /** How often the plugin requested a reconciliation. */
   reconciles = 0;
   pauseWorks = true;
-  /** Added to the clock of the host. */
+  /** An offset added to the host's clocks. */
   aheadMs = 0;
-  /** False: nobody gets a stream from here, though facts arrive. */
+  /** If false, other hosts cannot open streams to this one but still receive its status facts. */
   isServing = true;
-  /** As the port says it. */
+  /** The time since the lease was last seen held, as reported to the plugin. */
   heldAgoMs: number | null = null;
-  /** Directories in which no storage may lie, beside the plugin's own state. */
+  /** Directories that must not contain storage, in addition to the plugin's state directory. */
   reserved: readonly string[] = [];
-  /** A workload of the test that is not to write now. */
+  /** Whether the test's simulated workload must stop writing. */
   isPaused = false;
   handle: (from: HostId, stream: StorageStream) => Promise<void> = () => Promise.resolve();
 
@@ -118,13 +121,13 @@ export class RigHost {
     await this.start();
   }
 
-  /** Takes this storage away from the host; `instead`: others that it has from now on. */
+  /** Removes the storage from this host. `instead` lists the storages that it has from now on. */
   async drop(instead: readonly Partial<DesiredStorage>[] = []): Promise<void> {
     const view = { storage: instead, instances: [] } as unknown as DesiredView;
     await this.running?.reconcile(view, new AbortController().signal);
   }
 
-  /** `more`: other storage that differs in these fields. */
+  /** Reconciles the host with the given lease state. `more` adds further storages that differ in the given fields. */
   async desire(
     wish: { epoch: number | null; active: HostId; activeEpoch: number },
     more: readonly Partial<DesiredStorage>[] = [],
@@ -233,7 +236,7 @@ export class RigHost {
   }
 }
 
-/** Two ends; what one sends the other reads, until either closes or aborts. */
+/** Creates two connected streams. Each reads what the other sends, until either is closed or aborted. */
 export function streamPair(): [StorageStream, StorageStream] {
   const stop = new AbortController();
   const [a, b] = [new Pipe(stop.signal), new Pipe(stop.signal)];
@@ -281,7 +284,7 @@ class Pipe implements AsyncIterable<Uint8Array> {
   }
 }
 
-/** Until `check` no longer throws. */
+/** Waits until `check` no longer throws. */
 export function until(check: () => void, withinMs = 15_000): Promise<unknown> {
   return eventually(
     () => {
