@@ -1,4 +1,4 @@
-/* Three acceptors, two proposers, one restart each: acquisition alone. */
+/* Models only lease acquisition, with three acceptors and two proposers that may each restart once. */
 #define NA 3
 #ifndef K
 #define K 4

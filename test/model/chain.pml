@@ -1,4 +1,4 @@
-/* Leases acquired while the voters change, one step at a time. FIRST: mask of the first link's voters. */
+/* Models lease acquisition while the voters change one at a time. FIRST is the bitmask of the initial voters. */
 #define CHAIN
 #ifndef NA
 #define NA 3

@@ -1,31 +1,31 @@
 /*
- * The lease protocol of daemon/lease, for Spin. Included by acquire.pml, renew.pml and chain.pml, which say how large the
- * world is; `-D` on the command line breaks one rule each (the mutants, listed in check.ts).
+ * A Spin model of the lease protocol in daemon/lease. It is included by acquire.pml, renew.pml and chain.pml, which set
+ * the model's size. Each mutant in runs.ts breaks one rule with a `-D` option.
  *
- * How it is kept small, and why nothing is lost by it:
- * - One process, one guarded command per event. Every event is atomic, as a handler of the guard is.
- * - The network is the set of all that was ever sent. A message may be delivered at any time, any number of times, in any
- *   order, to whatever incarnation is there; or never. So loss, duplication, reordering and unbounded delay need no queue.
- *   Replies to an attempt that is over are dropped: no handler looks at them.
- * - Time is counted down, not up: a tick takes one from every timer that runs. There is no horizon: a run may take any
- *   number of ticks. Timers last DP, DA, DQ ticks; all hosts' clocks tick together (drift is the simulator's matter).
- * - A ballot is its rank among all ballots of the run, 1..K, chosen freely as long as it is above those of the same
- *   session. That covers every order which counters, hosts and random sessions can give, with at most K attempts.
- * - Votes are counted when the majority is there, not one by one: counting changes nothing that others see.
- * - Acceptors that are alike but for their number are one: they are sorted after each step (not in chain.pml, where voters
- *   differ). The first attempt is the first proposer's, who is first being a matter of name.
+ * These simplifications keep the state space small without losing any behavior:
+ * - There is one process, with one guarded command per event. Events are atomic, like the guard process's handlers.
+ * - The network is the set of all messages ever sent. A message may be delivered at any time, any number of times, in
+ *   any order and to any incarnation, or never. Loss, duplication, reordering and unbounded delay therefore need no
+ *   queue. Replies to a finished attempt are dropped, because no handler reads them.
+ * - Timers count down: each tick decrements every running timer, so a run may last any number of ticks. Timers last DP,
+ *   DA or DQ ticks. All clocks tick together; the simulator covers clock drift.
+ * - A ballot is represented by its rank (1..K) among all ballots of the run, and may be any rank above the earlier ones
+ *   of its session. This covers every order that counters, hosts and random sessions can produce in at most K attempts.
+ * - Votes are counted only once they form a majority, because counting them has no effect that others can see.
+ * - Acceptors are interchangeable, so they are sorted after each step (except in chain.pml, where voters differ). By the
+ *   same symmetry, the first proposer always makes the first attempt.
  *
- * Holder: `auth[p]` > 0 means that the workload of host p runs. It outlives the proposer's restart, as a workload does,
- * until its deadline, when the gate closes.
+ * `auth[p]` > 0 means that the workload on host p is running. Like a real workload, it survives a restart of the
+ * proposer and runs until its deadline, when the cgroup gate closes.
  */
 #ifndef DP
-#define DP 2 /* holder's authority, from before the first message */
+#define DP 2 /* duration of the holder's lease, counted from before its first message */
 #endif
 #ifndef DA
-#define DA DP /* acceptor's exclusion, from acceptance: here as tight as it may be */
+#define DA DP /* how long an acceptor rejects others after a grant; the shortest safe value */
 #endif
 #ifndef DQ
-#define DQ DP /* silence after a restart that lost the volatile state */
+#define DQ DP /* how long an acceptor does not vote after losing its volatile state */
 #endif
 #ifdef NO_QUARANTINE
 #undef DQ
@@ -36,13 +36,13 @@
 #define DQ (DP - 1)
 #endif
 #ifndef ACCEPTOR_RESTARTS
-#define ACCEPTOR_RESTARTS NA /* in all; each at most once */
+#define ACCEPTOR_RESTARTS NA /* total number of restarts; each process restarts at most once */
 #endif
 #ifndef PROPOSER_RESTARTS
-#define PROPOSER_RESTARTS 2 /* in all; each at most once */
+#define PROPOSER_RESTARTS 2 /* total number of restarts; each process restarts at most once */
 #endif
 
-/* Sessions are numbers: 1 and 2 of host 0, 3 and 4 of host 1. 0: nobody. */
+/* Sessions 1 and 2 belong to host 0, and sessions 3 and 4 to host 1. 0 means no session. */
 #define SESSION(p) (2 * (p) + inc[p] + 1)
 #define HOST(s) (((s) - 1) / 2)
 #ifdef OWNER_BY_HOST
@@ -52,21 +52,21 @@
 #endif
 
 /* ---- attempts and their messages, by ballot */
-byte own[K + 1]; /* session whose attempt it is; 0: not begun */
-byte acc[K + 1]; /* epoch of the Accept that was sent; 0: none */
+byte own[K + 1]; /* session that made the attempt, or 0 if it has not started */
+byte acc[K + 1]; /* epoch of the Accept that was sent, or 0 if none was */
 #ifdef RENEW
-byte rel[5]; /* by session: highest ballot of a Release that was sent */
+byte rel[5]; /* highest ballot that each session has sent a Release for */
 #endif
 
 /* ---- acceptors */
 byte prom[NA]; /* promised ballot */
-byte rec[NA]; /* ballot of the live record; 0: none */
+byte rec[NA]; /* ballot of the unexpired grant, or 0 if there is none */
 byte tim[NA]; /* ticks until the record expires */
-byte maxE[NA]; /* durable: highest epoch accepted, and whose */
+byte maxE[NA]; /* highest accepted epoch and, in maxO, its owner; both survive a restart */
 byte maxO[NA];
-byte quar[NA]; /* ticks of silence left */
+byte quar[NA]; /* ticks until the acceptor may vote again */
 byte arst[NA]; /* restarts so far */
-byte reply[2 * NA]; /* to the present attempt of each proposer: promised with epoch e: e + 1; accepted: 1 */
+byte reply[2 * NA]; /* replies to each proposer's current attempt: e + 1 for a promise with epoch e, 1 for a grant */
 #define REPLY(p, i) reply[(p) * NA + (i)]
 
 /* ---- proposers */
@@ -75,14 +75,14 @@ byte reply[2 * NA]; /* to the present attempt of each proposer: promised with ep
 #define ACCEPTING 2
 #define RENEWING 3
 byte ph[2];
-byte cur[2]; /* present attempt's ballot */
-byte td[2]; /* ticks left of what this attempt may give */
+byte cur[2]; /* ballot of the current attempt */
+byte td[2]; /* remaining ticks of the lease that this attempt would obtain */
 byte inc[2];
 byte auth[2]; /* ticks for which the workload still runs */
-byte hold[2]; /* auth is this session's, not one before a restart */
+byte hold[2]; /* whether auth belongs to the current session and not to one before a restart */
 byte aep[2]; /* epoch of the held lease */
 
-byte newest; /* epoch of the latest activation: for the assertion only */
+byte newest; /* epoch of the latest activation, used only in assertions */
 
 hidden byte e_;
 hidden byte n_;
@@ -90,17 +90,17 @@ hidden int k0_;
 hidden int k1_;
 
 #ifdef CHAIN
-/* ---- configurations: at most STEPS + 1 links */
+/* ---- voter configurations (at most STEPS + 1) */
 byte mask[STEPS + 1]; /* voters, one bit each */
-byte links; /* number of the newest that was chosen */
+byte links; /* index of the newest chosen configuration */
 byte floorE[STEPS + 1];
 byte floorO[STEPS + 1];
-byte cfg[NA]; /* durable: which one this acceptor is in */
-byte since[NA]; /* ticks until it may vote on the next one */
-byte voted; /* for the next link */
-byte voteE; /* highest epoch among these votes, and whose */
+byte cfg[NA]; /* the acceptor's current configuration; survives a restart */
+byte since[NA]; /* ticks until the acceptor may vote on the next configuration */
+byte voted; /* bitmask of the votes for the next configuration */
+byte voteE; /* highest epoch among those votes and, in voteO, its owner */
 byte voteO;
-byte bcfg[K + 1]; /* under which configuration an attempt runs */
+byte bcfg[K + 1]; /* configuration under which each attempt runs */
 byte pcfg[2];
 #define IN(i, c) ((mask[c] >> (i)) & 1)
 #ifdef NO_CONFIG_CHECK
@@ -117,7 +117,7 @@ byte pcfg[2];
 
 #define BITS(m) (((m) & 1) + (((m) >> 1) & 1) + (((m) >> 2) & 1) + (((m) >> 3) & 1))
 #ifdef SCALAR_QUORUM
-/* Replies are counted, not voters: one voter's, delivered twice, are a majority of three. */
+/* This mutant counts replies instead of voters, so one duplicated reply makes a majority of three. */
 #define MAJORITY(p) (1)
 #else
 #define MAJORITY(p) (BITS(VOTERS(p)) / 2 + 1)
@@ -128,7 +128,7 @@ byte pcfg[2];
 #define RENEWALS(p) MAJORITY(p)
 #endif
 
-/* Ballots above b are not of this session: its ballots rise. */
+/* A session's ballots increase, so it must not have used a ballot above b. */
 #if K == 2
 #define RISES(p, b) (own[2] != SESSION(p) || b == 2)
 #define ANY_ATTEMPT (own[1] + own[2] > 0)
@@ -164,7 +164,7 @@ inline over(p) {
   clearReplies(p)
 }
 
-/* P1: new ballot, and the timer starts before the first message. */
+/* Rule P1: each attempt uses a new ballot, and its timer starts before the first message. */
 inline start(p, b) {
   hold[p] == 0 && own[b] == 0 && RISES(p, b) && (p == 0 || ANY_ATTEMPT) ->
   clearReplies(p);
@@ -211,7 +211,7 @@ inline start(p, b) {
 #define STEP(next) (next != mask[links])
 #endif
 #ifdef PATH1
-#define STEP(next) (next == (links == 0 -> PATH1 : PATH2)) /* only these */
+#define STEP(next) (next == (links == 0 -> PATH1 : PATH2)) /* allow only this sequence of configurations */
 #endif
 #ifndef STEP
 #define STEP(next) (BITS(next ^ mask[links]) == 1)
@@ -243,7 +243,7 @@ inline start(p, b) {
 #define SPACINGS 0
 #endif
 
-/* 2.6, 1: no promise while somebody else's lease is live. */
+/* Rule 2.6, 1: an acceptor makes no promise while another session holds the lease. */
 inline prepare(i, p) {
   ph[p] == PREPARING && quar[i] == 0 && SERVES(i, cur[p]) && cur[p] >= prom[i] && MAY_PROMISE(i, cur[p]) ->
   prom[i] = cur[p];
@@ -253,7 +253,7 @@ inline prepare(i, p) {
   fi
 }
 
-/* P3, with the promises of exactly the voters in m. */
+/* Rule P3: the proposer sends Accept, based on the promises of exactly the voters in m. */
 inline promised(p, m) {
   ph[p] == PREPARING && (m & VOTERS(p)) == m && BITS(m) == MAJORITY(p) &&
     PROMISES(p, m) ->
@@ -272,7 +272,7 @@ inline promised(p, m) {
   acc[cur[p]] = e_ /* replies carry the epoch plus one */
 }
 
-/* 2.6, 2: the grant. */
+/* Rule 2.6, 2: an acceptor grants the lease. */
 inline accept(i, b) {
   acc[b] > 0 && quar[i] == 0 && SERVES(i, b) && b >= prom[i] && MAY_RECORD(i, b) && EPOCH_FITS(i, b) ->
   prom[i] = b;
@@ -300,7 +300,7 @@ inline accept(i, b) {
 #define ACCEPTS(p) (ACCEPTS2(p) + (REPLY(p, 2) > 0) + (REPLY(p, 3) > 0))
 #endif
 
-/* P4: the role becomes active. */
+/* Rule P4: the proposer becomes the holder once a majority has granted the lease. */
 inline activate(p) {
   ph[p] == ACCEPTING && ACCEPTS(p) >= MAJORITY(p) ->
 #ifdef LATE_TIMER
@@ -311,18 +311,18 @@ inline activate(p) {
   hold[p] = 1;
   aep[p] = acc[cur[p]];
 #ifndef NO_EPOCH_CHECK
-  assert(acc[cur[p]] > newest); /* epochs rise */
+  assert(acc[cur[p]] > newest); /* epochs always increase */
   newest = acc[cur[p]];
 #endif
 #ifdef REACH
-  assert(newest < REACH); /* not a mutant: shows that so many changes of owner do happen */
+  assert(newest < REACH); /* expected to fail, which shows that the lease does change holders */
 #endif
   over(p);
-  assert(!(auth[0] > 0 && auth[1] > 0)) /* one holder */
+  assert(!(auth[0] > 0 && auth[1] > 0)) /* at most one holder */
 }
 
 #ifdef RENEW
-/* 2.8: one round trip, a higher ballot, the same epoch; the timer starts before the message. */
+/* Rule 2.8: a renewal takes one round trip with a higher ballot and the same epoch. Its timer starts before sending. */
 inline renew(p, b) {
   hold[p] == 1 && own[b] == 0 && RISES(p, b) ->
   clearReplies(p);
@@ -338,7 +338,7 @@ inline renew(p, b) {
 
 inline renewed(p) {
   ph[p] == RENEWING && ACCEPTS(p) >= RENEWALS(p) ->
-  assert(auth[p] > 0); /* an epoch names one unbroken activation */
+  assert(auth[p] > 0); /* an epoch identifies one uninterrupted activation */
 #ifdef LATE_TIMER
   auth[p] = DP;
 #else
@@ -348,10 +348,10 @@ inline renewed(p) {
   hold[p] = 1;
 #endif
   over(p);
-  assert(!(auth[0] > 0 && auth[1] > 0)) /* one holder */
+  assert(!(auth[0] > 0 && auth[1] > 0)) /* at most one holder */
 }
 
-/* After the workload was verified stopped. The latest ballot of the session: a renewal may be on its way. */
+/* Releases the lease after the workload has stopped. Uses the session's latest ballot, as a renewal may be in flight. */
 inline release(p) {
   hold[p] == 1 ->
   auth[p] = 0;
@@ -366,7 +366,7 @@ inline release(p) {
   over(p)
 }
 
-/* 2.6, 3 */
+/* Rule 2.6, 3: an acceptor drops a grant that was released. */
 inline released(i, s) {
   rel[s] > 0 && quar[i] == 0 && rec[i] > 0 && RELEASES(i, s) ->
   rec[i] = 0;
@@ -406,7 +406,7 @@ inline restartProposer(p) {
   hold[p] = 0;
   aep[p] = 0;
 #ifdef CHAIN
-  pcfg[p] = 0; /* whatever it knew; it may learn again */
+  pcfg[p] = 0; /* the proposer forgets the configuration and may learn it again */
 #endif
   inc[p] = inc[p] + 1
 }
@@ -441,7 +441,7 @@ inline expire(p) {
   if
   :: ph[p] != IDLE && td[p] == 0 -> over(p)
 #ifndef RENEW_AFTER_EXPIRY
-  :: ph[p] == RENEWING && td[p] > 0 && auth[p] == 0 -> over(p) /* only while the old authority lives */
+  :: ph[p] == RENEWING && td[p] > 0 && auth[p] == 0 -> over(p) /* a renewal is abandoned once the lease has expired */
 #endif
   :: else -> skip
   fi
@@ -482,7 +482,7 @@ inline learn(p) {
   pcfg[p] < links && ph[p] == IDLE -> pcfg[p] = links
 }
 
-/* R2, R4. The vote that makes the majority chooses, with `next` as the voters of the next link (R1: one more or one less). */
+/* Rules R1, R2 and R4: the vote that completes a majority chooses `next`, which adds or removes exactly one voter. */
 inline vote(i, next) {
   links < STEPS && cfg[i] == links && IN(i, links) && quar[i] == 0 && !((voted >> i) & 1) && SPACED(i) && STEP(next) ->
   if

@@ -1,4 +1,4 @@
-/* Acquisition, one-round renewal and release. */
+/* Models lease acquisition, renewal in one round trip, and release. */
 #ifdef PAIR
 #define NA 2
 #else

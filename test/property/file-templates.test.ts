@@ -1,6 +1,6 @@
 /**
- * Tests file templates with malicious names, paths, values and templates. Values must be treated as plain text, and
- * templates must terminate and access only the data they are given.
+ * Hostile names, paths, values and templates must be treated as plain text. Templates must terminate and access only
+ * the data they are given.
  */
 import { posix } from 'node:path';
 import fc from 'fast-check';

@@ -92,9 +92,9 @@ describe('virtual address', () => {
   });
 
   it.each([
-    ['metadata', 169, 254, '169.254.167.254'],
-    ['the data of tasks', 170, 2, '169.254.168.2'],
-    ['no cloud', 171, 2, '169.254.171.2'],
+    ['the cloud metadata address', 169, 254, '169.254.167.254'],
+    ['the task metadata address', 170, 2, '169.254.168.2'],
+    ['an address that no cloud uses', 171, 2, '169.254.171.2'],
   ])('is chosen safely when the cluster ID maps to %s', (_, block, last, expected) => {
     const number = (block - 1) * 254 + (last - 1);
     const id = number.toString(16).padStart(12, '0') as ClusterId;

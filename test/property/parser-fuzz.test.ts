@@ -168,14 +168,14 @@ const parsers: Readonly<Record<string, Parser>> = {
     charsMax: 2_000,
     parse: (input) => faultsOf(parseWindows(input)),
   },
-  'ports of a Compose file': {
+  'ports in a Compose file': {
     pieces: portPieces,
     charsMax: 64 << 10,
     parse: (input) =>
       read(`services: { a: { image: a, ports: ["${input}"], expose: ["${input}"] } }`).errors,
     known: [['', '1-64","', '80']],
   },
-  'ports of a Trellis file': {
+  'ports in a Trellis file': {
     pieces: portPieces,
     charsMax: 64 << 10,
     parse: (input) => {
@@ -215,7 +215,7 @@ const parsers: Readonly<Record<string, Parser>> = {
     charsMax: inlineBytesMax,
     parse: (input) => [...faultsOf(namesIn(input)), ...faultsOf(fill(input, { a: 'a' }).content)],
   },
-  'messages of peers': {
+  'peer messages': {
     pieces: cborPieces,
     charsMax: frameBytesMax,
     parse: (input) => {
@@ -229,7 +229,7 @@ const parsers: Readonly<Record<string, Parser>> = {
       ['', '\x81', ''],
     ],
   },
-  'frames of lease guards': {
+  'guard protocol frames': {
     pieces: Array.from({ length: 40 }, (_, byte) => String.fromCodePoint(byte)).concat(
       '\x7f',
       '\x80',
@@ -241,7 +241,7 @@ const parsers: Readonly<Record<string, Parser>> = {
       return 'rejected' in found ? [found.rejected] : [];
     },
   },
-  'framing of a stream': {
+  'stream framing': {
     pieces: ['\0', '\x01', '\x7f', '\x80', '\xff', '\x80\x80\x80\x02'],
     charsMax: frameBytesMax,
     parse: (input) => feed(bytesOf(input), 64 << 10),

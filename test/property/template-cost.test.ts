@@ -28,7 +28,7 @@ const blanks = doubled('blanks', ' ', 18);
 
 const expensive = {
   'contains on a range': `{% if ${'(1..400000) contains 0 or '.repeat(20)}false %}{% endif %}`,
-  'contains on a text': `${text}${pattern}{% if text contains pattern %}{% endif %}`,
+  'contains on a string': `${text}${pattern}{% if text contains pattern %}{% endif %}`,
   'comparing lists': list + loop('{% if list == list or list < list %}{% endif %}'),
   'a long condition': loop(`{% if ${filling('1<2 and ')}true %}{% endif %}`),
   'many elsif': loop(`{% if false %}${filling('{%elsif nil%}')}{% endif %}`),
@@ -61,7 +61,7 @@ test.each([
   ['a range beyond 2^53', '{{ (9007199254740992..9007199254740994) | size }}', /^\d$/],
   ['a range in where', '{{ "a" | where: "a[(1..8000000)]" }}', /needs a property name/],
   [
-    'split at blanks',
+    'splitting on spaces',
     `${blanks}{{ blanks | prepend: "a" | append: "b" | split: " " | join: "," }}`,
     /^a,b$/,
   ],
@@ -69,7 +69,7 @@ test.each([
   ['many variables', `{% if false %}{{ 1 | plus: ${filling('a,')}a }}{% endif %}ok`, /^ok$/],
   ['nested tags', `${'{% if 1 %}'.repeat(60)}${'{% endif %}'.repeat(60)}`, /nested more than 50/],
   ['nested brackets', `{{ ${'a['.repeat(60)}0${']'.repeat(60)} }}`, /nested more than 50/],
-  ['more brackets than the stack holds', `{{ ${filling('[')} }}`, /nested more than 50/],
+  ['enough brackets to overflow the stack', `{{ ${filling('[')} }}`, /nested more than 50/],
 ])('renders or rejects a template within the time budget: %s', (_, template, expected) => {
   expect(render(template)).toMatch(expected);
 });

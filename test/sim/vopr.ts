@@ -1,13 +1,13 @@
 /**
  * Runs many simulation seeds on all cores, and reports each failure with a command that reproduces it.
  *
- * npm run sim: run a few thousand seeds of every target
- * npm run sim -- --seeds 20000 --from 100000: run a range of seeds
- * npm run sim -- --hours 8: run for eight hours
- * npm run sim -- --target trellis --seed 123: show one seed's options and trace
- * npm run sim -- --target trellis --seed 123 --log full: also print every log line
- * npm run sim -- --target lease --steps 100000000: run until this many events
- * npm run sim -- --mutants: check that every mutant is caught
+ *   npm run sim                                             run a few thousand seeds of every target
+ *   npm run sim -- --seeds 20000 --from 100000              run a range of seeds
+ *   npm run sim -- --hours 8                                run for eight hours
+ *   npm run sim -- --target trellis --seed 123              show one seed's options and trace
+ *   npm run sim -- --target trellis --seed 123 --log full   also print every log line
+ *   npm run sim -- --target lease --steps 100000000         run until this many events
+ *   npm run sim -- --mutants                                check that every mutant is caught
  */
 import { execFileSync } from 'node:child_process';
 import { availableParallelism } from 'node:os';
@@ -22,18 +22,18 @@ interface Job {
   readonly seed: number;
 }
 
-const usage = `npm run sim -- [FLAGS]: simulated clusters, each from one seed, with faults; then without, and they must converge
+const usage = `npm run sim -- [FLAGS]: Simulate clusters under random faults and check that they converge afterward
 
-  --seeds N        that many seeds of each target (default 2000)
-  --hours H        until so much real time has passed
-  --steps N        until targets that count events have handled so many
-  --from N         the first seed (default: from the clock)
-  --target NAME    only ${targetNames.join(' or ')}
-  --seed X         one seed alone; --log full prints every line of it
-  --workers N      threads (default: one per core)
-  --mutants        no swarm: leases with one rule broken at a time; each has to be caught. --only NAME,NAME
+  --seeds N        Run N seeds of each target (default 2000)
+  --hours H        Run for H hours of real time
+  --steps N        Run until N events have been simulated, for targets that count them
+  --from N         Start at seed N (default: derived from the current time)
+  --target NAME    Run only one target: ${targetNames.join(' or ')}
+  --seed X         Run a single seed; add --log full to print every log line
+  --workers N      Use N threads (default: one per core)
+  --mutants        Check that every mutant is caught; select some with --only NAME,NAME
 
-A failure prints the seed, the commit and the line that repeats it.
+A failure prints the seed, the commit and the command that reproduces it.
 `;
 const progressEveryMs = 10_000;
 /** A run stops after this many failures, since they usually come from the same bug. */

@@ -2,12 +2,12 @@
  * Simulates N nodes in virtual time with simulated clocks, links and disks, deterministically from one seed. Read this
  * file first.
  *
- * const world = new World({ seed: 7, nodeCount: 5, factory: (ports) => new MyNode(ports) });
- * world.startAll();
- * world.network.partition([world.ids[4]], world.ids.slice(0, 4));
- * world.run({ forMs: 30_000 });
- * world.network.heal();
- * world.converge({ withinMs: 15_000 }); // throws if anything is still pending
+ *   const world = new World({ seed: 7, nodeCount: 5, factory: (ports) => new MyNode(ports) });
+ *   world.startAll();
+ *   world.network.partition([world.ids[4]], world.ids.slice(0, 4));
+ *   world.run({ forMs: 30_000 });
+ *   world.network.heal();
+ *   world.converge({ withinMs: 15_000 }); // throws if anything is still pending
  *
  * A node is any object that `factory` returns. It is recreated at each restart and finds its disk as the crash left it.
  */

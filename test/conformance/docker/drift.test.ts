@@ -54,8 +54,8 @@ test.each([
   ['is disconnected from the network with its address', () => disconnect(own)],
   ['is reconnected without its aliases', () => reconnect(project)],
   ['is reconnected without its address', () => reconnect(own)],
-  ['gets another restart policy', () => update({ RestartPolicy: { Name: 'no' } })],
-  ['gets another memory limit', () => update({ Memory: 32 << 20, MemorySwap: 32 << 20 })],
+  ['has its restart policy changed', () => update({ RestartPolicy: { Name: 'no' } })],
+  ['has its memory limit changed', () => update({ Memory: 32 << 20, MemorySwap: 32 << 20 })],
 ])(
   'repairs a container that %s without restarting it',
   async (_, change) => {

@@ -55,7 +55,7 @@ test('does not mount the volume of a container that is only created', async () =
 
 test.each([
   ['is filled from the image', '/bin', ''],
-  ['is mounted at the start', '/data', ',x-nocopy'],
+  ['is mounted at container start', '/data', ',x-nocopy'],
 ])(
   'names the host and share but never the password if a volume fails when it %s',
   async (_, target, flags) => {

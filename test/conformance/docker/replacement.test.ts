@@ -184,9 +184,9 @@ describe('container replacement', { timeout: 600_000 }, () => {
   });
 
   test.each([
-    ['its program ends', 'ends', { EXIT: '1' }, 'exit code 1: cannot find config'],
-    ['it answers badly after a moment', 'bad', { BAD_AFTER_MS: '700' }, '500 for /'],
-    ['it never serves', 'mute', { START_MS: '600000' }, /^refused at /],
+    ['its process exits', 'ends', { EXIT: '1' }, 'exit code 1: cannot find config'],
+    ['it starts returning errors', 'bad', { BAD_AFTER_MS: '700' }, '500 for /'],
+    ['it never becomes ready', 'mute', { START_MS: '600000' }, /^refused at /],
   ])(
     'sends no traffic to a failing new container and does not retry it: %s',
     async (_, revision, env, reason) => {
@@ -283,16 +283,18 @@ describe('container replacement', { timeout: 600_000 }, () => {
     await serves('2');
   });
 
-  test.each(['is gone', 'has ended'])(
+  test.each(['was removed', 'has exited'])(
     'puts an unproven version on trial even without a rollout step, if the previous container %s',
     async (fate) => {
       const waits = { ...newFirst, isNewFirst: false, mayBegin: false };
       const once = { whenEnded: 'never', restart: 'no' } as const;
       const job = { ...once, command: ['/bin/true'], ports: [] };
-      await plugin.call.keep(view(h1, fate === 'is gone' ? [] : [site('job', job)]));
+      await plugin.call.keep(view(h1, fate === 'was removed' ? [] : [site('job', job)]));
       await eventually(
         async () =>
-          fate === 'is gone' ? (await names()).length === 0 : (await plugin.fact('web-0')).isDone,
+          fate === 'was removed'
+            ? (await names()).length === 0
+            : (await plugin.fact('web-0')).isDone,
         { withinMs },
       );
       const replacement = { ...waits, isUnproven: true } as const;

@@ -34,12 +34,12 @@ const leavesStamp = async (): Promise<boolean> => {
 };
 
 test.each([
-  ['the first time everything', 0],
-  ['then what was changed', 3],
-  ['or all when that is much', 100],
+  ['everything on the first run', 0],
+  ['the changed files on later runs', 3],
+  ['everything when many files changed', 100],
 ] as const)('flushes %s', async (what, others) => {
   const flush = new Flush(dir);
-  if (!what.startsWith('the first')) await flush.run();
+  if (!what.endsWith('first run')) await flush.run();
   await writer.write('a');
   expect(await leavesStamp()).toBe(false);
   for (let i = 0; i < others; i++) writeFileSync(join(dir, `other-${i}`), 'z');

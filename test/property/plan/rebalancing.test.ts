@@ -114,8 +114,8 @@ test('spreads all instances in one step on request', () => {
 });
 
 test.each([
-  ['may not move', { relocatable: 'no' as const }],
-  ['is packed', { placement: { policy: 'pack' as const, where: {} } }],
+  ['is not relocatable', { relocatable: 'no' as const }],
+  ['uses the pack policy', { placement: { policy: 'pack' as const, where: {} } }],
   ['is stopped', { isEnabled: false }],
 ])('does not rebalance a service that %s', (_, spec) => {
   const inputs = inputsOf(

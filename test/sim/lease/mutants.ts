@@ -80,7 +80,7 @@ const forcing: Partial<LeaseWorldOptions> = {
 export const mutants: readonly Mutant[] = [
   {
     name: 'overwriting-acceptor',
-    breaks: '2.6 2(ii): a live grant is never replaced',
+    breaks: '2.6 2(ii): an unexpired grant is never replaced',
     file: acceptor,
     edits: [
       {
@@ -93,7 +93,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'owner-by-host',
-    breaks: '2.4: an owner is an incarnation',
+    breaks: '2.4: an owner is a session, not a host',
     file: seat,
     edits: [
       {
@@ -114,7 +114,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'no-quarantine',
-    breaks: '2.11: who forgot is silent',
+    breaks: '2.11: a voter that lost its state does not vote',
     file: acceptor,
     edits: [
       {
@@ -127,7 +127,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'half-quarantine',
-    breaks: '2.2: silence covers the longest authority',
+    breaks: '2.2: quarantine outlasts the longest lease',
     file: 'daemon/lease/profiles.ts',
     edits: [{ find: '  return ttlMsMax;', replace: '  return ttlMsMax / 2;' }],
     falls: ['I1', 'I2', 'I5', 'I6', 'I7'],
@@ -175,7 +175,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'busy-voter-promises',
-    breaks: '2.6 1: a busy voter promises nothing',
+    breaks: '2.6 1: no promise while another host holds the lease',
     file: acceptor,
     edits: [
       {
@@ -189,7 +189,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'forgotten-park',
-    breaks: 'park has no expiry',
+    breaks: 'a parked lease never expires',
     file: answers,
     edits: [{ find: 'if (seat.savedParked !== parkedEpoch) {', replace: 'if (parkedEpoch < 0) {' }],
     falls: ['I18', 'I1', 'I2'],
@@ -197,7 +197,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'park-that-expires',
-    breaks: 'park has no expiry',
+    breaks: 'a parked lease never expires',
     file: acceptor,
     edits: [
       {
@@ -224,7 +224,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'force-forgets-parks',
-    breaks: 'forced voters do not know what is parked',
+    breaks: 'forcing the voters ends parked leases',
     file: core,
     edits: [{ find: 'endsParks: () => this.#agents.endParks(this.#turn),', replace: '' }],
     falls: ['I18', 'I1', 'I2'],
@@ -232,7 +232,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'shorter-renewal-counts',
-    breaks: 'an exclusion never ends sooner',
+    breaks: 'a renewal never shortens a grant',
     file: acceptor,
     edits: [
       {
@@ -245,7 +245,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'renewal-after-expiry',
-    breaks: '2.8: only what is still held is renewed',
+    breaks: '2.8: an expired lease is never renewed',
     file: proposer,
     edits: [
       {
@@ -268,7 +268,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'scalar-quorum',
-    breaks: 'P4: distinct voters',
+    breaks: 'P4: a quorum consists of distinct voters',
     file: proposer,
     edits: [
       {
@@ -281,7 +281,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'ballot-reuse',
-    breaks: '2.4: no ballot twice',
+    breaks: '2.4: a ballot is never reused',
     file: core,
     edits: [{ find: 'this.#shared.ballots.last = memory.ballots;', replace: '' }],
     falls: ['I10', 'I7'],
@@ -340,7 +340,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'pair-acquires-with-one',
-    breaks: '2.13: acquisition needs both',
+    breaks: '2.13: acquisition needs both of two voters',
     file: proposer,
     edits: [
       {
@@ -353,7 +353,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'no-intent',
-    breaks: '2.13: intent before a pair changes',
+    breaks: '2.13: two voters record an intent before changing',
     file: chainVoter,
     edits: [
       {
@@ -379,7 +379,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'no-spacing',
-    breaks: 'R2: a voter waits before the next link',
+    breaks: 'R2: a voter waits between configurations',
     file: chainVoter,
     edits: [
       {
@@ -392,7 +392,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'many-voters-at-once',
-    breaks: 'R1: one voter per link',
+    breaks: 'R1: a configuration changes only one voter',
     file: voterConfig,
     edits: [
       { find: "if (changed > 1) return 'more than one voter at once';", replace: '' },
@@ -424,7 +424,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'no-floors',
-    breaks: 'R4: a link carries epochs',
+    breaks: 'R4: a configuration carries epoch floors',
     file: core,
     edits: [
       {
@@ -437,7 +437,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'start-before-cleared',
-    breaks: 'kill what is inside before the thaw',
+    breaks: 'old processes are killed before a thaw',
     file: gate,
     edits: [
       {
@@ -450,7 +450,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'own-attempts-hide-owners',
-    breaks: 'what is frozen goes on only when nobody else held the lease meanwhile',
+    breaks: 'a frozen workload resumes only if no other host held the lease',
     file: proposer,
     edits: [
       {
@@ -463,7 +463,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'late-attempts-hide-owners',
-    breaks: 'an epoch counts as ours when a majority has it, not one voter',
+    breaks: 'a host owns an epoch only if a majority accepted it',
     file: proposer,
     edits: [
       {
@@ -477,7 +477,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'floors-hide-owners',
-    breaks: 'floors name one owner of an epoch, where voters may have had two',
+    breaks: 'floors record one owner per epoch, but voters may have seen two',
     file: tenure,
     edits: [
       {
@@ -490,7 +490,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'own-attempt-ends-frozen-work',
-    breaks: 'what is frozen goes on when nobody else held the lease meanwhile',
+    breaks: 'a frozen workload resumes if no other host held the lease',
     file: tenure,
     edits: [
       {
@@ -503,7 +503,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'opens-before-it-looks',
-    breaks: 'I15: a guard that is back opens nothing before it is clear that it still may',
+    breaks: 'I15: a restarted guard checks its lease before opening a gate',
     file: gate,
     edits: [
       {
@@ -517,7 +517,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'opens-without-time-left',
-    breaks: 'I15: open only within authority',
+    breaks: 'I15: a gate is open only while the lease is held',
     file: gate,
     edits: [
       {
@@ -534,7 +534,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'never-closed',
-    breaks: '2.16: frozen before the end',
+    breaks: '2.16: the gate freezes before the lease expires',
     file: gate,
     edits: [
       {
@@ -547,7 +547,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'release-before-empty',
-    breaks: '2.9 4: released when verified empty',
+    breaks: '2.9 4: release only after the gate is empty',
     file: giver,
     edits: [
       {
@@ -560,7 +560,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'goes-on-after-sleep',
-    breaks: '2.3: a host that slept starts anew',
+    breaks: '2.3: a host resets its state after a suspend',
     file: core,
     edits: [
       {
@@ -573,7 +573,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'holder-on-slow-clock',
-    breaks: '2.3: sleep counts against the holder',
+    breaks: '2.3: suspended time counts against the lease',
     file: tenure,
     edits: [
       {
@@ -589,7 +589,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'frozen-still-acquires',
-    breaks: 'I19: frozen means no acquisition',
+    breaks: 'I19: a frozen lease is never acquired',
     file: standing,
     edits: [{ find: "if (this.isFrozen) return 'frozen';", replace: '' }],
     falls: ['I19'],
@@ -597,7 +597,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'park-kept-to-oneself',
-    breaks: '2.17: a park ends by unpark, or by force',
+    breaks: '2.17: a parked lease can be unparked or forced',
     file: 'daemon/lease/voter/acceptor-watchers.ts',
     edits: [
       {
@@ -623,7 +623,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'votes-on-with-lost-middle',
-    breaks: '2.11: who lost what it promised to keep is silent',
+    breaks: '2.11: a voter with a corrupted log does not vote',
     file: voterMemory,
     edits: [{ find: 'this.#isLost = record.isOn;', replace: 'this.#isLost = false;' }],
     falls: ['I7'],
@@ -631,7 +631,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'let-in-by-an-old-link',
-    breaks: '2.12 R5: who forgot is let in by a later link',
+    breaks: '2.12 R5: only a newer configuration readmits a voter that lost state',
     file: voterMemory,
     edits: [{ find: 'if (compareRefs(config, beyond) <= 0) return false;', replace: '' }],
     falls: ['I7'],
@@ -639,7 +639,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'park-of-nothing-stays',
-    breaks: '2.17: who outlived its park ends it',
+    breaks: '2.17: a host releases a parked lease whose workload is gone',
     file: 'daemon/lease/holder/agents.ts',
     edits: [
       {
@@ -652,7 +652,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'park-of-removed-lease-forgotten',
-    breaks: '2.17: new voters do not know what is parked',
+    breaks: '2.17: a parked lease blocks voter changes',
     file: 'daemon/lease/wishes.ts',
     edits: [{ find: '!this.#peers.has(host) && !this.#listed', replace: '!this.#listed' }],
     falls: ['I18', 'I1', 'I2'],
@@ -660,7 +660,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'fence-forgotten',
-    breaks: '2.16 stonith: no start before it has succeeded',
+    breaks: '2.16 stonith: no start before fencing succeeds',
     file: tenure,
     edits: [{ find: 'this.unfenced = state.unfenced ?? [];', replace: 'this.unfenced = [];' }],
     falls: ['I16'],
@@ -679,7 +679,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'waits-for-ever',
-    breaks: 'window of attempts: who is kept waiting is called when there is room',
+    breaks: 'attempt window: a queued attempt starts when a slot is free',
     file: 'daemon/lease/holder/attempt-window.ts',
     edits: [
       {
@@ -692,7 +692,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'nobody-greets',
-    breaks: 'status: every guard knows whether voters are there',
+    breaks: 'status: every guard knows whether voters are reachable',
     file: 'daemon/lease/reminders.ts',
     edits: [
       {

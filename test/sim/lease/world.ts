@@ -2,10 +2,10 @@
  * Simulates hosts with guard processes in virtual time, deterministically from one seed. Read this file first, then
  * `sim-guard.ts`, `machine.ts` and the header of `checkers/checks.ts`, which describes the fault model.
  *
- * const world = new LeaseWorld({ seed: 7, options: { ...calm, hostCount: 3 } });
- * world.run({ forMs: 5_000 });
- * world.cutPower(0);
- * world.runUntil(() => world.holderOf('service/e/a') === 1, { withinMs: 3_000 });
+ *   const world = new LeaseWorld({ seed: 7, options: { ...calm, hostCount: 3 } });
+ *   world.run({ forMs: 5_000 });
+ *   world.cutPower(0);
+ *   world.runUntil(() => world.holderOf('service/e/a') === 1, { withinMs: 3_000 });
  *
  * The code under test is the real `daemon/lease/core.ts`. A step is one event handled by a core.
  */

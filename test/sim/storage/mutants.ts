@@ -9,7 +9,7 @@ const standing = 'plugins/storage/standing.ts';
 export const storageMutants: readonly Mutant[] = [
   {
     name: 'any-lag-will-do',
-    breaks: 'a copy takes over within its lag',
+    breaks: 'a replica takes over only within the lag limit',
     file: standing,
     edits: [{ find: 'return lagMs > lagMsMax', replace: 'return false && lagMs > lagMsMax' }],
     falls: ['S1'],
@@ -17,7 +17,7 @@ export const storageMutants: readonly Mutant[] = [
   },
   {
     name: 'back-and-not-heard',
-    breaks: 'who returns hears first what others have',
+    breaks: 'a returning host waits for the status of others',
     file: 'daemon/exclusive/hearing.ts',
     edits: [{ find: 'this.#sinceMs + hearingMs', replace: 'this.#sinceMs' }],
     falls: ['S1'],

@@ -10,7 +10,7 @@ const rolling = 'daemon/plan/rolling.ts';
 export const turnsMutants: readonly Mutant[] = [
   {
     name: 'nobody-heeds',
-    breaks: 'a host that does not heed counts as missing',
+    breaks: 'a host that has not acknowledged the term counts as unavailable',
     file: turns,
     edits: [
       {
@@ -23,7 +23,7 @@ export const turnsMutants: readonly Mutant[] = [
   },
   {
     name: 'busy-unsaid',
-    breaks: 'a slot is said to be busy before its work begins',
+    breaks: 'a slot is reported as busy before its replacement starts',
     file: rolling,
     edits: [
       { find: 'busy: [...revisionsOf(this.#own)]', replace: 'busy: [...revisionsOf(heedsNobody)]' },
@@ -33,7 +33,7 @@ export const turnsMutants: readonly Mutant[] = [
   },
   {
     name: 'unheard-is-down',
-    breaks: 'a slot that is only not heard of has no free turn',
+    breaks: 'an unreachable slot gets no free rollout step',
     file: turns,
     edits: [
       {
@@ -50,7 +50,7 @@ export const turnsMutants: readonly Mutant[] = [
   },
   {
     name: 'free-turn-taken',
-    breaks: 'a slot that serves takes no free turn',
+    breaks: 'a ready slot declines a free rollout step',
     file: turns,
     edits: [{ find: 'isTaken && !isDeclined', replace: 'isTaken && (isDeclined || true)' }],
     falls: ['T1'],
@@ -58,7 +58,7 @@ export const turnsMutants: readonly Mutant[] = [
   },
   {
     name: 'all-try-it',
-    breaks: 'one new instance serves before others follow',
+    breaks: 'one new instance is ready before others follow',
     file: turns,
     edits: [{ find: 'if (!isProven && isTried()) break;', replace: '' }],
     falls: ['T2'],

@@ -86,7 +86,7 @@ function rig(all: ReturnType<typeof container>[], endpoint = 'unix:///engine.soc
 test.each([
   ['the same cluster', memberOf('c', 'b')],
   ['another cluster', memberOf('d', 'b')],
-  ['another cluster, under the same identity', memberOf('d', 'a')],
+  ['another cluster with the same host ID', memberOf('d', 'a')],
 ])(
   'stops and removes containers from a previous membership in %s, and keeps their data',
   async (_, former) => {

@@ -46,11 +46,11 @@ const options = {
 };
 
 test.each<[string, Uint8Array]>([
-  ['not compressed', layer],
+  ['uncompressed', layer],
   ['gzip', gzipSync(layer)],
   ['one zstd frame', zstdCompressSync(layer)],
   [
-    'several zstd frames and a note',
+    'several zstd frames and a skippable frame',
     Buffer.concat([
       zstdCompressSync(layer.subarray(0, cut)),
       zstdCompressSync(layer.subarray(cut, -7)),

@@ -82,12 +82,12 @@ test('gives a process that started slowly before more time at its next start', a
 });
 
 test.each<[string, () => void]>([
-  ['that serves another of its ports', () => say(row('00000000:1F92'))],
-  ['that listens for IPv6', () => say('', { tcp6: row(`${'0'.repeat(32)}:1F91`) })],
-  ['whose number another process has now', () => say('', { cgroup: '0::/init.scope\n' })],
-  ['that is not seen from here', () => undefined],
-  ['that leads connections on', () => ((process = { pid: 7, mayForward: true }), say(''))],
-  ['of which the engine says nothing', () => ((process = null), say(''))],
+  ['that listens on another of its ports', () => say(row('00000000:1F92'))],
+  ['that listens on IPv6', () => say('', { tcp6: row(`${'0'.repeat(32)}:1F91`) })],
+  ['whose PID was reused by another process', () => say('', { cgroup: '0::/init.scope\n' })],
+  ['whose process is not visible to the daemon', () => undefined],
+  ['that may forward connections', () => ((process = { pid: 7, mayForward: true }), say(''))],
+  ['for which the engine reports no process', () => ((process = null), say(''))],
 ])('does not report a container %s', async (_what, prepare) => {
   prepare();
   watch({ ports: [8081, 8082] });

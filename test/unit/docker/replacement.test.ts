@@ -265,8 +265,8 @@ describe('trial records', () => {
   });
 
   test.each([
-    ['its container', { spec: 'corrected' }],
-    ['its files', { files: { hash: 'corrected' } }],
+    ['the container spec', { spec: 'corrected' }],
+    ['the mounted files', { files: { hash: 'corrected' } }],
   ])('forget a failure when %s changed under the same revision', async (_what, more) => {
     const tries = open();
     await tries.refuse(web(), 'no');

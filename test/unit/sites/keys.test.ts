@@ -26,13 +26,13 @@ afterAll(() => rmSync(dir, { recursive: true }));
 
 test.each([
   ['with the key first', keyPem + certPem],
-  ['with its chain the wrong way round', issuer + leaf + keyPem],
+  ['with the chain in reverse order', issuer + leaf + keyPem],
   ['saved on Windows', `\uFEFF${certPem}${keyPem}`.replaceAll('\n', '\r\n')],
   [
-    'with notes between, and the leaf twice',
+    'with text between blocks and a duplicate leaf',
     `Bag Attributes\n${leaf}\n\nsubject=x\n${certPem}${keyPem}`,
   ],
-  ['indented, as from a file of YAML', (certPem + keyPem).replaceAll(/^/gm, '    ')],
+  ['that is indented as in YAML', (certPem + keyPem).replaceAll(/^/gm, '    ')],
 ])('reads the same certificate from a file %s', (_, text) => {
   expect(good.names).toEqual(['a.test']);
   expect(readCertificate(text)).toEqual(good);

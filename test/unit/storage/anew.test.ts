@@ -48,7 +48,7 @@ describe('a storage directory', () => {
 
   test.each([
     [
-      'not when a part of it is a link that leads elsewhere now',
+      'does not count as replaced when a mounted symlink changes its target',
       () => {
         mkdirSync(join(path, 'more'));
         rmSync(join(path, 'link'));
@@ -56,13 +56,25 @@ describe('a storage directory', () => {
       },
       false,
     ],
-    ['when it was deleted and made anew', () => replace(''), true],
-    ['when a part of it was', () => replace('data'), true],
-    ['when a part of it is gone', () => rmSync(join(path, 'data'), { recursive: true }), true],
-    ['not when its files were changed', () => writeFileSync(join(path, 'data/row'), '1'), false],
-    ['not when another one was made in it', () => mkdirSync(join(path, 'more')), false],
+    ['counts as replaced when it is deleted and recreated', () => replace(''), true],
+    ['counts as replaced when a mounted subdirectory is recreated', () => replace('data'), true],
     [
-      'not when it was away and came back',
+      'counts as replaced when a mounted subdirectory is deleted',
+      () => rmSync(join(path, 'data'), { recursive: true }),
+      true,
+    ],
+    [
+      'does not count as replaced when its files change',
+      () => writeFileSync(join(path, 'data/row'), '1'),
+      false,
+    ],
+    [
+      'does not count as replaced when a subdirectory is added',
+      () => mkdirSync(join(path, 'more')),
+      false,
+    ],
+    [
+      'does not count as replaced when it is moved away and back',
       () => {
         renameSync(path, `${path}.away`);
         renameSync(`${path}.away`, path);
@@ -87,8 +99,8 @@ describe('a storage directory', () => {
 
 describe('promotion to the next epoch', () => {
   test.each([
-    ['an original that is as it was goes on with its versions', false, { epoch: 3, version: 7 }],
-    ['one that was made anew meanwhile begins with none', true, { epoch: 0, version: 0 }],
+    ['continues the version history of an unchanged primary', false, { epoch: 3, version: 7 }],
+    ['starts a new history for a recreated primary', true, { epoch: 0, version: 0 }],
   ])('%s', async (_, isReplaced, from) => {
     const layout = new Layout(path, id);
     const before = active({ roots: await rootsOf(path, []) });

@@ -190,9 +190,9 @@ describe('crash recovery', () => {
   );
 
   test.each([
-    ['is damaged', '{"v":1,"role":"act', false],
-    ['has the form of a later release', '{"v":2,"id":"x","role":"active","epoch":3}', true],
-    ['has a role of a later release', JSON.stringify({ ...state({}), role: 'lent' }), false],
+    ['is corrupted', '{"v":1,"role":"act', false],
+    ['has the format of a later release', '{"v":2,"id":"x","role":"active","epoch":3}', true],
+    ['has a role from a later release', JSON.stringify({ ...state({}), role: 'lent' }), false],
   ])('reports a state file that %s, and changes nothing', async (_, text, isActive) => {
     mkdirSync(work, { recursive: true });
     writeFileSync(join(work, 'state.json'), text);
@@ -208,9 +208,9 @@ describe('crash recovery', () => {
 });
 
 test.each([
-  ['of this boot is proven', 'now', true],
-  ['of an earlier one is not, as what was not on disk is lost', 'before', false],
-  ['of an earlier release is not', undefined, false],
+  ['from this boot as verified', 'now', true],
+  ['from an earlier boot as unverified (unsynced writes may be lost)', 'before', false],
+  ['from an earlier release as unverified', undefined, false],
 ] as const)(
   'treats a former primary %s, until a newer replica replaces it',
   async (_, when, isProven) => {
@@ -229,8 +229,8 @@ test.each([
 );
 
 test.each([
-  ['fetched is proven', null, true],
-  ['given up is not', { epoch: 1, version: 4 }, false],
+  ['fetched as verified', null, true],
+  ['demoted as unverified', { epoch: 1, version: 4 }, false],
 ])('treats a replica that an earlier release %s', async (_, from, isProven) => {
   const { boot: _boot, ...found } = state({ from });
   crashedWith(found as StorageState);
@@ -320,13 +320,13 @@ describe("a storage recreated at the path of another storage's primary", () => {
   });
 
   test.each([
-    ['changed something', () => put(path, 'by hand')],
-    ['deleted something', () => rmSync(join(path, 'deep'), { recursive: true })],
+    ['changed a file', () => put(path, 'by hand')],
+    ['deleted a subdirectory', () => rmSync(join(path, 'deep'), { recursive: true })],
     [
-      'deleted everything in it',
+      'emptied the directory',
       () => readdirSync(path).forEach((name) => rmSync(join(path, name), { recursive: true })),
     ],
-    ['deleted it', () => rmSync(path, { recursive: true })],
+    ['deleted the directory', () => rmSync(path, { recursive: true })],
   ])('records no origin if a user %s, before or after the last scan', async (_, change) => {
     const endedMs = await left();
     await new Layout(path, oldId).rest(endedMs);
