@@ -176,10 +176,13 @@ export function envWarnings(lines: readonly EnvLine[], file: string): ComposeWar
   const todo = 'put the value in single quotes to keep a literal $';
   const comment =
     'the text starting at # becomes the value, as in Docker Compose; for an empty value, write "" before the comment';
-  return lines.flatMap(({ name, line, unset, isCommentLike }) =>
+  const encoding =
+    'the value is not valid UTF-8, so some characters are lost; save the file as UTF-8';
+  return lines.flatMap(({ name, value, line, unset, isCommentLike }) =>
     [
       ...unset.map((variable) => `${unsetWords(variable)}; ${todo}`),
       ...(isCommentLike === true ? [comment] : []),
+      ...(value?.includes('\uFFFD') === true ? [encoding] : []),
     ].map((words) => ({ file, line, path: name, message: `${name}: ${words}` })),
   );
 }

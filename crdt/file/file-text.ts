@@ -45,6 +45,12 @@ export function decodeFile(bytes: Uint8Array): FileText {
   return invalidUtf8(bytes);
 }
 
+/** Decodes a file that may contain invalid UTF-8, for example in a comment. Invalid bytes become U+FFFD. */
+export function decodeLeniently(bytes: Uint8Array): string {
+  const decoded = decodeFile(bytes);
+  return 'text' in decoded ? decoded.text : new TextDecoder().decode(bytes);
+}
+
 /** Decodes bytes and strips the byte order mark. Returns null if they are invalid in this encoding. */
 function decode(bytes: Uint8Array, label: string): string | null {
   try {

@@ -4,6 +4,7 @@ import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync, realpathSync, statSync } from 'node:fs';
 import path from 'node:path';
 import type { PackRefusal, ProjectFiles, Rights } from '../../crdt/compose/project-files.ts';
+import { decodeLeniently } from '../../crdt/file/file-text.ts';
 import { ClusterError, reasonOf } from '../errors.ts';
 import type { Run } from '../cli/spec.ts';
 import { Salting } from './salt.ts';
@@ -49,7 +50,7 @@ export function besideFile(directory: string): Beside {
     },
     text: (name) => {
       try {
-        return readFileSync(at(name), 'utf8');
+        return decodeLeniently(readFileSync(at(name)));
       } catch (error) {
         const { code = '' } = error as NodeJS.ErrnoException;
         // A directory named .env is not an env file, so treat it as missing.

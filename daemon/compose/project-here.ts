@@ -9,6 +9,7 @@ import { mergeTags } from '../../crdt/compose/merge.ts';
 import { entryOf, textIn } from '../../crdt/compose/nodes.ts';
 import { projectName } from '../../crdt/compose/project-name.ts';
 import { replaceVariables } from '../../crdt/compose/variables.ts';
+import { decodeLeniently } from '../../crdt/file/file-text.ts';
 import { FileErrors, parseTree } from '../../crdt/file/file-tree.ts';
 import { composeFile } from '../cli/desired-input.ts';
 
@@ -23,9 +24,9 @@ export function projectHere(env: Readonly<Record<string, string | undefined>>): 
   );
   try {
     const dotEnv = path.join(directory, '.env');
-    const text = existsSync(dotEnv) ? readFileSync(dotEnv, 'utf8') : '';
+    const text = existsSync(dotEnv) ? decodeLeniently(readFileSync(dotEnv)) : '';
     const { ok: variables } = readVariables(text, Object.fromEntries(own));
-    const tree = parseTree(readFileSync(file, 'utf8'), errors, { tags: mergeTags });
+    const tree = parseTree(decodeLeniently(readFileSync(file)), errors, { tags: mergeTags });
     const entry = tree === null ? undefined : entryOf(tree, 'name');
     const silent = { unset: () => undefined, error: () => undefined };
     const said = replaceVariables(textIn(tree ?? undefined, 'name') ?? '', variables, silent);

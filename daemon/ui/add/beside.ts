@@ -5,6 +5,7 @@
 import { sha256 } from '@noble/hashes/sha2.js';
 import { bytesToHex } from '@noble/hashes/utils.js';
 import type { PackRefusal, ProjectFiles, Rights } from '../../../crdt/compose/project-files.ts';
+import { decodeLeniently } from '../../../crdt/file/file-text.ts';
 import { Salting } from '../../compose/salt.ts';
 import type { ProjectSalt } from '../../compose/salt.ts';
 import { tarOf } from '../../compose/tar.ts';
@@ -43,7 +44,7 @@ export class BesideFiles implements ProjectFiles {
 
   text(path: string): string | null {
     const bytes = this.#files.get(plain(path));
-    return bytes === undefined ? null : new TextDecoder().decode(bytes);
+    return bytes === undefined ? null : decodeLeniently(bytes);
   }
 
   /** Always returns null, because the browser does not know the Compose file's location on a host. */
