@@ -23,8 +23,10 @@ function fieldsOfJob(service: ServiceReading): DesiredFields | null {
   const said = service.node(ours);
   const run = textIn(said, 'run');
   const timeZone = textIn(said, 'timeZone');
-  if (run !== undefined)
+  if (run !== undefined) {
+    warnOfSixFields(service, run);
     return { run, restart: 'never', ...(timeZone === undefined ? {} : { timeZone }) };
+  }
   const labels = schedulerLabels(service);
   const schedule = labels.get(`${swarm}schedule`);
   if (schedule === undefined || labels.get(`${swarm}enable`)?.toLowerCase() !== 'true') return null;
@@ -36,6 +38,16 @@ function fieldsOfJob(service: ServiceReading): DesiredFields | null {
     return null;
   }
   return { run: read.text, restart: 'never', ...zone };
+}
+
+/** One `*` too many turns the nightly `0 3 * * *` into an hourly schedule that starts with seconds. */
+function warnOfSixFields(service: ServiceReading, run: string): void {
+  const fields = splitZone(run).run.trim().split(/\s+/);
+  const read = readSchedule(fields.join(' '));
+  if (fields.length !== 6 || 'fault' in read || read.text !== fields.slice(1).join(' ')) return;
+  const at = entryOf(service.node(ours), 'run')?.at ?? service.at(ours);
+  const message = `has six fields, so the first is read as seconds and the schedule is \`${read.text}\`; write five fields to avoid ambiguity`;
+  service.warn(at, ours, `run ${message}`);
 }
 
 /** Warns about settings that request concurrent runs of a job. */

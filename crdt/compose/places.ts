@@ -2,6 +2,8 @@
  * Maps validation errors in a generated desired-state file back to the fields and lines of the original Compose file.
  */
 import type { FileError, MapEntry } from '../file/file-tree.ts';
+import { entryOf } from './nodes.ts';
+import { ours } from './one-file.ts';
 import type { Project } from './reading.ts';
 
 /**
@@ -40,11 +42,13 @@ const origins: Readonly<Record<string, readonly string[]>> = {
   ports: ['ports', 'expose'],
   'resources.cpu': ['cpus', 'deploy', 'cpu_quota', 'cpu_count'],
   'resources.memory': ['mem_limit', 'deploy'],
+  run: [ours, 'deploy', 'labels'],
   securityOptions: ['security_opt'],
   shmSize: ['shm_size'],
   stopGrace: ['stop_grace_period'],
   stopSignal: ['stop_signal'],
   subnets: ['networks'],
+  timeZone: [ours, 'deploy', 'labels'],
   update: ['deploy'],
   userMode: ['userns_mode'],
   utsMode: ['uts'],
@@ -90,8 +94,9 @@ export function inComposeWords(
     const fields = entry.value.kind === 'map' ? entry.value.entries : [];
     const possible = origins[field] ?? [field];
     const found = possible.flatMap((one) => fields.find(({ key }) => key === one) ?? [])[0];
-    const origin = found?.key ?? possible[0] ?? field;
-    const at = found?.at ?? entry.at;
+    const nested = found?.key === ours ? entryOf(found.value, field) : undefined;
+    const origin = nested === undefined ? (found?.key ?? possible[0] ?? field) : `${ours}.${field}`;
+    const at = (nested ?? found ?? entry).at;
     const said = (text: string): string =>
       text
         .replaceAll(`services.${name}.${field}`, `services.${entry.key}.${origin}`)

@@ -78,7 +78,10 @@ export function splitZone(given: string): { readonly run: string; readonly timeZ
 function cleaned(given: string): string {
   let text = given.replaceAll(/[\s\u200B\uFEFF]+/g, ' ').trim();
   while (/^(["'`]).*\1$/.test(text) && text.length > 1) text = text.slice(1, -1).trim();
-  return text.replaceAll(/[\u2010-\u2015]/g, '-').toLowerCase();
+  return text
+    .replaceAll(/[\u2010-\u2015]/g, '-')
+    .replaceAll(/ ?, ?/g, ',')
+    .toLowerCase();
 }
 
 function readWord(text: string): ReadSchedule {

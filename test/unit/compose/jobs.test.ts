@@ -52,3 +52,17 @@ test("uses the time zone in a label's schedule for the job", () => {
   const { a } = service(`labels: { ${labels} }`);
   expect(a).toMatchObject({ run: '0 3 * * *', timeZone: 'Asia/Tokyo' });
 });
+
+test('warns about a schedule with one field too many', () => {
+  const { warnings } = service("x-trellis: { run: '0 3 * * * *' }");
+  expect(JSON.stringify(warnings)).toContain('read as seconds and the schedule is `3 * * * *`');
+});
+
+test.each([
+  ["x-trellis:\n  timeZone: UTC\n  run: '0 24 * * *'", 'run'],
+  ["x-trellis:\n  run: '0 3 * * *'\n  timeZone: 'no zone'", 'timeZone'],
+])('reports an error in %j at its own line', (fields, field) => {
+  expect(service(fields).errors).toEqual([
+    expect.stringMatching(new RegExp(`6.*services.a.x-trellis.${field}`)),
+  ]);
+});
