@@ -164,7 +164,7 @@ export class Layout {
     const state = found.role === 'adopting' ? await this.#finishAdoption(found) : found;
     const name =
       state.role === 'copy' ? formerCopyName(state.id, state) : `copy-${state.id.slice(0, 8)}`;
-    if (await isThere(this.copy)) await this.asides.add(this.copy, name);
+    if (await hasEntries(this.copy)) await this.asides.add(this.copy, name);
     const subvolumes = await Subvolumes.find(this.path);
     if (subvolumes === null) return await this.purge({ isSpare: true });
     // Keep the snapshots, as history and as bases for the new storage's first transfer.
@@ -177,7 +177,7 @@ export class Layout {
     if ((await subvolumes.pool?.isMissing()) === true) return;
     await subvolumes.recover(state.snapshot);
     const files = subvolumes.filesOf(state.snapshot);
-    if (await isThere(files)) await subvolumes.setAside(files, name);
+    if (await hasEntries(files)) await subvolumes.setAside(files, name);
   }
 
   /** Frees the subvolumes of a removed storage after its files have been deleted. */

@@ -283,6 +283,13 @@ describe('a storage recreated at an old path', () => {
     expect(readdirSync(work)).toEqual(['aside-copy-old-one-1-4']);
   });
 
+  test('does not quarantine an empty replica', async () => {
+    crashedWith(state({ id: 'old-one', role: 'copy' }));
+    mkdirSync(join(work, 'copy'));
+    await new Layout(path, 'x').open();
+    expect(await new Layout(path, 'x').asides.list()).toEqual([]);
+  });
+
   test('starts with files that a user added to the path on a host that had a replica', async () => {
     crashedWith(state({ id: 'old-one', role: 'copy' }));
     put(join(work, 'copy'), 'of the old one');
