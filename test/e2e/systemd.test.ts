@@ -47,7 +47,11 @@ const othersThan = (index: number): number[] => all.filter((other) => other !== 
 /** Expects every run of the counter since the log was cleared to have completed its stop handler. */
 async function expectCleanStops(primary: number): Promise<void> {
   const log = await counter.inContainer(primary, 'cat /data/log; echo started >/data/log');
-  expect(log).toMatch(/^(started\nstopped\n)+started\n$/);
+  const units = ['-u', 'trellis', '-u', 'trellis-guard', '-u', 'trellis-containers'];
+  const journals = await Promise.all(
+    all.map((index) => cluster.host(index).journal('-o', 'short-precise', '-n', '150', ...units)),
+  );
+  expect(log, journals.join('\n')).toMatch(/^(started\nstopped\n)+started\n$/);
 }
 
 /** Returns the journal of the previous boot, starting at its shutdown. */
