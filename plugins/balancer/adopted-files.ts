@@ -81,3 +81,15 @@ export function chrootedLogSocket(config: string): string | null {
   const isLogged = lines.some(([word, target]) => word === 'log' && target === '/dev/log');
   return isLogged && /^\/[\w./-]+$/.test(root) ? join(root, 'dev/log') : null;
 }
+
+/** Directories under /run for the configuration's stats sockets. The distribution's init script would create them. */
+export function socketDirectories(config: string): readonly string[] {
+  return config
+    .split('\n')
+    .map(wordsOf)
+    .flatMap(([first, second, path = '']) =>
+      first === 'stats' && second === 'socket'
+        ? (/^((?:\/var)?\/run\/[\w-]+)\/[^/]+$/.exec(path)?.[1] ?? [])
+        : [],
+    );
+}

@@ -22,7 +22,7 @@ import { isHere } from '../shared/addresses.ts';
 import { reasonOf } from '../shared/reason.ts';
 import type { Draft, Wish } from './accepted.ts';
 import { Administrator, readAdopted } from './administrator.ts';
-import { chrootedLogSocket, fileStamp } from './adopted-files.ts';
+import { chrootedLogSocket, fileStamp, socketDirectories } from './adopted-files.ts';
 import { Carrier } from './carrier.ts';
 import { listenedPorts } from './config.ts';
 import { Control } from './control.ts';
@@ -196,9 +196,9 @@ class Balancer implements RunningBalancer {
     const certificates = this.#ports.stamp();
     const wish = await this.#wish(balancer, program, new Set(taken.keys()));
     const read = adopted === null ? { text: '' } : await readAdopted(adopted);
-    await this.#process.prepare(
-      chrootedLogSocket('text' in read ? read.text : (wish.lastGood ?? '')),
-    );
+    const config = 'text' in read ? read.text : (wish.lastGood ?? '');
+    for (const directory of socketDirectories(config)) await mkdir(directory, { recursive: true });
+    await this.#process.prepare(chrootedLogSocket(config));
     const { draft, changes, waitMs } = await this.#carrier.carry(running, wish, signal);
     const failures = [
       ...[...taken].map(([port, by]) => failure(`port ${port}`, takenWords(port, by, hostName))),

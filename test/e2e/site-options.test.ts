@@ -99,7 +99,7 @@ describe('an adopted haproxy configuration', { timeout: 300_000 }, () => {
     await issue('first.test');
     host.writeFile(
       '/run/own.cfg',
-      'frontend own\n  mode http\n  timeout client 5s\n  bind *:9443 ssl crt /run/own.pem\n',
+      'global\n  stats socket /run/own-haproxy/admin.sock\nfrontend own\n  mode http\n  timeout client 5s\n  bind *:9443 ssl crt /run/own.pem\n',
     );
     await cluster.json(0, ['lb', 'adopt', '/run/own.cfg', '--yes']);
     expect(await subject()).toContain('first.test');

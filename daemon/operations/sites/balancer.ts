@@ -218,9 +218,18 @@ export async function waitForBalancers(
         : [];
     });
   };
+  const reported = new Set<string>();
   await until(context, {
     timeoutMs,
-    check: () => (behind().length === 0 ? true : null),
+    check: () => {
+      for (const { host: name, state, reason } of balancerRows(node)) {
+        const line = `the load balancer on ${name} has failed and will be retried: ${reason}`;
+        if (state !== 'failed' || reported.has(line)) continue;
+        reported.add(line);
+        context.progress(line);
+      }
+      return behind().length === 0 ? true : null;
+    },
     timedOut: () =>
       new ClusterError('TIMED_OUT', {
         what: `waiting for the load balancer on ${behind().join(', ')}`,

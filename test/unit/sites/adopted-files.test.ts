@@ -3,7 +3,11 @@ import { mkdirSync, mkdtempDisposableSync, rmSync, symlinkSync, writeFileSync } 
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { chrootedLogSocket, namedFilesStamp } from '../../../plugins/balancer/adopted-files.ts';
+import {
+  chrootedLogSocket,
+  namedFilesStamp,
+  socketDirectories,
+} from '../../../plugins/balancer/adopted-files.ts';
 import { allowInSelinux } from '../../../plugins/balancer/selinux.ts';
 
 test.each([
@@ -51,4 +55,10 @@ test.each([
     return { code: 0, stdout: '', stderr: '', isMissing: false };
   });
   expect(ran).toEqual(programs);
+});
+
+test('finds the directories of stats sockets under /run, and no others', () => {
+  const paths = ['/run/haproxy/admin.sock', '/run/a.sock', '/etc/x/a.sock', '/run/../etc/a.sock'];
+  const config = paths.map((one) => `\tstats socket ${one} mode 660 level admin`).join('\n');
+  expect(socketDirectories(config)).toEqual(['/run/haproxy']);
 });
