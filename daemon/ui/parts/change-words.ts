@@ -3,7 +3,7 @@
  * field.
  */
 import type { HistoryChange } from '../../operations/history/history-answers.ts';
-import { deedWords, fieldName, inFileWords } from '../../operations/history/change-words.ts';
+import { formatAction, fieldName, inFileSyntax } from '../../operations/history/format-change.ts';
 import { textOf } from './value.ts';
 
 const valueCharsMax = 120;
@@ -20,9 +20,9 @@ function isMaking({ field, from }: HistoryChange): boolean {
 }
 
 function wordsOf(change: HistoryChange): string {
-  const deed = deedWords(change);
+  const deed = formatAction(change);
   if (deed !== null) return deed;
-  const { from, to, isHidden, isFromLost } = inFileWords(change);
+  const { from, to, isHidden, isFromLost } = inFileSyntax(change);
   const what = fieldName(change);
   if (isHidden === true) return `${what}: changed`;
   return `${what}: ${isFromLost === true ? 'unknown' : short(from)} → ${short(to)}`;

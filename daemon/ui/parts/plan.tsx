@@ -3,7 +3,7 @@
  * a collapsed section.
  */
 import type { PlanAnswer } from '../../operations/edit-answers.ts';
-import { stepVerb } from '../../operations/planning/step-words.ts';
+import { stepVerb } from '../../operations/planning/format-steps.ts';
 import { Badge } from './badge.tsx';
 import { DataTable, Row } from './data-table.tsx';
 import { capitalize, capitalizeMessage, sentence } from './sentence.ts';
@@ -11,7 +11,7 @@ import { Sign } from './sign.tsx';
 
 const stepsShown = 100;
 const servicesShown = 100;
-const serviceColumns = ['Service', 'Change', 'Strategy'];
+const serviceColumns = ['Service', 'Change', 'Details'];
 const stepColumns = ['Step', 'Host', 'Reason'];
 
 type Step = PlanAnswer['steps'][number];

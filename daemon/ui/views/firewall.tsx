@@ -3,15 +3,15 @@
  * counters.
  */
 import { useComputed } from '@preact/signals';
-import type { FirewallRow } from '../../../plugins/firewall/report-shapes.ts';
+import type { FirewallRow } from '../../../plugins/firewall/report-types.ts';
 import type { FirewallAnswer } from '../../operations/firewall/firewall-answers.ts';
 import {
-  countWords,
-  fromWords,
-  otherWords,
-  refusedWords,
-  stateWords,
-} from '../../operations/firewall/firewall-words.ts';
+  formatCounters,
+  formatSources,
+  formatOtherFirewall,
+  formatBlocked,
+  formatFirewallState,
+} from '../../operations/firewall/format-firewall.ts';
 import { useAnswer } from '../data/answer.ts';
 import { nowMs } from '../data/clock.ts';
 import { store } from '../data/store.ts';
@@ -79,7 +79,10 @@ function State({ data, isStale }: { readonly data: FirewallAnswer; readonly isSt
     <section class="card about" aria-labelledby="firewall-state">
       <h2 id="firewall-state" class="state">
         {host}{' '}
-        <Badge tone={isStale ? 'unknown' : tones[state]} label={capitalize(stateWords(data))} />
+        <Badge
+          tone={isStale ? 'unknown' : tones[state]}
+          label={capitalize(formatFirewallState(data))}
+        />
       </h2>
       <p>
         <b>Policy: {policy}.</b> {policies[policy]}
@@ -89,7 +92,7 @@ function State({ data, isStale }: { readonly data: FirewallAnswer; readonly isSt
           <Words text={sentence(reason)} />
         </p>
       )}
-      {[...data.refused.map(refusedWords), ...data.others.map(otherWords)].map((line) => (
+      {[...data.refused.map(formatBlocked), ...data.others.map(formatOtherFirewall)].map((line) => (
         <p key={line} class="warning">
           <Sign tone="warn" />{' '}
           <span>
@@ -144,9 +147,9 @@ function Port({ host, row }: { readonly host: string; readonly row: FirewallRow 
           <b>{port}</b>
           {at !== undefined && <small>{at}</small>}
         </>,
-        fromWords(row),
+        formatSources(row),
         capitalizeMessage(askedBy),
-        countWords(row),
+        formatCounters(row),
         <>
           {(kind === 'taken-over' || kind === 'allowed') && (
             <RightButton onClick={() => consider(strike(host, port))}>Close {port}</RightButton>

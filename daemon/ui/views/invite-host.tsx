@@ -3,7 +3,7 @@ import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import type { RoleRow } from '../../operations/hosts/host-answers.ts';
 import type { InvitedHost, InviteRow } from '../../operations/cluster/invite-answers.ts';
-import { invitedWords } from '../../operations/cluster/invited-words.ts';
+import { formatInviteProgress } from '../../operations/cluster/format-invite-progress.ts';
 import { Field } from '../add/field.tsx';
 import { useAnswer } from '../data/answer.ts';
 import { ApiError, call } from '../data/api.ts';
@@ -167,7 +167,7 @@ function Made({ invitation, onAgain }: MadeProps) {
         )}
         {progress.value.map((host) => (
           <li key={`${host.host} ${host.address}`}>
-            <Sign tone={tones[host.step]} /> <span>{invitedWords(host)}</span>
+            <Sign tone={tones[host.step]} /> <span>{formatInviteProgress(host)}</span>
           </li>
         ))}
       </ul>

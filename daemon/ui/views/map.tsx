@@ -3,8 +3,8 @@
  */
 import { computed, useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
-import type { MapAnswer, MapBox, MapFile } from '../../map/answer.ts';
-import { boxShapes, headOf, laneShapes } from '../../map/scene.ts';
+import type { MapAnswer, MapBox, MapFile } from '../../map/response.ts';
+import { boxShapes, headerShapes, laneShapes } from '../../map/scene.ts';
 import { selectionOf } from '../../map/selection.ts';
 import { fittedLength } from '../../map/shapes.ts';
 import type { Shape } from '../../map/shapes.ts';
@@ -82,7 +82,7 @@ export default function ClusterMap() {
  * exports.
  */
 function PaperHead({ map }: { readonly map: MapAnswer }) {
-  const [name, ...about] = headOf(map).flatMap((shape) =>
+  const [name, ...about] = headerShapes(map).flatMap((shape) =>
     shape.kind === 'text' ? shape.lines : [],
   );
   return (

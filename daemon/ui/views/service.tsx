@@ -60,17 +60,17 @@ export function Service({ name }: { readonly name: string }) {
         )}
         <p class="facts muted">
           <span>
-            Image <code>{image}</code>
+            Image: <code>{image}</code>
           </span>
-          <span>Role {role}</span>
+          <span>Role: {role}</span>
           {details !== null && (
             <span>
-              Internal address <code>{insideOf(details)}</code>
+              Internal address: <code>{insideOf(details)}</code>
             </span>
           )}
           {details !== null && details.ports.length > 0 && (
             <span>
-              {details.ports.length === 1 ? 'Port' : 'Ports'}{' '}
+              {details.ports.length === 1 ? 'Port:' : 'Ports:'}{' '}
               {details.ports.map(portWords).join(', ')}
             </span>
           )}

@@ -1,6 +1,6 @@
 /** The site list, with each site's status, service, load balancers and certificate. */
 import { useComputed } from '@preact/signals';
-import { certificateWords } from '../../operations/sites/certificate-words.ts';
+import { formatCertificateStatus } from '../../operations/sites/format-certificate.ts';
 import type { SiteRow } from '../../operations/sites/site-answers.ts';
 import { useAnswer } from '../data/answer.ts';
 import { nowMs } from '../data/clock.ts';
@@ -96,7 +96,7 @@ function Site({ row, isKnown }: { readonly row: SiteRow; readonly isKnown: boole
         ) : (
           <>
             {badge(certificate.state)}
-            <small>{certificateWords(certificate, nowMs.value)}</small>
+            <small>{formatCertificateStatus(certificate, nowMs.value)}</small>
           </>
         ),
       ]}
