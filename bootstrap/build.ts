@@ -37,13 +37,13 @@ const programs = {
 type Program = keyof typeof programs;
 
 /** Text files that the daemon reads at run time. They are copied next to it in lib/. */
-export const besides = [
+export const runtimeFiles = [
   ...['join.sh.template', ...installParts].map((file) => `bootstrap/${file}`),
   'daemon/api/openapi.json',
 ];
 
 /** Files copied to share/: documentation, and the scripts that `install.sh` needs to install from a bundle. */
-const shares = [
+const shareFiles = [
   ...['install.sh', ...installParts].map((file) => `bootstrap/${file}`),
   'README.md',
   'LICENSE',
@@ -85,18 +85,18 @@ export async function layOutPrograms(dir: string, version: string): Promise<void
     const used = await bundleProgram(name as Program, path.join(lib, `${name}.mjs`), version);
     for (const place of used) packages.add(place);
   }
-  for (const file of besides)
+  for (const file of runtimeFiles)
     await copyFile(path.join(root, file), path.join(lib, path.basename(file)));
   for (const place of await layOutPage(path.join(lib, 'ui'))) packages.add(place);
   await copyFile(wasmFile(), path.join(lib, 'automerge_wasm_bg.wasm'));
   await copyFile(path.join(root, 'bootstrap/trellis.sh'), path.join(dir, 'bin/trellis'));
   await chmod(path.join(dir, 'bin/trellis'), 0o755);
-  for (const file of shares) {
+  for (const file of shareFiles) {
     if (existsSync(path.join(root, file))) {
       await cp(path.join(root, file), path.join(share, path.basename(file)), { recursive: true });
     }
   }
-  await writeFile(path.join(share, 'THIRD-PARTY-LICENSES'), await licences([...packages].sort()));
+  await writeFile(path.join(share, 'THIRD-PARTY-LICENSES'), await licenses([...packages].sort()));
   await writeFile(path.join(dir, 'VERSION'), `${version}\n`);
 }
 
@@ -139,7 +139,7 @@ async function bundleProgram(name: Program, outfile: string, release: string): P
     minifyWhitespace: true,
     legalComments: 'none',
     banner: { js: banner },
-    plugins: [ofClone, without(unused[name]), saying(release)],
+    plugins: [excludeBuildTools, stubModules(unused[name]), versionPlugin(release)],
     metafile: true,
     logLevel: 'warning',
   });
@@ -150,7 +150,7 @@ async function bundleProgram(name: Program, outfile: string, release: string): P
  * Keeps the build tools out of the bundle. Building requires a source checkout, and an installed bundle only repacks
  * its own files.
  */
-const ofClone: Plugin = {
+const excludeBuildTools: Plugin = {
   name: 'of-clone',
   setup(setup) {
     // Exclude only dynamic imports. Statically imported modules with the same file names must still be bundled.
@@ -166,22 +166,22 @@ const ofClone: Plugin = {
  * idle daemon several MB. The guard does not need Noise's JavaScript and WebAssembly crypto, because it uses Ed25519
  * keys and Node's ciphers (see `guard/noise-crypto.ts`). A peer with another key type gets an error.
  */
-const ofEngineClient = /^(ssh2|cpu-features|@grpc\/grpc-js|@grpc\/proto-loader)$/;
+const unusedByEngineClient = /^(ssh2|cpu-features|@grpc\/grpc-js|@grpc\/proto-loader)$/;
 const unused: Record<Program, RegExp> = {
-  daemon: ofEngineClient,
-  cli: ofEngineClient,
-  reader: ofEngineClient,
+  daemon: unusedByEngineClient,
+  cli: unusedByEngineClient,
+  reader: unusedByEngineClient,
   guard:
     /^(@noble\/(curves|ciphers)\/.+|@noble\/hashes\/hkdf\.js|@chainsafe\/as-(chacha20poly1305|sha256))$/,
 };
 
-function without(names: RegExp): Plugin {
+function stubModules(names: RegExp): Plugin {
   return {
     name: 'without-unused',
     setup(setup) {
       setup.onResolve({ filter: names }, ({ path: name }) => ({ path: name, namespace: 'absent' }));
       setup.onLoad({ filter: /.*/, namespace: 'absent' }, ({ path: name }) => ({
-        contents: name.startsWith('@chainsafe') ? initialised : 'module.exports = {};',
+        contents: name.startsWith('@chainsafe') ? cipherStub : 'module.exports = {};',
         loader: 'js',
       }));
     },
@@ -189,7 +189,7 @@ function without(names: RegExp): Plugin {
 }
 
 /** An esbuild plugin that replaces `daemon/version.ts` with the given release version. */
-function saying(release: string): Plugin {
+function versionPlugin(release: string): Plugin {
   return {
     name: 'release',
     setup(setup) {
@@ -204,7 +204,7 @@ function saying(release: string): Plugin {
 /**
  * Stub for the wasm ciphers. Noise instantiates one on load, but uses it only if no other implementation is supplied.
  */
-const initialised = 'module.exports = { newInstance() {}, ChaCha20Poly1305: class {} };';
+const cipherStub = 'module.exports = { newInstance() {}, ChaCha20Poly1305: class {} };';
 
 function packagesOf(metafile: Metafile): string[] {
   const found = new Set<string>();
@@ -223,7 +223,7 @@ function wasmFile(): string {
   return path.join(dist, 'automerge.wasm');
 }
 
-const licenceNames = [
+const licenseFileNames = [
   'LICENSE',
   'LICENSE.md',
   'LICENSE.txt',
@@ -235,7 +235,7 @@ const licenceNames = [
 ];
 
 /** Collects the license texts of the given package directories. Throws if a directory is not a package. */
-export async function licences(places: readonly string[]): Promise<string> {
+export async function licenses(places: readonly string[]): Promise<string> {
   const runtime = path.join(path.dirname(path.dirname(process.execPath)), 'LICENSE');
   const parts = [`Trellis contains the following third-party software.\n`];
   for (const place of places) {
@@ -243,9 +243,9 @@ export async function licences(places: readonly string[]): Promise<string> {
     const about = JSON.parse(await readFile(path.join(dir, 'package.json'), 'utf8')) as {
       readonly [field in 'name' | 'version' | 'license']?: unknown;
     };
-    const licence = typeof about.license === 'string' ? about.license : 'see below';
-    parts.push(`== ${String(about.name)} ${String(about.version)}: ${licence}\n`);
-    const texts = licenceNames
+    const license = typeof about.license === 'string' ? about.license : 'see below';
+    parts.push(`== ${String(about.name)} ${String(about.version)}: ${license}\n`);
+    const texts = licenseFileNames
       .map((name) => path.join(dir, name))
       .filter((file) => existsSync(file));
     for (const file of texts) parts.push(await readFile(file, 'utf8'));

@@ -19,7 +19,7 @@ import {
 } from 'node:fs/promises';
 import path from 'node:path';
 import { contentHash, fileHash, writeArchive, type Archive } from './archive.ts';
-import { addRuntime, type About } from './runtime.ts';
+import { addRuntime, type BundleManifest } from './runtime.ts';
 
 export interface ServedBundle extends Archive {
   /**
@@ -76,7 +76,7 @@ export class BundleSource {
     await mkdir(this.#cacheDir, { recursive: true });
     const aboutFile = path.join(this.#home, 'bundle.json');
     const made = existsSync(aboutFile)
-      ? await this.#installed(JSON.parse(await readFile(aboutFile, 'utf8')) as About)
+      ? await this.#installed(JSON.parse(await readFile(aboutFile, 'utf8')) as BundleManifest)
       : existsSync(path.join(this.#home, 'VERSION'))
         ? await this.#complete()
         : await this.#build();
@@ -111,7 +111,7 @@ export class BundleSource {
    * Returns the archive that this host was installed from. If it was not kept next to the programs, it is repacked,
    * which reproduces the same bytes.
    */
-  async #installed({ version, arch, content }: About): Promise<ServedBundle> {
+  async #installed({ version, arch, content }: BundleManifest): Promise<ServedBundle> {
     const kept = path.join(this.#home, keptArchive);
     if (existsSync(kept)) {
       await this.#clear(null);

@@ -5,7 +5,7 @@ import os from 'node:os';
 import { say } from './setup.mjs';
 
 /** How often to check that the parent npm process is still alive, so that the child can be stopped if npm is killed. */
-const parentLookMs = 250;
+const parentCheckMs = 250;
 
 /**
  * Runs a program, forwards signals to it, and resolves to its exit status (128 plus the signal number if it was killed,
@@ -46,6 +46,6 @@ function endWithParent(child) {
     if (process.ppid === parent) return;
     clearInterval(timer);
     child.kill('SIGTERM');
-  }, parentLookMs);
+  }, parentCheckMs);
   return () => clearInterval(timer);
 }

@@ -15,7 +15,7 @@ export async function ensureEngine() {
   const endpoint = process.env['DOCKER_HOST'] ?? 'unix:///var/run/docker.sock';
   if (!endpoint.startsWith('unix://')) return; // A custom, possibly remote engine is left alone. The daemon reports its status.
   const socket = endpoint.slice('unix://'.length);
-  if (await answers(socket)) return;
+  if (await respondsToPing(socket)) return;
   const isOurPlace = socket === '/var/run/docker.sock' || socket === '/run/docker.sock';
   if (!isOurPlace) {
     say(`no container engine is responding at ${endpoint}; continuing without one`);
@@ -62,7 +62,7 @@ async function startEngine(socket) {
   }
   const deadline = Date.now() + readyWithinMs;
   while (Date.now() < deadline) {
-    if (await answers(socket)) return say('the container engine is ready');
+    if (await respondsToPing(socket)) return say('the container engine is ready');
     await pause(200);
   }
   say(
@@ -71,7 +71,7 @@ async function startEngine(socket) {
 }
 
 /** Whether a container engine on this unix socket responds to a ping within two seconds. */
-function answers(socket) {
+function respondsToPing(socket) {
   return new Promise((resolve) => {
     const connection = net.connect(socket);
     const done = (isThere) => {

@@ -61,9 +61,9 @@ function sectionOf(
   kinds: readonly KindReference[],
 ): string {
   const before = kinds.slice(0, place).flatMap((kind) => kind.fields);
-  const isTold = (field: FieldReference): boolean =>
+  const isDocumented = (field: FieldReference): boolean =>
     before.some((one) => one.name === field.name && one.fields.length === field.fields.length);
-  const nested = fields.filter((field) => field.fields.length > 0 && !isTold(field));
+  const nested = fields.filter((field) => field.fields.length > 0 && !isDocumented(field));
   return [
     `## \`${name}\``,
     '',

@@ -55,9 +55,9 @@ export function pinnedScript({
     MIN_KERNEL: minimums.kernel,
     MIN_ENGINE: minimums.engine,
     PORTS: ports.join(' '),
-    COMMON: installParts.map((part) => beside(part).trim()).join('\n\n'),
+    COMMON: installParts.map((part) => readSiblingFile(part).trim()).join('\n\n'),
   };
-  return beside('join.sh.template').replaceAll(/@([A-Z_]+)@/g, (_, name: string) => {
+  return readSiblingFile('join.sh.template').replaceAll(/@([A-Z_]+)@/g, (_, name: string) => {
     const value = values[name];
     if (value === undefined)
       throw new ClusterError('INTERNAL', { reason: `join script: no value for ${name}` });
@@ -84,7 +84,7 @@ export interface Pins {
  * Shell snippet that prints the host's time. A wrong clock makes every certificate look invalid, and no other message
  * points to it.
  */
-const sayClock =
+const clockHint =
   "date '+trellis: the clock on this host shows %F %R %Z; if that is wrong, correct it and try again' >&2";
 
 type LineTarget = JoinTarget & {
@@ -107,8 +107,8 @@ export function renderJoinCommand(target: LineTarget): string {
     `(c=${code}; a=$(printf '%s\\n' ${pemLines(caPem)}); for p in ${peers.map(quotedPeer).join(' ')}; do ` +
     `s=$(printf '%s\\n' "$a" | ${fetch} 'https://${clusterName}.${domain}${pathOf(target)}'); r=$?; ` +
     // curl exits with 60 if certificate verification fails, and prints its own message about it.
-    `${isIt(pins)} && break; s=; [ $r != 60 ] || ${sayClock}; done; ` +
-    `${runIt(target, options)})`
+    `${verifyScriptSnippet(pins)} && break; s=; [ $r != 60 ] || ${clockHint}; done; ` +
+    `${runScriptSnippet(target, options)})`
   );
 }
 
@@ -127,8 +127,8 @@ export function renderJoinCommandWithoutCurl(target: LineTarget): string {
     `(c=${code}; a=$(printf '%s\\n' ${pemLines(caPem)}); f=$(mktemp); printf '%s\\n' "$a" >"$f"; ` +
     `for p in ${peers.map(quotedPeer).join(' ')}; do ` +
     `s=$(printf 'GET ${pathOf(target)} HTTP/1.0\\r\\nHost: ${name}\\r\\n\\r\\n' | ${fetch} | sed '1,/^.$/d'); ` +
-    `${isIt(pins)} && break; s=; done; rm -f "$f"; ` +
-    `[ -n "$s" ] || ${sayClock}; ${runIt(target, options)})`
+    `${verifyScriptSnippet(pins)} && break; s=; done; rm -f "$f"; ` +
+    `[ -n "$s" ] || ${clockHint}; ${runScriptSnippet(target, options)})`
   );
 }
 
@@ -142,14 +142,14 @@ function pathOf({ pins, invite }: Pick<LineTarget, 'pins' | 'invite'>): string {
  * Returns a shell test that checks the downloaded script against the pinned hash, or only for a shebang if there is no
  * pin.
  */
-function isIt(pins: Pins | undefined): string {
+function verifyScriptSnippet(pins: Pins | undefined): string {
   return pins === undefined
     ? `case $s in '#!/bin/sh'*) : ;; *) false ;; esac`
     : `[ "$(printf '%s\\n' "$s" | sha256sum)" = '${pins.script}  -' ]`;
 }
 
 /** Returns the shell code that pipes the script to `sh`, preceded by the invitation's values as variables. */
-function runIt(target: LineTarget, options: readonly string[]): string {
+function runScriptSnippet(target: LineTarget, options: readonly string[]): string {
   const { clusterName, peers, pins } = checked(target);
   const shell = `$([ "$(id -u)" = 0 ] || echo sudo) sh${asArguments(options)}`;
   if (pins === undefined) return `[ -n "$s" ] && printf 'code=%s\\n%s\\n' "$c" "$s" | ${shell}`;
@@ -267,6 +267,6 @@ function pemLines(pem: string): string {
 }
 
 /** Reads a file that is stored next to this module in a source checkout, or next to the daemon in a bundle. */
-function beside(name: string): string {
+function readSiblingFile(name: string): string {
   return readFileSync(new URL(name, import.meta.url), 'utf8');
 }

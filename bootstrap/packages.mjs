@@ -106,7 +106,7 @@ export function needPackages(list, purpose) {
 /** Installs Debian packages, which requires root. Exits with a message if apt-get fails. */
 export function installPackages(names) {
   apt(['update', '-qq'], 'refresh the package lists');
-  const known = [...new Set(names.map(knownAs))];
+  const known = [...new Set(names.map(providingPackage))];
   withoutCluster(known, () =>
     apt(
       ['install', '-y', '-qq', '--no-install-recommends', ...known],
@@ -116,7 +116,7 @@ export function installPackages(names) {
 }
 
 /** Returns the package that provides `name` in this release of the distribution. */
-function knownAs(name) {
+function providingPackage(name) {
   const whole = testPackages.find((one) => one.name === name)?.isPartOf;
   if (whole === undefined) return name;
   const found = spawnSync('apt-cache', ['show', name], { stdio: 'ignore' });

@@ -23,7 +23,7 @@ export class PageSource {
   readonly #keptDir: string;
   readonly #bundled: string;
   readonly #log: PageSourceOptions['log'];
-  #former: Promise<string | null> | null = null;
+  #previous: Promise<string | null> | null = null;
   #built: {
     readonly changedMs: number;
     readonly files: Promise<ReadonlyMap<string, Uint8Array>>;
@@ -38,11 +38,11 @@ export class PageSource {
   /** Returns a file of the web UI, or null if there is none. `name` must be a base name without a path. */
   async file(name: string): Promise<Uint8Array | null> {
     if (!existsSync(this.#bundled)) return (await this.#build()).get(name) ?? null;
-    this.#former ??= this.#keep();
+    this.#previous ??= this.#keep();
     const own = path.join(this.#bundled, name);
     if (existsSync(own)) return readFile(own);
-    const former = await this.#former;
-    const kept = former === null ? null : path.join(former, name);
+    const previous = await this.#previous;
+    const kept = previous === null ? null : path.join(previous, name);
     return kept !== null && existsSync(kept) ? readFile(kept) : null;
   }
 
@@ -51,15 +51,15 @@ export class PageSource {
    * null. Never rejects, because the web UI works without the copies and is needed most when the disk is full.
    */
   async #keep(): Promise<string | null> {
-    let former: string | null = null;
+    let previous: string | null = null;
     try {
       await mkdir(this.#keptDir, { recursive: true });
       const own = path.join(this.#keptDir, await nameOf(this.#bundled));
-      const whole = await wholeIn(this.#keptDir);
-      former = whole.find((dir) => dir !== own) ?? null;
+      const whole = await intactCopiesIn(this.#keptDir);
+      previous = whole.find((dir) => dir !== own) ?? null;
       for (const name of await readdir(this.#keptDir)) {
         const dir = path.join(this.#keptDir, name);
-        if (dir !== former && !(dir === own && whole.includes(own)))
+        if (dir !== previous && !(dir === own && whole.includes(own)))
           await rm(dir, { recursive: true, force: true });
       }
       if (!whole.includes(own)) await copy(this.#bundled, own);
@@ -68,7 +68,7 @@ export class PageSource {
     } catch (error) {
       this.#log.warn('page.not-kept', { reason: reasonOf(error) });
     }
-    return former;
+    return previous;
   }
 
   /**
@@ -97,7 +97,7 @@ async function nameOf(dir: string): Promise<string> {
 }
 
 /** Lists the intact copies, most recently used first. */
-async function wholeIn(keptDir: string): Promise<readonly string[]> {
+async function intactCopiesIn(keptDir: string): Promise<readonly string[]> {
   const found: { readonly dir: string; readonly usedMs: number }[] = [];
   for (const name of await readdir(keptDir)) {
     const dir = path.join(keptDir, name);

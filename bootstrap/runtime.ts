@@ -7,7 +7,7 @@ import { chmod, copyFile, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { contentHash } from './archive.ts';
 
-export interface About {
+export interface BundleManifest {
   readonly version: string;
   /**
    * The CPU architecture, 'x64' or 'arm64'. A host with another architecture needs a bundle from a member that shares
@@ -20,7 +20,7 @@ export interface About {
 }
 
 /** Adds `lib/node` and `bundle.json` to the programs in `dir`. */
-export async function addRuntime(dir: string, version: string): Promise<About> {
+export async function addRuntime(dir: string, version: string): Promise<BundleManifest> {
   const needed = sharedLibraries(process.config.variables);
   if (needed.length > 0) {
     throw new Error(
@@ -29,7 +29,7 @@ export async function addRuntime(dir: string, version: string): Promise<About> {
   }
   await copyFile(process.execPath, path.join(dir, 'lib/node'));
   for (const file of ['lib/node', 'bin/trellis']) await chmod(path.join(dir, file), 0o755);
-  const about: About = {
+  const about: BundleManifest = {
     version,
     arch: process.arch,
     node: process.versions.node,

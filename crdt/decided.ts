@@ -6,14 +6,14 @@
 import { compareText, encode } from './codec.ts';
 import type { Placement, PlanInputs } from './plan.ts';
 
-const momentary = ['v', 'env', 'hosts', 'files', 'previous', 'voters'] as const;
-type Momentary = (typeof momentary)[number];
+const transientKeys = ['v', 'env', 'hosts', 'files', 'previous', 'voters'] as const;
+type TransientKey = (typeof transientKeys)[number];
 
-export type DecidedInputs = Omit<PlanInputs, Momentary>;
+export type DecidedInputs = Omit<PlanInputs, TransientKey>;
 
 export function decidedOf(inputs: PlanInputs): DecidedInputs {
   const decided: Partial<PlanInputs> = { ...inputs };
-  for (const key of momentary) delete decided[key];
+  for (const key of transientKeys) delete decided[key];
   return decided as DecidedInputs;
 }
 
@@ -33,21 +33,24 @@ export function lastingChanges({
 }
 
 function partsOf(of: DecidedInputs, name: string): string {
-  if (name === 'changes') return lastingChanges(of).map(textOf).toSorted(compareText).join('\n');
+  if (name === 'changes')
+    return lastingChanges(of).map(canonicalString).toSorted(compareText).join('\n');
   const value = (of as Readonly<Record<string, unknown>>)[name] ?? [];
-  return Array.isArray(value) ? value.map(textOf).toSorted(compareText).join('\n') : textOf(value);
+  return Array.isArray(value)
+    ? value.map(canonicalString).toSorted(compareText).join('\n')
+    : canonicalString(value);
 }
 
 /**
  * Decodes one byte to one character, so that canonical encodings can be compared as strings regardless of field order.
  */
 const characters = new TextDecoder('latin1');
-function textOf(part: unknown): string {
+function canonicalString(part: unknown): string {
   return characters.decode(encode(part));
 }
 
 /** Whether two plans put every slot on the same host, ignoring any other differences between releases. */
-export function isSamePlaces(a: readonly Placement[], b: readonly Placement[]): boolean {
+export function isSamePlacements(a: readonly Placement[], b: readonly Placement[]): boolean {
   return a.length === b.length && placesOf(a) === placesOf(b);
 }
 

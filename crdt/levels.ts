@@ -1,7 +1,7 @@
 /**
  * Feature levels. A level is one number that identifies what a release supports. Hosts report theirs, and documents,
  * plans and individual objects record the level they need. No host writes a field above the environment's level, so
- * hosts on two releases can work together. To add a field, see `daemon/docs/releases.md`.
+ * hosts on two releases can work together. To add a field, see `daemon/docs/internals/compatibility.md`.
  */
 import { isHostAddress } from './addresses/host-address.ts';
 import { firewallGroup } from './firewall-settings.ts';
@@ -30,10 +30,10 @@ export const serviceAddressLevel = 4;
 export const narrowPortsLevel = 4;
 
 /** From this level on, a service is placed on the host where its storage is to be initialized. */
-export const plannedBeginLevel = 4;
+export const plannedInitLevel = 4;
 
 /** From this level on, plans count capacity in integers and move instances to free capacity for others. */
-export const roomMadeLevel = 5;
+export const preemptionLevel = 5;
 
 /** From this level on, hosts can close ports with a firewall; see `firewall-settings.ts`. */
 export const firewallLevel = 6;
@@ -166,7 +166,7 @@ export function levelOfPuts(
   fields: readonly FieldLevel[] = fieldLevels,
 ): NeededLevel | null {
   const written = new Map(puts.map((put) => [`${put.object}${put.pointer}`, put.value]));
-  const textOf = (object: LeafPut['object'], pointer: string): string => {
+  const stringLeaf = (object: LeafPut['object'], pointer: string): string => {
     const value = written.get(`${object}${pointer}`) ?? reader.leaf(object, pointer);
     return typeof value === 'string' ? value : '';
   };
@@ -174,10 +174,10 @@ export function levelOfPuts(
   for (const { object, pointer, value } of puts) {
     // Removing a field is safe for every release.
     if (value === null || object === 'names') continue;
-    const kind = object === 'settings' ? object : textOf(object, '/kind');
+    const kind = object === 'settings' ? object : stringLeaf(object, '/kind');
     const level = levelOfLeaf(fieldsOfKind(fields, kind), pointer, value);
     if (level <= (needed?.level ?? firstLevel)) continue;
-    const name = object === 'settings' ? '' : ` ${textOf(object, '/name')}`;
+    const name = object === 'settings' ? '' : ` ${stringLeaf(object, '/name')}`;
     needed = { level, field: `${kind}${name}: ${pointer}` };
   }
   return needed;

@@ -57,11 +57,11 @@ export interface HostSettings {
   /** Whether the host is frozen, so that it acquires no leases automatically. Defaults to false. */
   readonly isFrozen?: boolean;
   /** The drain's options. If omitted, the drain lasts until an operator ends it, and its start time is unknown. */
-  readonly drain?: DrainTerms;
+  readonly drain?: DrainOptions;
 }
 
 /** The options that an operator set for draining a host. */
-export interface DrainTerms {
+export interface DrainOptions {
   /** The host's boot ID when the drain started. The drain ends when the host reboots. */
   readonly boot?: string;
   /** When the drain was requested, by the wall clock of the host that handled the request. */

@@ -4,7 +4,7 @@
  */
 import type { HostAddress } from './addresses/host-address.ts';
 import type { ContainerSettings } from './containers/container-settings.ts';
-import type { FileMount, Given } from './files/model.ts';
+import type { FileMount, ResolvedInputs } from './files/model.ts';
 import type { HostId, ObjectId } from './ids.ts';
 
 export interface Service extends ContainerSettings {
@@ -33,7 +33,7 @@ export interface Service extends ContainerSettings {
   /** The signal, such as 'USR1', or command that reloads configuration files. Defaults to 'HUP'. */
   readonly reload?: string | readonly string[];
   /** A snapshot of the values and files that the service uses. Set only in plans, and only if it uses any. */
-  readonly given?: Given;
+  readonly given?: ResolvedInputs;
   readonly resources: { readonly cpu?: number; readonly memoryBytes?: number };
   readonly health?: HealthCheck;
   readonly dependsOn: readonly Dependency[];
@@ -192,7 +192,7 @@ export interface Storage {
   readonly path: string;
   /** Set if all hosts see the same files at the path. By default each host has its own directory. */
   readonly isShared?: true;
-  readonly begin?: StorageBegin;
+  readonly begin?: StorageInit;
   /** The initial replication method. Defaults to snapshots if all hosts support them. */
   readonly replication?: 'snapshots' | 'rsync';
   /** The minimum time between two replicated versions. Defaults to one second. */
@@ -211,7 +211,7 @@ export interface Storage {
  * An operator's choice of the host that has a storage's files. The storage is treated as if it had last been active
  * there.
  */
-export interface StorageBegin {
+export interface StorageInit {
   readonly host: HostId;
   /** A use counter (see `StorageFact`) above all those known when the operator made the choice. */
   readonly use: number;

@@ -69,15 +69,15 @@ const objects = Object.fromEntries(
   }),
 );
 
-const wayBack = z.looseObject({
+const rollback = z.looseObject({
   number: count,
   former: z.custom((one) => isObject('service', one)),
   formerImage: image.nullable(),
 });
 
-const change = wayBack.extend({
+const change = rollback.extend({
   service: text,
-  earlier: wayBack.optional(),
+  earlier: rollback.optional(),
   isFirst: z.literal(true).optional(),
   isBack: z.literal(true).optional(),
   refusal: z.looseObject({ host: text, reason: text }).optional(),

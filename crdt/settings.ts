@@ -4,12 +4,12 @@ import { readFirewallSettings } from './firewall-settings.ts';
 import type { FirewallSettings } from './firewall-settings.ts';
 import type { Hash, HostId } from './ids.ts';
 import type { LeafValue } from './document/leaves.ts';
-import type { DrainTerms, EnvView, HostSettings, ImageEntry } from './model.ts';
+import type { DrainOptions, EnvView, HostSettings, ImageEntry } from './model.ts';
 import { firstLevel, levelOf } from './levels.ts';
 import { readImagePorts } from './containers/image-ports.ts';
 import { isServiceNumber } from './addresses/numbers.ts';
 import { segmentsOf } from './document/pointer.ts';
-import { isAddressPlace } from './addresses/service-address.ts';
+import { isAddressIndex } from './addresses/service-address.ts';
 import { readSiteSettings } from './sites/site-settings.ts';
 import type { SiteSettings } from './sites/site.ts';
 import { isWindowText } from './window-text.ts';
@@ -41,7 +41,7 @@ interface HostDraft {
   meta: Record<string, string>;
   isDrained: boolean;
   isFrozen?: true;
-  drain?: DrainTerms;
+  drain?: DrainOptions;
 }
 
 /** Reads the settings, ignoring invalid values and leaves from newer releases. */
@@ -72,7 +72,7 @@ export function readSettings(leaves: ReadonlyMap<string, LeafValue>): Settings {
       exposed.set(path[0] ?? '', readImagePorts(value));
     } else if (group === 'numbers' && path.length === 2 && isServiceNumber(value)) {
       numbers.set(`${path[0]}/${path[1]}`, value);
-    } else if (group === 'addresses' && path.length === 1 && isAddressPlace(value)) {
+    } else if (group === 'addresses' && path.length === 1 && isAddressIndex(value)) {
       addresses.set(path[0] ?? '', value);
     } else if (group === 'autoApply' && value === 'off') {
       autoApply = 'off';
@@ -113,7 +113,7 @@ function readHost(hosts: Map<HostId, HostDraft>, path: readonly string[], value:
     host.meta[key] = value;
 }
 
-function drainTermOf(key: string, value: LeafValue): DrainTerms {
+function drainTermOf(key: string, value: LeafValue): DrainOptions {
   if (key === 'boot' && typeof value === 'string') return { boot: value };
   if (key === 'sinceMs' && Number.isSafeInteger(value)) return { sinceMs: value as number };
   return key === 'now' && value === true ? { isNow: true } : {};

@@ -79,7 +79,7 @@ function isInside(path: string, directory: string): boolean {
 }
 
 /** Returns a storage's name if other hosts may have replicas of it, or else undefined. */
-export function copiedName({
+export function replicatedName({
   name,
   driver,
   hosts = [],
@@ -93,9 +93,9 @@ export function copiedName({
 
 /**
  * Returns the error for a previously used storage directory that is missing, worded to follow its path. `copied` is the
- * result of `copiedName`.
+ * result of `replicatedName`.
  */
-export function goneWords(path: string, copied?: string): string {
+export function missingDirectoryMessage(path: string, copied?: string): string {
   const others = `restore it, or start empty with \`mkdir ${path}\``;
   if (copied === undefined) return `is gone: ${others}`;
   // Hosts share only the first 120 characters of this message, so the option that saves the data comes first.

@@ -5,15 +5,15 @@
  * An edit touches one or two of up to 10,000 objects, so parsed objects are cached and only touched ones are read
  * again. Data derived from all objects (names, numbers, conflicts) is recomputed only if a relevant field changed.
  */
-import { clashWords, clusterPortClashes } from './addresses/cluster-ports.ts';
+import { formatPortClash, clusterPortClashes } from './addresses/cluster-ports.ts';
 import { compareText } from './codec.ts';
-import { containerFaults, isConcerned } from './containers/container-faults.ts';
+import { containerErrors, hasCheckedSettings } from './containers/container-errors.ts';
 import { settingsOf } from './containers/container-settings.ts';
 import { cyclesOf } from './cycles.ts';
 import type { ObjectId } from './ids.ts';
 import type { LeafOwner, LeafSource } from './document/leaf-source.ts';
-import { isPlacementSaid } from './kinds/placement.ts';
-import { exclusiveFaults } from './exclusive-faults.ts';
+import { hasHostPreference } from './kinds/placement.ts';
+import { exclusiveErrors } from './exclusive-errors.ts';
 import { objectKinds, objectsOf, tableOf } from './kinds/kinds.ts';
 import type { ConfigObject, ObjectKind, ObjectMaps } from './kinds/kinds.ts';
 import { isProblem, objectFromLeaves } from './kinds/object.ts';
@@ -26,9 +26,9 @@ import { imagePortsOf } from './containers/image-ports.ts';
 import { firstLevel, narrowPortsLevel, serviceAddressLevel } from './levels.ts';
 import { chosenNumber, freeNumber, resolveNumbers } from './addresses/numbers.ts';
 import { pointerOf } from './document/pointer.ts';
-import { addressPlaces } from './addresses/service-address.ts';
+import { addressIndexRange } from './addresses/service-address.ts';
 import { fileProblems } from './files/problems.ts';
-import { siteProblems } from './sites/site-faults.ts';
+import { siteProblems } from './sites/site-errors.ts';
 import { readSettings } from './settings.ts';
 import type { Settings } from './settings.ts';
 import { referencesOf } from './file/templates.ts';
@@ -137,9 +137,9 @@ export class EnvViewCache {
     const isWide = level < narrowPortsLevel;
     checkHostPorts(services, problems, isWide);
     for (const clash of clusterPortClashes(services.values(), { isWide }))
-      problems.push({ kind: 'combined', object: clash.other.id, detail: clashWords(clash) });
+      problems.push({ kind: 'combined', object: clash.other.id, detail: formatPortClash(clash) });
     checkReferences(services, problems);
-    checkCircles(services, problems);
+    checkDependencyCycles(services, problems);
     checkExclusive(services, storage, problems);
     checkContainers(services, problems);
     problems.push(...siteProblems({ ...this.#settings, ...objects }), ...fileProblems(objects));
@@ -221,7 +221,7 @@ export class EnvViewCache {
   #addresses(services: ReadonlyMap<string, Service>): Pick<EnvView, 'addresses'> {
     const { needs = firstLevel, addresses: recorded } = this.#settings;
     if (needs < serviceAddressLevel) return {};
-    const { numbers } = resolveNumbers(recorded, services.keys(), { range: addressPlaces });
+    const { numbers } = resolveNumbers(recorded, services.keys(), { range: addressIndexRange });
     const taken = new Set(numbers.values());
     const all = new Map(numbers);
     // A removed service keeps its address, because it runs until the next plan and may be added again.
@@ -235,10 +235,10 @@ export class EnvViewCache {
 function readObject(id: ObjectId, reader: LeafSource): Readable | null {
   const leaves = reader.leaves(id);
   if (leaves.size === 0 || leaves.get('/deleted') === true) return null;
-  const said = leaves.get('/kind') ?? null;
-  const kind = objectKinds.find((one) => one === said);
+  const storedKind = leaves.get('/kind') ?? null;
+  const kind = objectKinds.find((one) => one === storedKind);
   if (kind === undefined) {
-    if (typeof said === 'string') return null;
+    if (typeof storedKind === 'string') return null;
     return poison({ kind: 'poison', object: id, detail: `object ${id} has no kind` });
   }
   const object = objectFromLeaves(kind, id, leaves);
@@ -265,9 +265,10 @@ function shapeOfService(service: Service): string {
   const place = isFixed ? [role, runsEverywhere(service), placement.where] : null;
   const { isExclusive, follows, lease, count } = service;
   const isPlain = isExclusive === undefined && follows === undefined && lease === undefined;
-  const held = isPlain && !isPlacementSaid(placement) ? null : [isExclusive, follows, lease, count];
+  const held =
+    isPlain && !hasHostPreference(placement) ? null : [isExclusive, follows, lease, count];
   const shape = [name, ports, dependsOn, refs, place, publish];
-  const own = isConcerned(service) ? [...shape, settingsOf(service), service.health] : shape;
+  const own = hasCheckedSettings(service) ? [...shape, settingsOf(service), service.health] : shape;
   return JSON.stringify(held === null ? own : [...own, held, role, placement]);
 }
 
@@ -350,7 +351,7 @@ function checkReferences(services: ReadonlyMap<string, Service>, problems: Probl
   }
 }
 
-function checkCircles(services: ReadonlyMap<string, Service>, problems: Problem[]): void {
+function checkDependencyCycles(services: ReadonlyMap<string, Service>, problems: Problem[]): void {
   const edges = new Map<string, readonly string[]>();
   for (const { name, dependsOn } of services.values()) {
     if (dependsOn.length > 0)
@@ -380,9 +381,9 @@ function checkExclusive(
       isExclusive === true ||
       follows !== undefined ||
       lease !== undefined ||
-      isPlacementSaid(placement),
+      hasHostPreference(placement),
   );
-  for (const { object, words } of exclusiveFaults(concerned, storage)) {
+  for (const { object, words } of exclusiveErrors(concerned, storage)) {
     const found = object.kind === 'service' ? services : storage;
     problems.push({
       kind: 'combined',
@@ -395,8 +396,8 @@ function checkExclusive(
 /** Reports contradictory container settings, if any service has network or namespace settings. */
 function checkContainers(services: ReadonlyMap<string, Service>, problems: Problem[]): void {
   const all = [...services.values()];
-  if (!all.some(isConcerned)) return;
-  for (const { service, field, words } of containerFaults(all)) {
+  if (!all.some(hasCheckedSettings)) return;
+  for (const { service, field, words } of containerErrors(all)) {
     const object = services.get(service)?.id ?? null;
     problems.push({ kind: 'combined', object, detail: `service ${service}: ${field} ${words}` });
   }

@@ -25,7 +25,7 @@ const zonePattern = /^[A-Za-z][A-Za-z0-9_+-]*(\/[A-Za-z0-9_+-]+){0,2}$/;
 const utc = 'UTC';
 
 /** The error for an invalid maintenance window, worded to follow 'window'. */
-export interface WindowFault {
+export interface WindowError {
   readonly fault: string;
 }
 
@@ -33,7 +33,7 @@ export interface WindowFault {
  * Parses maintenance windows. Only the syntax of time zones is checked; callers with a time zone database check that
  * they exist.
  */
-export function parseWindows(text: string): readonly WindowSpan[] | WindowFault {
+export function parseWindows(text: string): readonly WindowSpan[] | WindowError {
   if (text.length > textCharsMax) return { fault: `exceeds ${textCharsMax} characters` };
   const parts = text.split(';').filter((part) => part.trim() !== '');
   if (parts.length === 0) return { fault: `must be a time range such as '${windowExample}'` };
@@ -80,7 +80,7 @@ export function isZoneAbbreviation(zone: string): boolean {
   return /^(?!utc$|gmt$)[a-z]{3}t?$/i.test(zone);
 }
 
-export function noZoneWords(zone: string): string {
+export function unknownZoneMessage(zone: string): string {
   if (isZoneAbbreviation(zone))
     return `the time zone abbreviation ${zone} is ambiguous; use a name such as Europe/London or America/New_York (see \`timedatectl list-timezones\`), or omit it for UTC`;
   return `unknown time zone ${zone}; use a name such as Europe/Berlin, or omit it for UTC`;
@@ -91,7 +91,7 @@ export function formatDayTime(day: number, minutes: number): string {
   return `${dayNames[day]} ${formatTime(minutes)}`;
 }
 
-function parseSpan(text: string): WrittenSpan | WindowFault {
+function parseSpan(text: string): WrittenSpan | WindowError {
   const words = text.replaceAll(/\s*([,-])\s*/g, '$1').split(/\s+/);
   const at = words.findIndex((word) => /^\d/.test(word));
   const [time = '', zone, ...more] = at < 0 ? [] : words.slice(at);

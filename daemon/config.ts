@@ -22,7 +22,7 @@ export interface Config {
   /** Interval between anti-entropy rounds, each with one random connected peer. */
   readonly syncIntervalMs: number;
   /** Number of peers that a new record is pushed to when there are more than `floodPeersMax` peers. */
-  readonly rumourFanout: number;
+  readonly rumorFanout: number;
   /**
    * With up to this many peers, a record's author sends it to all of them, and each receiver relays it to `relayFanout`
    * others.
@@ -73,7 +73,7 @@ export function makeConfig(changes: Partial<Config>): Config {
     factBytesMax: 256 << 10,
     parkedMax: 10_000,
     syncIntervalMs: 5_000,
-    rumourFanout: 6,
+    rumorFanout: 6,
     floodPeersMax: 16,
     relayFanout: 3,
     probeIntervalMs: 1_000,

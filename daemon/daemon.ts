@@ -1,6 +1,6 @@
 /**
  * The daemon process. It locks the state directory, serves the unix socket from startup, and implements `init`, `join`
- * and `leave` (`Lifecycle`). Everything that exists only while the host is a member is in `member/life.ts`.
+ * and `leave` (`Lifecycle`). Everything that exists only while the host is a member is in `member/lifecycle.ts`.
  */
 import { existsSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
@@ -12,11 +12,11 @@ import type { Api } from './api/create-api.ts';
 import { TokenTable } from './api/tokens.ts';
 import { defaultConfig } from './config.ts';
 import { ClusterError } from './errors.ts';
-import { beginEnvironment } from './member/begin-environment.ts';
-import { makeHostTools } from './member/host-tools.ts';
+import { initEnvironment } from './member/init-environment.ts';
+import { createHostTools } from './member/host-tools.ts';
 import { JoinFiles } from './member/join-files.ts';
-import { MemberLife } from './member/life.ts';
-import type { DaemonSettings } from './member/life.ts';
+import { MemberLifecycle } from './member/lifecycle.ts';
+import type { DaemonSettings } from './member/lifecycle.ts';
 import { readMembership, writeMembership } from './member/membership-file.ts';
 import type { Membership } from './member/membership-file.ts';
 import { fetchRoster } from './member/roster-recovery.ts';
@@ -36,7 +36,7 @@ import type {
   LeaveRequest,
   Lifecycle,
 } from './operations/cluster/lifecycle.ts';
-import { foundCluster } from './trust/authority.ts';
+import { bootstrapCluster } from './trust/authority.ts';
 import { Displays, displaysFile } from './trust/displays.ts';
 import { dnsLabelOf } from './trust/identity.ts';
 import { writeIssuingKey } from './trust/issuing-key.ts';
@@ -62,7 +62,7 @@ export class Daemon implements Lifecycle {
   readonly #joining: JoinFiles;
   readonly #page: PageSource;
   /** The membership runtime, or null if this host is not in a cluster or its state is still loading. */
-  #life: MemberLife | null = null;
+  #life: MemberLifecycle | null = null;
   #isReady = false;
 
   /** Locks the state directory. Throws STATE_LOCKED, STATE_NEWER or DISK_FULL. */
@@ -89,9 +89,9 @@ export class Daemon implements Lifecycle {
     const { paths } = this.#settings;
     await mkdir(paths.run, { recursive: true, mode: 0o755 });
     await this.#api.openSocket(paths.socket);
-    const mended = [...this.#state.store.identity.mended];
-    const membership = readMembership(paths.state, mended);
-    if (membership !== null) await this.#beginLife(membership, mended);
+    const repaired = [...this.#state.store.identity.mended];
+    const membership = readMembership(paths.state, repaired);
+    if (membership !== null) await this.#startMember(membership, repaired);
     this.#isReady = true;
   }
 
@@ -118,7 +118,7 @@ export class Daemon implements Lifecycle {
   }
 
   async init(request: InitRequest, control: Control): Promise<InitOutcome> {
-    await this.#assertMayBegin();
+    await this.#assertCanJoin();
     if (request.recoveryFile !== null && existsSync(request.recoveryFile)) {
       throw new ClusterError('INVALID', {
         reason: `recovery file ${request.recoveryFile} already exists`,
@@ -127,7 +127,7 @@ export class Daemon implements Lifecycle {
     control.progress('generating keys and certificates');
     const { identity, stateDir } = this.#state.store;
     const hostName = request.hostName ?? dnsLabelOf(hostname());
-    const founding = await foundCluster({
+    const founding = await bootstrapCluster({
       ...request,
       hostKeySeed: identity.seed,
       hostId: identity.hostId,
@@ -158,7 +158,7 @@ export class Daemon implements Lifecycle {
   }
 
   async join(request: JoinRequest, control: Control): Promise<JoinOutcome> {
-    await this.#assertMayBegin();
+    await this.#assertCanJoin();
     const { identity, stateDir } = this.#state.store;
     const joined = await join({
       ...request,
@@ -203,13 +203,13 @@ export class Daemon implements Lifecycle {
    * Returns the membership runtime. Throws DAEMON_STARTING while the state is loading, so that callers do not conclude
    * that the host is not in a cluster.
    */
-  #lifeNow(): MemberLife | null {
+  #currentMember(): MemberLifecycle | null {
     if (this.#life === null && !this.#isReady) throw new ClusterError('DAEMON_STARTING');
     return this.#life;
   }
 
-  async #assertMayBegin(): Promise<void> {
-    const life = this.#lifeNow();
+  async #assertCanJoin(): Promise<void> {
+    const life = this.#currentMember();
     if (life !== null)
       throw new ClusterError('ALREADY_MEMBER', { cluster: life.member.node.clusterName });
     const { listen, api } = this.#settings;
@@ -224,13 +224,13 @@ export class Daemon implements Lifecycle {
    * Writes the membership file and starts the member. That file is the commit point: until it exists, the host is not a
    * member.
    */
-  async #becomeMember(membership: Membership, login: Login | null): Promise<MemberLife> {
+  async #becomeMember(membership: Membership, login: Login | null): Promise<MemberLifecycle> {
     writeMembership(this.#state.store.stateDir, membership);
     // Reopen the state directory, because the node reads its logs when it is constructed.
     await this.#state.reopen();
-    const life = await this.#beginLife(membership, []);
+    const life = await this.#startMember(membership, []);
     const { logins, node, ownFact } = life.member;
-    if (login !== null) await beginEnvironment(node, logins.begin(login));
+    if (login !== null) await initEnvironment(node, logins.begin(login));
     await ownFact.whenReady(readyWithinMs);
     return life;
   }
@@ -244,20 +244,20 @@ export class Daemon implements Lifecycle {
     }
   }
 
-  async #beginLife(membership: Membership, mended: string[]): Promise<MemberLife> {
-    const life = await this.#makeLife(membership, mended);
+  async #startMember(membership: Membership, repaired: string[]): Promise<MemberLifecycle> {
+    const life = await this.#createMember(membership, repaired);
     this.#life = life;
     await life.start();
     return life;
   }
 
-  async #makeLife(membership: Membership, mended: string[]): Promise<MemberLife> {
-    const make = (): MemberLife =>
-      new MemberLife({
+  async #createMember(membership: Membership, repaired: string[]): Promise<MemberLifecycle> {
+    const make = (): MemberLifecycle =>
+      new MemberLifecycle({
         settings: this.#settings,
         store: this.#state.store,
         membership,
-        mended,
+        mended: repaired,
         api: this.#api,
         bus: this.#bus,
         onJoinAttempt: (attempt) => this.#auditJoin(attempt),
@@ -271,8 +271,8 @@ export class Daemon implements Lifecycle {
     const { listen, clock, random, log } = this.#settings;
     const { clusterId, hints } = membership;
     const config = defaultConfig;
-    const ways = { clusterId, hints, store, listen, clock, random, log, config };
-    const records = await fetchRoster(ways);
+    const fetchOptions = { clusterId, hints, store, listen, clock, random, log, config };
+    const records = await fetchRoster(fetchOptions);
     await this.#state.keepRecords(records);
     await this.#state.reopen();
     const life = make();
@@ -305,7 +305,7 @@ export class Daemon implements Lifecycle {
       clock,
       tokens: this.#tokens,
       displays: this.#tokens.displays,
-      tools: makeHostTools({
+      tools: createHostTools({
         stateDir: paths.state,
         runDir: paths.run,
         life: () => this.#life,
@@ -315,7 +315,7 @@ export class Daemon implements Lifecycle {
     return new Bus({
       operations,
       host: {
-        node: () => this.#lifeNow()?.member.node ?? null,
+        node: () => this.#currentMember()?.member.node ?? null,
         leases: () => this.#life?.leases.link ?? null,
         runtime: () => this.#life?.workload.runtime ?? null,
         blobs: () => {
@@ -368,7 +368,7 @@ export class Daemon implements Lifecycle {
 }
 
 /** Removes containers left over from this host's previous cluster membership and returns their names. */
-async function endFormerLife(life: MemberLife): Promise<Pick<JoinOutcome, 'ended'>> {
-  const ended = await life.workload.endFormerLife();
+async function endFormerLife(life: MemberLifecycle): Promise<Pick<JoinOutcome, 'ended'>> {
+  const ended = await life.workload.removePreviousMembership();
   return ended.length === 0 ? {} : { ended };
 }

@@ -364,7 +364,10 @@ export class ClusterError extends Error {
   readonly details: ErrorDetails;
 
   constructor(code: ErrorCode, details: ErrorDetails = {}, cause?: unknown) {
-    super(fillIn(textOf(code, details), details), cause === undefined ? undefined : { cause });
+    super(
+      fillIn(messageTemplate(code, details), details),
+      cause === undefined ? undefined : { cause },
+    );
     this.name = 'ClusterError';
     this.code = code;
     this.details = details;
@@ -400,7 +403,7 @@ export function reasonOf(error: unknown): string {
 }
 
 /** Returns the message template for an error code, with variants for cases where the default advice would be wrong. */
-function textOf(code: ErrorCode, details: ErrorDetails): string {
+function messageTemplate(code: ErrorCode, details: ErrorDetails): string {
   if (code === 'ENGINE_UNREACHABLE' && typeof details['todo'] === 'string')
     return 'cannot connect to the container engine at {endpoint}: {reason}; {todo}';
   if (code === 'FILE_INVALID' && details['isTaken'] === true)

@@ -64,7 +64,7 @@ export function taggedLog(log: Log, tag: Record<string, unknown>): Log {
 }
 
 function clean(value: unknown, depth: number): unknown {
-  if (typeof value === 'string') return cut(value);
+  if (typeof value === 'string') return truncate(value);
   if (typeof value === 'bigint') return value.toString();
   if (typeof value !== 'object' || value === null) return value;
   if (value instanceof Error) return cleanError(value, depth);
@@ -85,16 +85,16 @@ function clean(value: unknown, depth: number): unknown {
 function cleanError(error: Error, depth: number): unknown {
   return {
     name: error.name,
-    message: cut(error.message),
+    message: truncate(error.message),
     ...('code' in error ? { code: error.code } : {}),
-    ...(error.stack === undefined ? {} : { stack: cut(error.stack) }),
+    ...(error.stack === undefined ? {} : { stack: truncate(error.stack) }),
     ...(error.cause === undefined || depth >= depthMax
       ? {}
       : { cause: clean(error.cause, depth + 1) }),
   };
 }
 
-function cut(text: string): string {
+function truncate(text: string): string {
   return text.length <= textCharsMax
     ? text
     : `${text.slice(0, textCharsMax)} (${text.length} characters)`;

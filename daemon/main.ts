@@ -14,8 +14,8 @@ import { formatJournalLine, isJournalStream } from './journal.ts';
 import { leasePortDefault } from './lease/guard-start.ts';
 import { createLog } from './logger.ts';
 import type { LoginLinkAnswer } from './operations/operators/operator-answers.ts';
-import { addressPort } from './net/written-address.ts';
-import { loginLinkLines } from './operations/operators/login-link-words.ts';
+import { addressPort } from './net/format-address.ts';
+import { loginLinkLines } from './operations/operators/format-login-link.ts';
 import { resolvePaths } from './paths.ts';
 import { systemRandom } from './random.ts';
 import { surviveStrayErrors } from './net/stray-errors.ts';
@@ -74,7 +74,7 @@ async function main(argv: readonly string[]): Promise<void> {
   await daemon.start();
   if (values['auto-init'] === true) {
     if (!daemon.isMember()) await autoInit(daemon, paths.state);
-    if (process.stderr.isTTY) await sayPage(paths.socket);
+    if (process.stderr.isTTY) await printLoginLink(paths.socket);
   }
   notifyReady();
   log.info('daemon.ready', {
@@ -152,10 +152,10 @@ function parseListen(option: string, text: string): { address: string; port: num
  * terminal, it may be stored or forwarded as a log, so the passphrase and recovery key are written to a file instead.
  */
 async function autoInit(daemon: Daemon, stateDir: string): Promise<void> {
-  const say = (text: string): void => void process.stderr.write(`${text}\n`);
+  const print = (text: string): void => void process.stderr.write(`${text}\n`);
   const control = {
     signal: new AbortController().signal,
-    progress: (text: string) => say(`trellis: ${text}`),
+    progress: (text: string) => print(`trellis: ${text}`),
   };
   const isUnattended = process.stderr.isTTY !== true;
   const outcome = await daemon.init(
@@ -173,40 +173,42 @@ async function autoInit(daemon: Daemon, stateDir: string): Promise<void> {
     control,
   );
   const { name, env, operator } = outcome;
-  say('');
-  say(`A single-host cluster is running on ${hostname()}: name ${name}, environment ${env}.`);
-  say(`Operator ${operator} is logged in on this host for 12 hours.`);
+  print('');
+  print(`A single-host cluster is running on ${hostname()}: name ${name}, environment ${env}.`);
+  print(`Operator ${operator} is logged in on this host for 12 hours.`);
   if (outcome.recoveryFile !== undefined) {
-    say(
+    print(
       `The passphrase and recovery key are in ${outcome.recoveryFile}; move that file to a safe place.`,
     );
   } else {
-    say(`Passphrase (shown only once): ${outcome.passphrase ?? ''}`);
-    say(`Recovery key (shown only once; store it outside the cluster): ${outcome.recovery ?? ''}`);
+    print(`Passphrase (shown only once): ${outcome.passphrase ?? ''}`);
+    print(
+      `Recovery key (shown only once; store it outside the cluster): ${outcome.recovery ?? ''}`,
+    );
   }
-  say('');
-  say('In another terminal, try:  npx trellis status    npx trellis help');
-  say('');
+  print('');
+  print('In another terminal, try:  npx trellis status    npx trellis help');
+  print('');
 }
 
 /**
  * Prints a login link for the web UI. Call it only if standard error is a terminal, because a stored log must not
  * contain credentials.
  */
-async function sayPage(socket: string): Promise<void> {
-  const say = (text: string): void => void process.stderr.write(`${text}\n`);
+async function printLoginLink(socket: string): Promise<void> {
+  const print = (text: string): void => void process.stderr.write(`${text}\n`);
   try {
     const link = (await makeClient(socket).call('operator/link', {})) as LoginLinkAnswer;
-    for (const line of loginLinkLines(link)) say(line);
+    for (const line of loginLinkLines(link)) print(line);
   } catch (error) {
     const { code, message } = asClusterError(error);
-    say(
+    print(
       code === 'LOGIN_REQUIRED'
         ? 'To open the web UI, run:  npx trellis login, then npx trellis ui'
         : `Could not create a login link for the web UI: ${message}`,
     );
   }
-  say('');
+  print('');
 }
 
 function stopOnSignals(daemon: Daemon, log: ReturnType<typeof createLog>): void {
@@ -230,10 +232,10 @@ function stopOnSignals(daemon: Daemon, log: ReturnType<typeof createLog>): void 
 try {
   await main(process.argv.slice(2));
 } catch (error) {
-  const fault = asClusterError(error);
-  const message = `error ${fault.code}: ${fault.message}`;
-  const stack = fault.code === 'INTERNAL' && error instanceof Error ? error.stack : undefined;
+  const failure = asClusterError(error);
+  const message = `error ${failure.code}: ${failure.message}`;
+  const stack = failure.code === 'INTERNAL' && error instanceof Error ? error.stack : undefined;
   if (isJournalStream(2)) process.stderr.write(formatJournalLine('error', message, { stack }));
   else process.stderr.write(stack === undefined ? `${message}\n` : `${message}\n${stack}\n`);
-  process.exit(errorTable[fault.code].exit);
+  process.exit(errorTable[failure.code].exit);
 }

@@ -1,11 +1,11 @@
 /** Collects the values that the `/metrics` endpoint reports. */
 import type { Api } from './api/create-api.ts';
 import type { Metric } from './api/metrics.ts';
-import type { MemberLife } from './member/life.ts';
+import type { MemberLifecycle } from './member/lifecycle.ts';
 import { openChoices } from './operations/history/conflict-ranges.ts';
 
 export function collectMetrics(parts: {
-  readonly life: MemberLife | null;
+  readonly life: MemberLifecycle | null;
   readonly api: Api;
 }): readonly Metric[] {
   const api = parts.api.counters();
@@ -41,7 +41,7 @@ export function collectMetrics(parts: {
   return parts.life === null ? base : [...base, ...memberMetrics(parts.life)];
 }
 
-function memberMetrics({ member, blobs }: MemberLife): Metric[] {
+function memberMetrics({ member, blobs }: MemberLifecycle): Metric[] {
   const { node, network } = member;
   const net = network.counters();
   const liveness = new Map<string, number>();

@@ -1,6 +1,6 @@
 /**
  * The interface through which the API, operations and the reconciler use the running node. It is implemented in
- * `node-answers.ts`. Returned values are snapshots and must not be mutated. Calls are synchronous and cheap unless they
+ * `node-api-impl.ts`. Returned values are snapshots and must not be mutated. Calls are synchronous and cheap unless they
  * take a callback.
  */
 import type { ClusterId, Hash, HostId, NodeId, ObjectId, SessionId } from '../crdt/ids.ts';
@@ -83,7 +83,7 @@ export interface PastChange extends LeafPut {
  * Read access to the edit history. Each call handles one edit and returns quickly, so callers that scan many edits
  * should yield to the event loop in between.
  */
-export interface Past {
+export interface EditHistoryReader {
   /** Lists the edits of all documents, newest first. An edit is never listed after one that it builds on. */
   edits(): readonly PastEdit[];
   /** Looks up an edit by hash. Returns null if this host does not have it, or no longer has it. */
@@ -114,7 +114,7 @@ export interface FactEntry {
   readonly run?: number;
 }
 
-export interface AccessTrouble {
+export interface AccessProblem {
   readonly kind: 'late-signature' | 'disputed-operators';
   readonly subject: string;
   readonly text: string;
@@ -165,7 +165,7 @@ export interface CommittedPlan {
 }
 
 /** Which hosts have received an edit or a plan. */
-export interface Spread {
+export interface Propagation {
   readonly hash: Hash;
   /** The live members that have received it. `missing` lists those that have not yet. */
   readonly have: readonly HostId[];
@@ -184,14 +184,14 @@ export interface Exclusion {
 }
 
 /** A hypothetical cluster state for planning: after an edit, or without one host. */
-export interface Supposed {
+export interface HypotheticalCluster {
   readonly view: EnvView;
   /** The host to leave out, or null to keep all members. */
   readonly without: HostId | null;
 }
 
 /** A host that has left the cluster or was removed from it. */
-export interface FormerHost {
+export interface RemovedHost {
   readonly id: HostId;
   /** The name under which the host joined. */
   readonly name: string;
@@ -208,12 +208,12 @@ export interface NodeApi {
   /** Names of removed hosts that are running again and have recently tried to connect to this host. */
   returned(): readonly string[];
   /** Lists access problems: signatures made with ended logins, and operators who removed each other. */
-  accessTroubles(): readonly AccessTrouble[];
+  accessProblems(): readonly AccessProblem[];
 
   envView(): EnvView;
   hosts(): readonly HostView[];
   /** Lists hosts that are no longer members. Leases, voter sets and the history can still refer to them. */
-  formerHosts(): readonly FormerHost[];
+  formerHosts(): readonly RemovedHost[];
   members(): readonly MemberInfo[];
   facts(topic: string): readonly FactEntry[];
   fact(topic: string, owner: NodeId): FactEntry | null;
@@ -238,16 +238,16 @@ export interface NodeApi {
   ): void;
   /** Returns the result that `edit` would produce, without writing anything. */
   tryEdit(session: EditSession, doc: DocName, edit: Edit): EditReceipt | ClusterError;
-  spread(hash: Hash): Spread;
+  spread(hash: Hash): Propagation;
   conflicts(): readonly ConflictEntry[];
   operatorPrivileges(): readonly OperatorPrivilege[];
   /** Lists the fields whose most recent edit matches `isMeant`, that is, fields that have not been changed since. */
   changesBy(isMeant: (edit: EditBy) => boolean): readonly ChangeBy[];
   /** The edit history, including authors and changed fields. */
-  readonly past: Past;
+  readonly past: EditHistoryReader;
 
   /** Returns the planner's inputs for the current cluster, or for a hypothetical one if `supposed` is given. */
-  planInputs(supposed?: Supposed): PlanInputs;
+  planInputs(supposed?: HypotheticalCluster): PlanInputs;
   committedPlan(): CommittedPlan | null;
   /**
    * Whether other hosts plan with a newer release. If so, this host commits no plans automatically, and may be unable

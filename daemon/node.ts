@@ -5,29 +5,29 @@
 import type { Container } from '../crdt/document/document.ts';
 import type { ClusterId, HostId, NodeId } from '../crdt/ids.ts';
 import { knownLevel } from '../crdt/levels.ts';
-import { AccessTroubles } from './alerts/access-troubles.ts';
+import { AccessProblems } from './alerts/access-problems.ts';
 import type { Config } from './config.ts';
 import { storageFilesOf } from './exclusive/storage-facts.ts';
 import { Exclusions } from './member/exclusion.ts';
 import { Membership } from './membership/membership.ts';
 import type { StatusChange } from './membership/membership.ts';
-import { NodeAnswers } from './node-answers.ts';
+import { NodeApiImpl } from './node-api-impl.ts';
 import type { DocName } from './node-api.ts';
-import { isDataKnown } from './plan/kept-data.ts';
-import type { DataFile, KeptData } from './plan/kept-data.ts';
+import { isDataKnown } from './plan/volume-data.ts';
+import type { DataFile, VolumeData } from './plan/volume-data.ts';
 import { noLeases } from './plan/planning-leases.ts';
 import type { PlanningLeases } from './plan/planning-leases.ts';
 import { Planning } from './plan/planning.ts';
-import { turnsTopic } from './plan/rolling.ts';
+import { rolloutStepsTopic } from './plan/rollouts.ts';
 import type { KeyPair } from './ports.ts';
 import { EventLog } from './replication/event-log.ts';
 import { KnownHosts } from './replication/known-hosts.ts';
-import { PastEdits } from './replication/past.ts';
+import { PastEdits } from './replication/past-edits.ts';
 import { Replica } from './replication/replica.ts';
 import type { Change, Ports, SessionSigner } from './replication/replica-options.ts';
 import { decodeMessage, encodeMessage } from './replication/wire.ts';
 import { zoneOffset } from './time-zones.ts';
-import { Turns } from './turns.ts';
+import { TickScheduler } from './tick-scheduler.ts';
 
 export interface NodeOptions {
   readonly clusterId: ClusterId;
@@ -58,7 +58,7 @@ export interface NodeOptions {
 /** Facts and views are re-evaluated at least this often, so that age limits and hold-down timers take effect. */
 const housekeepingMs = 1_000;
 
-export class TrellisNode extends NodeAnswers {
+export class TrellisNode extends NodeApiImpl {
   readonly clusterId: ClusterId;
   readonly self: { readonly node: NodeId; readonly host: HostId };
   readonly replica: Replica;
@@ -67,13 +67,13 @@ export class TrellisNode extends NodeAnswers {
   readonly exclusions: Exclusions;
   /** Counts of received frames that could not be decoded, by reason. */
   readonly rejectedFrames = new Map<string, number>();
-  protected readonly access: AccessTroubles;
+  protected readonly access: AccessProblems;
   protected readonly eventLog: EventLog;
   protected readonly hostList: KnownHosts;
   protected readonly leases: PlanningLeases;
   protected readonly level: number;
   protected readonly planning: Planning;
-  protected readonly turns: Turns;
+  protected readonly turns: TickScheduler;
   readonly #options: NodeOptions;
   #housekeepingAtMs = 0;
 
@@ -106,7 +106,7 @@ export class TrellisNode extends NodeAnswers {
       },
     });
     this.past = new PastEdits(this.replica);
-    this.access = new AccessTroubles(this.replica.roster);
+    this.access = new AccessProblems(this.replica.roster);
     this.exclusions = new Exclusions({
       roster: this.replica.roster,
       self: self.node,
@@ -130,7 +130,7 @@ export class TrellisNode extends NodeAnswers {
       connected: () => ports.network.connected(),
       nowMs: () => this.nowMs(),
     });
-    this.turns = new Turns({
+    this.turns = new TickScheduler({
       clock: ports.clock,
       run: (nowMs) => this.#run(nowMs),
       nextDeadlineMs: () => this.#nextDeadlineMs(),
@@ -166,8 +166,8 @@ export class TrellisNode extends NodeAnswers {
       hasGateway: () => this.#options.hasGateway(),
       leases: this.leases,
       turns: {
-        facts: () => this.facts(turnsTopic),
-        publish: (fact) => this.publishFact(turnsTopic, fact),
+        facts: () => this.facts(rolloutStepsTopic),
+        publish: (fact) => this.publishFact(rolloutStepsTopic, fact),
         run: this.#options.incarnation,
       },
       reach: (host) => this.hostList.reach(host),
@@ -179,7 +179,7 @@ export class TrellisNode extends NodeAnswers {
   }
 
   /** Tracks which hosts have volume data for which instances. */
-  get kept(): KeptData {
+  get kept(): VolumeData {
     return this.planning.kept;
   }
 

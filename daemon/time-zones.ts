@@ -9,10 +9,10 @@ const formatsMax = 500;
 export const zoneOffset: ZoneOffset = (zone, wallMs) => {
   const format = formatOf(zone);
   if (format === null) return null;
-  const said = new Map(
+  const parts = new Map(
     format.formatToParts(wallMs).map(({ type, value }) => [type, Number(value)]),
   );
-  const part = (name: Intl.DateTimeFormatPartTypes): number => said.get(name) ?? 0;
+  const part = (name: Intl.DateTimeFormatPartTypes): number => parts.get(name) ?? 0;
   const localMs = Date.UTC(
     part('year'),
     part('month') - 1,

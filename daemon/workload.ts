@@ -26,14 +26,14 @@ import type { HostId } from '../crdt/ids.ts';
 import type { InstancesFact } from '../crdt/facts/instances-fact.ts';
 import { Certificates } from './certificates/certificates.ts';
 import { BlobCollection } from './member/blob-collection.ts';
-import { BlobCopies } from './member/blob-copies.ts';
+import { BlobReplicas } from './member/blob-replicas.ts';
 import { firewallPorts } from './member/firewall-ports.ts';
-import { FirstSight } from './member/first-sight.ts';
+import { StartupWait } from './member/startup-wait.ts';
 import type { BlobTransfer } from './net/blob-transfer.ts';
 import { ClusterError } from './errors.ts';
 import type { HostFault } from './alerts/host-fault.ts';
 import { enginePlugin, hostFaults } from './alerts/host-faults.ts';
-import type { OwnMember } from './member/own-member.ts';
+import type { LocalMember } from './member/local-member.ts';
 import type { Config } from './config.ts';
 import type { Leases } from './exclusive/leases.ts';
 import { DataDisks } from './load/data-disks.ts';
@@ -41,7 +41,7 @@ import { LoadHistory } from './load/load-history.ts';
 import type { Clock, Log, Random, Timer } from './ports.ts';
 import { leaseNameOf } from './plan/leases.ts';
 import { reportedInstances } from './plan/reported.ts';
-import { writtenPlaces } from './plan/written-paths.ts';
+import { writtenDirectories } from './plan/written-paths.ts';
 import { PluginHost } from './reconcile/plugin-host.ts';
 import type { Started } from './reconcile/plugin-host.ts';
 import { FirewallFirst } from './reconcile/firewall-first.ts';
@@ -49,10 +49,10 @@ import { Reconciler, withReconcile } from './reconcile/reconciler.ts';
 import { removeGates } from './exclusive/guard-process.ts';
 import { heldAgoBy, pauseBy, storageControl, storagePorts } from './exclusive/storage-control.ts';
 import type { Store } from './store/open-store.ts';
-import { onStorageAsItIs } from './exclusive/work-on-storage.ts';
+import { applyStorageReadiness } from './exclusive/storage-readiness.ts';
 
 export interface WorkloadOptions {
-  readonly member: OwnMember;
+  readonly member: LocalMember;
   readonly store: Store;
   readonly blobs: BlobTransfer;
   readonly leases: Leases;
@@ -75,7 +75,7 @@ const purgeMsMax = 300_000;
 /** How long to wait for a run-once lease, which another host may be requesting at the same time. */
 const onceMsMax = 5_000;
 /** Cluster changes within this interval are handled in one batch. */
-const lookDelayMs = 20;
+const changeDebounceMs = 20;
 
 export class Workload {
   /** Whether the plugins have started and can be queried. */
@@ -89,16 +89,16 @@ export class Workload {
   #storage: RunningStorage | null = null;
   readonly #running = new Map<string, RunningPlugin>();
   #stopListening: () => void = () => {};
-  #lookTimer: Timer | null = null;
-  readonly #copies: BlobCopies;
+  #changeTimer: Timer | null = null;
+  readonly #copies: BlobReplicas;
   readonly #collection: BlobCollection;
-  readonly #sight: FirstSight;
+  readonly #initialSync: StartupWait;
   readonly #firewallFirst: FirewallFirst;
   readonly load: LoadHistory;
   readonly disks: DataDisks;
   readonly certificates: Certificates;
   /** The serialized locations of this host's storage after the last reconcile, used to detect changes. */
-  #grounds: string | undefined = undefined;
+  #storageLocations: string | undefined = undefined;
   /**
    * Serialized parts of the most recent desired view, used to detect changes. `ways` covers the routes to services on
    * all hosts.
@@ -122,12 +122,12 @@ export class Workload {
       clock,
       places: () => {
         const own = this.#storage?.facts().storage ?? [];
-        return writtenPlaces(member.node.envView(), new Set(own.map(({ name }) => name)));
+        return writtenDirectories(member.node.envView(), new Set(own.map(({ name }) => name)));
       },
     });
-    this.#copies = new BlobCopies({ node: member.node, blobs, clock, log });
+    this.#copies = new BlobReplicas({ node: member.node, blobs, clock, log });
     this.#collection = new BlobCollection({ node: member.node, blobs, clock, log });
-    this.#sight = new FirstSight({
+    this.#initialSync = new StartupWait({
       node: member.node,
       clock,
       isGuardKnown: () => leases.link.status() !== null && leases.workload.isSettled,
@@ -159,7 +159,7 @@ export class Workload {
         leases.holds.withLease(lease, { epochMin: number, waitMs: onceMsMax }, (hold) =>
           Promise.resolve(hold.epoch === number),
         ),
-      onLateStart: (started) => this.#joinLate(started),
+      onLateStart: (started) => this.#addLatePlugin(started),
     });
   }
 
@@ -172,7 +172,7 @@ export class Workload {
       dir: store.pluginDir('certificates'),
       clock,
       log,
-      hasHeardAll: () => this.#sight.isOver(),
+      hasHeardAll: () => this.#initialSync.isOver(),
       onHeld: () => this.#reconciler?.request(balancerTopic),
     });
   }
@@ -218,7 +218,7 @@ export class Workload {
       { plugin: filesPlugin(), config: undefined },
       { plugin: firewallPlugin(firewallPorts(member, () => this.#docker)), config: undefined },
     ]);
-    for (const one of started) this.#meet(one);
+    for (const one of started) this.#register(one);
     this.isStarted = true;
     for (const [plugin, reason] of this.#host.disabled) {
       member.node.emit({
@@ -227,7 +227,7 @@ export class Workload {
         text: `plugin ${plugin} failed to start and will be retried automatically: ${reason}`,
       });
     }
-    this.#sight.start();
+    this.#initialSync.start();
     const gated = started.map((one) => this.#gated(one));
     this.#reconciler = new Reconciler(gated, {
       clock,
@@ -238,7 +238,7 @@ export class Workload {
       planKey: () => member.node.committedPlan()?.pointerHash ?? null,
       onOutcome: (plugin, outcome) => this.#onOutcome(plugin, outcome),
     });
-    this.#stopListening = member.node.onChange(() => this.#lookAgain());
+    this.#stopListening = member.node.onChange(() => this.#onClusterChange());
     this.#attachLeases();
     this.#reconciler.request();
     this.#copies.start();
@@ -247,7 +247,7 @@ export class Workload {
     this.certificates.start();
   }
 
-  #meet({ name, running }: Started): void {
+  #register({ name, running }: Started): void {
     this.#running.set(name, running);
     if (name === inventoryPlugin.name) this.#inventory = running as RunningInventory;
     if (name === dockerName) this.#docker = running as RunningDocker;
@@ -262,7 +262,7 @@ export class Workload {
     if (name === dockerName)
       return { name, running: first.opener(this.#afterSnapshots(running), ['fixed']) };
     if (running === this.#names)
-      return { name, running: first.opener(this.#afterFirstSight(running), ['number', 'fixed']) };
+      return { name, running: first.opener(this.#afterInitialSync(running), ['number', 'fixed']) };
     return { name, running: running === this.#storage ? this.#whileMember(running) : running };
   }
 
@@ -277,8 +277,8 @@ export class Workload {
   }
 
   /** Adds a plugin that started late, after the other plugins were already running without it. */
-  #joinLate(started: Started): void {
-    this.#meet(started);
+  #addLatePlugin(started: Started): void {
+    this.#register(started);
     this.#options.member.node.emit({
       kind: 'plugin.started',
       severity: 'info',
@@ -293,8 +293,8 @@ export class Workload {
   #view(): DesiredView | null {
     const { member } = this.#options;
     const wanted = member.node.desiredView(member.ownFact.advertise());
-    const view = wanted === null ? null : onStorageAsItIs(wanted, this.#storage);
-    return view === null || this.#sight.isOver() ? view : { ...view, isEarly: true };
+    const view = wanted === null ? null : applyStorageReadiness(wanted, this.#storage);
+    return view === null || this.#initialSync.isOver() ? view : { ...view, isEarly: true };
   }
 
   /**
@@ -308,7 +308,7 @@ export class Workload {
     });
   }
 
-  #afterFirstSight(running: RunningPlugin): RunningPlugin {
+  #afterInitialSync(running: RunningPlugin): RunningPlugin {
     // Skip views that were built before all hosts had reported their status, because applying one would close ports
     // that lead to running services.
     return withReconcile(running, async (view, signal) =>
@@ -338,10 +338,10 @@ export class Workload {
    * Handles a cluster change by requesting a reconcile only from the plugins whose desired state changed. Hosts publish
    * status facts constantly, so reconciling on every change would make them trigger each other forever.
    */
-  #lookAgain(): void {
-    if (this.#lookTimer !== null) return;
-    this.#lookTimer = this.#options.clock.setTimer(lookDelayMs, () => {
-      this.#lookTimer = null;
+  #onClusterChange(): void {
+    if (this.#changeTimer !== null) return;
+    this.#changeTimer = this.#options.clock.setTimer(changeDebounceMs, () => {
+      this.#changeTimer = null;
       const { member } = this.#options;
       const {
         routes = null,
@@ -362,25 +362,25 @@ export class Workload {
 
   /** Stops the plugins and the reconcile loop, leaving all containers running. */
   async stop(): Promise<void> {
-    await this.#rest();
+    await this.#stopBackgroundWork();
     await this.#host.stop();
   }
 
   /** Removes everything that Trellis manages on this host, and returns what could not be removed. */
   async purge(): Promise<readonly string[]> {
     await this.#storage?.prepareToLeave();
-    await this.#rest();
+    await this.#stopBackgroundWork();
     this.certificates.store.purge();
     // Ignore the caller's abort signal: the host has already left the cluster, so the cleanup cannot be undone halfway.
     return this.#host.purge(AbortSignal.timeout(purgeMsMax));
   }
 
-  async #rest(): Promise<void> {
+  async #stopBackgroundWork(): Promise<void> {
     this.#stopListening();
-    this.#lookTimer?.cancel();
+    this.#changeTimer?.cancel();
     this.#copies.stop();
     this.#collection.stop();
-    this.#sight.stop();
+    this.#initialSync.stop();
     this.#firewallFirst.stop();
     this.load.stop();
     this.certificates.stop();
@@ -392,9 +392,9 @@ export class Workload {
    * Removes containers left over from this host's previous cluster membership and returns their names. If the container
    * engine is unavailable, returns none, and the cleanup happens later, before any container is started.
    */
-  async endFormerLife(): Promise<readonly string[]> {
+  async removePreviousMembership(): Promise<readonly string[]> {
     try {
-      const ended = (await this.#docker?.endFormerLife()) ?? [];
+      const ended = (await this.#docker?.removePreviousMembership()) ?? [];
       this.#clearFormerHosts();
       return ended;
     } catch (error) {
@@ -467,8 +467,8 @@ export class Workload {
         reason: failure.message,
       });
     const grounds = JSON.stringify(this.#storage?.grounds());
-    if (grounds !== this.#grounds) this.#reconciler?.request();
-    this.#grounds = grounds;
+    if (grounds !== this.#storageLocations) this.#reconciler?.request();
+    this.#storageLocations = grounds;
     if (plugin === dockerName && this.#docker !== null) {
       this.#clearFormerHosts();
       // Publish the engine state immediately, because a host without a container engine is denied leases and the

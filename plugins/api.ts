@@ -9,13 +9,13 @@
 import type { ContainerSettings } from '../crdt/containers/container-settings.ts';
 import type { ClusterId, Hash, HostId, ObjectId } from '../crdt/ids.ts';
 import type { StoragePart } from '../crdt/containers/mount-text.ts';
-import type { InstanceEnd, VolumeFact } from '../crdt/facts/instances-fact.ts';
+import type { InstanceExit, VolumeFact } from '../crdt/facts/instances-fact.ts';
 import type {
   Dependency,
   HealthCheck,
   PortReach,
   ServicePort,
-  StorageBegin,
+  StorageInit,
 } from '../crdt/objects.ts';
 import type { Slot } from '../crdt/plan.ts';
 import type { DesiredBalancer, SiteName, SiteRequest } from './balancer-api.ts';
@@ -256,14 +256,14 @@ export interface ContainerRuntime {
    */
   removeVolume(name: string): Promise<void>;
   /** Lists named, non-empty volumes that were not created by Trellis. */
-  othersVolumes(): Promise<readonly OthersVolume[]>;
+  othersVolumes(): Promise<readonly UnmanagedVolume[]>;
   /** Returns the ID of a local image, or null if the engine does not have it. */
   localImageId(reference: string): Promise<string | null>;
   /**
    * Looks up an image in its registry without pulling it. Returns null if the registry does not have it for this host
    * or does not respond.
    */
-  atRegistry(reference: string): Promise<AtRegistry | null>;
+  atRegistry(reference: string): Promise<RegistryImage | null>;
   /**
    * Returns a local image's OS and CPU architecture, such as 'linux/arm64', or null if the image is missing or declares
    * none.
@@ -293,7 +293,7 @@ export interface ContainerRuntime {
     /** The engine's data directory for images and containers, as a path in the engine's view of the host. */
     dataDir?: string;
     /** Problems of an engine that responds but lacks something that Trellis needs. */
-    faults?: readonly EngineFault[];
+    faults?: readonly EngineProblem[];
     reason?: string;
   }>;
 }
@@ -306,12 +306,12 @@ export interface ImageHints {
   readonly labels: Readonly<Record<string, string>>;
 }
 
-export interface EngineFault {
+export interface EngineProblem {
   readonly text: string;
   readonly todo: string;
 }
 
-export interface AtRegistry {
+export interface RegistryImage {
   /** The 'sha256:…' digest of the registry's manifest for this name, covering all platforms. */
   readonly digest: string;
   /** The platforms that the registry reports, such as 'linux/amd64'. */
@@ -320,7 +320,7 @@ export interface AtRegistry {
 
 export interface OutputLine {
   readonly stream: 'stdout' | 'stderr';
-  /** The line's exact timestamp by the engine's clock (see `plugins/shared/moments.ts`). */
+  /** The line's exact timestamp by the engine's clock (see `plugins/shared/timestamps.ts`). */
   readonly at: string;
   /** The line without its line feed. Invalid UTF-8 is replaced, and terminal escape sequences are kept. */
   readonly text: string;
@@ -353,7 +353,7 @@ export interface VolumeDetails extends VolumeFact {
   readonly bytes: number | null;
 }
 
-export interface OthersVolume {
+export interface UnmanagedVolume {
   readonly name: string;
   /** The directory that contains the volume's files, as a path in the engine's view of the host. */
   readonly directory: string;
@@ -405,7 +405,7 @@ export interface DesiredView extends ViewFiles {
    * The kept instances whose traffic has moved to other instances. Each is stopped as soon as it has drained. Omitted
    * if there are none.
    */
-  readonly leaving?: readonly Leaving[];
+  readonly leaving?: readonly DrainingInstance[];
   /**
    * True while a freshly started daemon does not yet know what runs on this and other hosts. Until it does, containers
    * that look obsolete may be correct, so they are not stopped or replaced.
@@ -479,14 +479,14 @@ export interface DesiredInstance extends InstanceFiles {
    */
   readonly whenEnded?: string;
   /** Set if the service is a job. A job's container is created for a single run and started at most once. */
-  readonly run?: JobTurn;
+  readonly run?: DesiredJobRun;
   /**
    * For jobs only: a hash of the complete service spec, equal on every host, which identifies a run-once job. Not part
    * of the spec hash.
    */
   readonly work?: string;
   /** The result that another host reported for the same job. Omitted if the job has not finished elsewhere. */
-  readonly endedElsewhere?: InstanceEnd;
+  readonly endedElsewhere?: InstanceExit;
   /**
    * Maps the names of services that share a network with this instance to their service addresses. Null leaves a name
    * to the local engine's DNS, which may not resolve it. These names take precedence over other service names. Not part
@@ -516,7 +516,7 @@ export interface DesiredInstance extends InstanceFiles {
   readonly spec: string;
 }
 
-export interface JobTurn {
+export interface DesiredJobRun {
   /**
    * The run number, which is part of the spec hash and stored in the `trellis.run` label. With 0, the container is
    * created but not started.
@@ -526,7 +526,7 @@ export interface JobTurn {
   readonly mayStart: boolean;
 }
 
-export interface Leaving {
+export interface DrainingInstance {
   /** The instance name, '<service>-<slot>'. */
   readonly instance: string;
   /** How long the instance may keep serving its existing connections. */
@@ -615,7 +615,7 @@ export interface DesiredStorage {
    * Set if an operator chose the host whose files initialize the storage. That host is treated as if it had been the
    * primary under this number.
    */
-  readonly begin?: StorageBegin;
+  readonly begin?: StorageInit;
   /** The hosts that may have a replica. If omitted, no host may copy from this one. */
   readonly hosts?: readonly HostId[];
   /** The last known primary of the storage, which replicas copy from. */

@@ -5,7 +5,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { inspect } from 'node:util';
 
-export interface Within {
+export interface WaitOptions {
   /** The deadline in milliseconds. It can be generous, because the wait returns as soon as the condition is met. */
   readonly withinMs: number;
   /**
@@ -25,11 +25,11 @@ export interface Within {
  */
 export async function eventually<T>(
   check: () => T | Promise<T>,
-  { withinMs, everyMs, what }: Within,
+  { withinMs, everyMs, what }: WaitOptions,
 ): Promise<NonNullable<Exclude<T, false>>> {
   const stopwatch = new Stopwatch();
   try {
-    return await lookUntil(check, { withinMs, everyMs, what, elapsedMs: () => stopwatch.ms });
+    return await pollUntil(check, { withinMs, everyMs, what, elapsedMs: () => stopwatch.ms });
   } finally {
     stopwatch.stop();
   }
@@ -42,16 +42,16 @@ export async function eventually<T>(
 class Stopwatch {
   readonly #startMs = performance.now();
   #tickedMs = this.#startMs;
-  #stoodMs = 0;
+  #stalledMs = 0;
   readonly #timer = setInterval(() => {
     const nowMs = performance.now();
     const lateMs = nowMs - this.#tickedMs - tickMs;
-    if (lateMs > stoodMsMin) this.#stoodMs += lateMs;
+    if (lateMs > stallMsMin) this.#stalledMs += lateMs;
     this.#tickedMs = nowMs;
   }, tickMs);
 
   get ms(): number {
-    return performance.now() - this.#startMs - this.#stoodMs;
+    return performance.now() - this.#startMs - this.#stalledMs;
   }
 
   stop(): void {
@@ -60,9 +60,9 @@ class Stopwatch {
 }
 
 const tickMs = 100;
-const stoodMsMin = 200;
+const stallMsMin = 200;
 
-async function lookUntil<T>(
+async function pollUntil<T>(
   check: () => T | Promise<T>,
   {
     withinMs,
@@ -76,40 +76,40 @@ async function lookUntil<T>(
     readonly elapsedMs: () => number;
   },
 ): Promise<NonNullable<Exclude<T, false>>> {
-  const look = {
+  const poll = {
     pending: 'the first look has not returned' as string,
     cause: undefined as unknown,
   };
   for (;;) {
     const leftMs = withinMs - elapsedMs();
     if (leftMs <= 0) break;
-    const beganMs = performance.now();
-    const result = await lookOnce(check, leftMs);
+    const startMs = performance.now();
+    const result = await pollOnce(check, leftMs);
     if (result.kind === 'value' && isDone(result.value)) {
       return result.value as NonNullable<Exclude<T, false>>;
     }
-    if (result.kind === 'value') look.pending = `the check returned ${inspect(result.value)}`;
+    if (result.kind === 'value') poll.pending = `the check returned ${inspect(result.value)}`;
     if (result.kind === 'error') {
-      look.pending = result.error instanceof Error ? result.error.message : inspect(result.error);
-      look.cause = result.error;
+      poll.pending = result.error instanceof Error ? result.error.message : inspect(result.error);
+      poll.cause = result.error;
     }
     if (result.kind === 'hung')
-      look.pending = `a look did not return; before that: ${look.pending}`;
-    const pauseMs = pauseAfter(performance.now() - beganMs, everyMs);
+      poll.pending = `a look did not return; before that: ${poll.pending}`;
+    const pauseMs = nextPollDelay(performance.now() - startMs, everyMs);
     await pause(Math.min(pauseMs, Math.max(0, withinMs - elapsedMs())));
   }
   throw new Error(
-    `${what ?? 'condition'} not met within ${withinMs} ms; still pending: ${look.pending}`,
+    `${what ?? 'condition'} not met within ${withinMs} ms; still pending: ${poll.pending}`,
     {
-      cause: look.cause,
+      cause: poll.cause,
     },
   );
 }
 
-function pauseAfter(lookMs: number, everyMs: number | undefined): number {
+function nextPollDelay(checkMs: number, everyMs: number | undefined): number {
   // Benchmarks run without Vitest, and need exactly the interval that they ask for.
   const isExact = process.env['VITEST'] === undefined || (everyMs ?? 100) < 100;
-  return Math.max(everyMs ?? 20, isExact ? 0 : Math.min(3 * lookMs, 1_000));
+  return Math.max(everyMs ?? 20, isExact ? 0 : Math.min(3 * checkMs, 1_000));
 }
 
 /**
@@ -120,21 +120,24 @@ export async function measureFor(durationMs: number): Promise<void> {
   await pause(durationMs);
 }
 
-type Look<T> = { kind: 'value'; value: T } | { kind: 'error'; error: unknown } | { kind: 'hung' };
+type PollResult<T> =
+  | { kind: 'value'; value: T }
+  | { kind: 'error'; error: unknown }
+  | { kind: 'hung' };
 
-async function lookOnce<T>(check: () => T | Promise<T>, leftMs: number): Promise<Look<T>> {
+async function pollOnce<T>(check: () => T | Promise<T>, leftMs: number): Promise<PollResult<T>> {
   const stop = new AbortController();
   const limit = pause(leftMs, { kind: 'hung' } as const, { signal: stop.signal }).catch(
     () => ({ kind: 'hung' }) as const,
   );
-  const look = (async (): Promise<Look<T>> => {
+  const poll = (async (): Promise<PollResult<T>> => {
     try {
       return { kind: 'value', value: await check() };
     } catch (error) {
       return { kind: 'error', error };
     }
   })();
-  const result = await Promise.race([look, limit]);
+  const result = await Promise.race([poll, limit]);
   stop.abort();
   return result;
 }

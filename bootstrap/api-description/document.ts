@@ -7,7 +7,7 @@ import { camelCase } from '../../daemon/cli/args.ts';
 import { globalFlags } from '../../daemon/cli/spec.ts';
 import type { Command } from '../../daemon/cli/spec.ts';
 import type { Access, Operation } from '../../daemon/operations/operation.ts';
-import { errorSchemas, refused, refusals } from './refusals.ts';
+import { errorSchemas, operationErrorResponses, errorResponses } from './error-responses.ts';
 import { routePaths } from './routes.ts';
 import { schemaOf, toNamed } from './schema.ts';
 import type { Schema } from './schema.ts';
@@ -64,8 +64,8 @@ export function describeApi({ operations, commands, types }: Described): ApiDocu
             'The `token` returned by operator/login. It is valid for up to 12 hours, and only on the host that issued it.',
         },
       },
-      responses: refusals,
-      schemas: usedOf(schemas, { paths, refusals }),
+      responses: errorResponses,
+      schemas: referencedSchemas(schemas, { paths, refusals: errorResponses }),
     },
   };
 }
@@ -79,7 +79,7 @@ const about = [
   'A request with the wrong method gets status 405 and an `allow` header that lists the supported methods.',
 ].join(' ');
 
-const needs: Readonly<Record<Access, string>> = {
+const accessDescriptions: Readonly<Record<Access, string>> = {
   public: 'Does not require a login.',
   viewer: 'Requires the `viewer` permission.',
   local: 'Requires the `operator` permission, except on the unix socket of the affected host.',
@@ -107,8 +107,8 @@ function describe(
     summary,
     description: [
       ...(command?.about === undefined ? [] : [command.about]),
-      needs[access],
-      ...(input === undefined ? [] : [twoWay]),
+      accessDescriptions[access],
+      ...(input === undefined ? [] : [bidirectionalNote]),
     ].join(' '),
     security: access === 'public' ? [] : [{ bearer: [] }],
     requestBody: {
@@ -122,12 +122,12 @@ function describe(
           operation.isStream === true ? 'The stream has started.' : 'The operation succeeded.',
         content: { ...content, 'application/x-ndjson': { schema: lines } },
       },
-      ...refused(operation),
+      ...operationErrorResponses(operation),
     },
   };
 }
 
-const twoWay =
+const bidirectionalNote =
   'This operation accepts input while it runs. Browsers start it through `/api/v1/calls`. Other clients send `connection: upgrade`, `upgrade: trellis-stream`, the parameters as base64url-encoded JSON in the `trellis-params` header, and no body.';
 
 function upgraded(input: Schema): Schema {
@@ -203,7 +203,7 @@ function paramsOf(params: ZodType, command: Command | undefined): Schema {
 }
 
 /** Returns the shared schemas that `from` references, directly or indirectly. */
-function usedOf(
+function referencedSchemas(
   schemas: Readonly<Record<string, Schema>>,
   from: unknown,
 ): Readonly<Record<string, Schema>> {

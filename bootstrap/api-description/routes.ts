@@ -11,7 +11,7 @@ import {
   joinAnswerSchema,
   joinRequestSchema,
 } from '../../daemon/trust/join-wire.ts';
-import { refusedWith } from './refusals.ts';
+import { errorResponsesFor } from './error-responses.ts';
 import { schemaOf } from './schema.ts';
 import type { Schema } from './schema.ts';
 
@@ -40,7 +40,7 @@ export function routePaths(
       "Get this daemon's Prometheus metrics",
       {
         200: text('text/plain', 'Metrics in the Prometheus text format, version 0.0.4.'),
-        ...refusedWith(401, 500),
+        ...errorResponsesFor(401, 500),
       },
       { needsToken: true },
     ),
@@ -53,7 +53,7 @@ export function routePaths(
             'Server-sent events, each with an `id`, its kind as `event`, and this object as JSON in `data`. A keep-alive comment is sent every 15 seconds.',
           content: { 'text/event-stream': { schema: answers['GET /api/v1/events'] } },
         },
-        ...refusedWith(401, 409, 500, 503),
+        ...errorResponsesFor(401, 409, 500, 503),
       },
       { needsToken: true },
     ),
@@ -64,7 +64,7 @@ export function routePaths(
       'Get the installer for a new host, including the cluster details that first-release invitations lack',
       {
         200: text('text/x-shellscript', 'A shell script for `sh`.'),
-        ...refusedWith(409, 500),
+        ...errorResponsesFor(409, 500),
       },
     ),
     '/join/script': get('join-script', 'Get the installer for a new host', {
@@ -72,7 +72,7 @@ export function routePaths(
         'text/x-shellscript',
         'A shell script for `sh`, identical on every host that runs this release.',
       ),
-      ...refusedWith(500),
+      ...errorResponsesFor(500),
     }),
     '/bundle/{file}': bundle,
     '/api/v1/join': join('admit', 'Admit a host that presents an invitation code', {
@@ -109,7 +109,7 @@ function calls(first: Schema): Path {
             "JSON lines. The first line contains the call's ID, and the rest come from the requested operation. Empty lines are heartbeats.",
           content: { 'application/x-ndjson': { schema: { anyOf: [first, { type: 'object' }] } } },
         },
-        ...refusedWith(400, 401, 403, 404, 409, 413, 415, 500, 502, 503, 504),
+        ...errorResponsesFor(400, 401, 403, 404, 409, 413, 415, 500, 502, 503, 504),
       },
     },
   };
@@ -131,7 +131,7 @@ const callInput: Path = {
           next: { type: 'integer', description: 'The `seq` to use for the next request.' },
         },
       }),
-      ...refusedWith(400, 401, 409, 413, 415, 500, 503),
+      ...errorResponsesFor(400, 401, 409, 413, 415, 500, 503),
     },
   },
 };
@@ -144,7 +144,7 @@ const page: Path = get(
       description: 'The file, compressed if `accept-encoding` allows it.',
       content: { '*/*': {} },
     },
-    ...refusedWith(404, 500),
+    ...errorResponsesFor(404, 500),
   },
   {
     parameters: [{ name: 'file', in: 'path', required: true, schema: { type: 'string' } }],
@@ -157,9 +157,9 @@ const bundle: Path = get(
   {
     200: bytes('The whole file.'),
     206: bytes('The rest of the file, for `range: bytes=N-`.'),
-    ...refusedWith(404),
+    ...errorResponsesFor(404),
     416: { description: 'The requested range starts beyond the end of the file.' },
-    ...refusedWith(500, 503),
+    ...errorResponsesFor(500, 503),
   },
   {
     parameters: [
@@ -210,7 +210,7 @@ function join(
       requestBody: { required: true, content: { 'application/json': { schema: body } } },
       responses: {
         200: json('The request succeeded.', answer),
-        ...refusedWith(400, 403, 409, 413, 415, 429, 500, 503, 507),
+        ...errorResponsesFor(400, 403, 409, 413, 415, 429, 500, 503, 507),
       },
     },
   };

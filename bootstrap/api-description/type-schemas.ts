@@ -37,8 +37,8 @@ export function schemasOfTypes(file: string, types: readonly string[]): TypeSche
   const tables = types.map((type) => {
     const { definitions = {}, properties = {} } = generator.createSchema(type);
     for (const [name, schema] of Object.entries(definitions))
-      named[plainName(name)] = modern(schema) as Schema;
-    return [type, modern(properties) as Record<string, Schema>] as const;
+      named[plainName(name)] = toDraft2020(schema) as Schema;
+    return [type, toDraft2020(properties) as Record<string, Schema>] as const;
   });
   return { tables: Object.fromEntries(tables), named };
 }
@@ -55,13 +55,13 @@ function plainName(name: string): string {
 }
 
 /** Converts the generator's draft 7 output to 2020-12. Only the location of shared schemas differs. */
-function modern(value: unknown): unknown {
-  if (Array.isArray(value)) return value.map(modern);
+function toDraft2020(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(toDraft2020);
   if (typeof value !== 'object' || value === null) return value;
   return Object.fromEntries(
     Object.entries(value).map(([key, one]) => {
       const isRef = key === '$ref' && typeof one === 'string';
-      return [key, isRef ? toNamed + plainName(one.slice(from.length)) : modern(one)];
+      return [key, isRef ? toNamed + plainName(one.slice(from.length)) : toDraft2020(one)];
     }),
   );
 }

@@ -10,7 +10,7 @@ import { asClusterError, ClusterError, errorTable } from '../../daemon/errors.ts
 import { lastLines } from './last-lines.ts';
 import type { LocalHost } from './local-host.ts';
 import { LocalLan } from './local-lan.ts';
-import { isBeingMade, whileMaking } from './maker.ts';
+import { isBeingCreated, whileCreating } from './creation-marker.ts';
 import type { CommandResult } from './run-command.ts';
 import { readRecord, removeRun, runsDir } from './run-record.ts';
 
@@ -61,12 +61,14 @@ export async function devUp({ hosts, progress }: DevUpOptions): Promise<DevStatu
     });
   }
   checkTools();
-  if (isBeingMade(lanName))
+  if (isBeingCreated(lanName))
     throw new ClusterError('CONFLICT', {
       reason: 'another `trellis dev up` is already creating the local cluster',
       todo: 'wait for it to finish, and check with `trellis dev status`',
     });
-  await whileMaking(lanName, () => (isThere() ? startAgain(progress) : make({ hosts, progress })));
+  await whileCreating(lanName, () =>
+    clusterExists() ? startAgain(progress) : make({ hosts, progress }),
+  );
   return devStatus();
 }
 
@@ -87,7 +89,7 @@ async function make({ hosts, progress }: DevUpOptions): Promise<void> {
   }
 }
 
-function isThere(): boolean {
+function clusterExists(): boolean {
   return readRecord(join(runsDir(), lanName)) !== null;
 }
 
@@ -105,7 +107,7 @@ async function startAgain(progress: DevUpOptions['progress']): Promise<void> {
   const passphrase = readFileSync(join(lan.dir, 'passphrase'), 'utf8').trim();
   await Promise.all(
     off.map(async (host) => {
-      await bootWhole(host);
+      await bootHost(host);
       // The login fails on a host that was removed from the cluster, but the host should stay running.
       const { code, stderr } = await login(host, passphrase);
       if (code !== 0) progress(`${host.name} is running, but the login failed: ${stderr.trim()}`);
@@ -117,7 +119,7 @@ async function startAgain(progress: DevUpOptions['progress']): Promise<void> {
  * Boots a host with its engine and daemon. If any step fails, powers the host off so that the next `trellis dev up`
  * retries it.
  */
-async function bootWhole(host: LocalHost): Promise<void> {
+async function bootHost(host: LocalHost): Promise<void> {
   await host.boot();
   try {
     await host.startEngine();
@@ -137,7 +139,7 @@ export async function devDown(): Promise<boolean> {
 }
 
 export function devStatus(): DevStatus {
-  if (isBeingMade(lanName))
+  if (isBeingCreated(lanName))
     return { isUp: false, isStarting: true, hosts: [], passphraseFile: null };
   const lan = LocalLan.open(lanName);
   if (lan === null) return { isUp: false, hosts: [], passphraseFile: null };
@@ -263,7 +265,8 @@ async function main(argv: readonly string[]): Promise<void> {
     process.stdout.write(values.json ? `${JSON.stringify(data)}\n` : `${text}\n`);
   if (positionals[0] === 'up') {
     // On Ctrl-C, remove a partially created cluster, but never one that already existed.
-    if (!isThere()) process.once('SIGINT', () => void devDown().finally(() => process.exit(130)));
+    if (!clusterExists())
+      process.once('SIGINT', () => void devDown().finally(() => process.exit(130)));
     const status = await devUp({ hosts: Number(values.nodes), progress });
     print(status, `${describe(status)}\n\nTo remove it, run: trellis dev down`);
   } else if (positionals[0] === 'down') {

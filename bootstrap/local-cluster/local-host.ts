@@ -26,7 +26,7 @@ export const repoDir = resolve(import.meta.dirname, '../..');
 const nodeDir = dirname(process.execPath);
 
 /** What a local host needs from the network that it belongs to. `LocalLan` provides it. */
-export interface HostSurroundings {
+export interface HostNetworkContext {
   readonly lanSwitch: LanSwitch;
   readonly cgroup: string;
   /** Whether the host is killed when this process exits, even if this process is killed. */
@@ -79,7 +79,7 @@ export class LocalHost {
   ip: string;
   /** Commands that run in order at the end of every boot, like the units of a service manager. */
   readonly bootCommands: string[] = [];
-  readonly #surroundings: HostSurroundings;
+  readonly #network: HostNetworkContext;
   readonly #hasTrellis: boolean;
   readonly #lower: string | null;
   #init: ProcessId | null = null;
@@ -87,14 +87,14 @@ export class LocalHost {
   #engine: HostProcess | null = null;
   #spawned = 0;
 
-  constructor(options: LocalHostOptions, surroundings: HostSurroundings) {
+  constructor(options: LocalHostOptions, surroundings: HostNetworkContext) {
     this.index = options.index;
     this.name = options.name;
     this.ip = options.ip;
     this.dir = options.dir;
     this.#hasTrellis = options.hasTrellis;
     this.#lower = options.lower ?? null;
-    this.#surroundings = surroundings;
+    this.#network = surroundings;
   }
 
   get isOn(): boolean {
@@ -117,7 +117,7 @@ export class LocalHost {
 
   /** The host's cgroups, as paths relative to each controller's root. */
   get cgroups(): readonly string[] {
-    return [this.#surroundings.cgroup];
+    return [this.#network.cgroup];
   }
 
   /** Attaches to a host that another process booted. */
@@ -140,8 +140,8 @@ export class LocalHost {
     writeFileSync(join(this.dir, 'boot-id'), `${randomUUID()}\n`);
     const outer = await this.#startInit();
     this.#init = processId(outer);
-    this.#surroundings.onProcesses();
-    await this.#surroundings.lanSwitch.plug(this.index, outer);
+    this.#network.onProcesses();
+    await this.#network.lanSwitch.plug(this.index, outer);
     await this.finishBoot(isFresh);
     for (const command of this.bootCommands) await this.mustExec(command);
   }
@@ -183,9 +183,9 @@ export class LocalHost {
     };
     await waitUntil(isDead, 10_000, `powering off ${this.name}`);
     this.#init = this.#supervisor = this.#engine = null;
-    await this.#surroundings.lanSwitch.unplug(this.index);
+    await this.#network.lanSwitch.unplug(this.index);
     for (const cgroup of cgroups()) removeCgroup(cgroup);
-    this.#surroundings.onProcesses();
+    this.#network.onProcesses();
   }
 
   /** Runs a command on the host and waits for it to finish. A string is run by the shell. */
@@ -300,7 +300,7 @@ export class LocalHost {
   async changeAddress(ip: string): Promise<void> {
     this.ip = ip;
     await this.mustExec(`ip addr flush dev eth0\n${this.#networkScript()}`);
-    this.#surroundings.onProcesses();
+    this.#network.onProcesses();
   }
 
   /** Reads a file, given its path inside the host. */
@@ -358,7 +358,7 @@ export class LocalHost {
 
   /** Starts the host's init process and returns its PID in the machine's namespace. */
   async #startInit(): Promise<number> {
-    const command = this.#surroundings.diesWithParent
+    const command = this.#network.diesWithParent
       ? ['setpriv', '--pdeathsig', 'KILL', ...this.initCommand()]
       : this.initCommand();
     const log = openSync(join(this.dir, 'logs', 'init.log'), 'a');
@@ -377,7 +377,7 @@ export class LocalHost {
     closeSync(log);
     child.unref();
     this.#supervisor = child.pid === undefined ? null : processId(child.pid);
-    this.#surroundings.onProcesses();
+    this.#network.onProcesses();
     const line = await firstLine(child);
     const match = /^ready (\d+)$/.exec(line);
     if (match) return Number(match[1]);
@@ -394,7 +394,7 @@ export class LocalHost {
     const command = process.env['TRELLIS_LOCAL_COMMAND'] || `${repoDir}/bootstrap/trellis.mjs`;
     const shim = `#!/bin/sh\\nexec "${process.execPath}" "${command}" "$@"\\n`;
     const engine = JSON.stringify({
-      'cgroup-parent': `/${this.#surroundings.cgroup}`,
+      'cgroup-parent': `/${this.#network.cgroup}`,
       'storage-driver': 'overlay2',
     });
     return `

@@ -7,8 +7,8 @@ import { compareText } from '../codec.ts';
 import { isHostAddress } from './host-address.ts';
 import type { Service } from '../objects.ts';
 import { isServiceNumber } from './numbers.ts';
-import { doMeet, placeOf, portText } from './port-places.ts';
-import type { PortPlace } from './port-places.ts';
+import { addressesOverlap, bindAddressOf, portText } from './bind-addresses.ts';
+import type { BindAddress } from './bind-addresses.ts';
 
 export interface PortClash {
   /** The port in the format of `portText`, such as '8080/tcp'. */
@@ -20,7 +20,7 @@ export interface PortClash {
 
 interface Claimant {
   readonly service: Service;
-  readonly place: PortPlace;
+  readonly place: BindAddress;
   /** Whether the port is published on every host. */
   readonly isShared: boolean;
   /** The port as shown in messages. */
@@ -52,7 +52,7 @@ export function clusterPortClashes(
       const reach = service.publish?.[port.name];
       const text = portText(service, { ...port, host });
       const isShared = reach === 'cluster';
-      claim.claimants.push({ service, place: placeOf(reach), isShared, text });
+      claim.claimants.push({ service, place: bindAddressOf(reach), isShared, text });
       claim.isShared ||= isShared;
     }
   }
@@ -67,16 +67,16 @@ export function clusterPortClashes(
     );
     // A service number routes to its service on every host, regardless of where the port itself is published.
     const isOld = isWide || isServiceNumber(Number.parseInt(port, 10));
-    clashes.push(...clashesAmong(sorted, isOld ? areInTheWay(isShared) : areOne));
+    clashes.push(...clashesAmong(sorted, isOld ? legacyConflictRule(isShared) : areSamePort));
   }
   return clashes.toSorted(
     (a, b) => compareText(a.port, b.port) || compareText(a.other.name, b.other.name),
   );
 }
 
-type Meeting = (a: Claimant, b: Claimant) => boolean;
+type ConflictRule = (a: Claimant, b: Claimant) => boolean;
 
-const areOne: Meeting = (a, b) =>
+const areSamePort: ConflictRule = (a, b) =>
   a.isShared || b.isShared
     ? a.isShared && b.isShared
     : isHostAddress(a.place) && a.place === b.place;
@@ -85,12 +85,12 @@ const areOne: Meeting = (a, b) =>
  * The conflict rule of older releases. `isShared` is true if any of the services publishes the port on every host. A
  * port bound to an IP address can also be on any host.
  */
-function areInTheWay(isShared: boolean): Meeting {
+function legacyConflictRule(isShared: boolean): ConflictRule {
   return ({ place: a }, { place: b }) =>
-    (isShared || isHostAddress(a) || isHostAddress(b)) && doMeet(a, b);
+    (isShared || isHostAddress(a) || isHostAddress(b)) && addressesOverlap(a, b);
 }
 
-function clashesAmong(sorted: readonly Claimant[], doClash: Meeting): readonly PortClash[] {
+function clashesAmong(sorted: readonly Claimant[], doClash: ConflictRule): readonly PortClash[] {
   const owners: Claimant[] = [];
   return sorted.flatMap((one) => {
     const owner = owners.find((other) => other.service !== one.service && doClash(other, one));
@@ -111,6 +111,6 @@ export function arePortsTaken(messages: readonly string[]): boolean {
  */
 const takenPort = /\bport \S+( of \S+)? belongs to /;
 
-export function clashWords({ port, owner, other }: PortClash): string {
+export function formatPortClash({ port, owner, other }: PortClash): string {
   return `service ${other.name}: port ${port} belongs to service ${owner.name}; publish another`;
 }

@@ -6,7 +6,7 @@
 /** An IP address in its canonical stored form, such as '192.168.1.5' or '2001:db8::5'. */
 export type HostAddress = `${string}.${string}` | `${string}:${string}`;
 
-export const addressWords = 'a host IP address such as 192.168.1.5';
+export const hostAddressHint = 'a host IP address such as 192.168.1.5';
 
 /**
  * Parses a host IP address; IPv6 may be in brackets. Returns null for invalid input and for addresses that every host
@@ -15,13 +15,13 @@ export const addressWords = 'a host IP address such as 192.168.1.5';
 export function readHostAddress(text: string): HostAddress | null {
   if (/^\d+(\.\d+){3}$/.test(text)) return isIpv4(text) ? (text as HostAddress) : null;
   const [, bare] = /^\[?([\da-f:]*:[\da-f:]*)\]?$/i.exec(text) ?? [];
-  const groups = bare === undefined ? null : groupsOf(bare.toLowerCase());
+  const groups = bare === undefined ? null : parseIpv6Groups(bare.toLowerCase());
   if (groups === null) return null;
   const [first = 0] = groups;
   // Rejects unspecified, loopback and IPv4-mapped addresses. Link-local addresses are meaningless without an interface,
   // and multicast addresses identify no host.
   const isCommon = groups.slice(0, 5).every((group) => group === 0);
-  return isCommon || (first & 0xff_c0) === 0xfe_80 || first >= 0xff_00 ? null : written(groups);
+  return isCommon || (first & 0xff_c0) === 0xfe_80 || first >= 0xff_00 ? null : formatIpv6(groups);
 }
 
 export function isHostAddress(value: unknown): value is HostAddress {
@@ -41,7 +41,7 @@ function isIpv4(text: string): boolean {
   return isWritten && first > 0 && first !== 127 && first < 224;
 }
 
-export function groupsOf(text: string): readonly number[] | null {
+export function parseIpv6Groups(text: string): readonly number[] | null {
   const [head = '', tail, ...more] = text.split('::');
   const read = (part: string): string[] => (part === '' ? [] : part.split(':'));
   const [before, after] = [read(head), read(tail ?? '')];
@@ -54,7 +54,7 @@ export function groupsOf(text: string): readonly number[] | null {
 }
 
 /** Formats an IPv6 address according to RFC 5952, which omits the first of the longest runs of zeros. */
-export function written(groups: readonly number[]): HostAddress {
+export function formatIpv6(groups: readonly number[]): HostAddress {
   const text = groups.map((group) => group.toString(16)).join(':');
   const runs = text.match(/\b0(:0)+\b/g) ?? [];
   const longest = runs.reduce((best, run) => (run.length > best.length ? run : best), '');

@@ -9,7 +9,7 @@ import { narrowPortsLevel } from '../levels.ts';
 import type { ImageEntry } from '../model.ts';
 import type { Service, ServicePort } from '../objects.ts';
 import type { PlanHost } from '../plan.ts';
-import { portText } from './port-places.ts';
+import { portText } from './bind-addresses.ts';
 
 export interface Claimant {
   readonly image: string;
@@ -84,7 +84,7 @@ export function claimsWith(
     const isOnHost = service.networkMode === 'host';
     const atAll = (port: string): string[] =>
       isOnHost && !isWide ? [port, loopbackKey(port)] : [port];
-    const said = service.ports.flatMap(({ host, ...port }): HostClaim[] => {
+    const configured = service.ports.flatMap(({ host, ...port }): HostClaim[] => {
       if (host === undefined) return [];
       const reach = service.publish?.[port.name];
       const text = portText(service, { ...port, host });
@@ -98,7 +98,7 @@ export function claimsWith(
       ...(own === null ? [] : [own]),
     ];
     const claims = [
-      ...said,
+      ...configured,
       ...guessed.map((key) => ({ key, isGuessed: true, isEverywhere: false })),
     ];
     known.set(service, claims);
@@ -120,7 +120,7 @@ export function mayShare(claim: Claimed, other: Claimed): boolean {
  * Whether two services might conflict over a port in a way that cannot be known in advance. They are placed on
  * different hosts if possible.
  */
-export function isDoubtful(claim: Claimed, other: Claimed): boolean {
+export function mightConflict(claim: Claimed, other: Claimed): boolean {
   return (claim.isGuessed || other.isGuessed) && !areOneProject(claim.service, other.service);
 }
 
@@ -132,7 +132,7 @@ function areOneProject({ follows }: Service, other: Service): boolean {
  * Explains why a service cannot get a resource that the service `holder` uses on a host. The result follows the host
  * name in a message.
  */
-export function claimWords({ key, isGuessed }: HostClaim, holder: string): string {
+export function describeClaimConflict({ key, isGuessed }: HostClaim, holder: string): string {
   if (key.startsWith('host/')) return `runs ${holder} on the host network with the same image`;
   const [port] = key.split('/');
   return isGuessed

@@ -1,7 +1,7 @@
 /** Parses the networks in an allowlist: '10.0.0.0/8', '2001:db8::/32' or a single address. */
-import { groupsOf, written } from './host-address.ts';
+import { parseIpv6Groups, formatIpv6 } from './host-address.ts';
 
-export const networkWords = 'a network such as 10.0.0.0/8 or 2001:db8::/32, or a single IP address';
+export const networkHint = 'a network such as 10.0.0.0/8 or 2001:db8::/32, or a single IP address';
 
 /**
  * Normalizes a network to its stored form, with a prefix length and the host bits cleared. Returns null if it is
@@ -11,7 +11,7 @@ export function readNetwork(text: string): string | null {
   const [, address = '', length] =
     /^\[?([\d.]+|[\da-f:]+)\]?(?:\/(\d{1,3}))?$/.exec(text.trim().toLowerCase()) ?? [];
   const isV6 = address.includes(':');
-  const parts = isV6 ? groupsOf(address) : octetsOf(address);
+  const parts = isV6 ? parseIpv6Groups(address) : octetsOf(address);
   if (parts === null) return null;
   const partBits = isV6 ? 16 : 8;
   const bits = length === undefined ? parts.length * partBits : Number(length);
@@ -20,7 +20,7 @@ export function readNetwork(text: string): string | null {
     const dropped = Math.min(partBits, Math.max(0, (index + 1) * partBits - bits));
     return (part >> dropped) << dropped;
   });
-  return `${isV6 ? written(masked) : masked.join('.')}/${bits}`;
+  return `${isV6 ? formatIpv6(masked) : masked.join('.')}/${bits}`;
 }
 
 export function isNetwork(value: unknown): value is string {

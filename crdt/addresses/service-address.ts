@@ -20,16 +20,16 @@ export const linkLocalNetwork = '169.254.0.0/16';
  */
 const blockMin = 16;
 const blockMax = 254;
-const othersBlocks: readonly number[] = [20, 42, 169, 170];
+const reservedBlocks: readonly number[] = [20, 42, 169, 170];
 const blocks = Array.from({ length: blockMax - blockMin + 1 }, (_, i) => blockMin + i).filter(
-  (block) => !othersBlocks.includes(block),
+  (block) => !reservedBlocks.includes(block),
 );
 /**
  * Addresses per block, excluding the first and last, which some software treats as the network and broadcast address.
  */
 const perBlock = 254;
 
-export const addressPlaces: NumberRange = { min: 0, count: blocks.length * perBlock };
+export const addressIndexRange: NumberRange = { min: 0, count: blocks.length * perBlock };
 
 /**
  * The fallback for a service whose address would equal the cluster's virtual address. No other service address is in
@@ -42,6 +42,6 @@ export function serviceAddressOf(clusterId: ClusterId, place: number): string {
   return address === virtualAddressOf(clusterId) ? spareAddress : address;
 }
 
-export function isAddressPlace(value: unknown): value is number {
-  return isInRange(addressPlaces, value);
+export function isAddressIndex(value: unknown): value is number {
+  return isInRange(addressIndexRange, value);
 }

@@ -6,12 +6,12 @@
 import { parseDuration } from '../durations.ts';
 import { fieldsOf, join } from '../file/file-tree.ts';
 import type { FileNode } from '../file/file-tree.ts';
-import type { ImageBuild, ImageLook, SaidBuild } from './image-build.ts';
-import { itemsOf, textIn, textOf } from './nodes.ts';
-import { given, ServiceReading } from './reading.ts';
+import type { ImageBuild, TagLookupPolicy, DeclaredBuild } from './image-build.ts';
+import { itemsOf, textIn, scalarText } from './nodes.ts';
+import { optionalField, ServiceReading } from './reading.ts';
 import { warnAt } from './warnings.ts';
 import type { DesiredFields, Project } from './reading.ts';
-import { sizeText } from './size-text.ts';
+import { parseDockerSize } from './docker-size.ts';
 
 const dayMs = 86_400_000;
 
@@ -20,19 +20,19 @@ const dayMs = 86_400_000;
  */
 export function imageOf(service: ServiceReading): DesiredFields {
   const { project } = service;
-  const said = service.text('image');
+  const declared = service.text('image');
   const policy = policyOf(service);
   const node = service.node('build');
-  const image = said ?? builtName(project.name, service.name);
+  const image = declared ?? builtName(project.name, service.name);
   // If two services share an image, `pull_policy: always` on either one wins.
   if (policy !== 'build' && policy !== null && project.looks.get(image) !== 'always')
     project.looks.set(image, policy);
   if (node !== undefined) {
-    const isFallback = said !== undefined && policy !== 'build';
+    const isFallback = declared !== undefined && policy !== 'build';
     const build = buildOf(service, node, { image, isFallback });
     if (build !== null) project.builds.push(build);
   }
-  return given('image', node === undefined ? said : image);
+  return optionalField('image', node === undefined ? declared : image);
 }
 
 /** Returns the image name that Docker Compose would use, so that images it already built on this host are found. */
@@ -41,9 +41,9 @@ export function builtName(project: string, service: string): string {
 }
 
 /** Reads `pull_policy`. Returns null for the default policy. */
-function policyOf(service: ServiceReading): ImageLook | 'build' | null {
+function policyOf(service: ServiceReading): TagLookupPolicy | 'build' | null {
   const node = service.node('pull_policy');
-  const text = node === undefined ? 'missing' : (textOf(node) ?? '');
+  const text = node === undefined ? 'missing' : (scalarText(node) ?? '');
   if (text === 'missing' || text === 'if_not_present') return null;
   if (text === 'always' || text === 'never' || text === 'build') return text;
   if (text === 'daily') return dayMs;
@@ -93,7 +93,7 @@ function buildOf(
   service: ServiceReading,
   node: FileNode,
   { image, isFallback }: Pick<ImageBuild, 'image' | 'isFallback'>,
-): SaidBuild | null {
+): DeclaredBuild | null {
   const path = service.pathOf('build');
   const { errors } = service.project;
   const before = errors.count;
@@ -134,15 +134,15 @@ function buildOf(
     image,
     isFallback,
     line: node.line,
-    ...given('file', node.file),
+    ...optionalField('file', node.file),
     context,
     dockerfile: dockerfile === undefined ? null : dockerfileIn(context, dockerfile),
-    ...given('inline', inline),
+    ...optionalField('inline', inline),
     flags,
     secrets: secrets.texts,
     path,
     contexts,
-    after: namedBefore(service, contexts),
+    after: baseImageServices(service, contexts),
   };
 }
 
@@ -162,7 +162,7 @@ function plainFlags(build: ServiceReading): string[] {
     return value === undefined ? [] : [flag, value];
   };
   const node = build.node('shm_size');
-  const bytes = sizeText(build.text('shm_size') ?? '0');
+  const bytes = parseDockerSize(build.text('shm_size') ?? '0');
   if (bytes === null && node !== undefined)
     build.error(node, 'shm_size', "must be a size such as '64m'");
   return [
@@ -217,10 +217,10 @@ function ulimits(build: ServiceReading): string[] {
   if (node === undefined) return [];
   if (node.kind !== 'map') return build.error(node, 'ulimits', 'must be a map') ?? [];
   return node.entries.map(({ key, value }) => {
-    if (value.kind !== 'map') return `${key}=${textOf(value) ?? ''}`;
+    if (value.kind !== 'map') return `${key}=${scalarText(value) ?? ''}`;
     const of = (name: string): string => {
       const entry = value.entries.find((one) => one.key === name);
-      return entry === undefined ? '' : (textOf(entry.value) ?? '');
+      return entry === undefined ? '' : (scalarText(entry.value) ?? '');
     };
     return `${key}=${of('soft')}:${of('hard')}`;
   });
@@ -236,7 +236,7 @@ interface Secrets {
 function secretsOf(build: ServiceReading): Secrets {
   const texts: Record<string, string> = {};
   const flags = itemsOf(build.node('secrets')).flatMap((item): string[] => {
-    const name = textOf(item) ?? textIn(item, 'source') ?? '';
+    const name = scalarText(item) ?? textIn(item, 'source') ?? '';
     const id = textIn(item, 'target') ?? name;
     const { from } = build.project.secrets.get(name) ?? {};
     const fault =
@@ -268,7 +268,7 @@ function csv(text: string): string {
  */
 function platformFlags(service: ServiceReading, build: ServiceReading): string[] {
   const own = service.node('platform');
-  const wanted = own === undefined ? undefined : textOf(own);
+  const wanted = own === undefined ? undefined : scalarText(own);
   if (wanted !== undefined) return ['--platform', wanted];
   const platforms = build.texts('platforms') ?? [];
   const node = build.node('platforms');
@@ -282,22 +282,22 @@ function platformFlags(service: ServiceReading, build: ServiceReading): string[]
 }
 
 /** Lists the services whose images this build may use as a base image. These are often services that it depends on. */
-function namedBefore(
+function baseImageServices(
   { project, fields }: ServiceReading,
-  contexts: SaidBuild['contexts'],
+  contexts: DeclaredBuild['contexts'],
 ): readonly string[] {
   const order = fields.get('depends_on')?.value;
   const names =
     order?.kind === 'map'
       ? order.entries.map(({ key }) => key)
       : order?.kind === 'list'
-        ? order.items.map((item) => textOf(item) ?? '')
+        ? order.items.map((item) => scalarText(item) ?? '')
         : [];
-  const bases = contexts.map(([, value]) => value.replace(ofService, ''));
+  const bases = contexts.map(([, value]) => value.replace(servicePrefix, ''));
   return [...names, ...bases].flatMap((name) => project.services.get(name) ?? []);
 }
 
-const ofService = /^service:/;
+const servicePrefix = /^service:/;
 
 /** Orders builds so that base images come first. A build shared by several services is listed once. */
 export function inBuildOrder({ builds, services, warnings }: Project): readonly ImageBuild[] {
@@ -305,12 +305,14 @@ export function inBuildOrder({ builds, services, warnings }: Project): readonly 
   const seen = new Set<string>();
   const imageOfService = (name: string): string | undefined =>
     builds.find(({ service }) => service === services.get(name))?.image;
-  const visit = ({ after, contexts, path, ...build }: SaidBuild): void => {
+  const visit = ({ after, contexts, path, ...build }: DeclaredBuild): void => {
     if (seen.has(build.service)) return;
     seen.add(build.service);
     for (const other of builds) if (after.includes(other.service)) visit(other);
     const more = contexts.flatMap(([name, value]) => {
-      const base = ofService.test(value) ? imageOfService(value.replace(ofService, '')) : undefined;
+      const base = servicePrefix.test(value)
+        ? imageOfService(value.replace(servicePrefix, ''))
+        : undefined;
       return [
         '--build-context',
         `${name}=${base === undefined ? value : `docker-image://${base}`}`,

@@ -2,11 +2,11 @@
  * Reads `cap_add` and `cap_drop`. Adding one of Docker's default capabilities only removes it from the drop list,
  * expanding `ALL` if necessary. Adding any other capability grants privileges on the host.
  */
-import { given } from './reading.ts';
+import { optionalField } from './reading.ts';
 import type { DesiredFields, ServiceReading } from './reading.ts';
 
 /** The capabilities that Docker gives every container. Source: `DefaultCapabilities` in moby's oci/caps package. */
-const ofEveryContainer: readonly string[] = [
+const defaultCapabilities: readonly string[] = [
   'AUDIT_WRITE',
   'CHOWN',
   'DAC_OVERRIDE',
@@ -25,16 +25,16 @@ const ofEveryContainer: readonly string[] = [
 
 export function capabilitiesOf(service: ServiceReading): DesiredFields {
   const added = (service.texts('cap_add') ?? []).map(plainName);
-  const power = added.filter((name) => !ofEveryContainer.includes(name));
+  const privileged = added.filter((name) => !defaultCapabilities.includes(name));
   const dropped = service.texts('cap_drop')?.map((name) => name.toUpperCase());
-  const more = given('capAdd', power.length === 0 ? undefined : power);
+  const more = optionalField('capAdd', privileged.length === 0 ? undefined : privileged);
   if (dropped === undefined || dropped.length === 0) return more;
   if (added.length === 0) return { capDrop: dropped, ...more };
   const isAll = dropped.some((name) => plainName(name) === 'ALL');
-  const lost = (isAll ? ofEveryContainer : dropped).filter(
+  const lost = (isAll ? defaultCapabilities : dropped).filter(
     (name) => !added.includes(plainName(name)),
   );
-  return { ...given('capDrop', lost.length === 0 ? undefined : lost), ...more };
+  return { ...optionalField('capDrop', lost.length === 0 ? undefined : lost), ...more };
 }
 
 /** Normalizes a capability name: 'CAP_NET_RAW' and 'net_raw' both become 'NET_RAW'. */

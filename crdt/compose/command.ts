@@ -1,14 +1,14 @@
 /** Reads `command` and `entrypoint`. Strings are split by Docker Compose's rules, which differ from a shell's. */
 import { literal } from '../file/templates.ts';
-import { given } from './reading.ts';
+import { optionalField } from './reading.ts';
 import type { DesiredFields, ServiceReading } from './reading.ts';
 
 export function commandsOf(service: ServiceReading): DesiredFields {
   const entrypoint = argumentsOf(service, 'entrypoint');
   return {
-    ...given('command', argumentsOf(service, 'command')?.map(literal)),
+    ...optionalField('command', argumentsOf(service, 'command')?.map(literal)),
     // An empty entrypoint clears the image's entrypoint.
-    ...given('entrypoint', entrypoint?.length === 0 ? [''] : entrypoint),
+    ...optionalField('entrypoint', entrypoint?.length === 0 ? [''] : entrypoint),
   };
 }
 

@@ -10,7 +10,7 @@
 import { FileErrors, errorsMax } from '../file/file-tree.ts';
 import type { FileError } from '../file/file-tree.ts';
 import type { ComposeWarning } from './warnings.ts';
-import { replaceVariables, unsetWords } from './variables.ts';
+import { replaceVariables, unsetVariableMessage } from './variables.ts';
 import type { Variables } from './variables.ts';
 
 export interface EnvLine {
@@ -86,7 +86,7 @@ export function readEnvText(
     else {
       value = quoted.quote === "'" ? withQuotes(quoted.text) : replaced(unescaped(quoted.text));
       at = quoted.lastLine;
-      const fault = faultOf(quoted, place.line);
+      const fault = quoteError(quoted, place.line);
       if (fault !== null) errors.add({ line: at + 1, column: 1 }, name, `${name}: ${fault}`);
     }
     if (!Object.hasOwn(caller, name)) visible[name] = value;
@@ -133,7 +133,7 @@ function endOfQuote(line: string, quote: string): number {
 const shownCharsMax = 40;
 
 /** Returns the syntax error in a quoted value that starts on `line`, or null if there is none. */
-function faultOf({ quote, after, lastLine }: Quoted, line: number): string | null {
+function quoteError({ quote, after, lastLine }: Quoted, line: number): string | null {
   if (after === null) return 'the quote is not closed';
   if (after === '' || after.startsWith('#')) return null;
   const begun = lastLine + 1 === line ? '' : ` of the value that starts on line ${line}`;
@@ -180,7 +180,7 @@ export function envWarnings(lines: readonly EnvLine[], file: string): ComposeWar
     'the value is not valid UTF-8, so some characters are lost; save the file as UTF-8';
   return lines.flatMap(({ name, value, line, unset, isCommentLike }) =>
     [
-      ...unset.map((variable) => `${unsetWords(variable)}; ${todo}`),
+      ...unset.map((variable) => `${unsetVariableMessage(variable)}; ${todo}`),
       ...(isCommentLike === true ? [comment] : []),
       ...(value?.includes('\uFFFD') === true ? [encoding] : []),
     ].map((words) => ({ file, line, path: name, message: `${name}: ${words}` })),
@@ -211,11 +211,11 @@ export function readAllVariables(
     const errors = new FileErrors(fileName);
     const lines = readEnvText(text, caller, errors, { earlier: own });
     faults.push(...errors.sorted());
-    const said = lines.flatMap(({ name, value }) =>
+    const declared = lines.flatMap(({ name, value }) =>
       value === null ? [] : [[name, value] as const],
     );
     const used = lines.filter(({ name }) => !Object.hasOwn(caller, name));
-    own = { ...own, ...Object.fromEntries(said) };
+    own = { ...own, ...Object.fromEntries(declared) };
     warnings.push(...envWarnings(used, fileName));
   }
   return { ok: { ...own, ...caller }, warnings, errors: faults };

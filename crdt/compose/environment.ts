@@ -3,7 +3,7 @@ import { fieldsOf, FileErrors, join } from '../file/file-tree.ts';
 import type { FileNode } from '../file/file-tree.ts';
 import { literal } from '../file/templates.ts';
 import { envWarnings, readEnvText } from './env-text.ts';
-import { itemsOf, textIn, textOf } from './nodes.ts';
+import { itemsOf, textIn, scalarText } from './nodes.ts';
 import type { DesiredFields, ServiceReading } from './reading.ts';
 import { templatesIn } from './swarm-templates.ts';
 import type { Variables } from './variables.ts';
@@ -37,7 +37,7 @@ export function fromFiles(
 ): Map<string, string> {
   // A file that is listed twice is read once, at its first position.
   const files = new Map(
-    itemsOf(service.node(field)).map((item) => [textOf(item) ?? textIn(item, 'path'), item]),
+    itemsOf(service.node(field)).map((item) => [scalarText(item) ?? textIn(item, 'path'), item]),
   );
   const found = new Map<string, string>();
   for (const item of files.values()) {
@@ -62,7 +62,7 @@ function fromFile(
       });
   const of = (key: string): string => {
     const value = fields?.get(key)?.value;
-    return value === undefined ? '' : (textOf(value) ?? '');
+    return value === undefined ? '' : (scalarText(value) ?? '');
   };
   const path = isShort ? node.text : of('path');
   const text = path === '' ? null : project.files.text(path);
@@ -79,8 +79,8 @@ function fromFile(
     for (const variable of unset) project.unset.add(variable);
   }
   // Several services can share an env file, so warn about each file only once.
-  const isTold = project.warnings.some(({ file }) => file === path);
-  if (!isTold)
+  const isReported = project.warnings.some(({ file }) => file === path);
+  if (!isReported)
     project.warnings.push(
       ...envWarnings(lines, path),
       ...(field === 'env_file' ? templatesIn(lines, path) : []),

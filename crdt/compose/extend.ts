@@ -5,9 +5,9 @@
  */
 import type { FileNode, MapEntry, Place } from '../file/file-tree.ts';
 import { mergeService } from './merge.ts';
-import { entryOf, textIn, textOf, withEntry, withoutEntry } from './nodes.ts';
-import { treeOf, withVariables } from './one-file.ts';
-import type { Loading } from './one-file.ts';
+import { entryOf, textIn, scalarText, withEntry, withoutEntry } from './nodes.ts';
+import { treeOf, withVariables } from './parse-file.ts';
+import type { Loading } from './parse-file.ts';
 import { directoryOf, shownPath } from './paths.ts';
 import { rebased } from './rebase.ts';
 
@@ -25,13 +25,13 @@ export function withExtends(tree: FileNode, loading: Loading, names: readonly st
   const services = entryOf(tree, 'services')?.value;
   if (tree.kind !== 'map' || services?.kind !== 'map') return tree;
   if (!services.entries.some(({ value }) => entryOf(value, field) !== undefined)) return tree;
-  const work = new Extending(loading, names);
+  const work = new ExtendsResolver(loading, names);
   const own = { services: services.entries, file: '' };
   const extended = services.entries.map((entry) => ({ ...entry, value: work.whole(entry, own) }));
   return withEntry(tree, 'services', { ...services, entries: extended });
 }
 
-class Extending {
+class ExtendsResolver {
   readonly #loading: Loading;
   readonly #names: readonly string[];
   /** Caches the services of other files by path. Null marks an unreadable file that was already reported. */
@@ -48,9 +48,9 @@ class Extending {
     const extended = entryOf(service, field);
     if (service.kind !== 'map' || extended === undefined) return service;
     const own = withoutEntry(service, field);
-    const said = extended.value;
-    const name = textOf(said) ?? textIn(said, 'service') ?? '';
-    const file = textIn(said, 'file') ?? from.file;
+    const declared = extended.value;
+    const name = scalarText(declared) ?? textIn(declared, 'service') ?? '';
+    const file = textIn(declared, 'file') ?? from.file;
     const path = `services.${entry.key}.${field}`;
     const place = (one: string, of: string): string => (of === '' ? one : `${one} in ${of}`);
     const way = [...trail, place(entry.key, from.file)];
@@ -59,7 +59,7 @@ class Extending {
       this.#loading.errors.add(extended.at, path, words);
       return own;
     }
-    const services = file === from.file ? from.services : this.#servicesOf(file, said, path);
+    const services = file === from.file ? from.services : this.#servicesOf(file, declared, path);
     const found = services?.find(({ key }) => key === name);
     if (services !== null && found === undefined)
       this.#loading.errors.add(
@@ -73,7 +73,7 @@ class Extending {
     const isOther = file !== from.file;
     const replaced = isOther || from.file !== '' ? this.#replaced(found) : found;
     const base = this.whole(replaced, { services, file }, way);
-    return mergeService(isOther ? withoutNeighbours(base, this.#names) : base, own);
+    return mergeService(isOther ? withoutExternalDependencies(base, this.#names) : base, own);
   }
 
   /**
@@ -104,7 +104,7 @@ class Extending {
 /**
  * Drops `depends_on` and `links` entries inherited from another file if they refer to services outside this project.
  */
-function withoutNeighbours(service: FileNode, here: readonly string[]): FileNode {
+function withoutExternalDependencies(service: FileNode, here: readonly string[]): FileNode {
   if (service.kind !== 'map') return service;
   const isHere = (name: string): boolean => here.includes(name);
   const kept = (node: FileNode): FileNode => {
@@ -121,5 +121,5 @@ function withoutNeighbours(service: FileNode, here: readonly string[]): FileNode
 
 /** Returns the service name of a link, such as 'db' for 'db:database'. */
 function targetOf(item: FileNode): string {
-  return (textOf(item) ?? '').split(':')[0] ?? '';
+  return (scalarText(item) ?? '').split(':')[0] ?? '';
 }

@@ -6,23 +6,23 @@ import { allowOf } from './allow.ts';
 import { formatDuration } from '../durations.ts';
 import { imageOf } from './build.ts';
 import { capabilitiesOf } from './capabilities.ts';
-import { carriedFilesOf } from './carried-files.ts';
+import { carriedFilesOf } from './secrets-and-configs.ts';
 import { commandsOf } from './command.ts';
 import { environmentOf, fromFiles } from './environment.ts';
 import { durationMs, healthOf } from './health.ts';
-import { insteadOf } from './instead.ts';
+import { fieldAlternatives } from './alternatives.ts';
 import { limitFields, limitsOf } from './limits.ts';
-import { modeFields, modesOf } from './modes.ts';
-import { nameServiceFields, nameServiceOf } from './name-service.ts';
+import { modeFields, modesOf } from './namespaces.ts';
+import { nameServiceFields, nameServiceOf } from './dns.ts';
 import { networksOf } from './networks.ts';
-import { ours } from './one-file.ts';
-import { orderOf } from './order.ts';
+import { extensionKey } from './parse-file.ts';
+import { orderOf } from './depends-on.ts';
 import { portsOf } from './ports.ts';
-import { powerFields, powerOf } from './power.ts';
-import { given } from './reading.ts';
+import { hostAccessFields, hostAccessOf } from './host-access.ts';
+import { optionalField } from './reading.ts';
 import type { DesiredFields, ServiceReading } from './reading.ts';
 import { restartOf } from './restart.ts';
-import { sizeText } from './size-text.ts';
+import { parseDockerSize } from './docker-size.ts';
 import { warnOfTemplates } from './swarm-templates.ts';
 import { warnOfUnreadable } from './unreadable-files.ts';
 import { updateOf } from './update.ts';
@@ -46,31 +46,43 @@ const readers: readonly { readonly fields: readonly string[]; readonly read: Rea
   { fields: ['networks', 'hostname', 'domainname', 'container_name'], read: networksOf },
   { fields: modeFields, read: modesOf },
   { fields: nameServiceFields, read: nameServiceOf },
-  { fields: powerFields, read: powerOf },
-  { fields: ['user'], read: (service) => given('user', service.text('user')) },
-  { fields: ['group_add'], read: (service) => given('groupAdd', some(service, 'group_add')) },
-  { fields: ['working_dir'], read: (service) => given('workingDir', service.text('working_dir')) },
+  { fields: hostAccessFields, read: hostAccessOf },
+  { fields: ['user'], read: (service) => optionalField('user', service.text('user')) },
+  {
+    fields: ['group_add'],
+    read: (service) => optionalField('groupAdd', some(service, 'group_add')),
+  },
+  {
+    fields: ['working_dir'],
+    read: (service) => optionalField('workingDir', service.text('working_dir')),
+  },
   { fields: ['init'], read: (service) => ({ init: service.flag('init') ?? false }) },
   { fields: ['labels', 'label_file'], read: labels },
-  { fields: ['read_only'], read: (service) => given('readOnly', service.flag('read_only')) },
-  { fields: ['stdin_open'], read: (service) => given('stdin', service.flag('stdin_open')) },
-  { fields: ['tty'], read: (service) => given('tty', service.flag('tty')) },
+  {
+    fields: ['read_only'],
+    read: (service) => optionalField('readOnly', service.flag('read_only')),
+  },
+  { fields: ['stdin_open'], read: (service) => optionalField('stdin', service.flag('stdin_open')) },
+  { fields: ['tty'], read: (service) => optionalField('tty', service.flag('tty')) },
   {
     fields: ['stop_signal'],
-    read: (service) => given('stopSignal', service.text('stop_signal')?.toUpperCase()),
+    read: (service) => optionalField('stopSignal', service.text('stop_signal')?.toUpperCase()),
   },
   { fields: ['stop_grace_period'], read: stopGrace },
-  { fields: ['shm_size'], read: (service) => given('shmSize', size(service, 'shm_size')) },
+  { fields: ['shm_size'], read: (service) => optionalField('shmSize', size(service, 'shm_size')) },
   { fields: ['ulimits'], read: ulimits },
-  { fields: ['sysctls'], read: (service) => given('sysctls', settled(service, 'sysctls')) },
+  {
+    fields: ['sysctls'],
+    read: (service) => optionalField('sysctls', readStringMap(service, 'sysctls')),
+  },
   { fields: ['cap_add', 'cap_drop'], read: capabilitiesOf },
   { fields: ['logging'], read: logging },
   { fields: limitFields, read: limitsOf },
-  { fields: ['platform'], read: (service) => given('platform', service.text('platform')) },
+  { fields: ['platform'], read: (service) => optionalField('platform', service.text('platform')) },
 ];
 
-/** Fields that are handled at the service level, by `copies.ts` or earlier. */
-const ofTheWhole = ['deploy', 'profiles', 'scale', ours] as const;
+/** Fields that are handled at the service level, by `replicas.ts` or earlier. */
+const serviceLevelFields = ['deploy', 'profiles', 'scale', extensionKey] as const;
 
 /** Fields that have no meaning in a cluster and are ignored silently. */
 const ignored = ['annotations', 'attach', 'develop'] as const;
@@ -102,7 +114,12 @@ const unsupported = [
   'volumes_from',
 ] as const;
 
-const known = [...readers.flatMap(({ fields }) => fields), ...ofTheWhole, ...ignored, ...unused];
+const known = [
+  ...readers.flatMap(({ fields }) => fields),
+  ...serviceLevelFields,
+  ...ignored,
+  ...unused,
+];
 
 export const fieldNames: readonly string[] = [...known, ...unsupported];
 
@@ -113,7 +130,7 @@ export function serviceFields(path: string): {
   readonly instead: Readonly<Record<string, string>>;
 } {
   const words = unsupported.map((field) => [field, `${path}.${field}`] as const);
-  return { known, unsupported: Object.fromEntries(words), instead: insteadOf };
+  return { known, unsupported: Object.fromEntries(words), instead: fieldAlternatives };
 }
 
 /** Converts the per-instance settings of a Compose service to fields of a desired-state service. */
@@ -143,7 +160,7 @@ function some(service: ServiceReading, field: string): readonly string[] | undef
 function labels(service: ServiceReading): DesiredFields {
   const found = Object.fromEntries([
     ...fromFiles(service, 'label_file'),
-    ...Object.entries(settled(service, 'labels') ?? {}),
+    ...Object.entries(readStringMap(service, 'labels') ?? {}),
   ]);
   const names = Object.keys(found);
   for (const name of names.filter((one) => one.startsWith('trellis.')))
@@ -152,11 +169,11 @@ function labels(service: ServiceReading): DesiredFields {
       'labels',
       `${name}: labels that start with trellis. are reserved`,
     );
-  return given('labels', names.length === 0 ? undefined : found);
+  return optionalField('labels', names.length === 0 ? undefined : found);
 }
 
 /** Reads key-value pairs, using an empty string for keys without a value. */
-function settled(service: ServiceReading, field: string): Record<string, string> | undefined {
+function readStringMap(service: ServiceReading, field: string): Record<string, string> | undefined {
   const pairs = service.pairs(field);
   if (pairs === undefined || pairs.length === 0) return undefined;
   return Object.fromEntries(pairs.map(([name, value]) => [name, value ?? '']));
@@ -179,7 +196,7 @@ function stopGrace(service: ServiceReading): DesiredFields {
 
 function size(service: ServiceReading, field: string): number | undefined {
   const text = service.text(field);
-  const bytes = text === undefined ? undefined : sizeText(text);
+  const bytes = text === undefined ? undefined : parseDockerSize(text);
   if (bytes !== null) return bytes;
   const node = service.at(field);
   return service.error(node, field, "must be a size such as '64m'");
@@ -230,13 +247,13 @@ function logging(service: ServiceReading): DesiredFields {
     return entry?.value.kind === 'scalar' ? entry.value.text : undefined;
   };
   const [maxSize, maxFile] = [of('max-size'), of('max-file')];
-  const logSize = maxSize === undefined ? undefined : sizeText(maxSize);
+  const logSize = maxSize === undefined ? undefined : parseDockerSize(maxSize);
   if (logSize === null)
     service.error(node, 'logging', `max-size must be a size such as '10m', not ${maxSize}`);
   if (maxFile !== undefined && !/^ *\d+ *$/.test(maxFile))
     return service.error(node, 'logging', `max-file must be a number, not ${maxFile}`) ?? {};
   return {
-    ...given('logSize', logSize ?? undefined),
-    ...given('logFiles', maxFile === undefined ? undefined : Number(maxFile)),
+    ...optionalField('logSize', logSize ?? undefined),
+    ...optionalField('logFiles', maxFile === undefined ? undefined : Number(maxFile)),
   };
 }

@@ -5,7 +5,7 @@
 import { formatDuration, parseDuration } from '../durations.ts';
 import { fieldsOf } from '../file/file-tree.ts';
 import type { FileNode, MapEntry } from '../file/file-tree.ts';
-import { textOf } from './nodes.ts';
+import { scalarText } from './nodes.ts';
 import type { DesiredFields, HealthCheck, ServiceReading } from './reading.ts';
 
 const defaults = { interval: '30s', timeout: '30s', start_period: '0s' } as const;
@@ -29,8 +29,8 @@ export function healthOf(service: ServiceReading): DesiredFields {
   if (fields === null) return {};
   const off = fields.get('disable')?.value;
   const test = fields.get('test')?.value;
-  const words = test === undefined ? null : wordsOf(test);
-  if ((off !== undefined && textOf(off) === 'true') || words?.[0] === 'NONE')
+  const words = test === undefined ? null : testArguments(test);
+  if ((off !== undefined && scalarText(off) === 'true') || words?.[0] === 'NONE')
     return { imageHealth: false };
   if (test === undefined) {
     // A healthcheck that contains only `disable: false` needs no warning.
@@ -75,8 +75,8 @@ export function checkOf(service: FileNode): HealthCheck {
   const check = fieldIn(service, 'healthcheck');
   const test = fieldIn(check, 'test');
   const disable = fieldIn(check, 'disable');
-  const isOff = disable !== undefined && textOf(disable) === 'true';
-  if (isOff || (test !== undefined && wordsOf(test)?.[0] === 'NONE')) return 'none';
+  const isOff = disable !== undefined && scalarText(disable) === 'true';
+  if (isOff || (test !== undefined && testArguments(test)?.[0] === 'NONE')) return 'none';
   return test === undefined ? 'image' : 'own';
 }
 
@@ -84,10 +84,10 @@ function fieldIn(node: FileNode | undefined, field: string): FileNode | undefine
   return node?.kind === 'map' ? node.entries.find(({ key }) => key === field)?.value : undefined;
 }
 
-function wordsOf(test: FileNode): string[] | null {
+function testArguments(test: FileNode): string[] | null {
   if (test.kind === 'scalar') return test.text === '' ? null : ['CMD-SHELL', test.text];
   if (test.kind !== 'list') return null;
-  const words = test.items.flatMap((item) => textOf(item) ?? []);
+  const words = test.items.flatMap((item) => scalarText(item) ?? []);
   return words.length === test.items.length ? words : null;
 }
 
@@ -102,7 +102,7 @@ function timeOf(
   key: keyof typeof defaults,
 ): string {
   const node = fields.get(key)?.value;
-  const text = node === undefined ? defaults[key] : (textOf(node) ?? '');
+  const text = node === undefined ? defaults[key] : (scalarText(node) ?? '');
   const ms = durationMs(text);
   if (ms === null && node !== undefined)
     service.error(node, `healthcheck.${key}`, `must be a duration such as '30s'`);
@@ -137,7 +137,7 @@ export function durationMs(text: string): number | null {
 
 function retriesOf(service: ServiceReading, entry: MapEntry | undefined): number {
   if (entry === undefined) return retriesDefault;
-  const count = Number(textOf(entry.value) ?? Number.NaN);
+  const count = Number(scalarText(entry.value) ?? Number.NaN);
   if (Number.isInteger(count) && count >= 0) return count === 0 ? retriesDefault : count;
   service.error(entry.value, 'healthcheck.retries', 'must be a non-negative integer');
   return retriesDefault;

@@ -40,12 +40,12 @@ const exactly: readonly string[] = [
 const volume = /^\/var\/lib\/docker\/volumes\/+[^/]/;
 
 /** Matches devices that are attached to one machine, or whose name means a different device on each host. */
-const plugged =
+const attachedDevice =
   /^\/dev\/(tty(USB|ACM|AMA|S)\d|serial\/|sd[a-z]|hd[a-z]|vd[a-z]|xvd|nvme|sr\d|disk\/|md\d|dm-|mapper\/|video\d|bus\/usb|usb|hidraw|i2c|spidev|gpio|cu\.)/;
 
-export function isOfOneHost(path: string): boolean {
+export function isHostSpecific(path: string): boolean {
   if (!path.startsWith('/')) return false;
-  if (plugged.test(path) || volume.test(path)) return true;
+  if (attachedDevice.test(path) || volume.test(path)) return true;
   const plain = path.replace(/(?<=.)\/+$/, '');
   return !exactly.includes(plain) && !everywhere.some((one) => `${plain}/`.startsWith(`${one}/`));
 }
@@ -54,5 +54,5 @@ export function isOfOneHost(path: string): boolean {
  * The warning for a path or device that is missing on the host where the file is applied. It follows the path in the
  * message.
  */
-export const notHere =
+export const missingPathWarning =
   'does not exist on this host: it must exist on the host that runs the service, and it is not created automatically';

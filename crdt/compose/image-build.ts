@@ -25,7 +25,7 @@ export interface ImageBuild {
 }
 
 /** A build as declared by one service, before references to other services are resolved. */
-export interface SaidBuild extends ImageBuild {
+export interface DeclaredBuild extends ImageBuild {
   /** The path of the `build` field in the Compose file. */
   readonly path: string;
   /** Additional build contexts by name. 'service:db' refers to the image of the Compose service db. */
@@ -39,4 +39,4 @@ export interface SaidBuild extends ImageBuild {
  * milliseconds. By default a tag is resolved only if neither the cluster nor this host has the image. Tags are never
  * resolved outside of `apply`.
  */
-export type ImageLook = 'always' | 'never' | number;
+export type TagLookupPolicy = 'always' | 'never' | number;

@@ -5,8 +5,8 @@
  */
 import type { FileNode, MapEntry, MapNode } from '../file/file-tree.ts';
 import { readVariables } from './env-text.ts';
-import { entryOf, itemsOf, textIn, textOf, withoutEntry } from './nodes.ts';
-import type { ComposeText, Loading } from './one-file.ts';
+import { entryOf, itemsOf, textIn, scalarText, withoutEntry } from './nodes.ts';
+import type { ComposeText, Loading } from './parse-file.ts';
 import { directoryOf, joined, shownPath } from './paths.ts';
 import type { Variables } from './variables.ts';
 
@@ -37,8 +37,8 @@ function projectOf(
     loading.errors.add(item, field, `${field}: ${words}`);
     return null;
   };
-  const said = item.kind === 'map' ? entryOf(item, 'path')?.value : item;
-  const paths = itemsOf(said).flatMap((path) => textOf(path) ?? []);
+  const declared = item.kind === 'map' ? entryOf(item, 'path')?.value : item;
+  const paths = itemsOf(declared).flatMap((path) => scalarText(path) ?? []);
   const [first] = paths;
   if (first === undefined) return refuse('must specify a file');
   if (/^([a-z0-9+-]+:|git@)/.test(first))
@@ -60,14 +60,16 @@ function projectOf(
 
 function variablesOf(item: FileNode, base: string, loading: Loading): Variables {
   const { errors, files, warnings } = loading;
-  const said = itemsOf(entryOf(item, 'env_file')?.value).flatMap((path) => textOf(path) ?? []);
+  const declared = itemsOf(entryOf(item, 'env_file')?.value).flatMap(
+    (path) => scalarText(path) ?? [],
+  );
   // If the directory is the same, its `.env` was already read for the including file.
   const own = base === loading.base ? [] : [joined(base, '.env')];
-  const paths = said.length > 0 ? said : own;
+  const paths = declared.length > 0 ? declared : own;
   let { variables } = loading;
   for (const path of paths) {
     const text = files.text(path);
-    if (text === null && said.length > 0)
+    if (text === null && declared.length > 0)
       errors.add(item, field, `${field}: ${shownPath(path)}: no such file`);
     const read = readVariables(text ?? '', variables, shownPath(path));
     errors.take(read.errors);

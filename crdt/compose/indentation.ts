@@ -3,7 +3,7 @@
  */
 import type { FileErrors, MapEntry } from '../file/file-tree.ts';
 import { buildFields } from './build.ts';
-import { deployFields } from './copies.ts';
+import { deployFields } from './replicas.ts';
 import { fieldNames } from './fields.ts';
 import { healthFields } from './health.ts';
 import { entryOf } from './nodes.ts';

@@ -5,8 +5,8 @@
  */
 import { readSchedule, splitZone } from '../schedule/schedule.ts';
 import type { FileNode } from '../file/file-tree.ts';
-import { entryOf, itemsOf, textIn, textOf } from './nodes.ts';
-import { ours } from './one-file.ts';
+import { entryOf, itemsOf, textIn, scalarText } from './nodes.ts';
+import { extensionKey } from './parse-file.ts';
 import type { DesiredFields, ServiceReading } from './reading.ts';
 
 const swarm = 'swarm.cronjob.';
@@ -15,14 +15,14 @@ const swarm = 'swarm.cronjob.';
 export function jobOf(service: ServiceReading): DesiredFields | null {
   warnOfCommands(service);
   const job = fieldsOfJob(service);
-  if (job !== null) warnOfMore(service);
+  if (job !== null) warnOfConcurrentRuns(service);
   return job;
 }
 
 function fieldsOfJob(service: ServiceReading): DesiredFields | null {
-  const said = service.node(ours);
-  const run = textIn(said, 'run');
-  const timeZone = textIn(said, 'timeZone');
+  const declared = service.node(extensionKey);
+  const run = textIn(declared, 'run');
+  const timeZone = textIn(declared, 'timeZone');
   if (run !== undefined) {
     warnOfSixFields(service, run);
     return { run, restart: 'never', ...(timeZone === undefined ? {} : { timeZone }) };
@@ -33,7 +33,7 @@ function fieldsOfJob(service: ServiceReading): DesiredFields | null {
   const { run: times, ...zone } = splitZone(schedule);
   const read = readSchedule(times);
   if ('fault' in read) {
-    const words = `${swarm}schedule ${read.fault}; the Trellis equivalent is \`${ours}: { run: … }\``;
+    const words = `${swarm}schedule ${read.fault}; the Trellis equivalent is \`${extensionKey}: { run: … }\``;
     service.error(service.at('deploy'), 'labels', words);
     return null;
   }
@@ -45,13 +45,13 @@ function warnOfSixFields(service: ServiceReading, run: string): void {
   const fields = splitZone(run).run.trim().split(/\s+/);
   const read = readSchedule(fields.join(' '));
   if (fields.length !== 6 || 'fault' in read || read.text !== fields.slice(1).join(' ')) return;
-  const at = entryOf(service.node(ours), 'run')?.at ?? service.at(ours);
+  const at = entryOf(service.node(extensionKey), 'run')?.at ?? service.at(extensionKey);
   const message = `has six fields, so the first is read as seconds and the schedule is \`${read.text}\`; write five fields to avoid ambiguity`;
-  service.warn(at, ours, `run ${message}`);
+  service.warn(at, extensionKey, `run ${message}`);
 }
 
 /** Warns about settings that request concurrent runs of a job. */
-function warnOfMore(service: ServiceReading): void {
+function warnOfConcurrentRuns(service: ServiceReading): void {
   const labels = schedulerLabels(service);
   const deploy = service.node('deploy');
   const at = service.at(deploy === undefined ? 'labels' : 'deploy');
@@ -71,7 +71,7 @@ function warnOfMore(service: ServiceReading): void {
 
 /** Whether an unparsed service entry is a job. A job's replica count is meant for its external scheduler. */
 export function isJob(service: FileNode): boolean {
-  const isRun = textIn(entryOf(service, ours)?.value, 'run') !== undefined;
+  const isRun = textIn(entryOf(service, extensionKey)?.value, 'run') !== undefined;
   const all = [
     entryOf(service, 'labels')?.value,
     entryOf(entryOf(service, 'deploy')?.value, 'labels')?.value,
@@ -88,17 +88,17 @@ function schedulerLabels(service: ServiceReading): ReadonlyMap<string, string> {
 /** Reads labels from a map or from a list of `name=value` strings. */
 export function labelsIn(node: FileNode | undefined): ReadonlyMap<string, string> {
   if (node?.kind === 'map')
-    return new Map(node.entries.map(({ key, value }) => [key, textOf(value) ?? '']));
+    return new Map(node.entries.map(({ key, value }) => [key, scalarText(value) ?? '']));
   return new Map(
     itemsOf(node).map((item): [string, string] => {
-      const [name = '', ...value] = (textOf(item) ?? '').split('=');
+      const [name = '', ...value] = (scalarText(item) ?? '').split('=');
       return [name.trim(), value.join('=')];
     }),
   );
 }
 
 /** Whether all labels are swarm-cronjob labels, which Trellis handles itself. */
-export function areOfScheduler(labels: FileNode): boolean {
+export function areSchedulerLabels(labels: FileNode): boolean {
   const names = [...labelsIn(labels).keys()];
   return names.length > 0 && names.every((name) => name.startsWith(swarm));
 }
@@ -111,7 +111,7 @@ function warnOfCommands(service: ServiceReading): void {
     const read = readSchedule(schedule);
     const run = 'fault' in read ? '0 3 * * *' : read.text;
     const image = kind === 'job-exec' ? "this service's image and volumes" : 'its image';
-    const words = `ofelia.${kind}.${name} will not run: define it as a separate service with ${image}, its command, and \`${ours}: { run: '${run}' }\``;
+    const words = `ofelia.${kind}.${name} will not run: define it as a separate service with ${image}, its command, and \`${extensionKey}: { run: '${run}' }\``;
     service.warn(service.at('labels'), 'labels', words);
   }
 }

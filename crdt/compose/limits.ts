@@ -2,9 +2,9 @@
 import { formatSize } from '../durations.ts';
 import { fieldsOf } from '../file/file-tree.ts';
 import { entryOf, textIn } from './nodes.ts';
-import { given } from './reading.ts';
+import { optionalField } from './reading.ts';
 import type { DesiredFields, ServiceReading } from './reading.ts';
-import { sizeText } from './size-text.ts';
+import { parseDockerSize } from './docker-size.ts';
 
 export const limitFields = [
   'cpu_count',
@@ -26,20 +26,20 @@ export function limitsOf(service: ServiceReading): DesiredFields {
   if (Number.isNaN(cpu))
     service.error(service.at('cpus'), 'cpus', `must be a number such as 0.5, not ${cpus}`);
   const memory = textIn(limits, 'memory') ?? service.text('mem_limit');
-  const bytes = memory === undefined || memory === '-1' ? 0 : sizeText(memory);
+  const bytes = memory === undefined || memory === '-1' ? 0 : parseDockerSize(memory);
   if (bytes === null)
     service.error(service.at('mem_limit'), 'mem_limit', "must be a size such as '512m'");
   const pids = Number(textIn(limits, 'pids') ?? service.text('pids_limit') ?? 0);
   if (!Number.isInteger(pids))
     service.error(service.at('pids_limit'), 'pids_limit', 'must be an integer');
-  const said = {
+  const declared = {
     ...(cpu === 0 || Number.isNaN(cpu) ? {} : { cpu }),
     ...(bytes === null || bytes <= 0 ? {} : { memory: formatSize(bytes) }),
   };
   return {
-    ...given('resources', Object.keys(said).length === 0 ? undefined : said),
-    ...given('pidsMax', pids > 0 ? pids : undefined),
-    ...given('cpuSet', service.text('cpuset') || undefined),
+    ...optionalField('resources', Object.keys(declared).length === 0 ? undefined : declared),
+    ...optionalField('pidsMax', pids > 0 ? pids : undefined),
+    ...optionalField('cpuSet', service.text('cpuset') || undefined),
   };
 }
 

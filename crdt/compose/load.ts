@@ -8,13 +8,13 @@ import { withPlainFlags } from './flags.ts';
 import { withIncluded } from './include.ts';
 import { mergeFiles, withoutTags } from './merge.ts';
 import { entryOf } from './nodes.ts';
-import { treeOf, withVariables } from './one-file.ts';
-import type { ComposeText, Loading } from './one-file.ts';
+import { treeOf, withVariables } from './parse-file.ts';
+import type { ComposeText, Loading } from './parse-file.ts';
 import { rebased } from './rebase.ts';
 
 /** Returns the merged tree, or null if a file cannot be parsed. All problems are added to the loading errors. */
 export function loadFiles(texts: readonly ComposeText[], loading: Loading): FileNode | null {
-  const trees = texts.flatMap((one) => (isNothing(one.text) ? [] : treeOf(one, loading.errors)));
+  const trees = texts.flatMap((one) => (isEmptyFile(one.text) ? [] : treeOf(one, loading.errors)));
   const names = trees.flatMap((tree) => {
     const services = entryOf(tree ?? undefined, 'services')?.value;
     return services?.kind === 'map' ? services.entries.map(({ key }) => key) : [];
@@ -33,6 +33,6 @@ export function loadFiles(texts: readonly ComposeText[], loading: Loading): File
 }
 
 /** Whether a file has no content. Users often keep an override file with every line commented out. */
-function isNothing(text: string): boolean {
+function isEmptyFile(text: string): boolean {
   return text.split('\n').every((line) => /^\s*(#.*|---\s*)?$/.test(line));
 }

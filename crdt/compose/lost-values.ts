@@ -24,13 +24,17 @@ type Texts = ReadonlyMap<string, string>;
 /** The maximum number of unset variables checked per file. Any others only get the usual warning. */
 const variablesMax = 200;
 
-const word = (i: number): string => `trellis0${i}0unset`;
-const shown = /trellis0\d+0unset/;
+const placeholder = (i: number): string => `trellis0${i}0unset`;
+const placeholderPattern = /trellis0\d+0unset/;
 /**
  * The placeholder forms to try first. Both names and paths are tried, because a path can end up in a different field
  * than a name.
  */
-const firstForms = [word, (i: number) => `/${word(i)}`, (i: number) => `./${word(i)}`];
+const firstForms = [
+  placeholder,
+  (i: number) => `/${placeholder(i)}`,
+  (i: number) => `./${placeholder(i)}`,
+];
 /** Fallback placeholders for fields that require a port, address, size, duration or keyword. */
 const otherForms = [
   (i: number) => String(61_000 + i),
@@ -44,7 +48,7 @@ export function filesWithout(files: ProjectFiles): ProjectFiles {
   return {
     text: (path) => files.text(path),
     inside: (path) => files.inside(path),
-    kind: (path) => (shown.test(path) ? 'missing' : files.kind(path)),
+    kind: (path) => (placeholderPattern.test(path) ? 'missing' : files.kind(path)),
     pack: (path, rights) => files.pack(path, rights),
     packText: (text, rights) => files.packText(text, rights),
   };
@@ -85,7 +89,7 @@ function readable(
   forms: readonly ((i: number) => string)[],
   read: (values: Variables) => Texts | null,
 ): Variables {
-  const [first = word] = forms;
+  const [first = placeholder] = forms;
   const all = Object.fromEntries(names.map((name, i) => [name, first(i)]));
   if (read(all) !== null) return all;
   let values: Variables = {};
@@ -105,7 +109,7 @@ interface Reading {
 
 function missed({ known, now, values, read }: Reading): ReadonlySet<string> {
   const all = read(values) ?? now;
-  const marks = new Marks(values);
+  const marks = new Placeholders(values);
   const lost = new Set<string>();
   const open: string[] = [];
   for (const place of new Set([...all.keys(), ...now.keys()])) {
@@ -152,13 +156,13 @@ function isOfValue(
 }
 
 /** Finds placeholder values in the converted file. */
-class Marks {
+class Placeholders {
   readonly #names: ReadonlyMap<string, string>;
   readonly #any: RegExp;
 
   constructor(values: Variables) {
     const own = Object.entries(values).flatMap(([name, value]): [string, string][] => {
-      const mark = (/^61\d{3}$/.exec(value) ?? shown.exec(value))?.[0];
+      const mark = (/^61\d{3}$/.exec(value) ?? placeholderPattern.exec(value))?.[0];
       return mark === undefined ? [] : [[value.startsWith('/') ? value : mark, name]];
     });
     this.#names = new Map(own);

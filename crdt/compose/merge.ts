@@ -5,7 +5,7 @@
  */
 import { isNull } from '../file/field-reader.ts';
 import type { FileNode, ListNode, MapEntry, MapNode } from '../file/file-tree.ts';
-import { itemsOf, placeOf, textIn, textOf } from './nodes.ts';
+import { itemsOf, placeOf, textIn, scalarText } from './nodes.ts';
 
 const replacing = '!override';
 const removing = '!reset';
@@ -133,7 +133,7 @@ function mapOf(
 ): MapNode {
   const entries = new Map<string, MapEntry>();
   for (const item of list.items) {
-    const next = entry(textOf(item) ?? '', item);
+    const next = entry(scalarText(item) ?? '', item);
     const first = entries.get(next.key);
     const value = first === undefined ? next.value : twice(first.value, next.value, []);
     entries.set(next.key, { ...next, value });
@@ -199,7 +199,7 @@ function mergeMounts(base: FileNode, over: FileNode): FileNode {
 /** Merges `secrets` or `configs` entries by their target. */
 function mergeFileMounts(base: FileNode, over: FileNode): FileNode {
   const placeIn = (one: FileNode): string =>
-    textOf(one) ?? textIn(one, 'target') ?? textIn(one, 'source') ?? '';
+    scalarText(one) ?? textIn(one, 'target') ?? textIn(one, 'source') ?? '';
   return mergeBy(placeIn, base, over);
 }
 
@@ -211,7 +211,7 @@ function mergeBy(key: (item: FileNode) => string, base: FileNode, over: FileNode
 }
 
 function targetOf(mount: FileNode): string {
-  const [first = '', second = first] = (textOf(mount) ?? '').split(':');
+  const [first = '', second = first] = (scalarText(mount) ?? '').split(':');
   // The second part of a device may be its permissions.
   const short = second.startsWith('/') ? second : first;
   return (textIn(mount, 'target') ?? textIn(mount, 'source') ?? short).replace(/(?<=.)\/+$/, '');
@@ -221,7 +221,7 @@ function targetOf(mount: FileNode): string {
 function unique(items: readonly FileNode[]): FileNode[] {
   const texts = new Set<string>();
   return items.filter((item) => {
-    const text = textOf(item);
+    const text = scalarText(item);
     if (text === undefined) return true;
     const isNew = !texts.has(text);
     texts.add(text);

@@ -5,11 +5,11 @@
 import { isHostName } from '../containers/settings/setting.ts';
 import { fieldsOf, join } from '../file/file-tree.ts';
 import type { Place } from '../file/file-tree.ts';
-import { itemsOf, textOf } from './nodes.ts';
-import { given } from './reading.ts';
+import { itemsOf, scalarText } from './nodes.ts';
+import { optionalField } from './reading.ts';
 import type { DesiredFields, ServiceReading } from './reading.ts';
 import { swarmTemplate } from './swarm-templates.ts';
-import { isNothing } from './top.ts';
+import { isEmptyValue } from './top.ts';
 import { defaultNetwork } from './top-networks.ts';
 import type { DeclaredNetwork } from './top-networks.ts';
 
@@ -24,14 +24,14 @@ interface Joined {
 export function networksOf(service: ServiceReading): DesiredFields {
   const { links } = service.project;
   const name = hostNameOf(service);
-  const whole = wholeName(service, name);
+  const whole = qualifiedName(service, name);
   const hostname = whole ?? name;
   const mode = service.text('network_mode') ?? 'bridge';
   if (!['bridge', 'default'].includes(mode)) {
     const networks = service.node('networks');
     if (networks !== undefined)
       service.error(networks, 'networks', `and network_mode (${mode}) are mutually exclusive`);
-    return given('hostname', hostname);
+    return optionalField('hostname', hostname);
   }
   const container = service.text('container_name');
   if (container !== undefined && !isHostName(container))
@@ -59,17 +59,17 @@ export function networksOf(service: ServiceReading): DesiredFields {
     return found.length === 0 ? undefined : Object.fromEntries(found);
   };
   return {
-    ...given('hostname', hostname),
+    ...optionalField('hostname', hostname),
     networks: by(({ aliases }) => [...new Set([...names, ...aliases])]) ?? {},
-    ...given(
+    ...optionalField(
       'addresses',
       by(({ address }) => address),
     ),
-    ...given(
+    ...optionalField(
       'subnets',
       by(({ network }) => network.subnet),
     ),
-    ...given('internal', isInternal ? true : undefined),
+    ...optionalField('internal', isInternal ? true : undefined),
   };
 }
 
@@ -86,7 +86,7 @@ function hostNameOf(service: ServiceReading): string | undefined {
 const hostNameCharsMax = 63;
 
 /** Joins `hostname` and `domainname` into a fully qualified name such as 'mail.example.com'. */
-function wholeName(service: ServiceReading, name: string | undefined): string | undefined {
+function qualifiedName(service: ServiceReading, name: string | undefined): string | undefined {
   const domain = service.text('domainname');
   if (domain === undefined) return undefined;
   const whole = name === undefined ? '' : `${name}.${domain}`;
@@ -116,7 +116,7 @@ function joined(service: ServiceReading): readonly Joined[] {
         `refers to ${name}, which is not declared in the top-level \`networks\` section`,
       );
   };
-  if (node === undefined || isNothing(node)) add(service.at('image'), defaultNetwork);
+  if (node === undefined || isEmptyValue(node)) add(service.at('image'), defaultNetwork);
   else if (node.kind !== 'map') for (const name of service.texts('networks') ?? []) add(node, name);
   else
     for (const { key, at, value } of node.entries) {
@@ -130,7 +130,9 @@ function joined(service: ServiceReading): readonly Joined[] {
             'is ignored: Docker assigns this value',
           );
       const address = fields?.get('ipv4_address')?.value;
-      const aliases = itemsOf(fields?.get('aliases')?.value).flatMap((item) => textOf(item) ?? []);
+      const aliases = itemsOf(fields?.get('aliases')?.value).flatMap(
+        (item) => scalarText(item) ?? [],
+      );
       for (const alias of aliases.filter((one) => !isHostName(one)))
         service.error(
           at,
@@ -139,7 +141,7 @@ function joined(service: ServiceReading): readonly Joined[] {
         );
       add(at, key, {
         aliases: aliases.filter(isHostName),
-        address: address === undefined ? null : (textOf(address) ?? null),
+        address: address === undefined ? null : (scalarText(address) ?? null),
       });
     }
   return [...found.values()];

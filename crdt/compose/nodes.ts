@@ -1,7 +1,7 @@
 /** Helpers that read and modify the syntax tree of a Compose file. */
 import type { FileNode, MapEntry, MapNode, Place } from '../file/file-tree.ts';
 
-export function textOf(node: FileNode): string | undefined {
+export function scalarText(node: FileNode): string | undefined {
   return node.kind === 'scalar' && node.value !== null ? node.text : undefined;
 }
 
@@ -12,7 +12,7 @@ export function entryOf(node: FileNode | undefined, key: string): MapEntry | und
 /** Returns the string under a map key, or undefined if it is missing, null or not a scalar. */
 export function textIn(node: FileNode | undefined, key: string): string | undefined {
   const entry = entryOf(node, key);
-  return entry === undefined ? undefined : textOf(entry.value);
+  return entry === undefined ? undefined : scalarText(entry.value);
 }
 
 export function withEntry(map: MapNode, key: string, value: FileNode): MapNode {

@@ -1,8 +1,8 @@
 /** Reads the top-level `x-trellis: { paths }`, which declares bind mounts that do not pin the project to one host. */
 import { join } from '../file/file-tree.ts';
 import type { FileErrors, MapEntry } from '../file/file-tree.ts';
-import { entryOf, textOf } from './nodes.ts';
-import { ours } from './one-file.ts';
+import { entryOf, scalarText } from './nodes.ts';
+import { extensionKey } from './parse-file.ts';
 import { plainPath } from './paths.ts';
 
 /** `shared`: all hosts see the same files. `local`: each host has its own. */
@@ -13,12 +13,12 @@ export function readPathScopes(top: MapEntry | undefined, errors: FileErrors): P
   const scopes = new Map<string, PathScope>();
   const entry = entryOf(top?.value, 'paths');
   if (entry === undefined) return scopes;
-  const path = join(ours, 'paths');
+  const path = join(extensionKey, 'paths');
   const rule = `${path} must map absolute host paths to shared or local, such as { /mnt/backups: shared }`;
   if (entry.value.kind !== 'map') errors.add(entry.at, path, rule);
   else
     for (const { key, at, value } of entry.value.entries) {
-      const scope = textOf(value);
+      const scope = scalarText(value);
       if (key.startsWith('/') && (scope === 'shared' || scope === 'local'))
         scopes.set(plainPath(key), scope);
       else errors.add(at, path, rule);

@@ -9,7 +9,7 @@ import { isHostAddress, readHostAddress } from '../addresses/host-address.ts';
 import type { PortReach } from '../objects.ts';
 import { portsMax } from '../kinds/ports.ts';
 import { asPortText } from '../file/short-forms.ts';
-import { textOf } from './nodes.ts';
+import { scalarText } from './nodes.ts';
 import type { DesiredFields, ServiceReading } from './reading.ts';
 
 interface Published {
@@ -22,7 +22,7 @@ interface Published {
 
 const portMax = 65_535;
 const expandedMax = 16 * portsMax;
-const portWords = `use a number from 1 to ${portMax} or a range such as 8000-8010`;
+const portHint = `use a number from 1 to ${portMax} or a range such as 8000-8010`;
 
 export function portsOf(service: ServiceReading): DesiredFields {
   const ports = service.node('ports');
@@ -50,7 +50,9 @@ export function portsOf(service: ServiceReading): DesiredFields {
     const words = `has more than ${portsMax} ports, the limit for one service; ${todo}`;
     return service.error(service.at(field), field, words) ?? {};
   }
-  return { ports: service.text('network_mode') === 'host' ? ofHost(service, all) : named(all) };
+  return {
+    ports: service.text('network_mode') === 'host' ? hostNetworkPorts(service, all) : named(all),
+  };
 }
 
 /**
@@ -71,7 +73,7 @@ function distinct(ports: readonly Published[]): Published[] {
 }
 
 /** Converts ports for host networking, where the process listens directly on its container ports. */
-function ofHost(service: ServiceReading, ports: readonly Published[]): DesiredFields[] {
+function hostNetworkPorts(service: ServiceReading, ports: readonly Published[]): DesiredFields[] {
   for (const { container, host } of ports)
     if (host !== null && host !== container)
       service.warn(
@@ -110,7 +112,7 @@ function named(ports: readonly Published[]): DesiredFields[] {
 
 /** Parses the short syntax `[[ADDRESS:]HOST:]CONTAINER[/PROTOCOL]`. Both ports can be ranges. */
 function shortPort(service: ServiceReading, node: FileNode): Published[] {
-  const text = (textOf(node) ?? '').trim().toLowerCase();
+  const text = (scalarText(node) ?? '').trim().toLowerCase();
   const match = /^(?:(?:(.*):)?([\d-]*):)?(\d+(?:-\d+)?)(?:\/(tcp|udp|sctp))?$/.exec(text);
   if (match === null) {
     service.error(
@@ -128,7 +130,7 @@ function shortPort(service: ServiceReading, node: FileNode): Published[] {
     service.error(
       node,
       'ports',
-      `${JSON.stringify(text)}: ${wrong} is not a valid port: ${portWords}`,
+      `${JSON.stringify(text)}: ${wrong} is not a valid port: ${portHint}`,
     );
     return [];
   }
@@ -136,8 +138,8 @@ function shortPort(service: ServiceReading, node: FileNode): Published[] {
   const hosts = outside === '' ? null : range(outside);
   // A host range for a single container port means any free port in the range, so use the first.
   if (containers.length === 1 && hosts !== null) hosts.splice(1);
-  if (reach === null || !isAnswered(service, node, { reach, protocol })) return [];
-  if (!isEven(service, node, { text, containers, hosts })) return [];
+  if (reach === null || !isSupported(service, node, { reach, protocol })) return [];
+  if (!rangesMatch(service, node, { text, containers, hosts })) return [];
   return containers.map((container, i) => ({
     container,
     host: hosts === null ? null : (hosts[i] ?? null),
@@ -153,7 +155,7 @@ function longPort(service: ServiceReading, node: FileNode): Published[] {
   if (fields === null) return [];
   const of = (key: string): string => {
     const value = fields.get(key)?.value;
-    return value === undefined ? '' : (textOf(value) ?? '');
+    return value === undefined ? '' : (scalarText(value) ?? '');
   };
   const reach = reachOf(service, node, of('host_ip'));
   const [container = 0] = range(of('target'));
@@ -161,12 +163,12 @@ function longPort(service: ServiceReading, node: FileNode): Published[] {
   const protocol = of('protocol').toLowerCase() || 'tcp';
   const [host = null] = published === '' ? [] : range(published);
   if (published !== '' && host === null) {
-    service.error(node, 'ports', `${JSON.stringify(published)} is not a valid port: ${portWords}`);
+    service.error(node, 'ports', `${JSON.stringify(published)} is not a valid port: ${portHint}`);
     return [];
   }
   if (container === 0) service.error(node, 'ports', 'requires `target`, the container port');
   if (reach === null || container === 0) return [];
-  if (!isAnswered(service, node, { reach, protocol })) return [];
+  if (!isSupported(service, node, { reach, protocol })) return [];
   const isHostOnly = reach === 'cluster' && of('mode') === 'host';
   return [{ container, host, protocol, reach: isHostOnly ? 'host' : reach }];
 }
@@ -181,7 +183,7 @@ function exposedPort(service: ServiceReading, text: string): Published[] {
     /^(\d+(?:-\d+)?)(?:\/(tcp|udp))?$/.exec(text.toLowerCase()) ?? [];
   const at = service.fields.get('expose')?.at ?? { line: 1, column: 1 };
   if (inside === undefined || range(inside).length === 0) {
-    service.error(at, 'expose', `${JSON.stringify(text)} is not a valid port: ${portWords}`);
+    service.error(at, 'expose', `${JSON.stringify(text)} is not a valid port: ${portHint}`);
     return [];
   }
   return range(inside).map((container) => ({ container, host: null, protocol, reach: 'host' }));
@@ -214,7 +216,7 @@ function reachOf(
   return found;
 }
 
-function isAnswered(
+function isSupported(
   service: ServiceReading,
   node: FileNode,
   { reach, protocol }: Pick<Published, 'reach' | 'protocol'>,
@@ -231,7 +233,7 @@ function isAnswered(
   return false;
 }
 
-function isEven(
+function rangesMatch(
   service: ServiceReading,
   node: FileNode,
   ports: { text: string; containers: readonly number[]; hosts: readonly number[] | null },

@@ -12,14 +12,14 @@ export interface ProjectFiles {
    * Returns the mode and owner of a local file, or null if they cannot be read. Omitted if the implementation has no
    * such information.
    */
-  rights?(path: string): Required<Rights> | null;
+  rights?(path: string): Required<FilePermissions> | null;
   /** Archives a file or directory for upload to the cluster and returns its hash. */
-  pack(path: string, rights?: Rights): { readonly hash: string } | PackRefusal;
+  pack(path: string, rights?: FilePermissions): { readonly hash: string } | PackError;
   /** Archives a string as a file for upload to the cluster and returns its hash. */
-  packText(text: string, rights: Rights): { readonly hash: string } | PackRefusal;
+  packText(text: string, rights: FilePermissions): { readonly hash: string } | PackError;
 }
 
-export interface PackRefusal {
+export interface PackError {
   readonly refusal: string;
   /** Set if packing failed because the contents exceed the size limit. */
   readonly isTooLarge?: true;
@@ -29,7 +29,7 @@ export interface PackRefusal {
  * The mode and owner of a file inside the container. Omitted values are taken from the source file; inline content is
  * world-readable by default.
  */
-export interface Rights {
+export interface FilePermissions {
   readonly mode?: number;
   readonly uid?: number;
   readonly gid?: number;

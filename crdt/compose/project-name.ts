@@ -1,16 +1,19 @@
 /** Determines a project's name from the command line, an environment variable, the Compose file or its directory. */
-import { labelPattern, labelWords } from '../file/field-reader.ts';
+import { labelPattern, labelRule } from '../file/field-reader.ts';
 import type { FileErrors, MapEntry } from '../file/file-tree.ts';
 import { hash32 } from '../hash32.ts';
 import type { Service } from '../objects.ts';
-import { textOf } from './nodes.ts';
+import { scalarText } from './nodes.ts';
 import type { Variables } from './variables.ts';
 
 /** The directory that contains the storage of all Compose projects on every host. */
 export const projectsDir = '/srv/trellis';
 
 /** Whether a service came from a Compose file. Such services follow the storage named after their project. */
-export function isOfCompose({ source, follows }: Pick<Service, 'source' | 'follows'>): boolean {
+export function isComposeService({
+  source,
+  follows,
+}: Pick<Service, 'source' | 'follows'>): boolean {
   return follows !== undefined && follows === source;
 }
 
@@ -38,11 +41,11 @@ interface NameSources {
 }
 
 /** Returns the explicitly configured project name, or undefined if the directory name should be used. */
-export function saidName(from: NameSources, entry: MapEntry | undefined): string | undefined {
+export function explicitName(from: NameSources, entry: MapEntry | undefined): string | undefined {
   return (
     from.projectName ??
     (from.variables['COMPOSE_PROJECT_NAME'] || undefined) ??
-    (entry === undefined ? undefined : textOf(entry.value))
+    (entry === undefined ? undefined : scalarText(entry.value))
   );
 }
 
@@ -51,20 +54,20 @@ export function projectName(
   entry: MapEntry | undefined,
   errors: FileErrors,
 ): string {
-  const said = saidName(from, entry);
+  const explicit = explicitName(from, entry);
   const at = entry?.at ?? { line: 1, column: 1 };
-  if (said !== undefined) {
+  if (explicit !== undefined) {
     // Docker Compose lowercases a name from the file, but rejects uppercase in a name from the command line or
     // environment.
-    const isOfFile = saidName(from, undefined) === undefined;
-    const name = (isOfFile ? said.toLowerCase() : said).replaceAll('_', '-');
+    const isOfFile = explicitName(from, undefined) === undefined;
+    const name = (isOfFile ? explicit.toLowerCase() : explicit).replaceAll('_', '-');
     if (labelPattern.test(name) && name.length <= charsMax) return name;
     const words = labelPattern.test(name)
       ? `has more than ${charsMax} characters; choose a shorter one with --project NAME`
-      : labelWords;
-    errors.add(at, 'name', `the project name ${JSON.stringify(said)} ${words}`);
+      : labelRule;
+    errors.add(at, 'name', `the project name ${JSON.stringify(explicit)} ${words}`);
     // Continue with a valid name so that the services do not each get an error for the project name.
-    return plainName(said) || 'project';
+    return plainName(explicit) || 'project';
   }
   const name = plainName(from.directory);
   if (name !== '') return name;

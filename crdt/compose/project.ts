@@ -4,13 +4,13 @@
  */
 import type { FileNode, MapEntry } from '../file/file-tree.ts';
 import { builtName } from './build.ts';
-import { isOff } from './copies.ts';
+import { isScaledToZero } from './replicas.ts';
 import { fieldNames } from './fields.ts';
 import { checkOf } from './health.ts';
-import { sharedFields, sharedService } from './modes.ts';
-import { entryOf, itemsOf, textIn, textOf } from './nodes.ts';
-import { ours } from './one-file.ts';
-import type { Loading } from './one-file.ts';
+import { sharedFields, sharedService } from './namespaces.ts';
+import { entryOf, itemsOf, textIn, scalarText } from './nodes.ts';
+import { extensionKey } from './parse-file.ts';
+import type { Loading } from './parse-file.ts';
 import { readPathScopes } from './path-scopes.ts';
 import type { Project } from './reading.ts';
 import { readDeclaredFiles } from './top-files.ts';
@@ -57,7 +57,7 @@ export function projectOf(
     services,
     containers,
     idle: new Map(idle.map(({ key, value }) => [key, textsIn(value, 'profiles')])),
-    off: new Set(active.flatMap(({ key, value }) => (isOff(value) ? [key] : []))),
+    off: new Set(active.flatMap(({ key, value }) => (isScaledToZero(value) ? [key] : []))),
     checks: new Map(active.map(({ key, value }) => [key, checkOf(value)])),
     images: new Map(
       active.map(({ key, value }) => [key, textIn(value, 'image') ?? builtName(name, key)]),
@@ -67,7 +67,7 @@ export function projectOf(
     inhabited: new Set(shared),
     links: linksIn(active, containers),
     volumes: readVolumes(top.get('volumes'), { ...to, files }),
-    pathScopes: readPathScopes(top.get(ours), errors),
+    pathScopes: readPathScopes(top.get(extensionKey), errors),
     networks: readNetworks(name, top.get('networks'), to),
     secrets: readDeclaredFiles('secrets', top.get('secrets'), to),
     configs: readDeclaredFiles('configs', top.get('configs'), to),
@@ -79,7 +79,7 @@ export function projectOf(
 }
 
 function textsIn(service: FileNode, field: string): readonly string[] {
-  return itemsOf(entryOf(service, field)?.value).flatMap((item) => textOf(item) ?? []);
+  return itemsOf(entryOf(service, field)?.value).flatMap((item) => scalarText(item) ?? []);
 }
 
 /**

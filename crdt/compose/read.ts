@@ -10,18 +10,18 @@ import { labelPattern } from '../file/field-reader.ts';
 import { fieldsOf, FileErrors } from '../file/file-tree.ts';
 import type { FileError, FileNode, MapEntry } from '../file/file-tree.ts';
 import { inBuildOrder } from './build.ts';
-import type { ImageBuild, ImageLook } from './image-build.ts';
-import { checkCircles } from './circles.ts';
-import { copiesOf, waitingForAll } from './copies.ts';
+import type { ImageBuild, TagLookupPolicy } from './image-build.ts';
+import { checkDependencyCycles } from './dependency-cycles.ts';
+import { expandReplicas, waitingForAll } from './replicas.ts';
 import { readFields, serviceFields } from './fields.ts';
 import { fieldsOfServices, innerFields, isService } from './indentation.ts';
 import { loadFiles } from './load.ts';
-import { entryOf, itemsOf, textIn, textOf } from './nodes.ts';
-import { ours } from './one-file.ts';
-import type { ComposeText, Loading } from './one-file.ts';
-import { inComposeWords } from './places.ts';
+import { entryOf, itemsOf, textIn, scalarText } from './nodes.ts';
+import { extensionKey } from './parse-file.ts';
+import type { ComposeText, Loading } from './parse-file.ts';
+import { mapErrorsToCompose } from './error-mapping.ts';
 import { projectOf } from './project.ts';
-import { clusterName, projectName, projectsDir, saidName } from './project-name.ts';
+import { clusterName, projectName, projectsDir, explicitName } from './project-name.ts';
 import { addSiteHints } from './proxies/site-hints.ts';
 import type { SiteHint } from './proxies/site-hints.ts';
 import { ServiceReading } from './reading.ts';
@@ -85,7 +85,7 @@ export interface ComposeProject {
   readonly images: {
     /** The images to build, in build order. */
     readonly builds: readonly ImageBuild[];
-    readonly looks: ReadonlyMap<string, ImageLook>;
+    readonly looks: ReadonlyMap<string, TagLookupPolicy>;
   };
   /** Images to inspect for a health check, because another service waits for their service to be healthy. */
   readonly checkedImages: readonly string[];
@@ -122,10 +122,10 @@ export function readCompose(input: ComposeInput): ComposeResult {
     owners: new Map(),
   };
   const tree = loadFiles([input, ...more], loading);
-  const told = [...warnings];
+  const reported = [...warnings];
   const refused = (found: readonly FileError[] = errors.sorted()): ComposeResult => ({
     errors: found,
-    unset: told,
+    unset: reported,
   });
   if (tree === null) return refused();
   const top = fieldsOf(tree, '', errors, { ...topFields, inner: fieldsOfServices });
@@ -142,13 +142,13 @@ export function readCompose(input: ComposeInput): ComposeResult {
   const { imageChecks = new Map() } = input;
   const project = projectOf(top, { name, loading, services, active, idle, imageChecks });
   const copies = active.map((entry) => readService(project, entry, active));
-  checkTwins(active, copies, errors);
-  checkCircles(active, project);
+  checkNameCollisions(active, copies, errors);
+  checkDependencyCycles(active, project);
   const named = withWriters(waitingForAll(copies));
-  const settings = storageSettings(top.get(ours), errors);
+  const settings = storageSettings(top.get(extensionKey), errors);
   const text = JSON.stringify(desiredFile(input, { name, named, ...settings }), null, 1);
   const parsed = parseDesiredFile(text, input.fileName);
-  const later = 'errors' in parsed ? inComposeWords(parsed.errors, project, active) : [];
+  const later = 'errors' in parsed ? mapErrorsToCompose(parsed.errors, project, active) : [];
   if (errors.count > 0) return refused(withLater(errors, later));
   if (later.length > 0) return refused(later);
   const volumes = [...project.volumes].map(([volume, { engineName }]) => ({
@@ -163,7 +163,7 @@ export function readCompose(input: ComposeInput): ComposeResult {
       warnings,
       volumes,
       siteHints: project.siteHints,
-      isNamed: saidName(input, top.get('name')) !== undefined,
+      isNamed: explicitName(input, top.get('name')) !== undefined,
       unset: [...loading.unset],
       unpassed: [...project.unpassed],
       checkedImages: [...project.checkedImages],
@@ -171,17 +171,17 @@ export function readCompose(input: ComposeInput): ComposeResult {
       missing: [...project.missing],
       images: { builds: inBuildOrder(project), looks: project.looks },
       idleProfiles: [...new Set([...project.idle.values()].flat())],
-      inFile: (found) => inComposeWords(found, project, active),
+      inFile: (found) => mapErrorsToCompose(found, project, active),
     },
   };
 }
 
 /** Adds the validation errors of the generated file, except those on a line that already has an error. */
 function withLater(errors: FileErrors, later: readonly FileError[]): readonly FileError[] {
-  const told = errors.sorted();
-  const isTold = ({ file, line }: FileError): boolean =>
-    line === 0 || told.some((one) => one.file === file && one.line === line);
-  errors.take(later.filter((one) => !isTold(one)));
+  const reported = errors.sorted();
+  const isReported = ({ file, line }: FileError): boolean =>
+    line === 0 || reported.some((one) => one.file === file && one.line === line);
+  errors.take(later.filter((one) => !isReported(one)));
   return errors.sorted();
 }
 
@@ -227,12 +227,14 @@ function readService(
     project.errors.add(entry.at, path, `${path} has no image`);
   const desired = readFields(service);
   addSiteHints(service, desired);
-  return copiesOf(service, desired);
+  return expandReplicas(service, desired);
 }
 
 /** Whether a service is enabled. A service with profiles is only enabled if one of them is selected. */
 function isActive(service: FileNode, asked: readonly string[]): boolean {
-  const profiles = itemsOf(entryOf(service, 'profiles')?.value).map((node) => textOf(node) ?? '');
+  const profiles = itemsOf(entryOf(service, 'profiles')?.value).map(
+    (node) => scalarText(node) ?? '',
+  );
   return (
     profiles.length === 0 || asked.includes('*') || profiles.some((name) => asked.includes(name))
   );
@@ -244,15 +246,15 @@ function storageSettings(
   errors: FileErrors,
 ): { readonly copied: boolean; readonly replication: Record<string, unknown> } {
   if (entry === undefined) return { copied: true, replication: {} };
-  const fields = fieldsOf(entry.value, ours, errors, {
+  const fields = fieldsOf(entry.value, extensionKey, errors, {
     known: ['copies', 'paths', ...replicationKeys],
   });
   const copies = textIn(entry.value, 'copies');
   if (copies !== undefined && copies !== '0')
     errors.add(
       entry.at,
-      ours,
-      `${ours}.copies can only be 0: omit it to replicate the data to every host of the role`,
+      extensionKey,
+      `${extensionKey}.copies can only be 0: omit it to replicate the data to every host of the role`,
     );
   return { copied: copies !== '0', replication: readReplication(fields ?? new Map(), errors) };
 }
@@ -278,7 +280,7 @@ function namesIn(
 }
 
 /** Reports Compose services that map to the same cluster name, including the generated names of extra replicas. */
-function checkTwins(
+function checkNameCollisions(
   services: readonly MapEntry[],
   copies: readonly (readonly Named[])[],
   errors: FileErrors,

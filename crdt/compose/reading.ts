@@ -2,8 +2,8 @@
 import { flagOf } from '../file/field-reader.ts';
 import { join } from '../file/file-tree.ts';
 import type { FileErrors, FileNode, MapEntry, Place } from '../file/file-tree.ts';
-import type { ImageLook, SaidBuild } from './image-build.ts';
-import { textOf } from './nodes.ts';
+import type { TagLookupPolicy, DeclaredBuild } from './image-build.ts';
+import { scalarText } from './nodes.ts';
 import type { PathScopes } from './path-scopes.ts';
 import type { ProjectFiles } from './project-files.ts';
 import type { DeclaredFile } from './top-files.ts';
@@ -50,9 +50,9 @@ export interface Project {
   /** Images that must be inspected for a health check. */
   readonly checkedImages: Set<string>;
   /** The images to build before applying the project, collected as services are read. */
-  readonly builds: SaidBuild[];
+  readonly builds: DeclaredBuild[];
   /** Images with a non-default tag lookup policy. */
-  readonly looks: Map<string, ImageLook>;
+  readonly looks: Map<string, TagLookupPolicy>;
   /** Maps each `container_name` to its service. */
   readonly containers: ReadonlyMap<string, string>;
   /** Services whose network, PID or IPC namespace is joined by another service. */
@@ -152,7 +152,7 @@ export class ServiceReading {
   flag(field: string): boolean | undefined {
     const node = this.node(field);
     if (node === undefined) return undefined;
-    return flagOf(textOf(node) ?? '') ?? this.error(node, field, 'must be true or false');
+    return flagOf(scalarText(node) ?? '') ?? this.error(node, field, 'must be true or false');
   }
 
   /** Reads a field that is a string or a list of strings. */
@@ -160,7 +160,7 @@ export class ServiceReading {
     const node = this.node(field);
     if (node === undefined) return undefined;
     const items = node.kind === 'list' ? node.items : [node];
-    const found = items.flatMap((item) => textOf(item) ?? []);
+    const found = items.flatMap((item) => scalarText(item) ?? []);
     return found.length === items.length
       ? found
       : this.error(node, field, 'must be a string or a list of strings');
@@ -187,7 +187,7 @@ export class ServiceReading {
       });
     if (node.kind === 'list')
       return node.items.flatMap((item): [string, string | null][] => {
-        const text = textOf(item);
+        const text = scalarText(item);
         if (text === undefined) {
           this.error(item, field, 'must contain strings such as NAME=VALUE');
           return [];
@@ -200,6 +200,6 @@ export class ServiceReading {
 }
 
 /** Returns `{ [name]: value }` for spreading, or an empty object if the value is undefined. */
-export function given(name: string, value: unknown): DesiredFields {
+export function optionalField(name: string, value: unknown): DesiredFields {
   return value === undefined ? {} : { [name]: value };
 }

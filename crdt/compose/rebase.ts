@@ -11,7 +11,7 @@ type Change = (node: FileNode) => FileNode;
 export function rebased(tree: FileNode, base: string): FileNode {
   if (base === '') return tree;
   const path = text((value) => joined(base, value));
-  const context = text((value) => (isElsewhere(value) ? value : joined(base, value)));
+  const context = text((value) => (isNonLocalContext(value) ? value : joined(base, value)));
   const mount = text((value) => (value.startsWith('.') ? joined(base, value) : value));
   const file = each(fields({ file: path }));
   const service = fields({
@@ -66,7 +66,7 @@ function fields(changes: Readonly<Record<string, Change>>, short: Change = (node
 }
 
 /** Whether a build context is a repository, an image or another service instead of a local path. */
-function isElsewhere(context: string): boolean {
+function isNonLocalContext(context: string): boolean {
   return /^([a-z+-]+:|git@|github\.com\/)/.test(context);
 }
 

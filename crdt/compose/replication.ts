@@ -7,7 +7,7 @@ import type { FileErrors, MapEntry } from '../file/file-tree.ts';
 import type { Form } from '../kinds/field.ts';
 import { storageKind } from '../kinds/storage.ts';
 import type { Storage } from '../objects.ts';
-import { ours } from './one-file.ts';
+import { extensionKey } from './parse-file.ts';
 
 /** Maps keys in the file to storage fields. */
 const fields = {
@@ -24,10 +24,10 @@ export function readReplication(
   entries: ReadonlyMap<string, MapEntry>,
   errors: FileErrors,
 ): Record<string, unknown> {
-  const beside = new FieldReader(entries, ours, errors);
+  const beside = new FieldReader(entries, extensionKey, errors);
   return printed((key, field) => {
     const node = entries.get(key)?.value;
-    return node && formOf(field).read(node, `${ours}.${key}`, errors, beside);
+    return node && formOf(field).read(node, `${extensionKey}.${key}`, errors, beside);
   });
 }
 

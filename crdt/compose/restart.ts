@@ -10,8 +10,8 @@ import type { DesiredFields, ServiceReading } from './reading.ts';
 const timesMax = 9_999;
 
 export function restartOf(service: ServiceReading): DesiredFields {
-  const said = service.text('restart') ?? '';
-  const text = said === '' ? policyOf(service) : said;
+  const declared = service.text('restart') ?? '';
+  const text = declared === '' ? policyOf(service) : declared;
   const [, times] = /^on-failure(?::(\d+))?$/.exec(text) ?? [];
   if (['always', 'unless-stopped'].includes(text)) return {};
   if (text === '' || text === 'on-failure' || times === '0') return { restart: 'on-error' };
@@ -21,7 +21,7 @@ export function restartOf(service: ServiceReading): DesiredFields {
   }
   if (times !== undefined) return { restart: `on-error:${times}` };
   if (text === 'no' || text === 'false') return { restart: 'never' };
-  const at = service.at(said === '' ? 'deploy' : 'restart');
+  const at = service.at(declared === '' ? 'deploy' : 'restart');
   service.error(at, 'restart', 'must be no, always, unless-stopped or on-failure[:TIMES]');
   return {};
 }

@@ -19,19 +19,19 @@ export function swarmTemplate(text: string): string | null {
 const filled = ['environment', 'volumes'] as const;
 
 export function warnOfTemplates(service: ServiceReading): void {
-  const look = (field: string, node: FileNode): void => {
-    if (node.kind === 'map') for (const { value } of node.entries) look(field, value);
-    else if (node.kind === 'list') for (const item of node.items) look(field, item);
+  const visit = (field: string, node: FileNode): void => {
+    if (node.kind === 'map') for (const { value } of node.entries) visit(field, value);
+    else if (node.kind === 'list') for (const item of node.items) visit(field, item);
     else {
       const found = swarmTemplate(node.text);
       const path = service.pathOf(field);
       if (found !== null)
-        warnAt(service.project.warnings, node, path, `${path}: ${wordsOf(found)}`);
+        warnAt(service.project.warnings, node, path, `${path}: ${templateWarning(found)}`);
     }
   };
   for (const field of filled) {
     const node = service.node(field);
-    if (node !== undefined) look(field, node);
+    if (node !== undefined) visit(field, node);
   }
 }
 
@@ -41,10 +41,10 @@ export function templatesIn(lines: readonly EnvLine[], file: string): ComposeWar
     const found = swarmTemplate(value ?? '');
     return found === null
       ? []
-      : [{ file, line, path: name, message: `${name}: ${wordsOf(found)}` }];
+      : [{ file, line, path: name, message: `${name}: ${templateWarning(found)}` }];
   });
 }
 
-function wordsOf(found: string): string {
+function templateWarning(found: string): string {
   return `${found} stays as it is: only Docker Swarm expands this template`;
 }

@@ -4,8 +4,8 @@
  */
 import { join } from '../file/file-tree.ts';
 import type { FileErrors, MapEntry, Place } from '../file/file-tree.ts';
-import { textOf } from './nodes.ts';
-import { declared, isNothing } from './top.ts';
+import { scalarText } from './nodes.ts';
+import { readDeclarations, isEmptyValue } from './top.ts';
 import type { Variables } from './variables.ts';
 
 export interface DeclaredFile {
@@ -28,14 +28,14 @@ export function readDeclaredFiles(
   to: { readonly errors: FileErrors; variablesAt(path: string): Variables },
 ): ReadonlyMap<string, DeclaredFile> {
   const { errors } = to;
-  return declared(section, entry, { errors, known }, (fields, own, path): DeclaredFile => {
+  return readDeclarations(section, entry, { errors, known }, (fields, own, path): DeclaredFile => {
     const of = (key: string): string | undefined => {
       const found = fields.get(key);
-      return found === undefined ? undefined : textOf(found.value);
+      return found === undefined ? undefined : scalarText(found.value);
     };
     const at = own.at;
     const external = fields.get('external');
-    if (external !== undefined && !isNothing(external.value)) {
+    if (external !== undefined && !isEmptyValue(external.value)) {
       const todo = `save it to a file next to the Compose file and refer to that: \`${own.key}: { file: ./${own.key}.txt }\``;
       return { at, from: { fault: `${join(path, 'external')} is not supported yet`, todo } };
     }
@@ -48,7 +48,7 @@ export function readDeclaredFiles(
     const variable = of('environment');
     const [text, file] = [fields.get('content'), of('file')];
     if (file !== undefined) return { at, from: { path: file } };
-    if (text !== undefined) return { at, from: { text: textOf(text.value) ?? '' } };
+    if (text !== undefined) return { at, from: { text: scalarText(text.value) ?? '' } };
     if (variable === undefined)
       return { at, from: { fault: `${path} requires \`file\`, \`environment\` or \`content\`` } };
     const variables = to.variablesAt(path);

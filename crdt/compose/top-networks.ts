@@ -5,10 +5,10 @@
  */
 import { join } from '../file/file-tree.ts';
 import type { FileErrors, MapEntry } from '../file/file-tree.ts';
-import { entryOf, itemsOf, textIn, textOf } from './nodes.ts';
+import { entryOf, itemsOf, textIn, scalarText } from './nodes.ts';
 import { warnAt } from './warnings.ts';
 import type { ComposeWarning } from './warnings.ts';
-import { declared, isNothing } from './top.ts';
+import { readDeclarations, isEmptyValue } from './top.ts';
 
 export interface DeclaredNetwork {
   /** The network's name in the cluster. */
@@ -45,15 +45,15 @@ export function readNetworks(
   to: To,
 ): ReadonlyMap<string, DeclaredNetwork> {
   const { errors, warnings } = to;
-  const found = declared('networks', entry, { errors, known }, (fields, own, path) => {
+  const found = readDeclarations('networks', entry, { errors, known }, (fields, own, path) => {
     const driver = fields.get('driver');
-    const kind = driver === undefined ? undefined : textOf(driver.value);
+    const kind = driver === undefined ? undefined : scalarText(driver.value);
     if (driver !== undefined && !['bridge', 'overlay', undefined].includes(kind)) {
       const words = `${path}.driver is ignored: the services use a bridge network on their host`;
       warnAt(warnings, driver.at, join(path, 'driver'), words);
     }
     const options = fields.get('driver_opts');
-    if (options !== undefined && !isNothing(options.value))
+    if (options !== undefined && !isEmptyValue(options.value))
       warnAt(
         warnings,
         options.at,
@@ -61,16 +61,16 @@ export function readNetworks(
         `${path}.driver_opts is ignored: the network uses the default options`,
       );
     const external = fields.get('external');
-    const isExternal = external !== undefined && !isNothing(external.value);
+    const isExternal = external !== undefined && !isEmptyValue(external.value);
     const name = fields.get('name');
-    const said = name === undefined ? undefined : textOf(name.value);
+    const explicitName = name === undefined ? undefined : scalarText(name.value);
     const engineName =
-      said ?? (isExternal ? (textIn(external.value, 'name') ?? own.key) : undefined);
+      explicitName ?? (isExternal ? (textIn(external.value, 'name') ?? own.key) : undefined);
     const internal = fields.get('internal');
     return {
       name: networkName(project, own.key, engineName),
       subnet: subnetIn(fields.get('ipam'), path, to),
-      isInternal: internal !== undefined && textOf(internal.value) === 'true',
+      isInternal: internal !== undefined && scalarText(internal.value) === 'true',
     };
   });
   const name = networkName(project, defaultNetwork, undefined);
@@ -97,7 +97,7 @@ function plain(name: string): string {
 
 /** Returns the first IPv4 subnet in `ipam`, or null if there is none. Warns about the settings that are ignored. */
 function subnetIn(entry: MapEntry | undefined, path: string, { warnings }: To): string | null {
-  if (entry === undefined || isNothing(entry.value)) return null;
+  if (entry === undefined || isEmptyValue(entry.value)) return null;
   const where = join(path, 'ipam');
   const ranges = itemsOf(entryOf(entry.value, 'config')?.value);
   const subnets = ranges.flatMap((range) => textIn(range, 'subnet') ?? []);

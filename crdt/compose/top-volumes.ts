@@ -7,11 +7,11 @@ import { join } from '../file/file-tree.ts';
 import type { FileErrors, MapEntry } from '../file/file-tree.ts';
 import { readNetworkShare } from './network-volumes.ts';
 import type { NetworkShare } from './network-volumes.ts';
-import { textIn, textOf } from './nodes.ts';
+import { textIn, scalarText } from './nodes.ts';
 import type { ProjectFiles } from './project-files.ts';
 import { warnAt } from './warnings.ts';
 import type { ComposeWarning } from './warnings.ts';
-import { declared, isNothing } from './top.ts';
+import { readDeclarations, isEmptyValue } from './top.ts';
 
 export interface DeclaredVolume {
   /** The explicit Docker volume name, or null if none is set. */
@@ -39,21 +39,22 @@ export function readVolumes(
   },
 ): ReadonlyMap<string, DeclaredVolume> {
   const { errors, warnings } = to;
-  return declared('volumes', entry, { errors, known }, (fields, own, path) => {
+  return readDeclarations('volumes', entry, { errors, known }, (fields, own, path) => {
     const name = fields.get('name');
-    const said = (name === undefined ? undefined : textOf(name.value)) || null;
+    const explicitName = (name === undefined ? undefined : scalarText(name.value)) || null;
     const driver = fields.get('driver');
-    if (driver !== undefined && !['local', undefined].includes(textOf(driver.value)))
+    if (driver !== undefined && !['local', undefined].includes(scalarText(driver.value)))
       errors.notSupported(
         driver.at,
         join(path, 'driver'),
-        `${path}.driver (${textOf(driver.value)})`,
+        `${path}.driver (${scalarText(driver.value)})`,
         'remove the driver, and Trellis replicates the volume to other hosts automatically; or bind-mount a host directory',
       );
     const external = fields.get('external');
-    const isOthers = external !== undefined && !isNothing(external.value);
-    const engineName = said ?? (isOthers ? (textIn(external.value, 'name') ?? own.key) : null);
-    if (isOthers)
+    const isExternal = external !== undefined && !isEmptyValue(external.value);
+    const engineName =
+      explicitName ?? (isExternal ? (textIn(external.value, 'name') ?? own.key) : null);
+    if (isExternal)
       warnAt(
         warnings,
         external.at,
@@ -70,7 +71,7 @@ function placeIn(
   { errors, warnings, files }: Parameters<typeof readVolumes>[1],
 ): Pick<DeclaredVolume, 'directory' | 'memory' | 'share'> {
   const nowhere = { directory: null, memory: null, share: null };
-  if (entry === undefined || isNothing(entry.value)) return nowhere;
+  if (entry === undefined || isEmptyValue(entry.value)) return nowhere;
   const of = (key: string): string => textIn(entry.value, key) ?? '';
   const options = of('o').split(',');
   const where = join(path, 'driver_opts');

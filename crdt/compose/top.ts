@@ -1,17 +1,17 @@
 /** The top-level fields of a Compose file. */
 import { fieldsOf, join } from '../file/file-tree.ts';
 import type { FileErrors, FileNode, MapEntry } from '../file/file-tree.ts';
-import { insteadOf } from './instead.ts';
-import { ours } from './one-file.ts';
+import { fieldAlternatives } from './alternatives.ts';
+import { extensionKey } from './parse-file.ts';
 
 export const topFields = {
-  known: ['version', 'name', 'services', 'volumes', 'networks', 'secrets', 'configs', ours],
+  known: ['version', 'name', 'services', 'volumes', 'networks', 'secrets', 'configs', extensionKey],
   unsupported: { models: 'models' },
-  instead: insteadOf,
+  instead: fieldAlternatives,
 } as const;
 
 /** Reads the declarations in a top-level section by name. For an empty declaration, `read` gets no fields. */
-export function declared<T>(
+export function readDeclarations<T>(
   section: string,
   entry: MapEntry | undefined,
   to: { readonly errors: FileErrors; readonly known: readonly string[] },
@@ -34,7 +34,7 @@ export function declared<T>(
 }
 
 /** Whether a value is null, false or empty. `docker compose config` writes such values for fields that are not set. */
-export function isNothing(value: FileNode): boolean {
+export function isEmptyValue(value: FileNode): boolean {
   if (value.kind !== 'scalar')
     return (value.kind === 'map' ? value.entries : value.items).length === 0;
   return value.value === null || value.text === 'false';

@@ -2,8 +2,8 @@
  * Warns about secrets and configs that a service's user cannot read, since they keep the owner and mode of their source
  * file.
  */
-import { itemsOf, textIn, textOf } from './nodes.ts';
-import type { Rights } from './project-files.ts';
+import { itemsOf, textIn, scalarText } from './nodes.ts';
+import type { FilePermissions } from './project-files.ts';
 import type { ServiceReading } from './reading.ts';
 
 /** Checks only numeric users, because user names are defined inside the image. */
@@ -14,11 +14,11 @@ export function warnOfUnreadable(service: ServiceReading): void {
   const { files, secrets, configs } = service.project;
   for (const [section, all] of Object.entries({ secrets, configs }))
     for (const item of itemsOf(service.node(section))) {
-      const name = textOf(item) ?? textIn(item, 'source') ?? '';
+      const name = scalarText(item) ?? textIn(item, 'source') ?? '';
       const from = all.get(name)?.from;
       // Assume that explicit permissions in the Compose file are intentional.
-      const isSaid = ['uid', 'gid', 'mode'].some((key) => textIn(item, key) !== undefined);
-      if (from === undefined || !('path' in from) || isSaid) continue;
+      const isExplicit = ['uid', 'gid', 'mode'].some((key) => textIn(item, key) !== undefined);
+      if (from === undefined || !('path' in from) || isExplicit) continue;
       const rights = files.rights?.(from.path) ?? null;
       if (rights === null || mayRead(rights, Number(uid), groups)) continue;
       const mode = rights.mode.toString(8);
@@ -31,7 +31,7 @@ export function warnOfUnreadable(service: ServiceReading): void {
 }
 
 export function mayRead(
-  { mode, uid, gid }: Required<Rights>,
+  { mode, uid, gid }: Required<FilePermissions>,
   user: number,
   groups: readonly number[],
 ): boolean {

@@ -7,8 +7,8 @@ import { formatDuration } from '../durations.ts';
 import type { MapEntry } from '../file/file-tree.ts';
 import type { UpdateSettings } from '../objects.ts';
 import { durationMs } from './health.ts';
-import { entryOf, textOf } from './nodes.ts';
-import { given } from './reading.ts';
+import { entryOf, scalarText } from './nodes.ts';
+import { optionalField } from './reading.ts';
 import type { DesiredFields, ServiceReading } from './reading.ts';
 
 const place = 'deploy.update_config';
@@ -31,7 +31,7 @@ const readers: Readonly<Record<string, Reader>> = {
     return { maxUnavailable: text === '0' ? '100%' : Number(text) };
   },
   order: (text) => (text === 'start-first' || text === 'stop-first' ? { order: text } : null),
-  failure_action: (text) => given('onFailure', failureActions[text]),
+  failure_action: (text) => optionalField('onFailure', failureActions[text]),
   monitor: (text) => {
     const ms = durationMs(text);
     return ms === null ? null : { watch: formatDuration(ms) };
@@ -39,7 +39,7 @@ const readers: Readonly<Record<string, Reader>> = {
 };
 
 /** Warnings for ignored fields. Each follows the field's path, such as 'deploy.update_config.delay'. */
-const instead: Readonly<Record<string, string>> = {
+const ignoredFieldWarnings: Readonly<Record<string, string>> = {
   delay:
     'is ignored: each instance is replaced as soon as the previous one is ready; use `monitor` to set how long the first one is observed',
   max_failure_ratio:
@@ -61,13 +61,13 @@ export function updateOf(service: ServiceReading): DesiredFields {
     {},
     ...config.entries.map((entry) => read(service, entry)),
   ) as object;
-  return given('update', Object.keys(update).length === 0 ? undefined : update);
+  return optionalField('update', Object.keys(update).length === 0 ? undefined : update);
 }
 
 function read(service: ServiceReading, { key, at, value }: MapEntry): DesiredFields {
   const field = `${place}.${key}`;
-  const text = textOf(value) ?? '';
-  const words = instead[key];
+  const text = scalarText(value) ?? '';
+  const words = ignoredFieldWarnings[key];
   if (words !== undefined) {
     // A zero value matches what Trellis does anyway, so it needs no warning.
     if (!/^0(\.0*|n?s)?$/.test(text)) service.warn(at, field, words);

@@ -18,7 +18,7 @@ export interface VariableReport {
   error(words: string): void;
 }
 
-export function unsetWords(variable: string): string {
+export function unsetVariableMessage(variable: string): string {
   return `variable ${variable} is not set and defaults to an empty string`;
 }
 

@@ -10,17 +10,17 @@ import { hash32 } from '../hash32.ts';
 import { formatStoragePart } from '../containers/mount-text.ts';
 import type { StoragePart } from '../containers/mount-text.ts';
 import { formatNetworkVolume } from '../containers/network-volume.ts';
-import { isOfOneHost, notHere } from './host-paths.ts';
+import { isHostSpecific, missingPathWarning } from './host-paths.ts';
 import { scopeOf } from './path-scopes.ts';
 import type { PathScope } from './path-scopes.ts';
 import { plainPath } from './paths.ts';
-import { textOf } from './nodes.ts';
-import { given } from './reading.ts';
+import { scalarText } from './nodes.ts';
+import { optionalField } from './reading.ts';
 import type { ProjectFiles } from './project-files.ts';
 import type { DesiredFields, ServiceReading } from './reading.ts';
-import { modeText } from './rights.ts';
-import { sizeText } from './size-text.ts';
-import { shellWord } from './words.ts';
+import { modeText } from './file-modes.ts';
+import { parseDockerSize } from './docker-size.ts';
+import { shellWord } from './shell-words.ts';
 import { singleFiles } from './written-files.ts';
 
 interface Mount {
@@ -40,7 +40,7 @@ interface Mount {
 }
 
 /** What backs a mount: the project's storage, a distributed file, a host path, a network share or a tmpfs. */
-type Placed =
+type MountBacking =
   | StoragePart
   | { readonly carried: string; readonly kept?: string }
   | { readonly outside: string; readonly scope?: readonly [path: string, PathScope] }
@@ -75,7 +75,7 @@ export function volumesOf(service: ServiceReading): DesiredFields {
       service.error(mount.at, 'volumes', `${target} is mounted twice`);
       continue;
     }
-    const placed = place(service, { ...mount, target });
+    const placed = resolveMount(service, { ...mount, target });
     if (placed === null) continue;
     if ('carried' in placed) {
       carries[target] = placed.carried;
@@ -90,13 +90,13 @@ export function volumesOf(service: ServiceReading): DesiredFields {
   return {
     // Set even without any mounts, because volumes declared by the image must move with the project.
     imageVolumes: true,
-    ...given('mounts', unlessEmpty(mounts)),
-    ...given('carries', unlessEmpty(carries)),
-    ...given('keeps', unlessEmpty(keeps)),
-    ...given('hostPaths', unlessEmpty(hostPaths)),
-    ...given('pathScopes', unlessEmpty(pathScopes)),
-    ...given('networkVolumes', unlessEmpty(networkVolumes)),
-    ...given('tmpfs', tmpfs.length === 0 ? undefined : tmpfs),
+    ...optionalField('mounts', unlessEmpty(mounts)),
+    ...optionalField('carries', unlessEmpty(carries)),
+    ...optionalField('keeps', unlessEmpty(keeps)),
+    ...optionalField('hostPaths', unlessEmpty(hostPaths)),
+    ...optionalField('pathScopes', unlessEmpty(pathScopes)),
+    ...optionalField('networkVolumes', unlessEmpty(networkVolumes)),
+    ...optionalField('tmpfs', tmpfs.length === 0 ? undefined : tmpfs),
   };
 }
 
@@ -115,7 +115,7 @@ function mountsOf(service: ServiceReading, tmpfs: string[]): Mount[] {
 
 /** Parses the short syntax `[SOURCE:]TARGET[:OPTIONS]`. SELinux labels and consistency hints are ignored. */
 function shortMount(service: ServiceReading, node: FileNode): Mount[] {
-  const text = textOf(node) ?? '';
+  const text = scalarText(node) ?? '';
   const parts = text.split(':');
   const [first = '', second, options = ''] = parts;
   if (text === '' || parts.length > 3) {
@@ -181,24 +181,26 @@ function longMount(service: ServiceReading, node: FileNode, tmpfs: string[]): Mo
   if (fields === null) return [];
   const of = (key: string): string => {
     const value = fields.get(key)?.value;
-    return value === undefined ? '' : (textOf(value) ?? '');
+    return value === undefined ? '' : (scalarText(value) ?? '');
   };
   const optionsOf = (key: string, known: readonly string[]): ReadonlyMap<string, string> => {
     const value = fields.get(key)?.value;
     if (value === undefined) return new Map();
     const found = fieldsOf(value, join(path, key), errors, { known });
-    return new Map([...(found ?? [])].map(([name, entry]) => [name, textOf(entry.value) ?? '']));
+    return new Map(
+      [...(found ?? [])].map(([name, entry]) => [name, scalarText(entry.value) ?? '']),
+    );
   };
   const type = of('type');
   if (type === 'tmpfs') {
     const options = optionsOf('tmpfs', ['size', 'mode']);
-    const said = ['size', 'mode'].flatMap((key) => {
+    const mountOptions = ['size', 'mode'].flatMap((key) => {
       const value = options.get(key);
       return value === undefined
         ? []
         : [`${key}=${key === 'mode' ? modeText(value) : tmpfsSize(value)}`];
     });
-    tmpfs.push([of('target'), said.join(',')].filter(Boolean).join(':'));
+    tmpfs.push([of('target'), mountOptions.join(',')].filter(Boolean).join(':'));
     return [];
   }
   if (type !== 'volume' && type !== 'bind') {
@@ -224,18 +226,18 @@ function longMount(service: ServiceReading, node: FileNode, tmpfs: string[]): Mo
 
 /** Converts a tmpfs size to a form that the kernel accepts: `64m` is valid, but `64mb` and `1.5g` are not. */
 function tmpfsSize(text: string): string {
-  return /^\d+[kmg]?$/i.test(text) ? text : String(sizeText(text) ?? text);
+  return /^\d+[kmg]?$/i.test(text) ? text : String(parseDockerSize(text) ?? text);
 }
 
 /** Determines what backs a mount. Returns null after reporting an error. */
-function place(service: ServiceReading, mount: Mount): Placed | null {
+function resolveMount(service: ServiceReading, mount: Mount): MountBacking | null {
   const { source, isReadOnly, isFilled, subpath } = mount;
   const begin = isFilled ? 'image' : 'nothing';
   if (source === '') {
     const part = `image/${service.service}/${partName(mount.target.slice(1))}`;
     return { part, isReadOnly, begin };
   }
-  if (/^[/.~]/.test(source)) return ofHost(service, mount);
+  if (/^[/.~]/.test(source)) return resolveHostPath(service, mount);
   const declared = service.project.volumes.get(source);
   if (declared === undefined) {
     service.error(
@@ -255,7 +257,10 @@ function place(service: ServiceReading, mount: Mount): Placed | null {
     };
   }
   if (directory !== null)
-    return ofHost(service, { ...mount, source: [directory, subpath].filter(Boolean).join('/') });
+    return resolveHostPath(service, {
+      ...mount,
+      source: [directory, subpath].filter(Boolean).join('/'),
+    });
   const inside = subpath === '' ? '' : `/${partPath(subpath)}`;
   return { part: `${volumePart(source)}${inside}`, isReadOnly, begin };
 }
@@ -268,7 +273,7 @@ export function volumePart(name: string): string {
 /**
  * Resolves a mount of a host path, which may be inside the project directory. Returns null after reporting an error.
  */
-function ofHost(service: ServiceReading, mount: Mount): Placed | null {
+function resolveHostPath(service: ServiceReading, mount: Mount): MountBacking | null {
   const { files } = service.project;
   const { at, target, isMade } = mount;
   const home = service.variables['HOME'];
@@ -287,7 +292,7 @@ function ofHost(service: ServiceReading, mount: Mount): Placed | null {
     return null;
   }
   const isCarried = sharedFiles.includes(source) && kind === 'file';
-  if (isOwn || isCarried) return beside(service, { ...mount, source, kind });
+  if (isOwn || isCarried) return resolveProjectPath(service, { ...mount, source, kind });
   return bindMount(service, { ...mount, source }, kind === 'missing');
 }
 
@@ -295,7 +300,7 @@ function ofHost(service: ServiceReading, mount: Mount): Placed | null {
  * Resolves a bind mount outside the project directory. It pins the project to this host, unless every host has the path
  * or the file declares its scope.
  */
-function bindMount(service: ServiceReading, mount: Mount, isMissing: boolean): Placed | null {
+function bindMount(service: ServiceReading, mount: Mount, isMissing: boolean): MountBacking | null {
   const { at, source, target, isReadOnly, propagation, isMade } = mount;
   const options = [isReadOnly ? 'ro' : '', propagation].filter(Boolean).join(',');
   const outside = [source, options].filter(Boolean).join(':');
@@ -304,22 +309,23 @@ function bindMount(service: ServiceReading, mount: Mount, isMissing: boolean): P
     const words = `${source} is declared local, so each host would create a directory at that path; declare it shared to prevent that`;
     return service.error(at, 'volumes', words) ?? null;
   }
-  if (scope === 'shared' && isMissing) service.warn(at, 'volumes', `${source} ${notHere}`);
+  if (scope === 'shared' && isMissing)
+    service.warn(at, 'volumes', `${source} ${missingPathWarning}`);
   if (scope !== undefined) return { outside, scope: [source, scope] };
   if (isMissing) {
     const isDevice = source.startsWith('/dev/');
-    if (isMade && !isDevice && isOfOneHost(source) && !looksLikeFile(source, target))
+    if (isMade && !isDevice && isHostSpecific(source) && !looksLikeFile(source, target))
       service.project.missing.add(source);
-    else service.warn(at, 'volumes', `${source} ${notHere}`);
+    else service.warn(at, 'volumes', `${source} ${missingPathWarning}`);
   }
-  if (isOfOneHost(source)) service.project.bound.add(source);
+  if (isHostSpecific(source)) service.project.bound.add(source);
   return { outside };
 }
 
-function beside(
+function resolveProjectPath(
   service: ServiceReading,
   mount: Mount & { readonly kind: ReturnType<ProjectFiles['kind']> },
-): Placed | null {
+): MountBacking | null {
   const { at, source, target, isReadOnly, kind } = mount;
   const { files } = service.project;
   if (kind === 'other') {
@@ -329,7 +335,7 @@ function beside(
   // Pack empty directories too, because the process depends on their owner and mode.
   const packed = kind === 'missing' ? null : files.pack(source);
   if (packed !== null && 'refusal' in packed) {
-    const todo = packed.isTooLarge === true ? wayFor(service, { source, target, kind }) : '';
+    const todo = packed.isTooLarge === true ? tooLargeHint(service, { source, target, kind }) : '';
     service.error(at, 'volumes', `${source} ${packed.refusal}${todo}`);
     return null;
   }
@@ -349,7 +355,7 @@ function beside(
 }
 
 /** Suggests an alternative for files that are too large to distribute. */
-function wayFor(
+function tooLargeHint(
   { project, service }: ServiceReading,
   { source, target, kind }: { source: string; target: string; kind: string },
 ): string {

@@ -4,7 +4,7 @@
  */
 import type { FileNode, Place } from '../file/file-tree.ts';
 import { parseStoragePart } from '../containers/mount-text.ts';
-import { itemsOf, textIn, textOf } from './nodes.ts';
+import { itemsOf, textIn, scalarText } from './nodes.ts';
 import type { DesiredFields, Named, ServiceReading } from './reading.ts';
 
 /**
@@ -56,7 +56,7 @@ export function withoutWriting(service: ServiceReading, fields: DesiredFields): 
 
 function mountAt(service: ServiceReading, target: string): Place {
   const isIt = (item: FileNode): boolean => {
-    const place = textOf(item)?.split(':')[1] ?? textIn(item, 'target') ?? '';
+    const place = scalarText(item)?.split(':')[1] ?? textIn(item, 'target') ?? '';
     return place.replace(/(?<=.)\/+$/, '') === target;
   };
   return itemsOf(service.node('volumes')).find(isIt) ?? service.at('volumes');

@@ -9,11 +9,11 @@ import { networkVolumesOf, secretOf } from './network-volume.ts';
 
 export function carriedBlobs(settings: ContainerSettings): readonly Hash[] {
   const { carries, mounts } = settings;
-  const begun = Object.values(mounts ?? {}).flatMap((text) => {
+  const initial = Object.values(mounts ?? {}).flatMap((text) => {
     const begin = parseStoragePart(text)?.begin;
     return typeof begin === 'object' ? [begin.blob] : [];
   });
-  return [...Object.values(carries ?? {}), ...begun, ...secretMountBlobs(settings)] as Hash[];
+  return [...Object.values(carries ?? {}), ...initial, ...secretMountBlobs(settings)] as Hash[];
 }
 
 export function secretMountBlobs(settings: ContainerSettings | undefined): readonly string[] {

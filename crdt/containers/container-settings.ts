@@ -9,12 +9,12 @@
 import { hostSettings } from './settings/host.ts';
 import { limitSettings } from './settings/limits.ts';
 import { networkSettings } from './settings/network.ts';
-import { ownSettings } from './settings/own.ts';
+import { processSettings } from './settings/process.ts';
 import type { SettingValues } from './settings/setting.ts';
 
 /** All container settings, in the order in which files and API responses list them. */
 export const containerSettings = {
-  ...ownSettings,
+  ...processSettings,
   ...hostSettings,
   ...networkSettings,
   ...limitSettings,

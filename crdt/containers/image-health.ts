@@ -7,8 +7,8 @@ export function isHealthCheck(test: readonly string[] | null | undefined): boole
 
 /** Whether an image's JSON configuration defines a health check. */
 export function hasHealthCheck(config: string): boolean {
-  const { config: said } = JSON.parse(config) as {
+  const { config: parsed } = JSON.parse(config) as {
     config?: { Healthcheck?: { Test?: readonly string[] | null } | null } | null;
   };
-  return isHealthCheck(said?.Healthcheck?.Test);
+  return isHealthCheck(parsed?.Healthcheck?.Test);
 }

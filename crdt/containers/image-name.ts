@@ -17,11 +17,11 @@ const wholeName = new RegExp(
 /**
  * Returns the error for an invalid image name, with a suggested correction if possible, or null if the name is valid.
  */
-export function imageNameFault(name: string): string | null {
+export function imageNameError(name: string): string | null {
   if (isImageName(name)) return null;
-  const meant = meantBy(name);
+  const meant = suggestImageName(name);
   const hint = meant === null ? ", such as 'demo/site:7.1'" : `; use ${meant}`;
-  return `${whyNot(name)}${hint}`;
+  return `${invalidReason(name)}${hint}`;
 }
 
 /** Strips the tag and digest from an image name: 'demo/site:7.1' becomes 'demo/site'. */
@@ -37,7 +37,7 @@ function isImageName(name: string): boolean {
   return first === first.toLowerCase() || /[.:]/.test(first);
 }
 
-function whyNot(name: string): string {
+function invalidReason(name: string): string {
   if (name.length > nameCharsMax) return `must be a name of at most ${nameCharsMax} characters`;
   if (/^[a-z][a-z0-9+.-]*:\/\//i.test(name)) return 'must be an image name, not a URL';
   if (/\s/.test(name)) return 'must be an image name without spaces';
@@ -48,7 +48,7 @@ function whyNot(name: string): string {
 }
 
 /** Guesses the image name that the user meant, or returns null. */
-function meantBy(name: string): string | null {
+function suggestImageName(name: string): string | null {
   const bare = name
     .trim()
     .replaceAll(/^[“”„'"‘’]|[“”'"‘’]$/g, '')

@@ -23,10 +23,10 @@ export function readImagePorts(value: unknown): readonly string[] {
 
 /** Returns the exposed ports in an image's configuration. */
 export function portsInConfig(config: Uint8Array): readonly string[] {
-  const { config: said } = JSON.parse(new TextDecoder().decode(config)) as {
+  const { config: parsed } = JSON.parse(new TextDecoder().decode(config)) as {
     config?: { ExposedPorts?: Readonly<Record<string, unknown>> | null } | null;
   };
-  return readImagePorts(Object.keys(said?.ExposedPorts ?? {}));
+  return readImagePorts(Object.keys(parsed?.ExposedPorts ?? {}));
 }
 
 /**

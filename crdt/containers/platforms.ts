@@ -20,7 +20,7 @@ const otherNames: Readonly<Record<string, string>> = {
  * Lists the architectures that a host can run, by Docker's names and with the native one first. See `InventoryFact` for
  * `emulated`.
  */
-export function processorsOf(
+export function architecturesOf(
   architecture: string,
   emulated: readonly string[] = [],
 ): readonly [string, ...string[]] {
@@ -29,13 +29,13 @@ export function processorsOf(
 }
 
 /** Returns the architecture of a platform, such as 'arm64' for 'linux/arm64/v8', or null if it specifies only an OS. */
-export function processorIn(platform: string): string | null {
+export function architectureIn(platform: string): string | null {
   const [system = '', processor] = platform.split('/');
   const name = processor ?? (system === 'linux' ? '' : system);
   return name === '' ? null : (otherNames[name] ?? name);
 }
 
-export function isFor(platform: string, processors: readonly string[]): boolean {
-  const processor = processorIn(platform);
+export function matchesPlatform(platform: string, processors: readonly string[]): boolean {
+  const processor = architectureIn(platform);
   return processor === null || processors.includes(processor);
 }

@@ -8,10 +8,10 @@ const textMax = 32_768;
 const numberMax = 2 ** 50;
 
 /** Returns the expected form of an invalid value, worded to follow 'must be', or null if the value is valid. */
-export function settingFault(name: string, value: unknown): string | null {
+export function settingExpectation(name: string, value: unknown): string | null {
   if (!isSetting(name)) return 'a known setting';
   const setting: Setting = containerSettings[name];
-  return isGood(setting, value) ? null : settingWords(name);
+  return isGood(setting, value) ? null : describeSetting(name);
 }
 
 /**
@@ -21,7 +21,7 @@ export function settingFault(name: string, value: unknown): string | null {
 export function settingError(name: SettingName, value: unknown): string | null {
   const setting: Setting = containerSettings[name];
   if (isGood(setting, value)) return null;
-  const words = `must be ${settingWords(name)}`;
+  const words = `must be ${describeSetting(name)}`;
   if (typeof value === 'number' && setting.max !== undefined)
     return `${words} from 0 to ${setting.max}`;
   const isCollection = typeof value === 'object' && value !== null;
@@ -37,12 +37,12 @@ export function settingError(name: SettingName, value: unknown): string | null {
 }
 
 /** Describes the valid values of a setting, worded to follow 'must be'. */
-export function settingWords(name: SettingName): string {
+export function describeSetting(name: SettingName): string {
   const setting: Setting = containerSettings[name];
-  return setting.words ?? kindWords[setting.as];
+  return setting.words ?? typeDescriptions[setting.as];
 }
 
-const kindWords: Readonly<Record<keyof SettingValues, string>> = {
+const typeDescriptions: Readonly<Record<keyof SettingValues, string>> = {
   text: 'a string',
   texts: 'a list of strings',
   flag: 'true or false',

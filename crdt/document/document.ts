@@ -71,7 +71,7 @@ const objectsOp = `3@${genesisActor}`;
  * Returns the concurrent write whose value wins on every host: the latest by Lamport time. Returns null for an empty
  * list.
  */
-export function opInForce(ids: readonly string[]): string | null {
+export function winningOp(ids: readonly string[]): string | null {
   return ids.reduce<string | null>(
     (best, id) => (best !== null && isLater(best, id) ? best : id),
     null,
@@ -232,7 +232,7 @@ export class TrellisDocument {
     const ids = A.getBackend(this.#doc)
       .getAll(map, pointer)
       .map((found) => String(found.at(-1)));
-    const first = opInForce(ids);
+    const first = winningOp(ids);
     return first === null ? [] : [first, ...ids.filter((id) => id !== first)];
   }
 

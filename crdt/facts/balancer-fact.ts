@@ -1,5 +1,5 @@
 /** Parses the 'balancer' status fact, which reports the state of a host's load balancer. */
-import { fieldsOf, textOr, wordOr } from './fact-fields.ts';
+import { fieldsOf, textOr, enumOr } from './fact-fields.ts';
 
 export const balancerTopic = 'balancer';
 /** The maximum length of each list in the load balancer's status fact. */
@@ -39,19 +39,19 @@ export interface BalancerFact {
 
 /** Parses a load balancer status fact. Returns null if it is invalid, which is treated as not reported. */
 export function readBalancerFact(value: unknown): BalancerFact | null {
-  const said = fieldsOf(value);
-  if (typeof said['state'] !== 'string') return null;
+  const reported = fieldsOf(value);
+  if (typeof reported['state'] !== 'string') return null;
   const list = (name: string): readonly unknown[] =>
-    Array.isArray(said[name]) ? (said[name] as unknown[]).slice(0, balancerListMax) : [];
+    Array.isArray(reported[name]) ? (reported[name] as unknown[]).slice(0, balancerListMax) : [];
   return {
     v: 1,
-    state: wordOr(said['state'], ['off', 'installing', 'running', 'failed'], 'running'),
-    reason: textOr(said['reason']),
-    todo: textOr(said['todo']),
-    adopted: textOr(said['adopted']),
-    version: textOr(said['version']),
-    plan: textOr(said['plan']),
-    certificates: textOr(said['certificates']),
+    state: enumOr(reported['state'], ['off', 'installing', 'running', 'failed'], 'running'),
+    reason: textOr(reported['reason']),
+    todo: textOr(reported['todo']),
+    adopted: textOr(reported['adopted']),
+    version: textOr(reported['version']),
+    plan: textOr(reported['plan']),
+    certificates: textOr(reported['certificates']),
     taken: list('taken')
       .map(fieldsOf)
       .map(({ port, by }) => ({

@@ -3,12 +3,12 @@
  * no private keys.
  */
 import { isCertificateId } from '../sites/certificate-id.ts';
-import { fieldsOf, numberOr, textOr, wordOr } from './fact-fields.ts';
+import { fieldsOf, numberOr, textOr, enumOr } from './fact-fields.ts';
 
 export const certificatesTopic = 'certificates';
 /** The maximum number of certificates that one host reports, to keep its status fact small. */
 export const heldMax = 1_000;
-export const triesMax = 100;
+export const attemptsMax = 100;
 const namesMax = 100;
 
 export interface CertificatesFact {
@@ -20,7 +20,7 @@ export interface CertificatesFact {
   /** The host's ACME account, or null if it has no account key. */
   readonly account: AccountClaim | null;
   readonly held: readonly Claim[];
-  readonly tries: readonly Try[];
+  readonly tries: readonly OrderAttempt[];
 }
 
 export interface AccountClaim {
@@ -44,7 +44,7 @@ export interface Claim {
 }
 
 /** The latest unsuccessful attempt to obtain a certificate. */
-export interface Try {
+export interface OrderAttempt {
   readonly id: string;
   /**
    * `waiting`: the domain does not point to the cluster yet. `blocked`: this host could not get the lease. `limited`:
@@ -76,12 +76,12 @@ export function readCertificatesFact(value: unknown): CertificatesFact | null {
     stamp: textOr(stamp),
     account: typeof thumbprint === 'string' ? { thumbprint, sinceMs: numberOr(sinceMs) } : null,
     held: held.slice(0, heldMax).flatMap(readClaim),
-    tries: readTries(tries),
+    tries: readAttempts(tries),
   };
 }
 
 /** Clamps a timestamp to the range that JavaScript dates support. */
-function momentOf(value: unknown): number {
+function timestampOf(value: unknown): number {
   return Math.min(8.64e15, Math.max(0, numberOr(value)));
 }
 
@@ -92,34 +92,34 @@ function readClaim(value: unknown): readonly Claim[] {
     {
       id,
       print,
-      fromMs: momentOf(fromMs),
-      untilMs: momentOf(untilMs),
+      fromMs: timestampOf(fromMs),
+      untilMs: timestampOf(untilMs),
       issuer: textOr(issuer),
       origin: textOr(origin),
       ...(Array.isArray(names)
         ? { names: names.slice(0, namesMax).map((one) => textOr(one)) }
         : {}),
-      ...(typeof renewMs === 'number' ? { renewMs: momentOf(renewMs) } : {}),
+      ...(typeof renewMs === 'number' ? { renewMs: timestampOf(renewMs) } : {}),
     },
   ];
 }
 
-export function readTries(value: unknown): readonly Try[] {
-  return (Array.isArray(value) ? value.slice(0, triesMax) : []).flatMap((one: unknown) => {
-    const said = fieldsOf(one);
-    if (!isCertificateId(said['id'])) return [];
+export function readAttempts(value: unknown): readonly OrderAttempt[] {
+  return (Array.isArray(value) ? value.slice(0, attemptsMax) : []).flatMap((one: unknown) => {
+    const reported = fieldsOf(one);
+    if (!isCertificateId(reported['id'])) return [];
     return [
       {
-        id: said['id'],
-        state: wordOr(said['state'], ['waiting', 'blocked', 'failed', 'limited'], 'failed'),
-        reason: textOr(said['reason']),
-        failures: numberOr(said['failures']),
-        sinceMs: momentOf(said['sinceMs']),
-        atMs: momentOf(said['atMs']),
-        nextMs: momentOf(said['nextMs']),
-        after: textOr(said['after']),
-        origin: textOr(said['origin']),
-        terms: textOr(said['terms']),
+        id: reported['id'],
+        state: enumOr(reported['state'], ['waiting', 'blocked', 'failed', 'limited'], 'failed'),
+        reason: textOr(reported['reason']),
+        failures: numberOr(reported['failures']),
+        sinceMs: timestampOf(reported['sinceMs']),
+        atMs: timestampOf(reported['atMs']),
+        nextMs: timestampOf(reported['nextMs']),
+        after: textOr(reported['after']),
+        origin: textOr(reported['origin']),
+        terms: textOr(reported['terms']),
       },
     ];
   });

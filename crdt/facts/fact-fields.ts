@@ -12,7 +12,7 @@ export function numberOr(value: unknown, other = 0): number {
   return typeof value === 'number' && Number.isFinite(value) ? value : other;
 }
 
-export function wordOr<T extends string>(value: unknown, words: readonly T[], other: T): T {
+export function enumOr<T extends string>(value: unknown, words: readonly T[], other: T): T {
   return words.includes(value as T) ? (value as T) : other;
 }
 

@@ -1,5 +1,5 @@
 /** Parses the 'host' status fact, which a host publishes about itself, from this or any other release. */
-import { fieldsOf, isAddress, numberOr, textOr, wordOr } from './fact-fields.ts';
+import { fieldsOf, isAddress, numberOr, textOr, enumOr } from './fact-fields.ts';
 import { levelOf } from '../levels.ts';
 
 const addressesMax = 64;
@@ -8,25 +8,25 @@ const portMax = 65_535;
 /** Parses a host status fact. Returns null if it is invalid. */
 export function readHostFact(value: unknown): HostFact | null {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return null;
-  const said = fieldsOf(value);
+  const reported = fieldsOf(value);
   return {
-    ...said,
+    ...reported,
     v: 1,
-    name: textOr(said['name']),
-    version: textOr(said['version']),
-    level: levelOf(said['level']),
-    addresses: addressesOf(said['addresses']),
+    name: textOr(reported['name']),
+    version: textOr(reported['version']),
+    level: levelOf(reported['level']),
+    addresses: addressesOf(reported['addresses']),
     // Empty if the host reported no usable address.
-    advertise: isAddress(said['advertise']) ? said['advertise'] : '',
-    peerPort: portOf(said['peerPort']),
-    apiPort: portOf(said['apiPort']),
-    isReady: said['isReady'] === true,
-    isLeaving: said['isLeaving'] === true,
-    isDraining: said['isDraining'] === true,
-    bootId: textOr(said['bootId']),
-    engine: wordOr(said['engine'], ['ok', 'absent', 'hung'], 'absent'),
-    plan: typeof said['plan'] === 'string' ? said['plan'] : null,
-    isBusy: said['isBusy'] === true,
+    advertise: isAddress(reported['advertise']) ? reported['advertise'] : '',
+    peerPort: portOf(reported['peerPort']),
+    apiPort: portOf(reported['apiPort']),
+    isReady: reported['isReady'] === true,
+    isLeaving: reported['isLeaving'] === true,
+    isDraining: reported['isDraining'] === true,
+    bootId: textOr(reported['bootId']),
+    engine: enumOr(reported['engine'], ['ok', 'absent', 'hung'], 'absent'),
+    plan: typeof reported['plan'] === 'string' ? reported['plan'] : null,
+    isBusy: reported['isBusy'] === true,
   };
 }
 

@@ -2,7 +2,7 @@
  * Parses the 'docker' status fact, which lists the instances on a host. Planning, failover and packet filter rules
  * depend on it, so instances with missing identifying fields are dropped.
  */
-import { fieldsOf, isAddress, numberOr, textOr, wordOr } from './fact-fields.ts';
+import { fieldsOf, isAddress, numberOr, textOr, enumOr } from './fact-fields.ts';
 import type { ObjectId } from '../ids.ts';
 import type { Slot } from '../plan.ts';
 
@@ -28,7 +28,7 @@ export function readInstancesFact(value: unknown): InstancesFact | null {
       ? { volumes: volumes.slice(0, volumesMax).flatMap(readVolume) }
       : {}),
     engine: {
-      state: wordOr(state, ['ok', 'absent', 'hung'], 'absent'),
+      state: enumOr(state, ['ok', 'absent', 'hung'], 'absent'),
       ...(typeof version === 'string' ? { version } : {}),
       ...(typeof reason === 'string' ? { reason } : {}),
     },
@@ -37,14 +37,15 @@ export function readInstancesFact(value: unknown): InstancesFact | null {
 }
 
 function readInstance(value: unknown): readonly InstanceFact[] {
-  const said = fieldsOf(value);
-  const { service, serviceId, slot, instance, state, health, lease, reason, healthAnswer } = said;
+  const reported = fieldsOf(value);
+  const { service, serviceId, slot, instance, state, health, lease, reason, healthAnswer } =
+    reported;
   const names = [service, serviceId, slot, instance, state, health];
   if (!names.every((name) => typeof name === 'string')) return [];
-  const { lease: _lease, reason: _reason, healthAnswer: _answer, lastEnd, ...others } = said;
+  const { lease: _lease, reason: _reason, healthAnswer: _answer, lastEnd, ...others } = reported;
   const { revision, isLeaving, refused, run, ...rest } = others;
-  const refusal = readRefusal(refused);
-  const end = readEnd(lastEnd);
+  const refusal = readFailedRevision(refused);
+  const end = readExit(lastEnd);
   return [
     {
       ...rest,
@@ -52,19 +53,19 @@ function readInstance(value: unknown): readonly InstanceFact[] {
       serviceId: serviceId as InstanceFact['serviceId'],
       slot: slot as string,
       instance: instance as string,
-      containerId: textOr(said['containerId']),
+      containerId: textOr(reported['containerId']),
       // An instance without a valid address still counts as running, but is unreachable.
-      address: isAddress(said['address']) ? said['address'] : null,
+      address: isAddress(reported['address']) ? reported['address'] : null,
       // Treat an unknown state from a later release as running, so that no second instance is started.
-      state: wordOr(state, states, 'running'),
-      health: wordOr(health, healths, 'starting'),
-      image: textOr(said['image']),
-      spec: textOr(said['spec']),
-      ports: readPorts(said['ports']),
+      state: enumOr(state, states, 'running'),
+      health: enumOr(health, healths, 'starting'),
+      image: textOr(reported['image']),
+      spec: textOr(reported['spec']),
+      ports: readPorts(reported['ports']),
       ...(lease === null || typeof lease === 'string' ? { lease } : {}),
-      sinceMs: numberOr(said['sinceMs']),
+      sinceMs: numberOr(reported['sinceMs']),
       ...(typeof reason === 'string' ? { reason } : {}),
-      restarts: numberOr(said['restarts']),
+      restarts: numberOr(reported['restarts']),
       ...(end === null ? {} : { lastEnd: end }),
       ...(typeof healthAnswer === 'string' ? { healthAnswer } : {}),
       ...(typeof revision === 'string' ? { revision } : {}),
@@ -75,7 +76,7 @@ function readInstance(value: unknown): readonly InstanceFact[] {
   ];
 }
 
-function readRefusal(value: unknown): Refusal | null {
+function readFailedRevision(value: unknown): FailedRevision | null {
   const { revision, reason, change } = fieldsOf(value);
   if (typeof revision !== 'string') return null;
   return { revision, reason: textOr(reason), ...(typeof change === 'number' ? { change } : {}) };
@@ -108,7 +109,7 @@ function readPorts(value: unknown): InstanceFact['ports'] {
   });
 }
 
-function readEnd(value: unknown): InstanceEnd | null {
+function readExit(value: unknown): InstanceExit | null {
   const { atMs, exitCode, why, text, runsMs } = fieldsOf(value);
   if (typeof text !== 'string') return null;
   const known = ends.find((word) => word === why);
@@ -185,12 +186,12 @@ export interface InstanceFact {
   /** Set while the instance is draining: it gets no new traffic and is about to stop. */
   readonly isLeaving?: true;
   /** The last revision that was tried on this host and did not become ready, with the reason. */
-  readonly refused?: Refusal;
+  readonly refused?: FailedRevision;
   /**
    * How the container's process last exited, even if it has restarted since. Deliberate stops are not counted. Omitted
    * if it has not exited or the daemon does not report it.
    */
-  readonly lastEnd?: InstanceEnd;
+  readonly lastEnd?: InstanceExit;
   /**
    * The latest failing health check result, such as '404 for /missing' or 'refused at 172.20.0.9:80', including while
    * the instance is `starting`. Omitted if the last check passed, there is no check, or the daemon does not report it.
@@ -214,14 +215,14 @@ export interface InstanceFact {
   readonly endedWork?: string;
 }
 
-export interface Refusal {
+export interface FailedRevision {
   readonly revision: string;
   readonly reason: string;
   /** The number of the rollout that tried this revision. Omitted if the service had never changed. */
   readonly change?: number;
 }
 
-export interface InstanceEnd {
+export interface InstanceExit {
   /** When the process exited, by the host's wall clock. For display only. */
   readonly atMs: number;
   /**

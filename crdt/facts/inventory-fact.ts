@@ -90,7 +90,7 @@ export interface InventoryFact {
   readonly gaps: readonly string[];
 }
 
-export interface SaidInventory {
+export interface ReportedInventory {
   readonly processors: number | null;
   readonly memoryBytes: number | null;
   readonly availableBytes: number | null;
@@ -103,7 +103,7 @@ export interface SaidInventory {
   readonly emulated: readonly string[] | null;
 }
 
-export function readInventoryFact(value: unknown): SaidInventory {
+export function readInventoryFact(value: unknown): ReportedInventory {
   const { cpu, memory, load, takenAtWallMs } = fieldsOf(value);
   const { totalBytes, availableBytes } = fieldsOf(memory);
   const { count, architecture, emulated } = fieldsOf(cpu);

@@ -3,8 +3,8 @@ import { fieldsOf } from './fact-fields.ts';
 
 /** Returns a token for each '<service>/<port>' that changes whenever the active rules route to different containers. */
 export function readLeads(value: unknown): Readonly<Record<string, string>> {
-  const said = Object.entries(fieldsOf(fieldsOf(value)['leads']));
+  const reported = Object.entries(fieldsOf(fieldsOf(value)['leads']));
   return Object.fromEntries(
-    said.filter((one): one is [string, string] => typeof one[1] === 'string'),
+    reported.filter((one): one is [string, string] => typeof one[1] === 'string'),
   );
 }

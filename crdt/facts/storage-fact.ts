@@ -24,12 +24,12 @@ export function readStorageFact(value: unknown): StorageFact | null {
 function read(value: object): StorageFact | null {
   const { v, storage } = fieldsOf(value);
   if (v !== 1 || !Array.isArray(storage)) return null;
-  const { asides: said, left: saidLeft, snapshotProblem, ...rest } = value as StorageFact;
-  const asides = Array.isArray(said) ? said.filter(isAside).slice(0, asidesMax) : [];
-  const left = Array.isArray(saidLeft) ? saidLeft.filter(isLeft).slice(0, leftMax) : [];
+  const { asides: reported, left: reportedLeft, snapshotProblem, ...rest } = value as StorageFact;
+  const asides = Array.isArray(reported) ? reported.filter(isAside).slice(0, asidesMax) : [];
+  const left = Array.isArray(reportedLeft) ? reportedLeft.filter(isLeft).slice(0, leftMax) : [];
   return {
     ...rest,
-    storage: storage.filter(isRow).map(withoutNonsense),
+    storage: storage.filter(isRow).map(withoutInvalidFields),
     ...(typeof snapshotProblem === 'string' && { snapshotProblem }),
     ...(asides.length === 0 ? {} : { asides }),
     ...(left.length === 0 ? {} : { left }),
@@ -48,7 +48,7 @@ function isRow(value: unknown): value is Row {
 }
 
 /** Drops malformed optional fields from a storage entry and keeps the rest. */
-function withoutNonsense(row: Row): Row {
+function withoutInvalidFields(row: Row): Row {
   const { past, inherited, use, hasFiles, since, ...others } = row;
   const { method, snapshotProblem, progress, failover, ...rest } = others;
   return {

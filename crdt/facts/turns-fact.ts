@@ -1,6 +1,6 @@
 /**
  * Parses the 'turns' status fact, which coordinates rollouts. The holder of the planner lease grants rollout steps, and
- * each host reports whose grants it accepts and which instances it is replacing. See `daemon/plan/turns.ts`.
+ * each host reports whose grants it accepts and which instances it is replacing. See `daemon/plan/rollout-steps.ts`.
  */
 import { fieldsOf } from './fact-fields.ts';
 
@@ -51,7 +51,9 @@ export function readTurnsFact(value: unknown): TurnsFact | null {
     v: 1,
     heeds,
     ticket,
-    busy: busy.filter((one): one is [string, string] => areTexts(one, 2)).slice(0, turnsMax),
+    busy: busy
+      .filter((one): one is [string, string] => startsWithStrings(one, 2))
+      .slice(0, turnsMax),
     ...(Array.isArray(passed)
       ? { passed: passed.filter((one) => typeof one === 'string').slice(0, turnsMax) }
       : {}),
@@ -59,14 +61,14 @@ export function readTurnsFact(value: unknown): TurnsFact | null {
       ? {
           gives: {
             term,
-            turns: turns.filter((one): one is Turn => areTexts(one, 3)).slice(0, turnsMax),
+            turns: turns.filter((one): one is Turn => startsWithStrings(one, 3)).slice(0, turnsMax),
           },
         }
       : {}),
   };
 }
 
-function areTexts(value: unknown, least: number): boolean {
+function startsWithStrings(value: unknown, least: number): boolean {
   return (
     Array.isArray(value) &&
     value.length >= least &&

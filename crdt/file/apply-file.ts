@@ -19,9 +19,9 @@ import type { DesiredFile } from './desired-file.ts';
 import type { ObjectId } from '../ids.ts';
 import type { LeafSource } from '../document/leaf-source.ts';
 import type { LeafPut, LeafReader, LeafValue } from '../document/leaves.ts';
-import { objectKinds, objectsOf, saidIn } from '../kinds/kinds.ts';
+import { objectKinds, objectsOf, specsIn } from '../kinds/kinds.ts';
 import type { ConfigObject, ObjectKind } from '../kinds/kinds.ts';
-import { commandSource, isFileLeaf, objectToLeaves, readsTheSame } from '../kinds/object.ts';
+import { commandSource, isFileLeaf, objectToLeaves, areEquivalent } from '../kinds/object.ts';
 import type { EnvView } from '../model.ts';
 import { equalLeaves, pointerOf } from '../document/pointer.ts';
 import type { ApplyResult, ChangeSummary, FieldChange, StaleField } from './apply-result.ts';
@@ -31,10 +31,10 @@ import {
   inFile,
   isDefault,
   isNumberOfInstances,
-  meansTheSame,
+  isEquivalentAfterEdit,
   pointersToCompare,
 } from './file-comparison.ts';
-import { addressPuts, numberPuts } from './given-numbers.ts';
+import { addressPuts, numberPuts } from './number-allocation.ts';
 
 /** The service leaf that lists the fields a rollback has changed since the service's file was applied. */
 export const rolledBackPointer = '/rolledBack';
@@ -44,7 +44,7 @@ export interface ApplyInputs {
   /** The source name recorded on every object of this file, by convention the file's path. */
   readonly source: string;
   /** The source name that older releases, which did not record paths, used for the same file. */
-  readonly former?: FormerSource;
+  readonly former?: LegacySource;
   readonly current: { readonly view: EnvView; readonly reader: LeafSource };
   /** The environment right after the latest edit from this source, or null if it was never applied. */
   readonly lastApplied: LeafReader | null;
@@ -60,7 +60,7 @@ export interface ApplyInputs {
   readonly newId: (kind: ObjectKind, name: string) => ObjectId;
 }
 
-export interface FormerSource {
+export interface LegacySource {
   readonly name: string;
   /**
    * Groups of objects that were created together. Older releases treated files with the same name as one source, and
@@ -70,7 +70,7 @@ export interface FormerSource {
 }
 
 export function applyEdits(inputs: ApplyInputs): ApplyResult {
-  const work = new Application(inputs);
+  const work = new EditBuilder(inputs);
   const objects = leavesIn(inputs.file);
   if (inputs.was === undefined) {
     for (const { kind, name, leaves } of objects) work.write(kind, name, leaves);
@@ -119,15 +119,15 @@ interface FileObject {
 
 function leavesIn(file: DesiredFile): readonly FileObject[] {
   return objectKinds.flatMap((kind) =>
-    saidIn(file, kind).map((said) => ({
+    specsIn(file, kind).map((spec) => ({
       kind,
-      name: said.name,
-      leaves: objectToLeaves(kind, said),
+      name: spec.name,
+      leaves: objectToLeaves(kind, spec),
     })),
   );
 }
 
-class Application {
+class EditBuilder {
   readonly #inputs: ApplyInputs;
   readonly puts: LeafPut[] = [];
   readonly summary: ChangeSummary[] = [];
@@ -175,7 +175,7 @@ class Application {
     const now = this.#inputs.current.reader.leaves(id);
     // Making a default explicit does not count as a change.
     const isChanged = (pointer: string): boolean =>
-      !readsTheSame(kind, now, new Map(now).set(pointer, was.get(pointer) ?? null));
+      !areEquivalent(kind, now, new Map(now).set(pointer, was.get(pointer) ?? null));
     const fields: FieldChange[] = [];
     for (const pointer of new Set([...was.keys(), ...wanted.keys()])) {
       const to = wanted.get(pointer) ?? null;
@@ -229,11 +229,11 @@ class Application {
         current.view.storage.get(name)?.id,
       ]),
     );
-    const kin = new Set(
+    const siblings = new Set(
       (former?.together ?? []).filter((group) => group.some((id) => named.has(id))).flat(),
     );
     return (object) =>
-      object.source === source || (object.source === former?.name && kin.has(object.id));
+      object.source === source || (object.source === former?.name && siblings.has(object.id));
   }
 
   /** Lists invalid objects, which also belong to a file and must be prunable. */
@@ -287,7 +287,7 @@ class Application {
       wanted.delete('/source');
       this.#noteForeign(kind, name, { now, wanted, owner: String(owner) });
     }
-    const isSame = meansTheSame(kind, now, { wanted, isWhole: isOurs });
+    const isSame = isEquivalentAfterEdit(kind, now, { wanted, isWhole: isOurs });
     const isChanged = changedSince(kind, applied, now);
     const rolledBack = now.get(rolledBackPointer) ?? null;
     const isNewer = (pointer: string, to: LeafValue): boolean =>

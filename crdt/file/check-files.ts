@@ -2,11 +2,11 @@
  * Validates the values and configuration files in a desired-state file against each other, its services and the
  * existing environment.
  */
-import { hasBody, textOfValue } from '../files/model.ts';
+import { hasBody, effectiveValue } from '../files/model.ts';
 import type { ConfigValue } from '../files/model.ts';
-import { firstUses, meantBy, undeclaredWords } from '../files/references.ts';
+import { firstUses, resolveName, undeclaredValueMessage } from '../files/references.ts';
 import type { Known, TemplateNames } from '../files/references.ts';
-import type { SaidLists } from '../kinds/kinds.ts';
+import type { SpecLists } from '../kinds/kinds.ts';
 import type { ServiceSpec } from '../kinds/service.ts';
 import { errorsMax, nearest } from './file-tree.ts';
 import type { FileErrors, FileNode } from './file-tree.ts';
@@ -16,7 +16,7 @@ import type { Where } from './locate.ts';
 import { valuesIn } from './templates.ts';
 
 /** The existing values and files to validate against. An `EnvView` can be used. */
-export interface AroundFiles {
+export interface FileCheckContext {
   readonly values?: ReadonlyMap<string, Pick<ConfigValue, 'own'>>;
   readonly configFiles?: ReadonlyMap<string, unknown>;
   /** Values that are set along with the file. If omitted, missing values are not reported. */
@@ -29,7 +29,7 @@ export interface AroundFiles {
 interface Checking {
   readonly tree: FileNode;
   readonly errors: FileErrors;
-  readonly around: AroundFiles;
+  readonly around: FileCheckContext;
   readonly known: Known;
   readonly report: (where: Where, words: string) => void;
 }
@@ -38,9 +38,9 @@ interface Checking {
  * Validates references to values and configuration files. `ports` covers both the file's services and existing ones.
  */
 export function checkFiles(
-  file: SaidLists,
+  file: SpecLists,
   { tree, errors }: Pick<Checking, 'tree' | 'errors'>,
-  around: AroundFiles,
+  around: FileCheckContext,
   ports: ReadonlyMap<string, ReadonlySet<string>>,
 ): void {
   // Objects with errors are missing from `file`. Take names from the tree so that references to them cause no extra
@@ -78,7 +78,7 @@ function checkService(
       if (!known.values.includes(value))
         report(
           ['services', name, ...where],
-          undeclaredWords(value, errors.count < 20 ? known.values : []),
+          undeclaredValueMessage(value, errors.count < 20 ? known.values : []),
         );
   for (const [index, { file }] of mounts.entries()) {
     if (files.has(file)) continue;
@@ -98,23 +98,27 @@ function checkText(template: string | undefined, where: Where, checking: Checkin
     // Stop early: searching for similar names is slow, and further errors would not be shown.
     if (errors.count > errorsMax) return;
     if (parts[0] === 'services' && broken.includes(parts[1] ?? '')) continue;
-    const meant = meantBy(parts, known);
+    const meant = resolveName(parts, known);
     if (parts[0] === 'secret')
       errors.notSupported(locate(tree, where), pathOf(where), '{{secret…}}');
     else if ('fault' in meant) report(where, `template line ${line}: ${meant.fault}`);
   }
 }
 
-function checkMissing(file: SaidLists, { tree, errors, around, known }: Checking): void {
+function checkMissing(file: SpecLists, { tree, errors, around, known }: Checking): void {
   if (around.set === undefined) return;
   const set = new Map(Object.entries(around.set));
   for (const name of set.keys())
     if (!known.values.includes(name))
-      errors.add({ line: 0, column: 0 }, 'config', `--set: ${undeclaredWords(name, known.values)}`);
+      errors.add(
+        { line: 0, column: 0 },
+        'config',
+        `--set: ${undeclaredValueMessage(name, known.values)}`,
+      );
   for (const value of file.values ?? []) {
     const { name, description } = value;
     const own = set.get(name) ?? around.values?.get(name)?.own;
-    if (own !== undefined || textOfValue(value) !== undefined) continue;
+    if (own !== undefined || effectiveValue(value) !== undefined) continue;
     const about = description === undefined ? '' : ` (${description.slice(0, 200)})`;
     errors.missingValue(
       locate(tree, ['config', name]),

@@ -1,18 +1,18 @@
 /** Validates the sites in a file against its services and against existing sites and services. */
-import type { SaidLists } from '../kinds/kinds.ts';
+import type { SpecLists } from '../kinds/kinds.ts';
 import type { ImageEntry } from '../model.ts';
-import { siteFaults } from '../sites/site-faults.ts';
-import type { SiteSurroundings } from '../sites/site-faults.ts';
+import { siteErrors } from '../sites/site-errors.ts';
+import type { SiteContext } from '../sites/site-errors.ts';
 import { readSiteName } from '../sites/site-name.ts';
 import type { SiteSettings } from '../sites/site.ts';
 import { nearest } from './file-tree.ts';
 import type { FileErrors, FileNode } from './file-tree.ts';
 import { keysIn, locate, pathOf } from './locate.ts';
 
-type KnownService = NonNullable<ReturnType<SiteSurroundings['service']>>;
+type KnownService = NonNullable<ReturnType<SiteContext['service']>>;
 
 /** The existing services, images and settings to validate against. An `EnvView` can be used. */
-export interface AroundSites {
+export interface SiteCheckContext {
   readonly services: ReadonlyMap<string, object>;
   readonly images?: ReadonlyMap<string, ImageEntry>;
   readonly siteSettings?: SiteSettings | undefined;
@@ -20,10 +20,10 @@ export interface AroundSites {
 
 /** Validates a file's sites. Conflicts with the sites of other files are detected when the file is applied. */
 export function checkSites(
-  file: SaidLists,
+  file: SpecLists,
   tree: FileNode,
   errors: FileErrors,
-  existing: AroundSites | undefined,
+  existing: SiteCheckContext | undefined,
 ): void {
   if (file.sites === undefined) return;
   const keys = writtenNames(tree, errors);
@@ -36,7 +36,7 @@ export function checkSites(
     );
     services.set(service.name, { ...service, ports });
   }
-  const faults = siteFaults(file.sites, {
+  const faults = siteErrors(file.sites, {
     service: (name) => services.get(name),
     image: (reference) => existing?.images?.get(reference),
     settings: existing?.siteSettings ?? {},
@@ -45,14 +45,15 @@ export function checkSites(
     const where = ['sites', keys.get(site) ?? site, ...(field === null ? [] : [field])];
     const service = file.sites.find(({ name }) => name === site)?.service ?? '';
     const isMissing = field === 'service' && !services.has(service);
-    const near = isMissing && errors.count < 20 ? meant(service, [...services.keys()]) : null;
+    const near =
+      isMissing && errors.count < 20 ? suggestService(service, [...services.keys()]) : null;
     const hint = near === null ? '' : `; did you mean ${near}?`;
     errors.add(locate(tree, where), pathOf(where), `${pathOf(where)}: ${words}${hint}`);
   }
 }
 
 /** Suggests a service for a mistyped name. Users often give only one half of a Compose service's `PROJECT-NAME`. */
-function meant(typed: string, names: readonly string[]): string | null {
+function suggestService(typed: string, names: readonly string[]): string | null {
   const whole = names.find((name) => name.endsWith(`-${typed}`) || name.startsWith(`${typed}-`));
   return whole ?? nearest(typed, names);
 }

@@ -2,44 +2,44 @@
  * Parses a desired-state file in YAML or JSON and validates all of it before anything is changed. Unknown fields, and
  * fields that this release does not support yet, are each reported by name and line.
  */
-import { exclusiveFaults } from '../exclusive-faults.ts';
+import { exclusiveErrors } from '../exclusive-errors.ts';
 import { splitZone } from '../schedule/schedule.ts';
 import { labelPattern } from './field-reader.ts';
 import { fieldsOf, FileErrors, nearest, notMap, parseTree } from './file-tree.ts';
 import type { FileError, FileNode, MapEntry } from './file-tree.ts';
 import { compareText } from '../codec.ts';
-import { containerFaults, isConcerned } from '../containers/container-faults.ts';
+import { containerErrors, hasCheckedSettings } from '../containers/container-errors.ts';
 import type { ObjectId } from '../ids.ts';
 import { objectKinds, sectionInFile, tableOf, listsOf } from '../kinds/kinds.ts';
-import type { SaidLists } from '../kinds/kinds.ts';
+import type { SpecLists } from '../kinds/kinds.ts';
 import { isProblem, objectFromLeaves, objectToLeaves, readObject } from '../kinds/object.ts';
 import { numberMax, numberMin } from '../addresses/numbers.ts';
 import type { ServiceSpec } from '../kinds/service.ts';
 import type { Storage } from '../objects.ts';
-import { circleWords, neededToStart, startCircles } from '../containers/start-circles.ts';
-import type { StartNeeds } from '../containers/start-circles.ts';
+import { describeCycle, neededToStart, startCycles } from '../containers/start-cycles.ts';
+import type { StartNeeds } from '../containers/start-cycles.ts';
 import { checkFiles } from './check-files.ts';
-import type { AroundFiles } from './check-files.ts';
+import type { FileCheckContext } from './check-files.ts';
 import { checkSites } from './check-sites.ts';
-import type { AroundSites } from './check-sites.ts';
+import type { SiteCheckContext } from './check-sites.ts';
 import { withSentFiles } from './from-files.ts';
 import { keysIn, locate, pathOf } from './locate.ts';
 import type { Where } from './locate.ts';
 import { topNames } from './other-names.ts';
-import { kubernetesWords } from './syntax-words.ts';
+import { kubernetesMessage } from './syntax-errors.ts';
 import { parseTemplate } from './templates.ts';
-import { noZoneWords, zonesOf } from '../window-text.ts';
+import { unknownZoneMessage, zonesOf } from '../window-text.ts';
 
 /** The maximum number of ports in an environment, since each needs a unique service number. */
 export const portsMax = numberMax - numberMin + 1;
 
 /** A parsed desired-state file, without defaults. Objects are sorted by name. */
-export interface DesiredFile extends SaidLists {
+export interface DesiredFile extends SpecLists {
   readonly fileName: string;
 }
 
 /** The existing services that a file may refer to in addition to its own. An `EnvView` can be used. */
-export interface ExistingServices extends AroundSites, AroundFiles {
+export interface ExistingServices extends SiteCheckContext, FileCheckContext {
   readonly services: ReadonlyMap<
     string,
     StartNeeds & { readonly ports: readonly { readonly name: string }[] }
@@ -87,7 +87,7 @@ export function parseDesiredFile(
     const read = (name: string, entry: MapEntry) => readObject(kind, name, entry, errors);
     return readAll(top.get(section), { path: section, max: countMax }, errors, read);
   });
-  const file = { fileName, ...(lists as SaidLists) };
+  const file = { fileName, ...(lists as SpecLists) };
   checkReferences(file, tree, errors, existing);
   checkExclusive(file, tree, errors, existing);
   checkContainers(file, tree, errors, existing);
@@ -105,14 +105,14 @@ function foreignFormat(tree: FileNode): string | null {
     return value !== false && value?.kind === 'scalar' ? value.text : '';
   };
   const kind = textOf('kind');
-  if (kind !== '' && textOf('apiVersion') !== 'trellis/v1') return kubernetesWords(kind);
-  return isFirstCompose(tree)
+  if (kind !== '' && textOf('apiVersion') !== 'trellis/v1') return kubernetesMessage(kind);
+  return isComposeV1(tree)
     ? 'is a version 1 Compose file; move its contents under `services:` and declare its volumes under `volumes:`'
     : null;
 }
 
 /** Whether a file is a version 1 Compose file, which has only services at the top level. */
-function isFirstCompose(tree: FileNode): boolean {
+function isComposeV1(tree: FileNode): boolean {
   const entries = tree.kind === 'map' ? tree.entries : [];
   const isService = ({ key: name, value }: MapEntry): boolean =>
     name !== 'services' &&
@@ -199,7 +199,7 @@ function checkReferences(
       checkReference(reference, { known, named, self: service.name }, tree, errors);
     }
   }
-  checkCircles(file, tree, errors, existing);
+  checkDependencyCycles(file, tree, errors, existing);
 }
 
 function checkReference(
@@ -257,7 +257,7 @@ function* templateReferences(text: string, where: Reference['where']): Generator
 }
 
 /** Reports dependency cycles that involve a service in this file. Cycles among existing services are ignored. */
-function checkCircles(
+function checkDependencyCycles(
   file: DesiredFile,
   tree: FileNode,
   errors: FileErrors,
@@ -275,12 +275,12 @@ function checkCircles(
     ]),
   );
   const own = new Set(file.services.map(({ name }) => name));
-  for (const circle of startCircles(edges, own)) {
-    const [first = '', second = ''] = circle;
+  for (const cycle of startCycles(edges, own)) {
+    const [first = '', second = ''] = cycle;
     const needs = neededToStart(services.get(first) ?? {});
     const field = needs.find(([name]) => name === second)?.[1] ?? 'dependsOn';
     const where = ['services', first, field] as const;
-    errors.add(locate(tree, where), pathOf(where), `${pathOf(where)}: ${circleWords(circle)}`);
+    errors.add(locate(tree, where), pathOf(where), `${pathOf(where)}: ${describeCycle(cycle)}`);
   }
 }
 
@@ -317,7 +317,7 @@ function checkExclusive(
     const service = objectFromLeaves('service', '' as ObjectId, objectToLeaves('service', spec));
     return isProblem(service) ? [] : [service];
   });
-  for (const { object, field, words } of exclusiveFaults(services, storage)) {
+  for (const { object, field, words } of exclusiveErrors(services, storage)) {
     const section = object.kind === 'service' ? 'services' : 'storage';
     if (!namesIn(tree, section).has(object.name)) continue;
     const where = [section, object.name, field] as const;
@@ -336,7 +336,7 @@ function checkContainers(
   errors: FileErrors,
   existing: ExistingServices | undefined,
 ): void {
-  if (!file.services.some(isConcerned)) return;
+  if (!file.services.some(hasCheckedSettings)) return;
   const services = file.services.flatMap((spec) => {
     const service = objectFromLeaves('service', '' as ObjectId, objectToLeaves('service', spec));
     return isProblem(service) ? [] : [service];
@@ -346,7 +346,7 @@ function checkContainers(
   const named = namesIn(tree, 'services');
   const isElsewhere = (name: string): boolean =>
     named.has(name) || existing?.services.has(name) === true;
-  for (const { service, field, words } of containerFaults(services, isElsewhere)) {
+  for (const { service, field, words } of containerErrors(services, isElsewhere)) {
     const where = ['services', service, field] as const;
     errors.add(locate(tree, where), pathOf(where), `${pathOf(where)}: ${words}`);
   }
@@ -385,10 +385,10 @@ function checkWindows(
       ...zonesOf(window).map((zone) => ['window', zone] as const),
       ...(timeZone === undefined ? [] : [['timeZone', timeZone] as const]),
     ];
-    const strange = zones.find(([, zone]) => existing.isTimeZone?.(zone) === false);
-    if (strange === undefined) continue;
-    const [field, zone] = strange;
+    const unknownZone = zones.find(([, zone]) => existing.isTimeZone?.(zone) === false);
+    if (unknownZone === undefined) continue;
+    const [field, zone] = unknownZone;
     const where = ['services', name, field] as const;
-    errors.add(locate(tree, where), pathOf(where), `${pathOf(where)}: ${noZoneWords(zone)}`);
+    errors.add(locate(tree, where), pathOf(where), `${pathOf(where)}: ${unknownZoneMessage(zone)}`);
   }
 }

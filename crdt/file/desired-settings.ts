@@ -2,7 +2,7 @@
 import { containerSettings } from '../containers/container-settings.ts';
 import type { SettingName } from '../containers/container-settings.ts';
 import { parseSize } from '../durations.ts';
-import { countOf, flagOf, valueOf, wrong } from './field-reader.ts';
+import { countOf, flagOf, valueOf, reportInvalid } from './field-reader.ts';
 import type { FileErrors, FileNode } from './file-tree.ts';
 import { settingError } from '../containers/setting-values.ts';
 import { commandWords, longPairs } from './short-forms.ts';
@@ -16,7 +16,7 @@ export function readSetting(
 ): unknown {
   const value = plainValue(asWritten(name, node), containerSettings[name].as);
   const error = settingError(name, value);
-  return error === null ? value : wrong(node, path, errors, error);
+  return error === null ? value : reportInvalid(node, path, errors, error);
 }
 
 /** Normalizes the spellings that users know from `docker run` and Compose files. */

@@ -11,11 +11,11 @@ export function editMessage(summary: readonly ChangeSummary[], source: string | 
   if (source !== null) return `apply ${shortSource(source)}: ${counts}`;
   return summary.length === 0 || summary.length > namedMax
     ? `edit by hand: ${counts}`
-    : summary.map(wordsOf).join(', ');
+    : summary.map(describeChange).join(', ');
 }
 
 /** Describes one change, such as 'change service mail' or 'remove service mail'. */
-function wordsOf({ kind, object, name }: ChangeSummary): string {
+function describeChange({ kind, object, name }: ChangeSummary): string {
   const verbs = { create: 'add', update: 'change', delete: 'remove', absent: '', foreign: '' };
   return `${verbs[kind]} ${object} ${name}`;
 }

@@ -11,7 +11,7 @@ import { parseTemplate } from './templates.ts';
 export const commandItemsMax = 256;
 export const textMax = 32_768;
 export const labelPattern = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;
-export const labelWords =
+export const labelRule =
   'must be 1 to 63 lowercase letters, digits and dashes, and start and end with a letter or digit';
 
 /** Reads a value from a file. If it is invalid, reports an error and returns undefined. */
@@ -56,7 +56,12 @@ export class FieldReader {
   }
 }
 
-export function wrong(node: FileNode, path: string, errors: FileErrors, words: string): undefined {
+export function reportInvalid(
+  node: FileNode,
+  path: string,
+  errors: FileErrors,
+  words: string,
+): undefined {
   errors.add(node, path, `${path} ${words}`);
   return undefined;
 }
@@ -71,12 +76,12 @@ export function valueOf(node: FileNode): string | number | boolean | null {
 
 export function label(node: FileNode, path: string, errors: FileErrors): string | undefined {
   const text = node.kind === 'scalar' ? node.text.trim() : '';
-  const fault = labelFault(text);
-  return fault === null ? text : wrong(node, path, errors, fault);
+  const fault = labelError(text);
+  return fault === null ? text : reportInvalid(node, path, errors, fault);
 }
 
 /** Returns the error for an invalid name, with a suggested correction, or null if the name is valid. */
-export function labelFault(text: string): string | null {
+export function labelError(text: string): string | null {
   if (labelPattern.test(text)) return null;
   const guess = text
     .normalize('NFKD')
@@ -84,7 +89,7 @@ export function labelFault(text: string): string | null {
     .toLowerCase()
     .replaceAll(/[^a-z0-9]+/g, '-')
     .replaceAll(/^-|-$/g, '');
-  return `${labelWords}${labelPattern.test(guess) ? `; use ${guess}` : ''}`;
+  return `${labelRule}${labelPattern.test(guess) ? `; use ${guess}` : ''}`;
 }
 
 export function wholeNumber(
@@ -97,7 +102,12 @@ export function wholeNumber(
   const value = countOf(valueOf(node));
   if (Number.isInteger(value) && (value as number) >= range.min && (value as number) <= range.max)
     return value as number;
-  return wrong(node, path, errors, `must be a whole number from ${range.min} to ${range.max}`);
+  return reportInvalid(
+    node,
+    path,
+    errors,
+    `must be a whole number from ${range.min} to ${range.max}`,
+  );
 }
 
 /** Converts a quoted integer to a number and returns any other value unchanged. */
@@ -106,7 +116,7 @@ export function countOf(value: string | number | boolean | null): typeof value {
 }
 
 export function flag(node: FileNode, path: string, errors: FileErrors): boolean | undefined {
-  return flagOf(valueOf(node)) ?? wrong(node, path, errors, 'must be true or false');
+  return flagOf(valueOf(node)) ?? reportInvalid(node, path, errors, 'must be true or false');
 }
 
 /** Parses a boolean, including the YAML 1.1 spellings such as `yes` and `off`. Returns null for other values. */
@@ -128,10 +138,10 @@ export function duration(
   if (ms === null) {
     const number = /^\d+(\.\d+)?$/.test(String(value)) ? value : 2;
     const words = `must be a duration with a unit, such as '${number}s', '500ms' or '1m'`;
-    return wrong(node, path, errors, words);
+    return reportInvalid(node, path, errors, words);
   }
   if (ms >= range.minMs && ms <= range.maxMs) return ms;
-  return wrong(node, path, errors, `must be between ${range.minMs} and ${range.maxMs} ms`);
+  return reportInvalid(node, path, errors, `must be between ${range.minMs} and ${range.maxMs} ms`);
 }
 
 export function choice<T extends string>(
@@ -142,17 +152,17 @@ export function choice<T extends string>(
 ): T | undefined {
   const word = String(valueOf(node)).trim().toLowerCase();
   const chosen = choices.find((one) => one.toLowerCase() === word);
-  return chosen ?? wrong(node, path, errors, `must be ${choices.join(' or ')}`);
+  return chosen ?? reportInvalid(node, path, errors, `must be ${choices.join(' or ')}`);
 }
 
 export function scalarText(node: FileNode, path: string, errors: FileErrors): string | undefined {
   if (node.kind !== 'scalar' || node.value === null) {
-    return wrong(node, path, errors, 'must be a string; write "" for an empty string');
+    return reportInvalid(node, path, errors, 'must be a string; write "" for an empty string');
   }
   if (node.text.length > textMax)
-    return wrong(node, path, errors, `is longer than ${textMax} characters`);
+    return reportInvalid(node, path, errors, `is longer than ${textMax} characters`);
   // A NUL byte cannot be passed to a process, and Docker would truncate or reject the value without naming its source.
-  if (node.text.includes('\0')) return wrong(node, path, errors, 'contains a NUL byte');
+  if (node.text.includes('\0')) return reportInvalid(node, path, errors, 'contains a NUL byte');
   return node.text;
 }
 
@@ -165,7 +175,7 @@ export function texts(
   if (node.kind === 'scalar' && node.value !== null) {
     const words = commandWords(node.text);
     if (words === null)
-      return wrong(
+      return reportInvalid(
         node,
         path,
         errors,
@@ -176,9 +186,9 @@ export function texts(
     return texts({ kind: 'list', items, line, column }, path, errors, options);
   }
   if (node.kind !== 'list')
-    return wrong(node, path, errors, 'must be a list of arguments, such as [httpd, -f]');
+    return reportInvalid(node, path, errors, 'must be a list of arguments, such as [httpd, -f]');
   if (node.items.length > commandItemsMax)
-    return wrong(node, path, errors, `has more than ${commandItemsMax} items`);
+    return reportInvalid(node, path, errors, `has more than ${commandItemsMax} items`);
   return node.items.flatMap((item, i) => {
     const text = scalarText(item, `${path}[${i}]`, errors);
     if (text !== undefined && options.hasTemplates)
@@ -193,8 +203,9 @@ export function listOf(
   errors: FileErrors,
   max: number,
 ): ListNode | undefined {
-  if (node.kind !== 'list') return wrong(node, path, errors, 'must be a list');
-  if (node.items.length > max) return wrong(node, path, errors, `has more than ${max} items`);
+  if (node.kind !== 'list') return reportInvalid(node, path, errors, 'must be a list');
+  if (node.items.length > max)
+    return reportInvalid(node, path, errors, `has more than ${max} items`);
   return node;
 }
 

@@ -4,7 +4,7 @@ import type { LeafValue } from '../document/leaves.ts';
 import { equalLeaves } from '../document/pointer.ts';
 import type { ObjectId } from '../ids.ts';
 import type { ObjectKind } from '../kinds/kinds.ts';
-import { isFileLeaf, objectFromLeaves, readsTheSame } from '../kinds/object.ts';
+import { isFileLeaf, objectFromLeaves, areEquivalent } from '../kinds/object.ts';
 
 /** Returns an object's leaves with all file-controlled fields replaced by those in `file`. */
 export function inFile(
@@ -20,7 +20,7 @@ export function inFile(
  * Whether an object would be equivalent after the edit, so that adding or omitting a default value does not count as a
  * change.
  */
-export function meansTheSame(
+export function isEquivalentAfterEdit(
   kind: ObjectKind,
   now: ReadonlyMap<string, LeafValue>,
   file: { readonly wanted: ReadonlyMap<string, LeafValue>; readonly isWhole: boolean },
@@ -29,7 +29,7 @@ export function meansTheSame(
   if (file.isWhole)
     for (const pointer of now.keys()) if (isFileLeaf(kind, pointer)) after.delete(pointer);
   for (const [pointer, value] of file.wanted) after.set(pointer, value);
-  return readsTheSame(kind, now, after);
+  return areEquivalent(kind, now, after);
 }
 
 /**
@@ -47,11 +47,11 @@ export function changedSince(
   let isSame: boolean | undefined;
   return (pointer) => {
     if (!isOther(pointer)) return false;
-    isSame ??= readsTheSame(kind, applied, now);
+    isSame ??= areEquivalent(kind, applied, now);
     if (isSame) return false;
     // Test this field in isolation, because it may only have been made explicit while another field changed.
     const alone = new Map(applied).set(pointer, now.get(pointer) ?? null);
-    return !readsTheSame(kind, applied, alone);
+    return !areEquivalent(kind, applied, alone);
   };
 }
 

@@ -18,25 +18,25 @@ const marks = [
 const headBytes = 8_192;
 /** How many bytes on each side of an invalid byte are used for the hint in the error. */
 const guessBytes = 12;
-const saveIt = 'save the file as UTF-8';
+const saveAsUtf8 = 'save the file as UTF-8';
 
 export function decodeFile(bytes: Uint8Array): FileText {
   const mark = marks.find((one) => one.bytes.every((byte, i) => bytes[i] === byte));
   if (mark?.label === null)
-    return fault(1, `the file is UTF-32, which is not supported; ${saveIt}`);
+    return fault(1, `the file is UTF-32, which is not supported; ${saveAsUtf8}`);
   // In UTF-16, every second byte of ASCII text is zero.
   if (mark === undefined && bytes.length > 1 && (bytes[0] === 0) !== (bytes[1] === 0))
-    return fault(1, `line 1 looks like UTF-16 without a byte order mark; ${saveIt}`);
+    return fault(1, `line 1 looks like UTF-16 without a byte order mark; ${saveAsUtf8}`);
   const label = mark?.label ?? 'utf-8';
   const text = decode(bytes, label);
   if (text !== null) {
     const zero = text.indexOf('\0');
     if (zero < 0) return { text };
     const line = text.slice(0, zero).split('\n').length;
-    return fault(line, `line ${line} contains a NUL byte; ${saveIt}`);
+    return fault(line, `line ${line} contains a NUL byte; ${saveAsUtf8}`);
   }
   if (label !== 'utf-8')
-    return fault(1, `the file has a UTF-16 byte order mark but is not valid UTF-16; ${saveIt}`);
+    return fault(1, `the file has a UTF-16 byte order mark but is not valid UTF-16; ${saveAsUtf8}`);
   if (bytes.subarray(0, headBytes).includes(0))
     return fault(
       1,
@@ -72,10 +72,10 @@ function invalidUtf8(bytes: Uint8Array): FileText {
     const end = feed < 0 ? bytes.length : feed;
     const part = bytes.subarray(start, end);
     if (decode(part, 'utf-8') === null)
-      return fault(line, `line ${line} is not valid UTF-8${guess(part)}; ${saveIt}`);
+      return fault(line, `line ${line} is not valid UTF-8${guess(part)}; ${saveAsUtf8}`);
     start = end + 1;
   }
-  return fault(line, `the file is not valid UTF-8; ${saveIt}`);
+  return fault(line, `the file is not valid UTF-8; ${saveAsUtf8}`);
 }
 
 /**

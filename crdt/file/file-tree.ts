@@ -7,13 +7,13 @@ import { firstOf } from '../listed.ts';
 import { isAlias, isMap, isScalar, isSeq, LineCounter, parseDocument } from 'yaml';
 import type { Document, Node, YAMLMap } from 'yaml';
 import {
-  blankMissing,
-  bracesWords,
-  commentWords,
+  missingSpaceError,
+  bracesMessage,
+  commentMessage,
   explain,
-  oddBlankIn,
+  specialSpaceError,
   otherKind,
-} from './syntax-words.ts';
+} from './syntax-errors.ts';
 
 export const textBytesMax = 8 << 20;
 export const nodesMax = 1_000_000;
@@ -149,9 +149,9 @@ export function parseTree(
     errors.add(start, '', `the file is larger than ${textBytesMax >> 20} MB; split it`);
     return null;
   }
-  const unfit = tooMuch(given) ?? otherKind(given);
-  if (unfit !== null) {
-    errors.add(start, '', unfit);
+  const rejection = complexityError(given) ?? otherKind(given);
+  if (rejection !== null) {
+    errors.add(start, '', rejection);
     return null;
   }
   // Some editors end lines with a lone carriage return. Replacing it keeps offsets unchanged.
@@ -245,8 +245,8 @@ const noServices =
 /** Reports a node that should be a map. A common cause is a missing or non-breaking space after a colon. */
 export function notMap(node: FileNode, path: string, errors: FileErrors, words: string): void {
   const text = node.kind === 'scalar' ? node.text : '';
-  const odd = oddBlankIn(text);
-  const missing = path === '' || odd !== null ? null : blankMissing(text);
+  const odd = specialSpaceError(text);
+  const missing = path === '' || odd !== null ? null : missingSpaceError(text);
   if (path === '') errors.add(node, path, odd ?? noServices);
   else errors.add(node, path, `${path}${missing === null ? '' : ':'} ${odd ?? missing ?? words}`);
 }
@@ -354,7 +354,7 @@ class TreeBuilder {
       typeof value === 'boolean'
     ) {
       const isPlain = typeof value === 'string' && isScalar(node) && node.type === 'PLAIN';
-      const text = isScalar(node) ? textOf(node) : '';
+      const text = isScalar(node) ? sourceText(node) : '';
       return { kind: 'scalar', value, text, ...at, ...(isPlain ? { isPlain } : {}) };
     }
     return this.#refuse(
@@ -371,17 +371,17 @@ class TreeBuilder {
       const at = this.#placeOf(key ?? map);
       const value = this.#convert(pair.value as Node | null, depth + 1);
       if (!isScalar(key)) {
-        this.#errors.add(at, '', isMap(key) ? bracesWords : 'a key must be a plain string');
+        this.#errors.add(at, '', isMap(key) ? bracesMessage : 'a key must be a plain string');
         return [];
       }
       if (key.value === '<<' && key.type === 'PLAIN') {
         merged.push(...this.#mergedBy(value, at));
         return [];
       }
-      const name = textOf(key);
-      const odd = oddBlankIn(name);
+      const name = sourceText(key);
+      const odd = specialSpaceError(name);
       if (odd !== null) this.#errors.add(at, name, odd);
-      if (/^\/[/*]/.test(name) && /[\s"]/.test(name)) this.#errors.add(at, '', commentWords);
+      if (/^\/[/*]/.test(name) && /[\s"]/.test(name)) this.#errors.add(at, '', commentMessage);
       if (seen.has(name)) this.#errors.add(at, name, `duplicate key ${name}`);
       seen.add(name);
       // An empty value has no source position, so use the key's.
@@ -399,7 +399,7 @@ class TreeBuilder {
       // A map with a missing or non-breaking space after a colon parses as a string. Report the error there, not where
       // it is merged.
       const text = map.kind === 'scalar' ? map.text : '';
-      const fault = oddBlankIn(text) ?? blankMissing(text);
+      const fault = specialSpaceError(text) ?? missingSpaceError(text);
       if (fault !== null && !this.#misread.has(map)) this.#errors.add(map, '', fault);
       this.#misread.add(map);
       if (fault === null)
@@ -432,7 +432,7 @@ class TreeBuilder {
   }
 }
 
-function textOf(scalar: { value: unknown; source?: string }): string {
+function sourceText(scalar: { value: unknown; source?: string }): string {
   if (typeof scalar.value === 'string') return scalar.value;
   return scalar.source ?? String(scalar.value as number | boolean | null);
 }
@@ -442,7 +442,7 @@ function textOf(scalar: { value: unknown; source?: string }): string {
  * line of anchors. It counts open brackets, nested list and key markers on one line, and anchors and tags. The limits
  * are generous because the same characters inside strings are counted too.
  */
-function tooMuch(text: string): string | null {
+function complexityError(text: string): string | null {
   let open = 0;
   let markers = 0;
   let anchors = 0;

@@ -2,9 +2,9 @@
  * Expands the short forms known from `docker run` and Compose into maps, keeping source positions, so that field
  * readers only handle one form. Other nodes are returned unchanged.
  */
-import { splitWords } from '../compose/words.ts';
+import { splitWords } from '../compose/shell-words.ts';
 import type { FileErrors, FileNode, ListNode, MapEntry, ScalarNode } from './file-tree.ts';
-import { addressWords, isHostAddress, readHostAddress } from '../addresses/host-address.ts';
+import { hostAddressHint, isHostAddress, readHostAddress } from '../addresses/host-address.ts';
 
 type Value = string | number;
 
@@ -60,7 +60,7 @@ function longPort(node: ScalarNode, path: string, errors: FileErrors): FileNode 
   const isAny = ['', '0.0.0.0', '[::]'].includes(address);
   const bound = isLoopback || isAny ? null : readHostAddress(address);
   if (!isLoopback && !isAny && bound === null)
-    return report(`contains ${address}, which is not ${addressWords}`);
+    return report(`contains ${address}, which is not ${hostAddressHint}`);
   const reach = isAny ? { expose: 'public', reach: 'cluster' } : { reach: bound ?? 'loopback' };
   return mapOf(node, {
     container: Number(inside),

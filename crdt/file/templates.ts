@@ -2,7 +2,7 @@
  * Parses `{{…}}` templates in environment values and command arguments. Only expressions that start with a letter are
  * templates, so other tools' syntax, such as `{{.Names}}`, passes through unchanged.
  */
-import { valueNameFault } from '../files/names.ts';
+import { valueNameError } from '../files/names.ts';
 
 export type TemplateRef =
   | { readonly kind: 'service-host'; readonly service: string }
@@ -83,7 +83,7 @@ export function valuesIn(texts: Iterable<string>): string[] {
 
 function valueReference(inner: string): TemplateRef | string {
   const name = inner.slice('config.'.length);
-  if (valueNameFault(name) === null) return { kind: 'value', name };
+  if (valueNameError(name) === null) return { kind: 'value', name };
   return `{{${inner}}} is not a valid value name; filters and conditions are only available in file templates`;
 }
 

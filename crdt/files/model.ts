@@ -33,7 +33,7 @@ export interface FileVariant extends FileBody {
 }
 
 /** A configuration file's contents and options, without its location. */
-export interface FileMaking extends FileBody {
+export interface FileDefinition extends FileBody {
   readonly variants?: readonly FileVariant[];
   readonly onChange: 'restart' | 'reload' | 'none';
   /** The file mode, as four octal digits. */
@@ -43,7 +43,7 @@ export interface FileMaking extends FileBody {
   readonly drift: 'restore' | 'keep';
 }
 
-export interface ConfigFile extends Declared, FileMaking {
+export interface ConfigFile extends Declared, FileDefinition {
   /** The file's path on the hosts of `role`. Either both fields are set or neither. */
   readonly path?: string;
   readonly role?: string;
@@ -60,19 +60,19 @@ export interface FileMount {
  * the service's spec, so changes are rolled out like any other and a rollback restores the previous contents. All lists
  * are sorted by name.
  */
-export interface Given {
+export interface ResolvedInputs {
   /** Pairs of name and value. The value is null if it is optional and not set. */
   readonly values: readonly (readonly [name: string, text: string | null])[];
-  readonly services: readonly GivenService[];
-  readonly files: readonly GivenFile[];
+  readonly services: readonly ResolvedService[];
+  readonly files: readonly ResolvedFile[];
 }
 
-export interface GivenService {
+export interface ResolvedService {
   readonly name: string;
   readonly ports: readonly (readonly [name: string, number: number])[];
 }
 
-export interface GivenFile extends FileMaking {
+export interface ResolvedFile extends FileDefinition {
   readonly name: string;
 }
 
@@ -83,14 +83,14 @@ export const inlineBytesMax = 64 << 10;
 /**
  * Returns the effective text of a value: null if it is optional and unset, or undefined if it is required and unset.
  */
-export function textOfValue(
+export function effectiveValue(
   value: Pick<ConfigValue, 'own' | 'default' | 'isRequired'>,
 ): string | null | undefined {
   return value.own ?? value.default ?? (value.isRequired === false ? null : undefined);
 }
 
 /** Lists a file's possible contents: its default contents, if any, followed by its variants. */
-export function bodiesOf(file: FileBody & Pick<FileMaking, 'variants'>): readonly FileBody[] {
+export function bodiesOf(file: FileBody & Pick<FileDefinition, 'variants'>): readonly FileBody[] {
   return [...(hasBody(file) ? [file] : []), ...(file.variants ?? [])];
 }
 
@@ -102,7 +102,10 @@ export function hasBody({ template, content, blob }: FileBody): boolean {
  * Returns the first variant that matches a host's metadata, or else the file's default contents, or null if it has
  * none.
  */
-export function bodyFor(file: FileMaking, meta: Readonly<Record<string, string>>): FileBody | null {
+export function bodyFor(
+  file: FileDefinition,
+  meta: Readonly<Record<string, string>>,
+): FileBody | null {
   const variant = file.variants?.find(({ when }) => hasMeta(meta, when));
   return variant ?? (hasBody(file) ? file : null);
 }
@@ -114,6 +117,6 @@ export function hasMeta(
   return Object.entries(wanted).every(([key, text]) => meta[key] === text);
 }
 
-export function blobsOf(files: Iterable<FileMaking>): readonly Hash[] {
+export function blobsOf(files: Iterable<FileDefinition>): readonly Hash[] {
   return [...files].flatMap(bodiesOf).flatMap(({ blob }) => blob ?? []);
 }

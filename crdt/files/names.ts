@@ -7,20 +7,20 @@ const valueNameCharsMax = 128;
 const pathCharsMax = 512;
 const partCharsMax = 200;
 
-export function valueNameFault(name: string): string | null {
+export function valueNameError(name: string): string | null {
   const isName = /^[A-Za-z][\w-]*(\.[A-Za-z][\w-]*)*$/.test(name);
   return isName && name.length <= valueNameCharsMax
     ? null
     : `must be dot-separated names of letters, digits, _ and -, each starting with a letter, as in shop.currency; at most ${valueNameCharsMax} characters`;
 }
 
-export function fileNameFault(name: string): string | null {
+export function fileNameError(name: string): string | null {
   return /^[A-Za-z0-9][\w.-]{0,62}$/.test(name)
     ? null
     : 'must be 1 to 63 letters, digits, dots, underscores and dashes, and start with a letter or digit';
 }
 
-function pathFault(path: string, taken: readonly string[]): string | null {
+function pathError(path: string, taken: readonly string[]): string | null {
   if (!path.startsWith('/')) return 'must be an absolute path, such as /etc/shop.ini';
   const parts = path.split('/').slice(1);
   if (path.length > pathCharsMax || parts.some((part) => part.length > partCharsMax))
@@ -41,14 +41,14 @@ export function isAtOrBelow(path: string, directory: string): boolean {
 
 const ofKernel = ['/dev', '/proc', '/sys'];
 
-export function mountFault(mount: string): string | null {
+export function mountError(mount: string): string | null {
   const path = mount.length > 1 ? mount.replace(/\/$/, '') : mount;
-  return pathFault(path, [...ofKernel, '/etc/hosts', '/run/trellis']);
+  return pathError(path, [...ofKernel, '/etc/hosts', '/run/trellis']);
 }
 
-export function hostPathFault(path: string): string | null {
+export function hostPathError(path: string): string | null {
   const ours = ['/run/trellis', '/var/lib/containerd', '/var/lib/docker', '/var/lib/trellis'];
-  return pathFault(path, [...ofKernel, ...ours]);
+  return pathError(path, [...ofKernel, ...ours]);
 }
 
 /**

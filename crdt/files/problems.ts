@@ -1,6 +1,6 @@
 /** Detects values and files that are valid individually but conflict with each other. */
 import type { Problem } from '../document/problem.ts';
-import { textOfValue } from './model.ts';
+import { effectiveValue } from './model.ts';
 import type { ConfigFile, ConfigValue } from './model.ts';
 import { nameClashes } from './names.ts';
 
@@ -29,7 +29,7 @@ export function fileProblems({
 }
 
 /** Returns the error for a required value that is not set, or null if it is set or optional. */
-export function missingWords(value: ConfigValue): string | null {
-  if (textOfValue(value) !== undefined) return null;
+export function missingValueMessage(value: ConfigValue): string | null {
+  if (effectiveValue(value) !== undefined) return null;
   return `value ${value.name} is not set: \`trellis config set ${value.name} VALUE\``;
 }

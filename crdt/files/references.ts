@@ -18,7 +18,7 @@ export interface Known {
   readonly services: ReadonlyMap<string, readonly string[]>;
 }
 
-export type Meant =
+export type ResolvedName =
   | { readonly values: readonly string[]; readonly services: readonly string[] }
   | { readonly fault: string };
 
@@ -28,10 +28,10 @@ export function firstUses(names: readonly TemplateName[]): readonly TemplateName
   return [...groups.values()].flatMap((uses) => uses.slice(0, 1));
 }
 
-export function meantBy(parts: readonly string[], known: Known): Meant {
+export function resolveName(parts: readonly string[], known: Known): ResolvedName {
   const [root = '', ...rest] = parts;
-  if (root === 'config') return valuesMeant(rest, known.values);
-  if (root === 'services') return servicesMeant(rest, known.services);
+  if (root === 'config') return resolveValues(rest, known.values);
+  if (root === 'services') return resolveServices(rest, known.services);
   if (root === 'host' && [undefined, 'name', 'meta'].includes(rest[0]))
     return { values: [], services: [] };
   if (root === 'host') return { fault: 'the fields of the host are name and meta.KEY' };
@@ -41,22 +41,25 @@ export function meantBy(parts: readonly string[], known: Known): Meant {
 }
 
 /** Resolves a value name. A group name refers to all values in the group. */
-function valuesMeant(parts: readonly string[], names: readonly string[]): Meant {
+function resolveValues(parts: readonly string[], names: readonly string[]): ResolvedName {
   const name = parts.join('.');
   const values = names.filter(
     (one) => name === '' || one === name || one.startsWith(`${name}.`) || name === `${one}.size`,
   );
   if (values.length > 0 || name === '') return { values, services: [] };
-  return { fault: undeclaredWords(name, names) };
+  return { fault: undeclaredValueMessage(name, names) };
 }
 
-export function undeclaredWords(name: string, names: Iterable<string>): string {
+export function undeclaredValueMessage(name: string, names: Iterable<string>): string {
   const near = nearest(name, names);
   const todo = near === null ? 'declare it under config' : `did you mean ${near}?`;
   return `there is no value named ${name.slice(0, 128)}; ${todo}`;
 }
 
-function servicesMeant([name, field, port]: readonly string[], all: Known['services']): Meant {
+function resolveServices(
+  [name, field, port]: readonly string[],
+  all: Known['services'],
+): ResolvedName {
   if (name === undefined) return { values: [], services: [...all.keys()] };
   const ports = all.get(name);
   if (ports === undefined) return { fault: `there is no service named ${name.slice(0, 63)}` };

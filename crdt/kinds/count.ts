@@ -34,13 +34,13 @@ function range(max: number): Form<Range, Partial<Range>> {
       const fields = fieldsOf(node, path, errors, { known: ['min', 'max'] });
       if (fields === null) return undefined;
       const file = new FieldReader(fields, path, errors);
-      const said: Partial<Range> = {
+      const spec: Partial<Range> = {
         ...file.field('min', (value, at) => wholeNumber(value, at, errors, limits)),
         ...file.field('max', (value, at) => wholeNumber(value, at, errors, limits)),
       };
-      if (said.min !== undefined && said.max !== undefined && said.min > said.max)
-        errors.add(node, path, `${path}: min ${said.min} is greater than max ${said.max}`);
-      return said;
+      if (spec.min !== undefined && spec.max !== undefined && spec.min > spec.max)
+        errors.add(node, path, `${path}: min ${spec.min} is greater than max ${spec.max}`);
+      return spec;
     },
     store: (leaves, at, { min, max: most }) => {
       leaves.set(`${at}/min`, min);
@@ -79,11 +79,11 @@ export const countForm: Form<Service['count'], CountSpec> = {
   schema: { ...written.schema, type: ['object', 'integer'], minimum: 0, maximum: perRoleMax },
   read: (node, path, errors) => written.read(longCount(node), path, errors),
   find: (leaves, at) => {
-    const said = (of: string) => ({
+    const spec = (of: string) => ({
       min: leaves.whole(`${at}/${of}/min`),
       max: leaves.whole(`${at}/${of}/max`),
     });
-    const [host, role] = [said('perHost'), said('perRole')];
+    const [host, role] = [spec('perHost'), spec('perRole')];
     const hasHost = host.min !== undefined || host.max !== undefined;
     const hasRole = role.min !== undefined || role.max !== undefined;
     if (!hasHost && !hasRole) return undefined;
@@ -99,10 +99,10 @@ export const countForm: Form<Service['count'], CountSpec> = {
  * raised to `min`.
  */
 function rangeOf(
-  said: { min: number | undefined; max: number | undefined },
+  spec: { min: number | undefined; max: number | undefined },
   minDefault: number,
   most: number,
 ): Range {
-  const min = Math.min(most, said.min ?? Math.min(minDefault, said.max ?? minDefault));
-  return { min, max: Math.min(most, Math.max(min, said.max ?? Math.max(min, 1))) };
+  const min = Math.min(most, spec.min ?? Math.min(minDefault, spec.max ?? minDefault));
+  return { min, max: Math.min(most, Math.max(min, spec.max ?? Math.max(min, 1))) };
 }

@@ -23,16 +23,16 @@ export interface Shape {
 export type Schema = Readonly<Record<string, unknown>>;
 
 /**
- * Defines how one type of value is parsed, stored and validated. `Said` is the value as the user set it, and `Value`
+ * Defines how one type of value is parsed, stored and validated. `Spec` is the value as the user set it, and `Value`
  * has defaults filled in.
  */
-export interface Form<Value = unknown, Said = Value> extends Shape {
+export interface Form<Value = unknown, Spec = Value> extends Shape {
   /**
    * Reads the value from a file, or reports an error and returns undefined. `beside` gives access to sibling fields.
    */
-  read(node: FileNode, path: string, errors: FileErrors, beside: FieldReader): Said | undefined;
+  read(node: FileNode, path: string, errors: FileErrors, beside: FieldReader): Spec | undefined;
   /** Writes the value to the leaf `at` or to leaves below it. */
-  store(leaves: LeafSet, at: string, said: Said): void;
+  store(leaves: LeafSet, at: string, spec: Spec): void;
   /** Reads the value from untrusted leaves. Returns undefined if it is not set. */
   find(leaves: Reading, at: string): Value | undefined;
   /** Converts the value to file format, or returns undefined to omit it. `of` is the object that has the field. */
@@ -43,12 +43,12 @@ export interface Form<Value = unknown, Said = Value> extends Shape {
   readonly leaves: string;
 }
 
-export interface Part<Value = unknown, Said = Value> {
+export interface Part<Value = unknown, Spec = Value> {
   /** One or two sentences for the file format reference. */
   readonly about: string;
   /** An example value, as one line of YAML. */
   readonly example?: string;
-  readonly form: Form<Value, Said>;
+  readonly form: Form<Value, Spec>;
   readonly isRequired?: true;
   /** The default value. It is applied on reading and never stored. */
   readonly default?: Value;
@@ -68,7 +68,7 @@ export type Parts = Readonly<Record<string, Part>>;
 /** The subset of field declarations that is needed for documentation. */
 export type Described = Readonly<Record<string, Omit<Part, 'form'> & { readonly form: Shape }>>;
 
-export interface Field<Value = unknown, Said = Value> extends Part<Value, Said> {
+export interface Field<Value = unknown, Spec = Value> extends Part<Value, Spec> {
   /** A short name for the field, used in plan reasons such as 'changed: number of instances'. */
   readonly title: string;
   /** How changing the field affects running containers. If omitted, the planner decides. */
@@ -81,8 +81,8 @@ export type Fields = Readonly<Record<string, Field>>;
 type Given<Of, Key> = Key extends keyof Of ? Exclude<Of[Key], undefined> : never;
 
 /** Requires a declaration for every property of a type, so that none is forgotten. */
-export type PartsOf<Value, Said = Value> = {
-  readonly [Key in keyof Value]-?: Part<Given<Value, Key>, Given<Said, Key>>;
+export type PartsOf<Value, Spec = Value> = {
+  readonly [Key in keyof Value]-?: Part<Given<Value, Key>, Given<Spec, Key>>;
 };
 
 /** The fields that every kind of object has. They are not listed in the field tables. */
@@ -96,7 +96,7 @@ export interface Named {
 }
 
 /** An object as the user defined it. Omitted fields have their defaults. */
-export interface SaidObject {
+export interface ObjectSpec {
   readonly name: string;
   readonly source?: string;
 }
@@ -109,7 +109,7 @@ export interface AnyKind extends Omit<Kind, 'fields'> {
 /** Declares one kind of configuration object, such as services or storage. */
 export interface Kind<
   Value extends Named = Named,
-  Said extends SaidObject = SaidObject,
+  Spec extends ObjectSpec = ObjectSpec,
   Section extends string = string,
 > {
   /** The property under which files, views and plans list objects of this kind. */
@@ -124,7 +124,7 @@ export interface Kind<
   readonly fields: {
     readonly [Key in Exclude<keyof Value, keyof Named>]-?: Field<
       Given<Value, Key>,
-      Given<Said, Key>
+      Given<Spec, Key>
     >;
   };
   /** Fields that are stored after the others. The order must not change, because an edit's hash depends on it. */
@@ -143,7 +143,7 @@ export interface Kind<
    */
   readName?(text: string): { readonly name: string } | { readonly fault: string };
   /** Reports fields in a file that contradict each other. */
-  check?(said: Partial<Said>, file: FieldReader): void;
+  check?(spec: Partial<Spec>, file: FieldReader): void;
   /**
    * Checks an object for contradictions after concurrent edits were merged. Call `leaves.refuse` to mark it unusable.
    */

@@ -1,6 +1,6 @@
 /** Field types for the contents of a configuration file and its variants. */
 import { compareText } from '../codec.ts';
-import { listOf, scalarText, wrong } from '../file/field-reader.ts';
+import { listOf, scalarText, reportInvalid } from '../file/field-reader.ts';
 import type { FieldReader } from '../file/field-reader.ts';
 import { join } from '../file/file-tree.ts';
 import type { FileErrors, FileNode } from '../file/file-tree.ts';
@@ -15,7 +15,7 @@ const variantsMax = 16;
 const conditionsMax = 16;
 
 /** Explains why a string cannot be stored in a document, as a phrase that follows 'it'. Returns null if it can. */
-export function inlineFault(text: string): string | null {
+export function inlineError(text: string): string | null {
   if (text.includes('\0')) return 'contains a NUL byte';
   if (!text.isWellFormed()) return 'contains an incomplete Unicode character';
   const isSmall = new TextEncoder().encode(text).length <= inlineBytesMax;
@@ -24,21 +24,26 @@ export function inlineFault(text: string): string | null {
     : `is larger than ${inlineBytesMax >> 10} kB; use \`content: { from: FILE }\` for larger files`;
 }
 
-const textWords = 'a string, or { from: FILE }';
+const textTypeName = 'a string, or { from: FILE }';
 
 function readText(node: FileNode, path: string, errors: FileErrors): string | undefined {
   if (node.kind !== 'scalar')
-    return wrong(node, path, errors, `must be ${textWords}; quote a string that starts with {`);
-  const fault = inlineFault(node.text);
-  return fault === null ? node.text : wrong(node, path, errors, fault);
+    return reportInvalid(
+      node,
+      path,
+      errors,
+      `must be ${textTypeName}; quote a string that starts with {`,
+    );
+  const fault = inlineError(node.text);
+  return fault === null ? node.text : reportInvalid(node, path, errors, fault);
 }
 
 const text: Form<string> = oneLeaf({
-  type: textWords,
+  type: textTypeName,
   schema: { type: ['string', 'object'] },
   read: readText,
   isGood: isText,
-  fault: inlineFault,
+  fault: inlineError,
 });
 
 export const isBlobName = (value: unknown): value is Hash =>
@@ -57,7 +62,7 @@ const blob: Form<Hash> = oneLeaf<Hash>({
     const name = blobIn(node);
     if (name === undefined) return undefined;
     if (name.kind === 'scalar' && isBlobName(name.text)) return name.text;
-    return wrong(
+    return reportInvalid(
       name,
       join(path, 'blob'),
       errors,
@@ -121,7 +126,12 @@ function readWhen(
   errors: FileErrors,
 ): Record<string, string> | undefined {
   if (node.kind !== 'map' || node.entries.length === 0 || node.entries.length > conditionsMax)
-    return wrong(node, path, errors, `must be a map with 1 to ${conditionsMax} KEY: value entries`);
+    return reportInvalid(
+      node,
+      path,
+      errors,
+      `must be a map with 1 to ${conditionsMax} KEY: value entries`,
+    );
   const pairs = node.entries.map(
     ({ key, value }) => [key, scalarText(value, join(path, key), errors) ?? ''] as const,
   );
@@ -170,10 +180,10 @@ export const variantsForm: Form<readonly FileVariant[]> = {
     const all = items.flatMap((item, i) => variant.read(item, `${path}[${i}]`, errors) ?? []);
     return all.length === 0 ? undefined : all;
   },
-  store: (leaves, at, said) =>
+  store: (leaves, at, spec) =>
     leaves.set(
       at,
-      said.map(({ when, template, content, blob: hash }) => {
+      spec.map(({ when, template, content, blob: hash }) => {
         const sorted = Object.entries(when).toSorted(([a], [b]) => compareText(a, b));
         return JSON.stringify({ when: Object.fromEntries(sorted), template, content, blob: hash });
       }),

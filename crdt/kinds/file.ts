@@ -1,18 +1,18 @@
 /** Declares configuration files, which are mounted into containers or written to the hosts of a role. */
 import { needsAdmin } from '../privileges/host-paths.ts';
 import type { Grant } from '../privileges/privilege.ts';
-import { wrong } from '../file/field-reader.ts';
+import { reportInvalid } from '../file/field-reader.ts';
 import { join } from '../file/file-tree.ts';
 import { filesLevel } from '../files/model.ts';
 import type { ConfigFile } from '../files/model.ts';
-import { fileNameFault, hostPathFault } from '../files/names.ts';
-import type { Form, Kind, Named, SaidObject } from './field.ts';
+import { fileNameError, hostPathError } from '../files/names.ts';
+import type { Form, Kind, Named, ObjectSpec } from './field.ts';
 import { bodiesIn, bodyParts, checkBody, variantsForm } from './file-body.ts';
 import { checkedText, isText, nameOf, oneLeaf, oneOf } from './forms.ts';
 
-export interface FileSpec extends SaidObject, Partial<Omit<ConfigFile, keyof Named>> {}
+export interface FileSpec extends ObjectSpec, Partial<Omit<ConfigFile, keyof Named>> {}
 
-const modeWords = 'must be three octal digits, such as 644 or 0600';
+const modeRule = 'must be three octal digits, such as 644 or 0600';
 
 /** The `mode` field. It is parsed from its source text, because YAML would read 644 and 0644 as decimal numbers. */
 const mode: Form<string> = oneLeaf({
@@ -20,18 +20,18 @@ const mode: Form<string> = oneLeaf({
   schema: { type: ['string', 'integer'] },
   read: (node, path, errors) => {
     const digits = /^(?:0o?)?([0-7]{3})$/.exec(node.kind === 'scalar' ? node.text.trim() : '')?.[1];
-    return digits === undefined ? wrong(node, path, errors, modeWords) : `0${digits}`;
+    return digits === undefined ? reportInvalid(node, path, errors, modeRule) : `0${digits}`;
   },
   isGood: isText,
-  fault: (text) => (/^0[0-7]{3}$/.test(text) ? null : modeWords),
+  fault: (text) => (/^0[0-7]{3}$/.test(text) ? null : modeRule),
 });
 
-const ownerWords = 'USER or USER:GROUP, as IDs or names';
+const ownerTypeName = 'USER or USER:GROUP, as IDs or names';
 
-function ownerFault(text: string): string | null {
+function ownerError(text: string): string | null {
   const parts = text.split(':');
   const isGood = parts.every((part) => /^(\d{1,9}|[A-Za-z_][\w.-]{0,31})$/.test(part));
-  return isGood && parts.length <= 2 ? null : `must be ${ownerWords}`;
+  return isGood && parts.length <= 2 ? null : `must be ${ownerTypeName}`;
 }
 
 function systemFileGrants(path: string, file: FileSpec): readonly Grant[] {
@@ -49,7 +49,7 @@ export const fileKind: Kind<ConfigFile, FileSpec, 'configFiles'> = {
   countMax: 1_000,
   level: filesLevel,
   readName: (name) => {
-    const fault = fileNameFault(name);
+    const fault = fileNameError(name);
     return fault === null ? { name } : { fault };
   },
   otherNames: { data: 'content', text: 'content', user: 'owner', permissions: 'mode' },
@@ -86,7 +86,7 @@ export const fileKind: Kind<ConfigFile, FileSpec, 'configFiles'> = {
       about:
         "The file's owner and optional group. Names other than root are resolved on the host and cannot be used for containers.",
       example: "'1000:1000'",
-      form: checkedText(ownerWords, ownerFault),
+      form: checkedText(ownerTypeName, ownerError),
       default: 'root',
       privilege: 'none',
     },
@@ -104,7 +104,7 @@ export const fileKind: Kind<ConfigFile, FileSpec, 'configFiles'> = {
       about:
         'The path of the file on the hosts of `role`. If omitted, the file is only available in containers.',
       example: '/etc/motd.d/shop',
-      form: checkedText('an absolute path', hostPathFault),
+      form: checkedText('an absolute path', hostPathError),
       change: 'nothing',
       privilege: systemFileGrants,
     },

@@ -6,9 +6,9 @@ import {
   flag as readFlag,
   label,
   labelPattern,
-  labelWords,
+  labelRule,
   wholeNumber,
-  wrong,
+  reportInvalid,
 } from '../file/field-reader.ts';
 import type { Reader } from '../file/field-reader.ts';
 import type { LeafValue } from '../document/leaves.ts';
@@ -32,11 +32,11 @@ export function oneLeaf<Value extends LeafValue>({
   return {
     ...own,
     leaves: '',
-    store: (leaves, at, said) => leaves.set(at, said),
+    store: (leaves, at, spec) => leaves.set(at, spec),
     find: (leaves, at) => {
       const value = leaves.value(at, isGood) as Value | undefined;
-      const wrong = value === undefined ? null : fault(value);
-      if (wrong !== null) leaves.refuse(`${at} ${wrong}`);
+      const reportInvalid = value === undefined ? null : fault(value);
+      if (reportInvalid !== null) leaves.refuse(`${at} ${reportInvalid}`);
       return value;
     },
     print,
@@ -71,7 +71,7 @@ export function nameOf(what: string): Form<string> {
     schema: { type: 'string', pattern: labelPattern.source },
     read: label,
     isGood: isText,
-    fault: (text) => (labelPattern.test(text) ? null : labelWords),
+    fault: (text) => (labelPattern.test(text) ? null : labelRule),
   });
 }
 
@@ -83,7 +83,7 @@ export function checkedText(type: string, fault: (text: string) => string | null
     read: (node, path, errors) => {
       const text = node.kind === 'scalar' ? node.text.trim() : '';
       const words = fault(text);
-      return words === null ? text : wrong(node, path, errors, words);
+      return words === null ? text : reportInvalid(node, path, errors, words);
     },
     isGood: isText,
     fault,
@@ -136,8 +136,8 @@ export function textMap(
     schema: { type: 'object', additionalProperties: { type: ['string', 'number', 'boolean'] } },
     leaves: '/[^/]+',
     read,
-    store: (leaves, at, said) => {
-      for (const [name, text] of Object.entries(said)) leaves.set(at + pointerOf(name), text);
+    store: (leaves, at, spec) => {
+      for (const [name, text] of Object.entries(spec)) leaves.set(at + pointerOf(name), text);
     },
     find: (leaves, at) => leaves.textMap(...segmentsOf(at)),
     print: (value) => value,

@@ -7,7 +7,7 @@ import type { LeafSet, Reading } from '../document/leaf-reading.ts';
 import { segmentsOf } from '../document/pointer.ts';
 import type { Described, Form, Part, Parts, PartsOf, Schema } from './field.ts';
 
-interface Rules<Value, Said> {
+interface Rules<Value, Spec> {
   /** Fields that are stored after the others; see `Kind.storedLast`. */
   readonly storedLast?: readonly string[];
   /** Fields that are part of the format but not supported by this release, with a description for the error. */
@@ -15,21 +15,21 @@ interface Rules<Value, Said> {
   /** Maps field names from other formats to the Trellis equivalent. */
   readonly otherNames?: Readonly<Record<string, string>>;
   /** Reports fields in a file that contradict each other. */
-  check?(said: Said, file: FieldReader, node: FileNode): void;
+  check?(spec: Spec, file: FieldReader, node: FileNode): void;
   /** Post-processes a value read from leaves. Return undefined to treat the group as unset. */
   settle?(value: Value, leaves: Reading): Value | undefined;
 }
 
 /** A group of fields. Reading and printing it never depends on fields outside the group. */
-interface Group<Value, Said> extends Form<Value, Said> {
-  read(node: FileNode, path: string, errors: FileErrors): Said | undefined;
+interface Group<Value, Spec> extends Form<Value, Spec> {
+  read(node: FileNode, path: string, errors: FileErrors): Spec | undefined;
   print(value: Value): unknown;
 }
 
-export function group<Value extends object, Said extends object = Partial<Value>>(
-  typed: PartsOf<Value, Said>,
-  rules: Rules<Value, Said> = {},
-): Group<Value, Said> {
+export function group<Value extends object, Spec extends object = Partial<Value>>(
+  typed: PartsOf<Value, Spec>,
+  rules: Rules<Value, Spec> = {},
+): Group<Value, Spec> {
   const parts = typed as unknown as Parts;
   return {
     type: 'a map',
@@ -43,14 +43,14 @@ export function group<Value extends object, Said extends object = Partial<Value>
       });
       if (fields === null) return undefined;
       const file = new FieldReader(fields, path, errors);
-      const said = readParts(parts, file, { at: node }) as Said;
-      rules.check?.(said, file, node);
+      const spec = readParts(parts, file, { at: node }) as Spec;
+      rules.check?.(spec, file, node);
       const isWhole = Object.entries(parts).every(
-        ([key, part]) => part.isRequired !== true || Object.hasOwn(said, key),
+        ([key, part]) => part.isRequired !== true || Object.hasOwn(spec, key),
       );
-      return isWhole ? said : undefined;
+      return isWhole ? spec : undefined;
     },
-    store: (leaves, at, said) => storeParts(parts, leaves, at, said, rules.storedLast),
+    store: (leaves, at, spec) => storeParts(parts, leaves, at, spec, rules.storedLast),
     find: (leaves, at) => {
       if (leaves.named(...segmentsOf(at)).length === 0) return undefined;
       const value = findParts(parts, leaves, at) as Value;
@@ -89,7 +89,7 @@ export function readParts(
   file: FieldReader,
   owner: Pick<MapEntry, 'at'>,
 ): Record<string, unknown> {
-  const said: Record<string, unknown> = {};
+  const spec: Record<string, unknown> = {};
   const names = new Set<string>();
   for (const [key, part] of entriesOf(parts)) {
     const name = nameInFile(key, part);
@@ -100,9 +100,9 @@ export function readParts(
     const read: Reader<unknown> = (node, path, errors) => part.form.read(node, path, errors, file);
     const value =
       part.isRequired === true ? file.required(name, owner, read) : file.optional(name, read);
-    if (value !== undefined) said[key] = value;
+    if (value !== undefined) spec[key] = value;
   }
-  return said;
+  return spec;
 }
 
 export function defaultsOf<Value extends object>(parts: PartsOf<Value>): Value {
@@ -115,10 +115,10 @@ export function storeParts(
   parts: Parts,
   leaves: LeafSet,
   at: string,
-  said: object,
+  spec: object,
   last: readonly string[] = [],
 ): void {
-  const values = said as Readonly<Record<string, unknown>>;
+  const values = spec as Readonly<Record<string, unknown>>;
   const given = entriesOf(parts).filter(([key]) => values[key] !== undefined);
   const isLast = ([key]: Entry): boolean => last.includes(key);
   for (const [key, { leaf, form }] of [

@@ -1,5 +1,5 @@
 /** Defines a service's health check. In a file, the check type is selected by an `http`, `tcp` or `exec` field. */
-import { FieldReader, label, scalarText, texts, wrong } from '../file/field-reader.ts';
+import { FieldReader, label, scalarText, texts, reportInvalid } from '../file/field-reader.ts';
 import { fieldsOf } from '../file/file-tree.ts';
 import type { FileErrors, FileNode } from '../file/file-tree.ts';
 import type { HealthCheck } from '../objects.ts';
@@ -121,17 +121,17 @@ export const healthForm: Form<HealthCheck, HealthSpec> = {
     const file = new FieldReader(fields, path, errors);
     const [kind, ...others] = kinds.filter((one) => fields.has(one));
     if (kind === undefined || others.length > 0)
-      return wrong(node, path, errors, 'requires exactly one of http, tcp or exec');
+      return reportInvalid(node, path, errors, 'requires exactly one of http, tcp or exec');
     const check = file.optional(kind, (value, at) =>
       readCheck(kind, value, { path: at, errors, ports: portsBeside(beside) }),
     );
     const times = readParts(timing, file, { at: node });
     return check === undefined ? undefined : { ...check, ...times };
   },
-  store: (leaves, at, said) => {
+  store: (leaves, at, spec) => {
     for (const field of ['kind', 'port', 'path', 'command'] as const)
-      leaves.set(`${at}/${field}`, said[field]);
-    storeParts(timing, leaves, at, said);
+      leaves.set(`${at}/${field}`, spec[field]);
+    storeParts(timing, leaves, at, spec);
   },
   // Fields of another check type are leftovers from a concurrent edit and are ignored.
   find: (leaves, at) => {
@@ -179,7 +179,7 @@ function readCheck(
   const { path, errors, ports } = of;
   if (kind === 'exec') {
     const command = texts(node, path, errors, { hasTemplates: false });
-    if (command?.length === 0) return wrong(node, path, errors, 'must specify a command');
+    if (command?.length === 0) return reportInvalid(node, path, errors, 'must specify a command');
     return command === undefined ? undefined : { kind, command };
   }
   const fields = fieldsOf(longCheck(node), path, errors, {
@@ -194,20 +194,20 @@ function readCheck(
       : read.required('port', { at: node }, label);
   const known = ports?.find((candidate) => candidate.name === port);
   if (port !== undefined && ports !== null && known === undefined) {
-    errors.add(node, path, `${path}: the service has no port named ${port}${hasWords(ports)}`);
+    errors.add(node, path, `${path}: the service has no port named ${port}${portListHint(ports)}`);
   } else if (known?.protocol === 'udp') {
     errors.add(node, path, `${path}: port ${known.name} is udp, but a ${kind} check requires tcp`);
   }
   const urlPath = read.optional('path', (value, at) => {
     const text = scalarText(value, at, errors);
     if (text === undefined || /^\/[^\s]*$/.test(text)) return text;
-    return wrong(value, at, errors, "must start with '/' and contain no spaces");
+    return reportInvalid(value, at, errors, "must start with '/' and contain no spaces");
   });
   if (port === undefined) return undefined;
   return { kind, port, ...(urlPath === undefined ? {} : { path: urlPath }) };
 }
 
 /** Lists a service's ports for an error message, or returns '' if it has none. */
-function hasWords(ports: readonly { readonly name: string }[]): string {
+function portListHint(ports: readonly { readonly name: string }[]): string {
   return ports.length === 0 ? '' : `; its ports are ${ports.map(({ name }) => name).join(', ')}`;
 }

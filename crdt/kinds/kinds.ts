@@ -21,8 +21,8 @@ type Kinds = typeof kinds;
 export type ObjectKind = keyof Kinds;
 export type ObjectOf<K extends ObjectKind> =
   Kinds[K] extends Kind<infer Value, infer _Said, infer _Section> ? Value : never;
-export type SaidOf<K extends ObjectKind> =
-  Kinds[K] extends Kind<infer _Value, infer Said, infer _Section> ? Said : never;
+export type SpecOf<K extends ObjectKind> =
+  Kinds[K] extends Kind<infer _Value, infer Spec, infer _Section> ? Spec : never;
 export type ConfigObject = ObjectOf<ObjectKind>;
 
 /** A map of objects by name for each kind. */
@@ -41,8 +41,8 @@ export type ObjectLists = Lists<{
 }>;
 
 /** The lists of object specs in a file, by kind. */
-export type SaidLists = Lists<{
-  readonly [K in ObjectKind as Kinds[K]['section']]: readonly SaidOf<K>[];
+export type SpecLists = Lists<{
+  readonly [K in ObjectKind as Kinds[K]['section']]: readonly SpecOf<K>[];
 }>;
 
 export const objectKinds = Object.keys(kinds) as readonly ObjectKind[];
@@ -75,9 +75,9 @@ export function listedIn<K extends ObjectKind>(
   return (all[kinds[kind].section] ?? []) as readonly ObjectOf<K>[];
 }
 
-export function saidIn<K extends ObjectKind>(lists: SaidLists, kind: K): readonly SaidOf<K>[] {
+export function specsIn<K extends ObjectKind>(lists: SpecLists, kind: K): readonly SpecOf<K>[] {
   const all: Readonly<Record<string, unknown>> = lists;
-  return (all[kinds[kind].section] ?? []) as readonly SaidOf<K>[];
+  return (all[kinds[kind].section] ?? []) as readonly SpecOf<K>[];
 }
 
 /**

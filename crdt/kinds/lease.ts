@@ -1,7 +1,7 @@
 /** Defines the `lease` settings of exclusive services and storage. */
 import { grantFor } from '../privileges/privilege.ts';
 import type { FieldReader } from '../file/field-reader.ts';
-import { duration, texts, valueOf, wrong } from '../file/field-reader.ts';
+import { duration, texts, valueOf, reportInvalid } from '../file/field-reader.ts';
 import { join } from '../file/file-tree.ts';
 import { formatDuration } from '../durations.ts';
 import type { LeaseSettings } from '../objects.ts';
@@ -18,7 +18,7 @@ const command = oneLeaf<readonly string[]>({
   read: (node, path, errors) => {
     const words = texts(node, path, errors, { hasTemplates: false });
     if (words === undefined || (words.length > 0 && words[0] !== '')) return words;
-    return wrong(node, path, errors, 'must specify a command');
+    return reportInvalid(node, path, errors, 'must specify a command');
   },
   isGood: isTexts,
 });
@@ -32,7 +32,7 @@ const preempt: Form<number | null> = {
   leaves: '',
   read: (node, path, errors) =>
     valueOf(node) === 'never' ? null : duration(node, path, errors, preemptMs),
-  store: (leaves, at, said) => leaves.set(at, said),
+  store: (leaves, at, spec) => leaves.set(at, spec),
   find: (leaves, at) => leaves.whole(at),
   print: (value) => (value === null ? undefined : formatDuration(value)),
   fits: (value) => value === null || isWhole(value),
@@ -126,24 +126,24 @@ const whole = group<LeaseSettings, LeaseSpec>(parts, {
     if (lease.fence === 'watchdog' && lease.profile !== 'fenced')
       leaves.refuse('/lease/fence is watchdog, which requires /lease/profile fenced');
     // Settings that equal the defaults are treated as unset.
-    return saysMore(lease) || lease.isFrozen ? lease : undefined;
+    return differsFromDefaults(lease) || lease.isFrozen ? lease : undefined;
   },
 });
 
 export const leaseForm: Form<LeaseSettings, LeaseSpec> = {
   ...whole,
-  store: (leaves, at, { fenceCommand = [], isFrozen, ...said }) =>
+  store: (leaves, at, { fenceCommand = [], isFrozen, ...spec }) =>
     whole.store(leaves, at, {
-      ...said,
+      ...spec,
       ...(fenceCommand.length > 0 ? { fenceCommand } : {}),
       ...(isFrozen === true ? { isFrozen } : {}),
     }),
   // The frozen flag is set by a command and is never exported to a file.
-  print: (lease) => (saysMore(lease) ? whole.print(lease) : undefined),
+  print: (lease) => (differsFromDefaults(lease) ? whole.print(lease) : undefined),
 };
 
 /** Whether lease settings differ from the defaults, ignoring the frozen flag. */
-export function saysMore(settings: LeaseSettings): boolean {
+export function differsFromDefaults(settings: LeaseSettings): boolean {
   const { isFrozen: _, fenceCommand, ...plain } = settings;
   return (
     fenceCommand.length > 0 ||

@@ -1,6 +1,6 @@
 /** Field types for lists whose items have a canonical form, such as networks and domains. */
-import { networkWords, readNetwork } from '../addresses/networks.ts';
-import { wrong } from '../file/field-reader.ts';
+import { networkHint, readNetwork } from '../addresses/networks.ts';
+import { reportInvalid } from '../file/field-reader.ts';
 import type { FileNode } from '../file/file-tree.ts';
 import type { Form } from './field.ts';
 import { isTexts, oneLeaf } from './forms.ts';
@@ -28,13 +28,16 @@ export function listForm({ words, countMax, read }: Items): Form<readonly string
     },
     read: (node, path, errors) => {
       const items = node.kind === 'list' ? node.items : wordsIn(node);
-      if (items.length === 0) return wrong(node, path, errors, 'is empty; remove it');
+      if (items.length === 0) return reportInvalid(node, path, errors, 'is empty; remove it');
       if (items.length > countMax)
-        return wrong(node, path, errors, `has more than ${countMax} items`);
+        return reportInvalid(node, path, errors, `has more than ${countMax} items`);
       const all = items.map((item) => {
         const text = item.kind === 'scalar' ? item.text : '';
         const shown = JSON.stringify(text.slice(0, 60));
-        return read(text) ?? wrong(item, path, errors, `contains ${shown}, which is not ${words}`);
+        return (
+          read(text) ??
+          reportInvalid(item, path, errors, `contains ${shown}, which is not ${words}`)
+        );
       });
       return isTexts(all) ? [...new Set(all)] : undefined;
     },
@@ -52,4 +55,4 @@ function wordsIn(node: FileNode): readonly FileNode[] {
   return words.map((text) => ({ ...node, text, value: text }));
 }
 
-export const networksForm = listForm({ words: networkWords, countMax: 1_000, read: readNetwork });
+export const networksForm = listForm({ words: networkHint, countMax: 1_000, read: readNetwork });

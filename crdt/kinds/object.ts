@@ -1,5 +1,5 @@
 /** Converts objects of any kind between files, document leaves and plain values, driven by their field tables. */
-import { FieldReader, isNull, labelFault } from '../file/field-reader.ts';
+import { FieldReader, isNull, labelError } from '../file/field-reader.ts';
 import { fieldsOf } from '../file/file-tree.ts';
 import type { FileErrors, MapEntry } from '../file/file-tree.ts';
 import type { ObjectId } from '../ids.ts';
@@ -19,7 +19,7 @@ import {
   storeParts,
 } from './group.ts';
 import { objectKinds, sectionInFile, tableOf } from './kinds.ts';
-import type { ConfigObject, ObjectKind, ObjectOf, SaidOf } from './kinds.ts';
+import type { ConfigObject, ObjectKind, ObjectOf, SpecOf } from './kinds.ts';
 
 /** The source of objects that a command created. The first file that lists such an object adopts it. */
 export const commandSource = 'command';
@@ -33,7 +33,7 @@ export function readObject<K extends ObjectKind>(
   typed: string,
   entry: MapEntry,
   errors: FileErrors,
-): SaidOf<K> | null {
+): SpecOf<K> | null {
   const kind = tableOf(of);
   const path = `${sectionInFile(of)}.${typed}`;
   const read = readName(kind, typed);
@@ -41,7 +41,7 @@ export function readObject<K extends ObjectKind>(
   const name = 'name' in read ? read.name : typed;
   const needed = Object.entries(kind.fields).filter(([, { isRequired }]) => isRequired === true);
   // A bare key such as `web:` defines an object with all defaults.
-  if (needed.length === 0 && isNull(entry.value)) return { name } as SaidOf<K>;
+  if (needed.length === 0 && isNull(entry.value)) return { name } as SpecOf<K>;
   const fields = fieldsOf(entry.value, path, errors, {
     known: namesInFile(kind.fields),
     unsupported: kind.later ?? {},
@@ -50,9 +50,9 @@ export function readObject<K extends ObjectKind>(
   });
   if (fields === null) return null;
   const file = new FieldReader(fields, path, errors);
-  const said = readParts(kind.fields, file, entry);
-  kind.check?.({ name, ...said }, file);
-  return needed.every(([key]) => said[key] !== undefined) ? ({ name, ...said } as SaidOf<K>) : null;
+  const spec = readParts(kind.fields, file, entry);
+  kind.check?.({ name, ...spec }, file);
+  return needed.every(([key]) => spec[key] !== undefined) ? ({ name, ...spec } as SpecOf<K>) : null;
 }
 
 /**
@@ -61,20 +61,20 @@ export function readObject<K extends ObjectKind>(
  */
 export function objectToLeaves<K extends ObjectKind>(
   of: K,
-  said: SaidOf<K>,
+  spec: SpecOf<K>,
 ): Map<string, LeafValue> {
   const kind = tableOf(of);
   const leaves = new LeafSet();
   leaves.set('/kind', of);
-  leaves.set('/name', said.name);
-  leaves.set('/source', said.source);
-  storeParts(kind.fields, leaves, '', said, kind.storedLast);
+  leaves.set('/name', spec.name);
+  leaves.set('/source', spec.source);
+  storeParts(kind.fields, leaves, '', spec, kind.storedLast);
   return leaves.map;
 }
 
 function readName(kind: AnyKind, text: string): ReturnType<NonNullable<AnyKind['readName']>> {
   if (kind.readName !== undefined) return kind.readName(text);
-  const fault = labelFault(text);
+  const fault = labelError(text);
   return fault === null ? { name: text } : { fault };
 }
 
@@ -143,7 +143,7 @@ export function isKnownField(of: ObjectKind, field: string): boolean {
 }
 
 /** Lists field titles for a plan's reasons. Fields from a later release are listed by their raw names. */
-export function fieldWords(of: ObjectKind, fields: readonly string[]): string {
+export function fieldTitles(of: ObjectKind, fields: readonly string[]): string {
   const words: Readonly<Record<string, string>> = namedFields;
   // Omit `needs` if possible, because it only changes as a result of another field.
   const chosen = fields.filter((field) => field !== 'needs');
@@ -171,7 +171,7 @@ export function isFileLeaf(of: ObjectKind, pointer: string): boolean {
 }
 
 /** Whether two sets of leaves yield the same object, ignoring its source. False if either is invalid. */
-export function readsTheSame(
+export function areEquivalent(
   of: ObjectKind,
   now: ReadonlyMap<string, LeafValue>,
   after: ReadonlyMap<string, LeafValue>,

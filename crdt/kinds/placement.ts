@@ -1,5 +1,5 @@
 /** Defines the `placement` field of services and storage, which selects preferred hosts. */
-import { label, listOf, scalarText, wrong } from '../file/field-reader.ts';
+import { label, listOf, scalarText, reportInvalid } from '../file/field-reader.ts';
 import type { FieldReader } from '../file/field-reader.ts';
 import { join } from '../file/file-tree.ts';
 import type { FileErrors, FileNode } from '../file/file-tree.ts';
@@ -77,7 +77,9 @@ const parts: PartsOf<Placement> = {
       schema: { type: 'string', minLength: 1 },
       read: (node, path, errors) => {
         const text = scalarText(node, path, errors);
-        return text === '' ? wrong(node, path, errors, 'must be a host metadata key') : text;
+        return text === ''
+          ? reportInvalid(node, path, errors, 'must be a host metadata key')
+          : text;
       },
       isGood: isText,
     }),
@@ -104,7 +106,7 @@ export const placementForm: Form<Placement, PlacementSpec> = group<Placement, Pl
  * Whether a placement sets any host preference. `where` does not count, because it filters hosts instead of ranking
  * them.
  */
-export function isPlacementSaid({ policy, hosts, key }: Placement): boolean {
+export function hasHostPreference({ policy, hosts, key }: Placement): boolean {
   return policy !== placementDefault.policy || hosts !== undefined || key !== undefined;
 }
 
@@ -158,7 +160,12 @@ function readWhere(
   errors: FileErrors,
 ): Record<string, string> | undefined {
   if (node.kind !== 'map')
-    return wrong(node, path, errors, 'must be a map of host metadata, such as { dc: east }');
+    return reportInvalid(
+      node,
+      path,
+      errors,
+      'must be a map of host metadata, such as { dc: east }',
+    );
   const pairs: [string, string][] = [];
   for (const entry of node.entries) {
     const text = scalarText(entry.value, join(path, entry.key), errors);
@@ -170,8 +177,9 @@ function readWhere(
 function readHosts(node: FileNode, path: string, errors: FileErrors): string[] | undefined {
   const list = listOf(node, path, errors, preferredHostsMax);
   if (list === undefined) return undefined;
-  if (list.items.length === 0) return wrong(node, path, errors, 'must list at least one host');
+  if (list.items.length === 0)
+    return reportInvalid(node, path, errors, 'must list at least one host');
   const names = list.items.flatMap((item, i) => label(item, `${path}[${i}]`, errors) ?? []);
   const twice = names.find((name, i) => names.indexOf(name) !== i);
-  return twice === undefined ? names : wrong(node, path, errors, `lists ${twice} twice`);
+  return twice === undefined ? names : reportInvalid(node, path, errors, `lists ${twice} twice`);
 }

@@ -6,12 +6,12 @@ import { choice, listOf, wholeNumber } from '../file/field-reader.ts';
 import type { FieldReader } from '../file/field-reader.ts';
 import { FileErrors } from '../file/file-tree.ts';
 import type { FileNode } from '../file/file-tree.ts';
-import { addressWords, isHostAddress, readHostAddress } from '../addresses/host-address.ts';
+import { hostAddressHint, isHostAddress, readHostAddress } from '../addresses/host-address.ts';
 import type { PortReach, Service, ServicePort } from '../objects.ts';
 import { portNames } from '../file/other-names.ts';
 import { pointerOf } from '../document/pointer.ts';
-import { doMeet, placeOf } from '../addresses/port-places.ts';
-import type { PortPlace } from '../addresses/port-places.ts';
+import { addressesOverlap, bindAddressOf } from '../addresses/bind-addresses.ts';
+import type { BindAddress } from '../addresses/bind-addresses.ts';
 import { longPorts } from '../file/short-forms.ts';
 import type { Form, PartsOf } from './field.ts';
 import { isText, isWhole, nameOf, oneLeaf, oneOf } from './forms.ts';
@@ -37,13 +37,13 @@ const portNumber = oneLeaf<number>({
 });
 
 const reachForm: Form<PortReach | 'host'> = oneLeaf({
-  type: `host, cluster, loopback or ${addressWords}`,
+  type: `host, cluster, loopback or ${hostAddressHint}`,
   schema: { anyOf: [{ enum: ['host', ...reaches] }, { type: 'string', pattern: '[.:]' }] },
   read: (node, path, errors) => {
     const text = node.kind === 'scalar' ? node.text : '';
     return (
       readHostAddress(text) ??
-      (choice(node, path, errors, ['host', ...reaches, addressWords] as const) as PortReach)
+      (choice(node, path, errors, ['host', ...reaches, hostAddressHint] as const) as PortReach)
     );
   },
   isGood: (value) => value === 'host' || isReach(value),
@@ -116,7 +116,7 @@ type ReadPort = PortSpec & Pick<WrittenPort, 'reach'>;
 
 interface OpenPort {
   readonly number: string;
-  readonly place: PortPlace;
+  readonly place: BindAddress;
 }
 
 interface ReadPorts {
@@ -143,8 +143,12 @@ function readPorts(node: FileNode, path: string, errors: FileErrors): ReadPorts 
     if (seen.has(key)) errors.add(item, where, `${where}: ${key} is used twice in this service`);
     seen.add(key);
     if (host === undefined) return [one];
-    const fixed = { number: `${host}/${protocol}`, place: placeOf(reach) };
-    if (open.some((other) => other.number === fixed.number && doMeet(other.place, fixed.place)))
+    const fixed = { number: `${host}/${protocol}`, place: bindAddressOf(reach) };
+    if (
+      open.some(
+        (other) => other.number === fixed.number && addressesOverlap(other.place, fixed.place),
+      )
+    )
       errors.add(item, where, `${where}: host port ${fixed.number} is used twice in this service`);
     open.push(fixed);
     return [one];
@@ -184,8 +188,8 @@ export const portsForm: Form<Service['ports'], readonly PortSpec[]> = {
   leaves: '/[^/]+/(container|host|protocol|expose)',
   read: (node, path, errors) =>
     readPorts(node, path, errors).ports.map(({ reach: _reach, ...one }) => one),
-  store: (leaves, at, said) => {
-    for (const { name, ...one } of said) storeParts(stored, leaves, at + pointerOf(name), one);
+  store: (leaves, at, spec) => {
+    for (const { name, ...one } of spec) storeParts(stored, leaves, at + pointerOf(name), one);
   },
   // A port exists as long as its `container` leaf is set.
   find: (leaves, at) =>
@@ -217,8 +221,8 @@ export const publishForm: Form<NonNullable<Service['publish']>> = {
     );
     return own.length === 0 ? undefined : Object.fromEntries(own);
   },
-  store: (leaves, at, said) => {
-    for (const [name, reach] of Object.entries(said)) leaves.set(at + pointerOf(name), reach);
+  store: (leaves, at, spec) => {
+    for (const [name, reach] of Object.entries(spec)) leaves.set(at + pointerOf(name), reach);
   },
   // Ignore entries for ports that were removed or lost their host port; they are leftovers from a concurrent edit.
   find: (leaves, at) => {

@@ -1,9 +1,9 @@
 /** Declares roles, which group hosts by purpose. Every service and storage belongs to one role. */
 import type { Role } from '../objects.ts';
-import type { Kind, SaidObject } from './field.ts';
+import type { Kind, ObjectSpec } from './field.ts';
 import { flag, whole } from './forms.ts';
 
-export interface RoleSpec extends SaidObject, Partial<Pick<Role, 'minHosts' | 'isDedicated'>> {}
+export interface RoleSpec extends ObjectSpec, Partial<Pick<Role, 'minHosts' | 'isDedicated'>> {}
 
 export const minHostsMax = 10_000;
 

@@ -1,5 +1,5 @@
 /** Defines the `run` and `timeZone` fields, which set when a job runs. */
-import { scalarText, wrong } from '../file/field-reader.ts';
+import { scalarText, reportInvalid } from '../file/field-reader.ts';
 import { readSchedule, splitZone } from '../schedule/schedule.ts';
 import type { Form } from './field.ts';
 import { isText, oneLeaf } from './forms.ts';
@@ -20,10 +20,10 @@ const runText = oneLeaf<string>({
     if (given === undefined) return undefined;
     const { run, timeZone } = splitZone(given);
     const read = cleanRun(run);
-    if ('fault' in read) return wrong(node, path, errors, read.fault);
+    if ('fault' in read) return reportInvalid(node, path, errors, read.fault);
     if (timeZone === undefined) return read.text;
     if (!zone.test(timeZone))
-      return wrong(
+      return reportInvalid(
         node,
         path,
         errors,
@@ -45,19 +45,19 @@ const runText = oneLeaf<string>({
 export const runForm: Form<string> = {
   ...runText,
   read: (node, path, errors, beside) => {
-    const said = runText.read(node, path, errors, beside);
-    const hasZone = said !== undefined && splitZone(said).timeZone !== undefined;
+    const spec = runText.read(node, path, errors, beside);
+    const hasZone = spec !== undefined && splitZone(spec).timeZone !== undefined;
     return hasZone && beside.fields.has('timeZone')
-      ? wrong(
+      ? reportInvalid(
           node,
           path,
           errors,
           'includes a time zone, but `timeZone` is also set: remove one of them',
         )
-      : said;
+      : spec;
   },
-  store: (leaves, at, said) => {
-    const { run, timeZone } = splitZone(said);
+  store: (leaves, at, spec) => {
+    const { run, timeZone } = splitZone(spec);
     leaves.set(at, run);
     if (timeZone !== undefined) leaves.set('/timeZone', timeZone);
     leaves.set('/isExclusive', true);
@@ -75,7 +75,7 @@ export const timeZoneForm: Form<string> = oneLeaf({
   read: (node, path, errors) => {
     const name = scalarText(node, path, errors)?.trim();
     if (name === undefined || zone.test(name)) return name;
-    return wrong(node, path, errors, 'must be a time zone such as Europe/Berlin');
+    return reportInvalid(node, path, errors, 'must be a time zone such as Europe/Berlin');
   },
   isGood: (value) => isText(value) && zone.test(value),
 });

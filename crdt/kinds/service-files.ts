@@ -2,14 +2,14 @@
  * Field types for mounting configuration files into a service, reloading them, and keeping their snapshot in a plan.
  */
 import { compareText } from '../codec.ts';
-import { listOf, texts, wrong } from '../file/field-reader.ts';
-import type { FileMount, Given } from '../files/model.ts';
-import { fileNameFault, isAtOrBelow, mountFault } from '../files/names.ts';
+import { listOf, texts, reportInvalid } from '../file/field-reader.ts';
+import type { FileMount, ResolvedInputs } from '../files/model.ts';
+import { fileNameError, isAtOrBelow, mountError } from '../files/names.ts';
 import type { Form, Parts } from './field.ts';
 import { fileKind } from './file.ts';
 import { checkedText, isText, isTexts, isWhole, oneLeaf } from './forms.ts';
 import { fitsParts, group } from './group.ts';
-import { valueFault } from './value.ts';
+import { valueError } from './value.ts';
 
 const mountsMax = 32;
 
@@ -18,7 +18,7 @@ const mount = group<FileMount, FileMount>(
     file: {
       about: 'The name of a file declared under `files`.',
       example: 'shop.ini',
-      form: checkedText('name of a file', fileNameFault),
+      form: checkedText('name of a file', fileNameError),
       isRequired: true,
       privilege: 'none',
     },
@@ -26,7 +26,7 @@ const mount = group<FileMount, FileMount>(
       about:
         'The path of the file in the container. With a trailing slash, it is a directory that contains only the mounted files, each under its own name.',
       example: '/etc/shop.ini',
-      form: checkedText('an absolute path', mountFault),
+      form: checkedText('an absolute path', mountError),
       isRequired: true,
       privilege: 'none',
     },
@@ -71,11 +71,11 @@ export const mountsForm: Form<readonly FileMount[]> = {
     const items = listOf(node, path, errors, mountsMax)?.items ?? [];
     const all = items.flatMap((item, i) => mount.read(item, `${path}[${i}]`, errors) ?? []);
     const clash = clashIn(all);
-    if (clash !== null) return wrong(node, path, errors, clash);
+    if (clash !== null) return reportInvalid(node, path, errors, clash);
     return all.length === 0 ? undefined : all;
   },
-  store: (leaves, at, said) =>
-    leaves.set(at, said.map((one) => `${one.file}:${one.mount}`).toSorted(compareText)),
+  store: (leaves, at, spec) =>
+    leaves.set(at, spec.map((one) => `${one.file}:${one.mount}`).toSorted(compareText)),
   find: (leaves, at) => {
     const isGood = (value: unknown): boolean => isTexts(value) && areMounts(value.map(mountOf));
     return (leaves.value(at, isGood) as readonly string[] | undefined)?.map(mountOf);
@@ -85,18 +85,20 @@ export const mountsForm: Form<readonly FileMount[]> = {
 };
 
 const signals = ['HUP', 'USR1', 'USR2', 'WINCH'];
-const reloadWords = `${signals.join(', ')}, or a command as a list of arguments`;
+const reloadTypeName = `${signals.join(', ')}, or a command as a list of arguments`;
 
 /** The `reload` field: a string is a signal, and a list is a command. */
 export const reloadForm: Form<string | readonly string[]> = oneLeaf<string | readonly string[]>({
-  type: reloadWords,
+  type: reloadTypeName,
   schema: { type: ['string', 'array'], items: { type: ['string', 'number'] } },
   read: (node, path, errors) => {
     const word = node.kind === 'scalar' ? node.text.trim() : '';
     const signal = word.toUpperCase().replace(/^SIG/, '');
     if (signals.includes(signal)) return signal;
     const words = /^[A-Z\d]+$/.test(word) ? [] : texts(node, path, errors, { hasTemplates: false });
-    return words?.length === 0 ? wrong(node, path, errors, `must be ${reloadWords}`) : words;
+    return words?.length === 0
+      ? reportInvalid(node, path, errors, `must be ${reloadTypeName}`)
+      : words;
   },
   isGood: (value) => (isText(value) ? signals.includes(value) : isTexts(value) && value.length > 0),
 });
@@ -108,22 +110,22 @@ const arePairs = (list: unknown, isGood: (value: unknown) => boolean): boolean =
   every(list, (one: unknown) => Array.isArray(one) && isText(one[0]) && isGood(one[1]));
 
 function isGiven(value: unknown): boolean {
-  const { values, services, files } = (value ?? {}) as Partial<Given>;
+  const { values, services, files } = (value ?? {}) as Partial<ResolvedInputs>;
   return (
-    arePairs(values, (text) => text === null || (isText(text) && valueFault(text) === null)) &&
+    arePairs(values, (text) => text === null || (isText(text) && valueError(text) === null)) &&
     every(services, ({ name, ports }) => isText(name) && arePairs(ports, isWhole)) &&
     every(
       files,
       (file: { readonly name: unknown }) =>
         isText(file.name) &&
-        fileNameFault(file.name) === null &&
+        fileNameError(file.name) === null &&
         fitsParts(fileKind.fields as Parts, file),
     )
   );
 }
 
 /** The snapshot of a service's values and files. It exists only in plans, never in files or documents. */
-export const givenForm: Form<Given> = {
+export const givenForm: Form<ResolvedInputs> = {
   type: 'values and files',
   schema: {},
   leaves: '',

@@ -1,7 +1,7 @@
 /** Declares services: containers that run on the hosts of a role. */
 import { settingNames } from '../containers/container-settings.ts';
 import { formatSize, parseCpu, parseSize } from '../durations.ts';
-import { cpuMin, memoryBytesMin } from '../least-resources.ts';
+import { cpuMin, memoryBytesMin } from '../resource-minimums.ts';
 import {
   checkTemplate,
   choice,
@@ -9,20 +9,20 @@ import {
   scalarText,
   texts,
   valueOf,
-  wrong,
+  reportInvalid,
 } from '../file/field-reader.ts';
 import { join } from '../file/file-tree.ts';
 import type { FieldReader } from '../file/field-reader.ts';
 import type { FileErrors, FileNode } from '../file/file-tree.ts';
 import { filesLevel } from '../files/model.ts';
-import { imageNameFault } from '../containers/image-name.ts';
+import { imageNameError } from '../containers/image-name.ts';
 import type { Dependency, Service } from '../objects.ts';
 import { serviceNames } from '../file/other-names.ts';
 import { pointerOf } from '../document/pointer.ts';
 import { longDependencies, longPairs } from '../file/short-forms.ts';
 import { countForm } from './count.ts';
 import type { CountSpec } from './count.ts';
-import type { Form, Kind, Named, PartsOf, SaidObject } from './field.ts';
+import type { Form, Kind, Named, PartsOf, ObjectSpec } from './field.ts';
 import {
   flag,
   isText,
@@ -54,13 +54,13 @@ import { windowForm } from './window.ts';
 /** A service as the user defined it. Omitted fields have their defaults. A complete `Service` is also a valid spec. */
 export interface ServiceSpec
   extends
-    SaidObject,
+    ObjectSpec,
     Pick<Service, 'role' | 'image'>,
-    Partial<Omit<Service, keyof Named | 'role' | 'image' | keyof Partly>>,
-    Partly {}
+    Partial<Omit<Service, keyof Named | 'role' | 'image' | keyof PartialFields>>,
+    PartialFields {}
 
 /** Service fields that may be specified partially. */
-interface Partly {
+interface PartialFields {
   readonly count?: CountSpec;
   readonly ports?: readonly PortSpec[];
   readonly health?: HealthSpec;
@@ -84,14 +84,14 @@ const image: Form<string> = {
   read: (node, path, errors) => {
     // Use the source text, because an image ID that consists only of digits is also a valid name.
     const name = node.kind === 'scalar' ? node.text : '';
-    const fault = imageNameFault(name);
-    return fault === null ? name : wrong(node, path, errors, fault);
+    const fault = imageNameError(name);
+    return fault === null ? name : reportInvalid(node, path, errors, fault);
   },
-  store: (leaves, at, said) => leaves.set(at, said),
+  store: (leaves, at, spec) => leaves.set(at, spec),
   // An invalid image name would fail differently on every host, or redirect a request to the container engine.
   find: (leaves, at) => {
     const name = leaves.text(at);
-    const fault = name === undefined ? null : imageNameFault(name);
+    const fault = name === undefined ? null : imageNameError(name);
     if (fault !== null) leaves.refuse(`image ${name?.slice(0, imageCharsShown)} ${fault}`);
     return name;
   },
@@ -119,7 +119,7 @@ const resources: PartsOf<Service['resources']> = {
       read: (node, path, errors) => {
         const cores = parseCpu(valueOf(node));
         if (cores !== null && cores >= cpuMin && cores <= 1_024) return cores;
-        return wrong(
+        return reportInvalid(
           node,
           path,
           errors,
@@ -143,7 +143,12 @@ const resources: PartsOf<Service['resources']> = {
       read: (node, path, errors) => {
         const bytes = parseSize(valueOf(node));
         if (bytes !== null && bytes >= memoryBytesMin) return bytes;
-        return wrong(node, path, errors, "must be a size such as '128Mi' or '1Gi', at least 6Mi");
+        return reportInvalid(
+          node,
+          path,
+          errors,
+          "must be a size such as '128Mi' or '1Gi', at least 6Mi",
+        );
       },
       isGood: amount,
       print: formatSize,
@@ -203,8 +208,8 @@ const dependsOn: Form<Service['dependsOn'], readonly DependencySpec[]> = {
       return [one];
     });
   },
-  store: (leaves, at, said) => {
-    for (const one of said) {
+  store: (leaves, at, spec) => {
+    for (const one of spec) {
       leaves.set(at + pointerOf(one.service), true);
       storeParts(dependency, leaves, at + pointerOf(one.service), one);
     }
@@ -240,7 +245,7 @@ function readVariables(
   errors: FileErrors,
 ): Record<string, string> | undefined {
   const map = longPairs(node);
-  if (map.kind !== 'map') return wrong(node, path, errors, 'must be a map of NAME: value');
+  if (map.kind !== 'map') return reportInvalid(node, path, errors, 'must be a map of NAME: value');
   if (map.entries.length > variablesMax)
     errors.add(node, path, `${path}: more than ${variablesMax} variables`);
   const variables: [string, string][] = [];
@@ -550,23 +555,23 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
       privilege: 'none',
     },
   },
-  check: (said, file) => {
-    const { run, restart } = said;
+  check: (spec, file) => {
+    const { run, restart } = spec;
     const { fields, path, errors } = file;
-    checkBefore(said, file);
-    const entry = isStartedByItself(run, restart) ? fields.get('restart') : undefined;
+    checkBefore(spec, file);
+    const entry = isJobWithRestart(run, restart) ? fields.get('restart') : undefined;
     if (entry !== undefined)
-      errors.add(entry.at, join(path, 'restart'), `${path}.restart ${jobRestartWords}`);
+      errors.add(entry.at, join(path, 'restart'), `${path}.restart ${jobRestartError}`);
   },
   judge: ({ run, restart, isExclusive }, leaves) => {
-    if (isStartedByItself(run, restart)) leaves.refuse(`/restart ${jobRestartWords}`);
+    if (isJobWithRestart(run, restart)) leaves.refuse(`/restart ${jobRestartError}`);
     if (run !== undefined && isExclusive !== true) leaves.refuse('/run requires /isExclusive');
   },
 };
 
-const jobRestartWords = 'cannot be used for a job, which starts according to `run`: remove it';
+const jobRestartError = 'cannot be used for a job, which starts according to `run`: remove it';
 
-function isStartedByItself(run: string | undefined, restart: string | undefined): boolean {
+function isJobWithRestart(run: string | undefined, restart: string | undefined): boolean {
   return run !== undefined && restart !== undefined && restart !== 'never';
 }
 

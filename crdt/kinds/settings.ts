@@ -7,7 +7,7 @@ import { formatSize } from '../durations.ts';
 import type { LeafSet, Reading } from '../document/leaf-reading.ts';
 import type { LeafValue } from '../document/leaves.ts';
 import { pointerOf } from '../document/pointer.ts';
-import { settingFault, settingWords } from '../containers/setting-values.ts';
+import { settingExpectation, describeSetting } from '../containers/setting-values.ts';
 import type { Field, Form, Schema } from './field.ts';
 
 const text = { type: ['string', 'number', 'boolean'] };
@@ -32,30 +32,30 @@ function settingForm(name: SettingName): Form {
   const isMap = as === 'pairs' || as === 'lists';
   return {
     // Strip the example, because the reference shows one separately.
-    type: settingWords(name).replace(/,? such as .+$/, ''),
+    type: describeSetting(name).replace(/,? such as .+$/, ''),
     schema: schemas[as],
     leaves: isMap ? '/[^/]+' : '',
     read: (node, path, errors) => readSetting(name, node, path, errors),
-    store: (leaves, at, said) => {
-      if (isMap) storeMap(leaves, at, said as object);
-      else leaves.set(at, said as LeafValue);
+    store: (leaves, at, spec) => {
+      if (isMap) storeMap(leaves, at, spec as object);
+      else leaves.set(at, spec as LeafValue);
     },
     // An invalid value makes the service unusable, with an error that names the field. Docker would reject it on every
     // host anyway.
     find: (leaves, at) => {
       const value = find(leaves, at, as);
-      const fault = value === undefined ? null : settingFault(name, value);
+      const fault = value === undefined ? null : settingExpectation(name, value);
       if (fault === null) return value;
       leaves.refuse(`${at} must be ${fault}`);
       return undefined;
     },
     print: (value) => (as === 'bytes' ? formatSize(value as number) : value),
-    fits: (value) => settingFault(name, value) === null,
+    fits: (value) => settingExpectation(name, value) === null,
   };
 }
 
-function storeMap(leaves: LeafSet, at: string, said: object): void {
-  for (const [key, value] of Object.entries(said)) leaves.set(at + pointerOf(key), value);
+function storeMap(leaves: LeafSet, at: string, spec: object): void {
+  for (const [key, value] of Object.entries(spec)) leaves.set(at + pointerOf(key), value);
 }
 
 function find(leaves: Reading, at: string, as: Setting['as']): unknown {

@@ -19,7 +19,7 @@ function leavesWhere(
 const tables = objectKinds.map((kind) => tableOf(kind));
 
 /** Leaves that are set by commands and never by files. */
-const ofCommands: ReadonlySet<string> = new Set([
+const commandLeaves: ReadonlySet<string> = new Set([
   'kind',
   'name',
   'source',
@@ -44,5 +44,5 @@ export function isFreeTextLeaf(pointer: string): boolean {
 export function isShownLeaf(pointer: string): boolean {
   const leaf = pointer.slice(1);
   if (isFreeTextLeaf(pointer)) return false;
-  return ofCommands.has(leaf) || objectKinds.some((kind) => isFileLeaf(kind, pointer));
+  return commandLeaves.has(leaf) || objectKinds.some((kind) => isFileLeaf(kind, pointer));
 }

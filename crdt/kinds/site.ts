@@ -1,9 +1,9 @@
 /** Declares sites, which route a domain or TCP port on the load balancers to a service. */
-import { flagOf, labelPattern, scalarText, valueOf, wrong } from '../file/field-reader.ts';
+import { flagOf, labelPattern, scalarText, valueOf, reportInvalid } from '../file/field-reader.ts';
 import type { FieldReader } from '../file/field-reader.ts';
 import { join } from '../file/file-tree.ts';
-import { basicAuthFault } from '../sites/basic-auth.ts';
-import { includeFault } from '../sites/include-lines.ts';
+import { basicAuthError } from '../sites/basic-auth.ts';
+import { includeError } from '../sites/include-lines.ts';
 import {
   isAddressName,
   isWildcard,
@@ -13,12 +13,12 @@ import {
 } from '../sites/site-name.ts';
 import { siteProtocols } from '../sites/site.ts';
 import type { Site, SiteProtocol } from '../sites/site.ts';
-import type { Form, Kind, Named, SaidObject } from './field.ts';
+import type { Form, Kind, Named, ObjectSpec } from './field.ts';
 import { isText, isTexts, mark, nameOf, oneLeaf, oneOf, time } from './forms.ts';
 import { listForm, networksForm } from './lists.ts';
 
 export interface SiteSpec
-  extends SaidObject, Omit<Site, keyof Named | 'isSticky' | 'isPrefixStripped'> {
+  extends ObjectSpec, Omit<Site, keyof Named | 'isSticky' | 'isPrefixStripped'> {
   readonly isSticky?: boolean;
   readonly isPrefixStripped?: boolean;
 }
@@ -43,7 +43,7 @@ const tls: Form<string> = {
     if (isOn === true || word === 'letsencrypt' || word === 'auto') return 'acme';
     return node.kind === 'scalar' && labelPattern.test(word)
       ? word
-      : wrong(node, path, errors, 'must be acme, off, or a name from `trellis cert ls`');
+      : reportInvalid(node, path, errors, 'must be acme, off, or a name from `trellis cert ls`');
   },
 };
 
@@ -54,11 +54,11 @@ const include: Form<string> = oneLeaf({
     const nodes = node.kind === 'list' ? node.items : [node];
     const lines = nodes.map((one) => scalarText(one, path, errors));
     if (lines.includes(undefined)) return undefined;
-    const fault = includeFault(lines.join('\n'));
-    return fault === null ? lines.join('\n') : wrong(node, path, errors, fault);
+    const fault = includeError(lines.join('\n'));
+    return fault === null ? lines.join('\n') : reportInvalid(node, path, errors, fault);
   },
   isGood: isText,
-  fault: includeFault,
+  fault: includeError,
 });
 
 const protocols = oneOf(siteProtocols);
@@ -81,11 +81,11 @@ const basicAuth = oneLeaf<readonly string[]>({
     const entries = (node.kind === 'list' ? node.items : [node]).flatMap((item) =>
       item.kind === 'scalar' ? item.text.trim().split(/\s*\n\s*/) : [''],
     );
-    const fault = basicAuthFault(entries);
-    return fault === null ? entries : wrong(node, path, errors, fault);
+    const fault = basicAuthError(entries);
+    return fault === null ? entries : reportInvalid(node, path, errors, fault);
   },
   isGood: isTexts,
-  fault: basicAuthFault,
+  fault: basicAuthError,
 });
 
 export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
@@ -226,7 +226,7 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
       ],
     },
   },
-  check: checkTogether,
+  check: checkCombinations,
 };
 
 function readAlias(text: string): string | null {
@@ -234,18 +234,18 @@ function readAlias(text: string): string | null {
   return domain === null || isWildcard(domain) || isAddressName(domain) ? null : domain;
 }
 
-function checkTogether(said: Partial<SiteSpec>, { fields, path, errors }: FieldReader): void {
+function checkCombinations(spec: Partial<SiteSpec>, { fields, path, errors }: FieldReader): void {
   const report = (field: string, words: string): void => {
     const at = fields.get(field)?.at;
     if (at !== undefined) errors.add(at, join(path, field), `${path}.${field} ${words}`);
   };
-  const place = placeOfSite(said.name ?? '');
-  if (place.kind === 'tcp' && said.tls !== 'off')
+  const place = placeOfSite(spec.name ?? '');
+  if (place.kind === 'tcp' && spec.tls !== 'off')
     report('tls', 'only applies to domains: a TCP site forwards traffic unchanged');
   if (place.kind === 'tcp')
     for (const field of ['protocol', 'basicAuth'])
       report(field, 'only applies to domains: a TCP site forwards traffic unchanged');
-  if (said.isPrefixStripped === true && (place.kind === 'tcp' || place.path === ''))
+  if (spec.isPrefixStripped === true && (place.kind === 'tcp' || place.path === ''))
     report('stripPrefix', 'only applies to a site with a path, such as example.com/tool');
   if (place.kind === 'tcp' || place.path !== '' || isWildcard(place.domain))
     report('aliases', 'only applies to a site that covers one entire domain');

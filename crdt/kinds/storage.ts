@@ -1,13 +1,13 @@
 /** Declares storage: a directory on the hosts of a role that is active on one of them at a time. */
 import { needsAdmin } from '../privileges/host-paths.ts';
-import { choice, scalarText, valueOf, wrong } from '../file/field-reader.ts';
+import { choice, scalarText, valueOf, reportInvalid } from '../file/field-reader.ts';
 import type { FieldReader } from '../file/field-reader.ts';
 import { join } from '../file/file-tree.ts';
 import type { HostId } from '../ids.ts';
 import type { LeafValue } from '../document/leaves.ts';
-import type { Storage, StorageBegin } from '../objects.ts';
+import type { Storage, StorageInit } from '../objects.ts';
 import { storagePathProblem } from '../storage-path.ts';
-import type { Form, Kind, SaidObject } from './field.ts';
+import type { Form, Kind, ObjectSpec } from './field.ts';
 import { flag, isText, isWhole, mark, nameOf, oneLeaf, oneOf, time, whole } from './forms.ts';
 import { leaseForm } from './lease.ts';
 import type { LeaseSpec } from './lease.ts';
@@ -19,7 +19,7 @@ type ReplicationField = 'replication' | 'intervalMs' | 'keepHourly' | 'keepDaily
 /** A storage as the user defined it. A complete `Storage` is also a valid spec. */
 export interface StorageSpec
   extends
-    SaidObject,
+    ObjectSpec,
     Partial<Pick<Storage, 'driver' | 'isExclusive' | 'begin' | ReplicationField>> {
   readonly role: string;
   readonly path: string;
@@ -49,7 +49,7 @@ const directory: Form<string> = oneLeaf({
   read: (node, path, errors) => {
     const text = scalarText(node, path, errors);
     const problem = text === undefined ? null : storagePathProblem(text);
-    return problem === null ? text : wrong(node, path, errors, problem);
+    return problem === null ? text : reportInvalid(node, path, errors, problem);
   },
   isGood: isText,
   fault: storagePathProblem,
@@ -58,12 +58,12 @@ const directory: Form<string> = oneLeaf({
 /**
  * The `begin` field, stored as one atomic list of a host ID and a use counter. An invalid value is treated as unset.
  */
-const begin: Form<StorageBegin> = {
+const begin: Form<StorageInit> = {
   type: 'a host',
   schema: {},
   leaves: '',
   read: () => undefined,
-  store: (leaves, at, said) => leaves.set(at, beginLeaf(said)),
+  store: (leaves, at, spec) => leaves.set(at, beginLeaf(spec)),
   find: (leaves, at) => {
     const [host = '', text] = leaves.texts(at) ?? [];
     const use = Number(text);
@@ -71,12 +71,12 @@ const begin: Form<StorageBegin> = {
   },
   print: () => undefined,
   fits: (value) => {
-    const { host, use } = (value ?? {}) as Partial<StorageBegin>;
+    const { host, use } = (value ?? {}) as Partial<StorageInit>;
     return isText(host) && isWhole(use);
   },
 };
 
-export function beginLeaf({ host, use }: StorageBegin): LeafValue {
+export function beginLeaf({ host, use }: StorageInit): LeafValue {
   return [host, String(use)];
 }
 
@@ -192,7 +192,7 @@ export const storageKind: Kind<Storage, StorageSpec, 'storage'> = {
       privilege: 'none',
     },
   },
-  check: checkTogether,
+  check: checkCombinations,
   judge: ({ driver: by, isExclusive, isShared }, leaves) => {
     if (by === 'sync' && !isExclusive)
       leaves.refuse('/driver is sync, which requires /isExclusive');
@@ -201,22 +201,25 @@ export const storageKind: Kind<Storage, StorageSpec, 'storage'> = {
   },
 };
 
-function checkTogether(said: Partial<StorageSpec>, { fields, path, errors }: FieldReader): void {
+function checkCombinations(
+  spec: Partial<StorageSpec>,
+  { fields, path, errors }: FieldReader,
+): void {
   const report = (field: string, words: string): void => {
     const entry = fields.get(field);
     if (entry !== undefined)
       errors.add(entry.value, join(path, field), `${path}.${field}: ${words}`);
   };
-  if (said.driver === 'sync' && said.isShared === true)
+  if (spec.driver === 'sync' && spec.isShared === true)
     report(
       'shared',
       'shared storage cannot be replicated with sync; remove one of the two settings',
     );
-  if (said.driver === 'sync' && said.isExclusive !== true)
+  if (spec.driver === 'sync' && spec.isExclusive !== true)
     report('driver', 'sync replicates from the one active host; set `exclusive: true`');
   for (const field of ['lease', 'placement'] as const) {
     const at = fields.get(field)?.at;
-    if (said.isExclusive !== true && at !== undefined)
+    if (spec.isExclusive !== true && at !== undefined)
       errors.add(at, join(path, field), `${path}.${field} requires \`exclusive: true\``);
   }
 }

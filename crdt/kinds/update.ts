@@ -1,12 +1,12 @@
 /** Defines a service's `update` field, which controls how instances are replaced during a rollout. */
-import { texts, valueOf, wrong } from '../file/field-reader.ts';
+import { texts, valueOf, reportInvalid } from '../file/field-reader.ts';
 import type { UpdateSettings } from '../objects.ts';
 import type { Form, PartsOf } from './field.ts';
 import { isTexts, oneLeaf, oneOf, time } from './forms.ts';
 import { group } from './group.ts';
 
 const unavailableMax = 10_000;
-const shareWords = `a whole number from 1 to ${unavailableMax}, or a percentage such as 25%`;
+const maxUnavailableType = `a whole number from 1 to ${unavailableMax}, or a percentage such as 25%`;
 const share = /^([1-9]\d?|100)%$/;
 
 function isUnavailable(value: unknown): value is number | string {
@@ -21,7 +21,7 @@ const parts: PartsOf<UpdateSettings> = {
       'The maximum number or percentage of instances that may be unavailable during a rollout. Defaults to 1.',
     example: '25%',
     form: oneLeaf<number | string>({
-      type: shareWords,
+      type: maxUnavailableType,
       schema: {
         anyOf: [
           { type: 'integer', minimum: 1, maximum: unavailableMax },
@@ -31,7 +31,9 @@ const parts: PartsOf<UpdateSettings> = {
       read: (node, path, errors) => {
         const value = valueOf(node);
         const given = typeof value === 'string' && /^\d+$/.test(value) ? Number(value) : value;
-        return isUnavailable(given) ? given : wrong(node, path, errors, `must be ${shareWords}`);
+        return isUnavailable(given)
+          ? given
+          : reportInvalid(node, path, errors, `must be ${maxUnavailableType}`);
       },
       isGood: isUnavailable,
     }),

@@ -2,11 +2,11 @@
 import { scalarText, textMax } from '../file/field-reader.ts';
 import { filesLevel } from '../files/model.ts';
 import type { ConfigValue } from '../files/model.ts';
-import { valueNameFault } from '../files/names.ts';
-import type { Form, Kind, Named, SaidObject } from './field.ts';
+import { valueNameError } from '../files/names.ts';
+import type { Form, Kind, Named, ObjectSpec } from './field.ts';
 import { flag, isText, mark, oneLeaf } from './forms.ts';
 
-export interface ValueSpec extends SaidObject, Omit<ConfigValue, keyof Named | 'isSecret'> {
+export interface ValueSpec extends ObjectSpec, Omit<ConfigValue, keyof Named | 'isSecret'> {
   readonly isSecret?: boolean;
 }
 
@@ -14,7 +14,7 @@ export interface ValueSpec extends SaidObject, Omit<ConfigValue, keyof Named | '
 export const ownPointer = '/own';
 
 /** Explains why a string is not a valid value, as a phrase that follows 'it'. Returns null if it is valid. */
-export function valueFault(text: string): string | null {
+export function valueError(text: string): string | null {
   if (text.length > textMax) return `is longer than ${textMax} characters`;
   return text.includes('\0') ? 'contains a NUL byte' : null;
 }
@@ -24,7 +24,7 @@ const text: Form<string> = oneLeaf({
   schema: { type: ['string', 'number', 'boolean'] },
   read: scalarText,
   isGood: isText,
-  fault: valueFault,
+  fault: valueError,
 });
 
 const secret: Form<true, boolean> = {
@@ -45,7 +45,7 @@ export const valueKind: Kind<ConfigValue, ValueSpec, 'values'> = {
   countMax: 1_000,
   level: filesLevel,
   readName: (name) => {
-    const fault = valueNameFault(name);
+    const fault = valueNameError(name);
     return fault === null ? { name } : { fault };
   },
   otherNames: { value: 'default', about: 'description' },

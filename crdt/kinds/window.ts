@@ -1,5 +1,5 @@
 /** Defines a service's `window` field: one maintenance window or a list of them. */
-import { valueOf, wrong } from '../file/field-reader.ts';
+import { valueOf, reportInvalid } from '../file/field-reader.ts';
 import { formatWindows, isWindowText, parseWindows } from '../window-text.ts';
 import type { Form } from './field.ts';
 import { oneLeaf } from './forms.ts';
@@ -10,7 +10,7 @@ export const windowForm: Form<string> = oneLeaf<string>({
   read: (node, path, errors) => {
     const texts = node.kind === 'list' ? node.items.map(valueOf) : [valueOf(node)];
     const spans = parseWindows(texts.map(String).join(';'));
-    return 'fault' in spans ? wrong(node, path, errors, spans.fault) : formatWindows(spans);
+    return 'fault' in spans ? reportInvalid(node, path, errors, spans.fault) : formatWindows(spans);
   },
   isGood: isWindowText,
 });

@@ -46,13 +46,13 @@ export function normalizePath(path: string): string {
 }
 
 /** Whether a path is reserved, so that it cannot be used as storage. */
-export function isOfSystem(path: string): boolean {
+export function isSystemPath(path: string): boolean {
   return reservedPathProblem(normalizePath(path)) !== null;
 }
 
 export function needsAdmin(given: string): boolean {
   const path = normalizePath(given);
-  if (isOfSystem(path) || /\/(\.ssh|\.[^/]*trellis[^/]*)(\/|$)/.test(path)) return true;
+  if (isSystemPath(path) || /\/(\.ssh|\.[^/]*trellis[^/]*)(\/|$)/.test(path)) return true;
   const parent = dataParents.exec(path)?.[0];
   if (parent !== undefined) return path === parent || path.startsWith(`${parent}/.`);
   return systemDirectories.some((directory) => isAtOrBelow(path, directory));
@@ -72,7 +72,8 @@ export async function escapesThroughLink(
 ): Promise<boolean> {
   const parts = normalizePath(given).split('/');
   const prefixes = parts.map((_, at) => parts.slice(0, at + 1).join('/'));
-  const top = prefixes.find((one) => !needsAdmin(one)) ?? prefixes.find((one) => !isOfSystem(one));
+  const top =
+    prefixes.find((one) => !needsAdmin(one)) ?? prefixes.find((one) => !isSystemPath(one));
   if (top === undefined) return false;
   const real = await resolve(given);
   return needsAdmin(real) && !isAtOrBelow(real, await resolve(top));

@@ -41,7 +41,7 @@ const kinds = [
   { name: 'day of the week', min: 0, max: 7, names: dayNames },
 ] as const satisfies readonly FieldKind[];
 
-const words: Readonly<Record<string, string>> = {
+const keywords: Readonly<Record<string, string>> = {
   '@yearly': '0 0 1 1 *',
   '@annually': '0 0 1 1 *',
   '@monthly': '0 0 1 * *',
@@ -59,7 +59,7 @@ export function readSchedule(given: string): ReadSchedule {
   if (given.length > textCharsMax) return { fault: `is longer than ${textCharsMax} characters` };
   const text = cleaned(given);
   if (text === '') return { fault: 'is empty: write five fields such as `0 3 * * *`, or `once`' };
-  if (text.startsWith('@')) return readWord(text);
+  if (text.startsWith('@')) return readKeyword(text);
   const zone = /^(?:cron_)?tz=(\S+) /.exec(text);
   if (zone !== null)
     return {
@@ -84,14 +84,14 @@ function cleaned(given: string): string {
     .toLowerCase();
 }
 
-function readWord(text: string): ReadSchedule {
-  const fields = words[text];
+function readKeyword(text: string): ReadSchedule {
+  const fields = keywords[text];
   if (fields !== undefined) {
     const read = readFields(fields);
     return 'fault' in read ? read : { ...read, text };
   }
   const [word = '', ...rest] = text.split(' ');
-  if (Object.hasOwn(words, word)) return { fault: commandFault(rest) };
+  if (Object.hasOwn(keywords, word)) return { fault: commandError(rest) };
   if (text === '@reboot')
     return {
       fault:
@@ -99,7 +99,7 @@ function readWord(text: string): ReadSchedule {
     };
   const every = /^@every (.+)$/.exec(text)?.[1];
   if (every !== undefined) return readEvery(every);
-  return { fault: `${text} is not one of ${Object.keys(words).join(', ')}` };
+  return { fault: `${text} is not one of ${Object.keys(keywords).join(', ')}` };
 }
 
 /**
@@ -123,15 +123,15 @@ function readEvery(every: string): ReadSchedule {
 
 function readFields(text: string): ReadSchedule {
   const given = text.split(' ');
-  if (isCrontabLine(given)) return { fault: commandFault(given.slice(kinds.length)) };
+  if (isCrontabLine(given)) return { fault: commandError(given.slice(kinds.length)) };
   const fields = given.length === 6 && /^0+$/.test(given[0]!) ? given.slice(1) : given;
-  if (fields.length !== kinds.length) return { fault: countFault(given) };
+  if (fields.length !== kinds.length) return { fault: fieldCountError(given) };
   const sets: number[][] = [];
   for (const [index, field] of fields.entries()) {
     const read = readField(field, kinds[index]!);
     if (typeof read === 'string') {
       const hasSeconds = given.length === 6;
-      return { fault: hasSeconds ? `${read}; ${secondsWords}` : read };
+      return { fault: hasSeconds ? `${read}; ${secondsHint}` : read };
     }
     sets.push(read);
   }
@@ -157,19 +157,20 @@ function readFields(text: string): ReadSchedule {
 /** Whether the text is a full crontab line: five valid fields, followed by something that cannot be a sixth field. */
 function isCrontabLine(given: readonly string[]): boolean {
   const next = given[kinds.length];
-  if (next === undefined || /^[\d*?]/.test(next) || foreignWords(next) !== null) return false;
+  if (next === undefined || /^[\d*?]/.test(next) || unsupportedSyntaxError(next) !== null)
+    return false;
   const isGood = (field: string, kind: FieldKind): boolean =>
     typeof readField(field, kind) !== 'string';
   return !isGood(next, kinds[4]) && kinds.every((kind, index) => isGood(given[index]!, kind));
 }
 
-function commandFault(rest: readonly string[]): string {
+function commandError(rest: readonly string[]): string {
   return `includes a command (${rest.join(' ').slice(0, 40)}): move it to \`command\` and keep only the schedule here`;
 }
 
-const secondsWords = 'the first of six fields would be seconds: remove it';
+const secondsHint = 'the first of six fields would be seconds: remove it';
 
-function countFault(given: readonly string[]): string {
+function fieldCountError(given: readonly string[]): string {
   const want = 'a schedule has five: minute, hour, day of month, month, day of week';
   const isTimes = given.every((field) => /^[\d*?,a-z#-]+(\/\d+)?$/.test(field));
   if (given.length === 6 && isTimes && !/^[a-z-]{3,}$/.test(given[5]!))
@@ -209,7 +210,7 @@ function readPart(part: string, kind: FieldKind): readonly number[] | string {
   const [from, to = step === undefined ? from : max] = ends;
   const bounds = kind.names === undefined ? '' : `, or ${kind.names[0]} to ${kind.names.at(-1)}`;
   if (ends.length > 2 || from === undefined || to === undefined || ends.includes(undefined))
-    return wrong(foreignWords(range) ?? `valid values are ${min} to ${max}${bounds}`);
+    return wrong(unsupportedSyntaxError(range) ?? `valid values are ${min} to ${max}${bounds}`);
   // Weekday ranges can wrap around, as in Friday to Monday or Saturday to Sunday.
   if (from > to && kind.names === dayNames)
     return [...stepped(from, to + 7, every)].map((day) => day % 7);
@@ -219,7 +220,7 @@ function readPart(part: string, kind: FieldKind): readonly number[] | string {
 }
 
 /** Returns an error for syntax from other cron implementations, or null. */
-function foreignWords(range: string): string | null {
+function unsupportedSyntaxError(range: string): string | null {
   if (range === 'h' || range.startsWith('h(') || range.includes('~'))
     return 'random times are not supported; choose a fixed value';
   if (/^(l|\d+l|l-\d+|lw|\d+w|\d#\d|[a-z]{3}#\d|[a-z]{3}l)$/.test(range))

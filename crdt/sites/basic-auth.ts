@@ -4,7 +4,7 @@
  */
 
 export const userPattern = /^\w[\w.@+-]{0,63}$/;
-export const userWords = 'a user name of at most 64 letters, digits and . _ @ + -';
+export const userNameRule = 'a user name of at most 64 letters, digits and . _ @ + -';
 const usersMax = 100;
 
 /** Limits on hash cost. haproxy computes the hash for every request and blocks its thread while doing so. */
@@ -19,14 +19,14 @@ export function userOf(entry: string): string {
 }
 
 /** Returns the error for invalid entries, worded to follow 'basicAuth', or null. It never quotes a password or hash. */
-export function basicAuthFault(entries: readonly string[]): string | null {
+export function basicAuthError(entries: readonly string[]): string | null {
   if (entries.length === 0) return 'is empty; remove it';
   if (entries.length > usersMax) return `has more than ${usersMax} users`;
   const users = new Set<string>();
   for (const entry of entries) {
     const user = userOf(entry);
     if (user === entry || !userPattern.test(user))
-      return `has an entry that is not USER:HASH, with ${userWords}; ${advice}`;
+      return `has an entry that is not USER:HASH, with ${userNameRule}; ${advice}`;
     if (users.has(user)) return `lists user ${user} twice`;
     users.add(user);
     const hash = entry.slice(user.length + 1);

@@ -2,7 +2,7 @@
  * The directives allowed in a site's custom haproxy backend lines. Any other directive could start a new section and
  * affect other sites. Only haproxy can validate the rest of a line.
  */
-const words: ReadonlySet<string> = new Set([
+const allowedDirectives: ReadonlySet<string> = new Set([
   'acl',
   'balance',
   'compression',
@@ -43,15 +43,15 @@ export function includedLines(text: string): readonly string[] {
 }
 
 /** Returns the error for invalid lines, worded to follow 'include', or null if they can be passed to haproxy. */
-export function includeFault(text: string): string | null {
+export function includeError(text: string): string | null {
   const lines = includedLines(text);
   if (lines.length > linesMax) return `has more than ${linesMax} lines`;
   for (const line of lines) {
     const shown = JSON.stringify(line.slice(0, 60));
     if (line.length > lineCharsMax) return `has a line of more than ${lineCharsMax} characters`;
     if (/[^\t\P{Cc}]/u.test(line)) return `has a control character in ${shown}`;
-    if (!words.has(line.split(/[ \t]/)[0] ?? ''))
-      return `cannot contain the line ${shown}: each line must start with one of ${[...words].join(', ')}`;
+    if (!allowedDirectives.has(line.split(/[ \t]/)[0] ?? ''))
+      return `cannot contain the line ${shown}: each line must start with one of ${[...allowedDirectives].join(', ')}`;
   }
   return null;
 }

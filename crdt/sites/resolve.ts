@@ -25,59 +25,59 @@ export interface ResolvedSite {
 }
 
 /** The data needed to resolve sites. A plan's inputs can be used. */
-export interface SiteWorld {
+export interface SiteInputs {
   readonly sites?: readonly Site[];
   readonly services: readonly Service[];
   readonly images?: readonly ImageEntry[];
   readonly hosts: readonly { readonly roles: readonly string[] }[];
 }
 
-const known = new WeakMap<SiteWorld, readonly ResolvedSite[]>();
+const known = new WeakMap<SiteInputs, readonly ResolvedSite[]>();
 
 /**
  * Resolves all sites, sorted by name. Sites on one domain share load balancers and a certificate, and the first site
  * that specifies them decides.
  */
-export function resolveSites(world: SiteWorld): readonly ResolvedSite[] {
+export function resolveSites(world: SiteInputs): readonly ResolvedSite[] {
   if (world.sites === undefined || world.sites.length === 0) return [];
   const resolved = known.get(world) ?? resolveAll(world.sites, world);
   known.set(world, resolved);
   return resolved;
 }
 
-function resolveAll(sites: readonly Site[], world: SiteWorld): readonly ResolvedSite[] {
+function resolveAll(sites: readonly Site[], world: SiteInputs): readonly ResolvedSite[] {
   const services = new Map(world.services.map((service) => [service.name, service]));
   const images = new Map(world.images?.map((image) => [image.reference, image]));
   const hasBalancers = world.hosts.some(({ roles }) => roles.includes(balancerRole));
   const sorted = sites.toSorted((a, b) => compareText(a.name, b.name));
   const byDomain = Map.groupBy(sorted, ({ name }) => domainKey(name));
   return sorted.map((site): ResolvedSite => {
-    const kin = byDomain.get(domainKey(site.name)) ?? [site];
+    const siblings = byDomain.get(domainKey(site.name)) ?? [site];
     const place = placeOfSite(site.name);
     const service = services.get(site.service) ?? null;
     const port =
       service === null
         ? `there is no service named ${site.service}`
         : portOfSite(site, service, images.get(service.image));
-    const ownRole = kin.map((one) => services.get(one.service)?.role).find(isSaid);
+    const ownRole = siblings.map((one) => services.get(one.service)?.role).find(isSet);
     const role =
-      kin.map(({ lb }) => lb).find(isSaid) ??
+      siblings.map(({ lb }) => lb).find(isSet) ??
       (hasBalancers ? balancerRole : (ownRole ?? balancerRole));
-    const tls = place.kind === 'tcp' ? 'off' : tlsOf(site, kin);
+    const tls = place.kind === 'tcp' ? 'off' : tlsOf(site, siblings);
     return typeof port === 'string'
       ? { site, place, service, port: null, fault: port, role, tls }
       : { site, place, service, port, fault: null, role, tls };
   });
 }
 
-function tlsOf(site: Site, kin: readonly Site[]): string {
+function tlsOf(site: Site, siblings: readonly Site[]): string {
   if (site.tls === 'off') return 'off';
-  const whole = kin.find(({ name }) => !name.includes('/'));
-  const named = kin.map(({ tls }) => tls).find((tls) => tls !== undefined && tls !== 'off');
+  const whole = siblings.find(({ name }) => !name.includes('/'));
+  const named = siblings.map(({ tls }) => tls).find((tls) => tls !== undefined && tls !== 'off');
   return site.tls === undefined && whole?.tls === 'off' ? 'off' : (named ?? 'acme');
 }
 
-function isSaid(text: string | undefined): text is string {
+function isSet(text: string | undefined): text is string {
   return text !== undefined;
 }
 
@@ -124,7 +124,7 @@ export function domainsOf({
 }
 
 /** Returns the ports that load balancers listen on for a site. */
-export function listenedFor({
+export function listenPorts({
   place,
   tls,
 }: Pick<ResolvedSite, 'place' | 'tls'>): readonly number[] {

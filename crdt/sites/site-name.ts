@@ -16,7 +16,7 @@ const pathCharsMax = 200;
 const label = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;
 const pathPart = /^(?!\.+$)[\w.~-]+$/;
 
-export const siteNameWords =
+export const siteNameHint =
   "a domain such as shop.example.com, example.com/api or '*.example.com', or ':5432' for plain TCP";
 
 /** Normalizes a site name. It accepts a URL scheme, uppercase, non-ASCII characters and a trailing slash. */
@@ -31,7 +31,7 @@ export function readSiteName(text: string): ReadName {
         "cannot include a port: domains are served on ports 80 and 443; use ':PORT' for plain TCP",
     };
   const domain = readDomain(host);
-  if (domain === null) return { fault: `must be ${siteNameWords}` };
+  if (domain === null) return { fault: `must be ${siteNameHint}` };
   const path = parts.map((part) => `/${part}`).join('');
   if (path !== '' && isWildcard(domain)) return { fault: "cannot have both '*' and a path" };
   if (path.length > pathCharsMax || !parts.every((part) => pathPart.test(part)))

@@ -2,7 +2,7 @@
  * Defines an environment's site settings: how each is parsed from the command line, and how they are read from
  * untrusted document leaves.
  */
-import { isNetwork, networkWords, readNetwork } from '../addresses/networks.ts';
+import { isNetwork, networkHint, readNetwork } from '../addresses/networks.ts';
 import type { LeafValue } from '../document/leaves.ts';
 import { pointerOf, segmentsOf } from '../document/pointer.ts';
 import { labelPattern } from '../file/field-reader.ts';
@@ -62,7 +62,7 @@ export const siteSettings = {
   ),
   'lb.trust': {
     field: 'trust',
-    words: `at most ${trustedMax} entries, each ${networkWords}`,
+    words: `at most ${trustedMax} entries, each ${networkHint}`,
     read: (words) => {
       const typed = words.flatMap((word) => word.split(',')).filter((word) => word !== '');
       const networks = [...new Set(typed.map(readNetwork))];

@@ -34,7 +34,7 @@ export interface Alert {
   /** Set when the problem blocks work on the host, which keeps retrying until the problem is fixed. */
   readonly holdsUp?: true;
   /** The hosts that can observe this problem; all hosts if omitted. Not published to other hosts. */
-  readonly seers?: readonly HostId[];
+  readonly observers?: readonly HostId[];
   /** Overrides the default delay before an alert of this kind is raised. Not published to other hosts. */
   readonly holdMs?: number;
   /** When the problem began, if all hosts can agree on that time. Defaults to the time the alert is raised. */

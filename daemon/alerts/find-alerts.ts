@@ -8,16 +8,16 @@
 import type { HostId } from '../../crdt/ids.ts';
 import { firstLevel } from '../../crdt/levels.ts';
 import type { HostFault } from './host-fault.ts';
-import { startGuardAdvice } from './log-place.ts';
+import { startGuardAdvice } from './log-location.ts';
 import { movesPerHourMax, movesWithinHour } from '../exclusive/moves.ts';
 import type { LeaseStatus } from '../lease/guard-api.ts';
 import { majorityOf } from '../lease/model.ts';
-import { goesOnUnheld, holdersOf, isHeld, isStillSaid } from '../plan/holders.ts';
+import { runsWithoutLease, holdersOf, isHeld, isHolderCurrent } from '../plan/holders.ts';
 import type { Holder } from '../plan/leases.ts';
 import { alertsMax } from './alert.ts';
 import type { Alert, AlertKind } from './alert.ts';
 import type { AlertHost, AlertSnapshot, AlertWork } from './snapshot.ts';
-import { copyTroubles } from './storage.ts';
+import { replicaProblems } from './storage.ts';
 
 /** A daemon counts as down when no message has arrived from it for this long. */
 const daemonDownMs = 5_000;
@@ -33,7 +33,7 @@ export function findAlerts(seen: AlertSnapshot): readonly Alert[] {
     ...seen.hosts.flatMap((host) => hostAlerts(seen, host)),
     ...faultAlerts(seen),
     ...seen.work.flatMap((work) => zombieAlerts(seen, work, holders)),
-    ...copyTroubles(seen.copies ?? []).map(({ subject, ...words }) =>
+    ...replicaProblems(seen.copies ?? []).map(({ subject, ...words }) =>
       alert('no-copy', subject, words),
     ),
     ...versionAlerts(seen),
@@ -48,7 +48,7 @@ export function findAlerts(seen: AlertSnapshot): readonly Alert[] {
 function alert(
   kind: AlertKind,
   subject: string,
-  words: Pick<Alert, 'text' | 'todo' | 'holdsUp' | 'seers' | 'holdMs'> & {
+  words: Pick<Alert, 'text' | 'todo' | 'holdsUp' | 'observers' | 'holdMs'> & {
     readonly severity?: Alert['severity'];
   },
 ): Alert {
@@ -88,7 +88,7 @@ function voterAlerts(seen: AlertSnapshot): Alert[] {
 
 function leaseAlerts(seen: AlertSnapshot, lease: LeaseStatus): Alert[] {
   const found: Alert[] = [];
-  if (goesOnUnheld(lease)) {
+  if (runsWithoutLease(lease)) {
     const name = nameOf(seen, seen.self);
     found.push(
       alert('unsafe-keep', `${lease.title} on ${name}`, {
@@ -104,7 +104,7 @@ function leaseAlerts(seen: AlertSnapshot, lease: LeaseStatus): Alert[] {
       alert('flapping', lease.title, {
         text: `${lease.title} moved between hosts ${moves} times in the last hour`,
         todo: 'run `trellis lease show` to find the cause, and `trellis lease freeze` to stop the moves',
-        seers: lease.candidates,
+        observers: lease.candidates,
       }),
     );
   }
@@ -132,7 +132,7 @@ function failedAlerts(seen: AlertSnapshot, lease: LeaseStatus): Alert[] {
     alert('all-failed', lease.title, {
       text: `no host can acquire ${lease.title} (${whys.join('; ')})`,
       todo: 'fix the reported errors; Trellis retries immediately after a configuration change, and periodically otherwise',
-      seers: able,
+      observers: able,
     }),
   ];
 }
@@ -151,7 +151,7 @@ function isStopped({ work }: AlertSnapshot, { name }: LeaseStatus): boolean {
 function hasHolder({ status, self, hosts }: AlertSnapshot, { holder }: LeaseStatus): boolean {
   const isDead = (id: HostId): boolean =>
     hosts.find(({ host }) => host === id)?.liveness === 'dead';
-  return holder !== null && isStillSaid(holder, { status, self, isDead });
+  return holder !== null && isHolderCurrent(holder, { status, self, isDead });
 }
 
 function hostAlerts(seen: AlertSnapshot, host: AlertHost): Alert[] {
@@ -166,7 +166,7 @@ function hostAlerts(seen: AlertSnapshot, host: AlertHost): Alert[] {
     );
   }
   // A daemon that has just started may not have connected to the other hosts yet.
-  const isQuiet = !isHeard({ ...host, lastSeenMs: host.lastSeenMs ?? seen.upMs });
+  const isQuiet = !isResponding({ ...host, lastSeenMs: host.lastSeenMs ?? seen.upMs });
   const held = host.isSelf || host.liveness === 'left' || !isQuiet ? [] : heldBy(seen, host.host);
   if (held.length > 0) {
     const moving = held.filter(({ name }) => movesWithoutDaemon(seen, name));
@@ -176,7 +176,7 @@ function hostAlerts(seen: AlertSnapshot, host: AlertHost): Alert[] {
       alert('daemon-down', host.name, {
         text: `the daemon on ${host.name} is not responding, but its guard process still holds ${titlesOf(held)}; ${outlook}`,
         todo: `start the daemon on ${host.name} (with systemd: \`systemctl start trellis\`)`,
-        seers: [
+        observers: [
           ...(seen.status?.chosen?.config.voters ?? []),
           ...held.flatMap(({ candidates }) => candidates),
         ],
@@ -189,13 +189,17 @@ function hostAlerts(seen: AlertSnapshot, host: AlertHost): Alert[] {
 type Reached = Pick<AlertHost, 'name' | 'isSelf' | 'isConnected' | 'lastSeenMs'>;
 
 /** Whether the host's daemon is connected or has responded recently. */
-function isHeard({ isSelf, isConnected, lastSeenMs }: Omit<Reached, 'name'>): boolean {
+function isResponding({ isSelf, isConnected, lastSeenMs }: Omit<Reached, 'name'>): boolean {
   return isSelf || isConnected || (lastSeenMs !== null && lastSeenMs < daemonDownMs);
 }
 
 /** Returns the IDs of daemon-down alerts that can be cleared immediately, because the daemon is responding again. */
-export function overIn({ hosts }: { readonly hosts: readonly Reached[] }): ReadonlySet<string> {
-  return new Set(hosts.filter(isHeard).map(({ name }) => `daemon-down:${name}`));
+export function resolvedAlertIds({
+  hosts,
+}: {
+  readonly hosts: readonly Reached[];
+}): ReadonlySet<string> {
+  return new Set(hosts.filter(isResponding).map(({ name }) => `daemon-down:${name}`));
 }
 
 /**

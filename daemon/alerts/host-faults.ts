@@ -5,12 +5,12 @@
 import { inMiB } from '../../crdt/mebibytes.ts';
 import type { ItemFailure } from '../../plugins/api.ts';
 import type { DataDisk } from '../load/data-disks.ts';
-import { logPlace } from './log-place.ts';
+import { logLocation } from './log-location.ts';
 import { retryMsMax } from '../reconcile/plugin-host.ts';
 import { dataDiskFault, pathsOf } from './data-disks.ts';
 import type { HostFault } from './host-fault.ts';
 
-export interface Surroundings {
+export interface PluginStatus {
   /** Failures from each plugin's most recent run. */
   readonly failures: readonly (ItemFailure & { readonly plugin: string })[];
   /** Plugins that have not started yet, each with the reason. */
@@ -21,11 +21,11 @@ export interface Surroundings {
 export const enginePlugin = 'docker';
 const holdsUp = { holdsUp: true } as const;
 
-export function hostFaults({ failures, disabled }: Surroundings): readonly HostFault[] {
+export function hostFaults({ failures, disabled }: PluginStatus): readonly HostFault[] {
   const off = [...disabled].map(([plugin, reason]) => ({
     subject: `plugin ${plugin}`,
     text: `plugin ${plugin} is disabled: ${reason}`,
-    todo: `Trellis retries at least every ${retryMsMax / 60_000} minutes; if the plugin stays disabled, check the daemon log: ${logPlace}`,
+    todo: `Trellis retries at least every ${retryMsMax / 60_000} minutes; if the plugin stays disabled, check the daemon log: ${logLocation}`,
     ...(plugin === enginePlugin ? holdsUp : {}),
   }));
   const isEngineAway = failures.some(({ code }) => code === 'ENGINE_UNREACHABLE');
@@ -34,7 +34,7 @@ export function hostFaults({ failures, disabled }: Surroundings): readonly HostF
     .filter((one) => isOfHost(one) && !(isEngineAway && one.item === 'engine-rules'))
     .map((one) => ({
       subject: one.item,
-      ...wordsOf(one),
+      ...describeFailure(one),
       ...(one.isTransient ? holdsUp : {}),
     }));
   return [...off, ...found];
@@ -60,7 +60,7 @@ export function diskFaults(
   return [{ subject: 'disk', text, todo: 'free up disk space' }, ...found];
 }
 
-function isOfHost({ plugin, item, code, isTransient }: Surroundings['failures'][number]): boolean {
+function isOfHost({ plugin, item, code, isTransient }: PluginStatus['failures'][number]): boolean {
   // Instance failures are reported with the instance. A conflict is the exception, because the instance keeps running
   // and shows no error.
   if (plugin === enginePlugin) return item === 'engine' || code === 'CONFLICT';
@@ -69,7 +69,11 @@ function isOfHost({ plugin, item, code, isTransient }: Surroundings['failures'][
   return code !== 'PORT_TAKEN' && !(plugin === 'names' && isLackOfRight);
 }
 
-function wordsOf({ code, message, details }: ItemFailure): Pick<HostFault, 'text' | 'todo'> {
+function describeFailure({
+  code,
+  message,
+  details,
+}: ItemFailure): Pick<HostFault, 'text' | 'todo'> {
   const { reason, todo, tool, how } = details ?? {};
   if (typeof reason === 'string' && typeof todo === 'string') return { text: reason, todo };
   if (typeof tool === 'string' && typeof how === 'string')
@@ -87,5 +91,5 @@ function wordsOf({ code, message, details }: ItemFailure): Pick<HostFault, 'text
   if (gone !== undefined && way !== undefined) return { text: gone, todo: way };
   if (code === 'STORAGE_FAILED')
     return { text: message, todo: 'check its directory and disk, and run `trellis storage ls`' };
-  return { text: message, todo: `check the daemon log: ${logPlace}` };
+  return { text: message, todo: `check the daemon log: ${logLocation}` };
 }

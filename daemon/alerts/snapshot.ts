@@ -4,13 +4,13 @@ import { firstLevel } from '../../crdt/levels.ts';
 import type { HostView } from '../../crdt/model.ts';
 import type { LeaseApi } from '../exclusive/api.ts';
 import type { GuardStatus } from '../lease/guard-api.ts';
-import type { AccessTrouble, NodeApi } from '../node-api.ts';
+import type { AccessProblem, NodeApi } from '../node-api.ts';
 import { instancesOf } from '../operations/hosts/host-rows.ts';
-import type { ServiceTrouble } from '../operations/services/service-troubles.ts';
+import type { ServiceProblem } from '../operations/services/service-problems.ts';
 import { leaseSubjects } from '../plan/leases.ts';
 import type { HostFault } from './host-fault.ts';
-import { alertCopies } from './storage.ts';
-import type { AlertCopies } from './storage.ts';
+import { storageReplicas } from './storage.ts';
+import type { StorageReplicas } from './storage.ts';
 
 export interface AlertHost {
   readonly host: HostId;
@@ -59,7 +59,7 @@ export interface AlertSnapshot {
   readonly hosts: readonly AlertHost[];
   readonly work: readonly AlertWork[];
   /** The state of the replicas of each replicated storage. */
-  readonly copies?: readonly AlertCopies[];
+  readonly copies?: readonly StorageReplicas[];
   /** The feature level that the environment requires. Defaults to the first level. */
   readonly needs?: number;
   /**
@@ -67,13 +67,13 @@ export interface AlertSnapshot {
    */
   readonly isBehind?: boolean;
   /** Problems of the services that this host is responsible for reporting. */
-  readonly troubles?: readonly ServiceTrouble[];
+  readonly troubles?: readonly ServiceProblem[];
   /** Problems of this host. */
   readonly faults?: readonly HostFault[];
   /** Names of hosts that were removed from the cluster but are still online. */
   readonly returned?: readonly string[];
   /** Problems with revoked logins and removed operators. */
-  readonly access?: readonly AccessTrouble[];
+  readonly access?: readonly AccessProblem[];
   readonly wallMs: number;
   /** How long this daemon has been checking for alerts. */
   readonly upMs: number;
@@ -110,9 +110,9 @@ export function alertSnapshot(
     });
   const work = exclusiveWork(node, facts.size > 0);
   const { needs = firstLevel } = node.envView();
-  const copies = alertCopies(node);
+  const copies = storageReplicas(node);
   const returned = node.returned();
-  const access = node.accessTroubles();
+  const access = node.accessProblems();
   const isBehind = node.isBehind();
   const { env, self } = node;
   const watched = { status, hosts, work, copies, needs, returned, access, isBehind };

@@ -26,7 +26,7 @@ type Obstacle = 'behind' | 'stuck' | 'initial' | 'copying';
 const holdsMs: Readonly<Partial<Record<Obstacle, number>>> = { behind: 2_000, stuck: 10_000 };
 
 /** A replicated storage that has a primary, with the state of its replicas. */
-export interface AlertCopies {
+export interface StorageReplicas {
   readonly storage: string;
   readonly active: string;
   /** Whether the data directory on the primary is missing. */
@@ -43,16 +43,16 @@ export interface AlertCopies {
   }[];
 }
 
-export interface CopyTrouble {
+export interface ReplicaProblem {
   readonly subject: string;
   readonly text: string;
   readonly todo: string;
-  readonly seers: readonly HostId[];
+  readonly observers: readonly HostId[];
   readonly holdMs?: number;
 }
 
 /** Returns a problem for each storage that has no replica able to take over. */
-export function copyTroubles(copies: readonly AlertCopies[]): readonly CopyTrouble[] {
+export function replicaProblems(copies: readonly StorageReplicas[]): readonly ReplicaProblem[] {
   return copies
     .filter(({ others }) => others.every(({ why }) => why !== ''))
     .filter(({ others }) => others.some(({ obstacle }) => obstacle !== 'copying'))
@@ -63,12 +63,12 @@ export function copyTroubles(copies: readonly AlertCopies[]): readonly CopyTroub
         isLost === true
           ? `continue from the most recent replica: \`trellis lease switch ${storage}\``
           : 'fix the reported problem; `trellis storage ls` shows the state of each replica',
-      seers: hosts,
+      observers: hosts,
       ...(progress === undefined && holdOf(others)),
     }));
 }
 
-function holdOf(others: AlertCopies['others']): Pick<CopyTrouble, 'holdMs'> {
+function holdOf(others: StorageReplicas['others']): Pick<ReplicaProblem, 'holdMs'> {
   const holds = others.flatMap(({ obstacle = 'behind' }) => holdsMs[obstacle] ?? []);
   return holds.length === 0 ? {} : { holdMs: Math.min(...holds) };
 }
@@ -80,7 +80,7 @@ function holdOf(others: AlertCopies['others']): Pick<CopyTrouble, 'holdMs'> {
 export function storageProgress(
   node: NodeApi,
 ): readonly { readonly name: string; readonly summary: string; readonly details: string }[] {
-  return alertCopies(node).flatMap(({ storage: name, active, progress, others }) => {
+  return storageReplicas(node).flatMap(({ storage: name, active, progress, others }) => {
     if (progress !== undefined)
       return [{ name, summary: `storage ${name} is being copied on ${active}`, details: progress }];
     const initial = others.filter(
@@ -96,7 +96,7 @@ export function storageProgress(
  * Collects the replica state of each replicated storage. Storage without a primary is skipped, because other alerts
  * cover it.
  */
-export function alertCopies(node: NodeApi): readonly AlertCopies[] {
+export function storageReplicas(node: NodeApi): readonly StorageReplicas[] {
   const hosts = node.hosts().filter(({ env, liveness }) => env === node.env && liveness !== 'left');
   const copied = [...node.envView().storage.values()].filter(({ driver }) => driver === 'sync');
   if (copied.length === 0) return [];

@@ -8,20 +8,20 @@ import type { HostFault } from './host-fault.ts';
 import type { LeaseApi } from '../exclusive/api.ts';
 import { alertsMax } from './alert.ts';
 import type { AlertKind, RaisedAlert } from './alert.ts';
-import { AlertBook } from './alert-book.ts';
-import { findAlerts, overIn } from './find-alerts.ts';
+import { AlertTracker } from './alert-tracker.ts';
+import { findAlerts, resolvedAlertIds } from './find-alerts.ts';
 import { datedByRuns } from './job-failures.ts';
 import { knownRuns } from '../jobs/runs.ts';
 import { alertSnapshot, isGone } from './snapshot.ts';
 import type { AlertSnapshot } from './snapshot.ts';
 import type { NodeApi } from '../node-api.ts';
 import { groupBy } from '../operations/services/service-rows.ts';
-import { serviceAlertKind, watchedServices } from '../operations/services/service-troubles.ts';
-import type { ServiceTrouble } from '../operations/services/service-troubles.ts';
+import { serviceAlertKind, watchedServices } from '../operations/services/service-problems.ts';
+import type { ServiceProblem } from '../operations/services/service-problems.ts';
 import type { Clock, Timer } from '../ports.ts';
 
 export const alertsTopic = 'alerts';
-const lookIntervalMs = 1_000;
+const checkIntervalMs = 1_000;
 
 /** The active alerts of one host, as published to the other hosts. */
 export interface AlertsFact {
@@ -41,9 +41,9 @@ export interface AlertWatchOptions {
 
 export class AlertWatch {
   readonly #options: AlertWatchOptions;
-  readonly #book = new AlertBook();
+  readonly #tracker = new AlertTracker();
   readonly #startedMs: number;
-  #troubles: readonly ServiceTrouble[] = [];
+  #troubles: readonly ServiceProblem[] = [];
   #hasChanged = true;
   #stopListening = (): void => {};
   #timer: Timer | null = null;
@@ -61,7 +61,7 @@ export class AlertWatch {
   }
 
   #schedule(): void {
-    this.#timer ??= this.#options.clock.setTimer(lookIntervalMs, () => {
+    this.#timer ??= this.#options.clock.setTimer(checkIntervalMs, () => {
       this.#timer = null;
       this.look();
       this.#schedule();
@@ -80,30 +80,30 @@ export class AlertWatch {
     const wallMs = clock.wallMs();
     const nowMs = clock.monotonicMs();
     const upMs = nowMs - this.#startedMs;
-    const troubles = this.#lookAtServices();
+    const troubles = this.#checkServices();
     const seen = alertSnapshot(node, leases, { version, wallMs, upMs });
     const snapshot = { ...seen, troubles, faults: this.#options.faults() };
     const now = { nowMs, wallMs };
-    const over = new Set([...overIn(snapshot), ...this.#servicesOver()]);
+    const over = new Set([...resolvedAlertIds(snapshot), ...this.#resolvedServiceAlerts()]);
     const { services } = node.envView();
     const found = findAlerts(snapshot).map((one) =>
       datedByRuns(one, services, () => knownRuns(node)),
     );
-    const { raised, cleared } = this.#book.look(found, now, over);
+    const { raised, cleared } = this.#tracker.look(found, now, over);
     this.#publish();
-    for (const one of raised) this.#tell(snapshot, one, 'raised');
-    for (const one of cleared) this.#tell(snapshot, one, 'cleared');
+    for (const one of raised) this.#emitEvent(snapshot, one, 'raised');
+    for (const one of cleared) this.#emitEvent(snapshot, one, 'cleared');
   }
 
   /**
    * Returns the service problems that this host reports. Skips the check if nothing has changed and no service had a
    * problem.
    */
-  #lookAtServices(): readonly ServiceTrouble[] {
+  #checkServices(): readonly ServiceProblem[] {
     if (!this.#hasChanged && this.#troubles.length === 0) return this.#troubles;
     this.#hasChanged = false;
     const { node, leases } = this.#options;
-    const tellers = tellersOf(node);
+    const tellers = serviceReporters(node);
     this.#troubles = watchedServices(node, leases).filter(
       ({ service }) => tellers(service) === node.self.host,
     );
@@ -114,19 +114,19 @@ export class AlertWatch {
    * Returns the IDs of service alerts that may be cleared immediately. Services that are in the middle of a retry are
    * excluded.
    */
-  #servicesOver(): readonly string[] {
+  #resolvedServiceAlerts(): readonly string[] {
     const tried = new Set(
       this.#troubles.flatMap(({ service, isTrying }) => (isTrying === true ? [service] : [])),
     );
-    return this.#book
+    return this.#tracker
       .current()
       .filter(({ kind, subject }) => kind === serviceAlertKind && !tried.has(subject))
       .map(({ id }) => id);
   }
 
   #publish(): void {
-    const alerts = this.#book.current().map((one) => {
-      const { seers: _, holdMs: __, ...said } = one;
+    const alerts = this.#tracker.current().map((one) => {
+      const { observers: _, holdMs: __, ...said } = one;
       return said;
     });
     const fact: AlertsFact = { v: 1, alerts };
@@ -137,8 +137,8 @@ export class AlertWatch {
     this.#options.node.publishFact(alertsTopic, fact);
   }
 
-  #tell(snapshot: AlertSnapshot, one: RaisedAlert, what: 'raised' | 'cleared'): void {
-    if (!isTeller(snapshot, one)) return;
+  #emitEvent(snapshot: AlertSnapshot, one: RaisedAlert, what: 'raised' | 'cleared'): void {
+    if (!isReporter(snapshot, one)) return;
     this.#options.node.emit({
       kind: `alert.${one.kind}`,
       severity: what === 'raised' ? one.severity : 'info',
@@ -152,7 +152,7 @@ export class AlertWatch {
  * Chooses the host that reports each service's problems: the first live host it is placed on, or else the first live
  * host.
  */
-function tellersOf(node: NodeApi): (service: string) => HostId | undefined {
+function serviceReporters(node: NodeApi): (service: string) => HostId | undefined {
   const live = node
     .hosts()
     .filter((host) => host.env === node.env && host.liveness === 'alive')
@@ -179,16 +179,16 @@ const ownKinds: readonly AlertKind[] = [
  * Whether this host should emit the alert's event. A host reports its own problems; for others, the observing host with
  * the lowest ID does.
  */
-function isTeller(snapshot: AlertSnapshot, { kind, seers }: RaisedAlert): boolean {
+function isReporter(snapshot: AlertSnapshot, { kind, observers: observers }: RaisedAlert): boolean {
   if (ownKinds.includes(kind)) return true;
   const { self } = snapshot;
-  const isSeer = (host: HostId): boolean => seers === undefined || seers.includes(host);
+  const isObserver = (host: HostId): boolean => observers === undefined || observers.includes(host);
   return !snapshot.hosts.some(
     (host) =>
       host.isConnected &&
       host.liveness === 'alive' &&
-      (host.host < self || (host.host !== self && !isSeer(self))) &&
-      isSeer(host.host) &&
+      (host.host < self || (host.host !== self && !isObserver(self))) &&
+      isObserver(host.host) &&
       // Detecting a duplicate instance does not require a guard process.
       (host.hasGuard || kind === 'zombie'),
   );

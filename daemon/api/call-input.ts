@@ -37,7 +37,7 @@ export class CallInput implements AsyncIterable<ClientLine> {
       throw new ClusterError('BUSY', { max: waitingMax, what: 'input requests for this call' });
     this.#waiting++;
     try {
-      await this.#turnOf(seq);
+      await this.#waitForSequence(seq);
       // A lower sequence number is a retry of input that was already accepted, so ignore it.
       if (seq === this.#next) this.#add(lines);
       while (this.#chars > heldCharsMax && !this.#isOver) await this.#change();
@@ -75,7 +75,7 @@ export class CallInput implements AsyncIterable<ClientLine> {
     this.#wake();
   }
 
-  async #turnOf(seq: number): Promise<void> {
+  async #waitForSequence(seq: number): Promise<void> {
     let isLate = false;
     const timer = this.#clock.setTimer(orderMsMax, () => {
       isLate = true;

@@ -12,10 +12,10 @@ import { z } from 'zod';
 import { ClusterError } from '../errors.ts';
 import type { Call, CallControl } from '../operations/bus.ts';
 import type { Caller } from '../operations/operation.ts';
-import { valueAt, wordsOf } from '../operations/param-words.ts';
+import { valueAt, formatIssue } from '../operations/param-errors.ts';
 import type { CallInputBody, CallLine, ClientLine } from '../operations/wire.ts';
 import { systemRandom } from '../random.ts';
-import { answerLines } from './answer-lines.ts';
+import { streamResponse } from './stream-response.ts';
 import { CallInput } from './call-input.ts';
 import type { ApiContext } from './context.ts';
 import { every } from './every.ts';
@@ -31,7 +31,7 @@ const numberBytes = 24;
  * How often a call checks that its login is still valid. A shell must not outlive its login, even if the revocation
  * notice is late or lost.
  */
-const loginLookMs = 1_000;
+const loginCheckMs = 1_000;
 const inputBodyBytesMax = 128 << 10;
 const linesMax = 1_000;
 const issuesMax = 5;
@@ -74,7 +74,7 @@ export function addCalls(app: FastifyInstance, { context, callerOf }: CallsOptio
         reason: `${call.group} ${call.command} is not a streaming operation`,
       });
     const owner = ownerOf(caller);
-    assertRoom(open, owner);
+    assertCapacity(open, owner);
     const number = Buffer.from(systemRandom.bytes(numberBytes)).toString('base64url');
     const input = new CallInput(context.clock);
     open.set(number, { owner, input });
@@ -82,7 +82,7 @@ export function addCalls(app: FastifyInstance, { context, callerOf }: CallsOptio
       open.delete(number);
       input.end();
     };
-    return answer(context, reply, { call, caller, number, input, onEnd });
+    return streamCall(context, reply, { call, caller, number, input, onEnd });
   });
   app.post<{ Params: { number: string } }>(
     '/api/v1/calls/:number/input',
@@ -102,7 +102,7 @@ export function addCalls(app: FastifyInstance, { context, callerOf }: CallsOptio
   );
 }
 
-async function answer(
+async function streamCall(
   context: CallsOptions['context'],
   reply: FastifyReply,
   started: {
@@ -122,7 +122,7 @@ async function answer(
     const todo = 'start a new call';
     limit.abort(new ClusterError('TIMED_OUT', { what: 'the call', seconds, todo }));
   });
-  const stops = [every(clock, loginLookMs, () => endWithLogin(context, caller, limit))];
+  const stops = [every(clock, loginCheckMs, () => endWithLogin(context, caller, limit))];
   const onBegin = (response: ServerResponse): void => {
     response.write(`${JSON.stringify({ type: 'call', call: number } satisfies CallLine)}\n`);
   };
@@ -132,7 +132,7 @@ async function answer(
     return bus.run(call, caller, { ...control, signal }).finally(onEnd);
   };
   try {
-    return await answerLines(reply, run, { beats: clock, taking: { input, onBegin } });
+    return await streamResponse(reply, run, { beats: clock, taking: { input, onBegin } });
   } finally {
     timer.cancel();
     for (const stop of stops) stop();
@@ -158,7 +158,7 @@ function ownerOf({ via, session }: Caller): string {
   return `${via} ${session?.id ?? ''}`;
 }
 
-function assertRoom(open: ReadonlyMap<string, OpenCall>, owner: string): void {
+function assertCapacity(open: ReadonlyMap<string, OpenCall>, owner: string): void {
   const own = [...open.values()].filter((one) => one.owner === owner).length;
   const what = 'streaming calls';
   if (open.size >= callsMax) throw new ClusterError('BUSY', { max: callsMax, what });
@@ -171,7 +171,9 @@ function parsed<T>(schema: z.ZodType<T>, body: unknown): T {
   if (found.success) return found.data;
   const issues = found.error.issues.slice(0, issuesMax);
   const reason = issues
-    .map((issue) => `${issue.path.join('.')} ${wordsOf(issue, valueAt(body, issue.path))}`.trim())
+    .map((issue) =>
+      `${issue.path.join('.')} ${formatIssue(issue, valueAt(body, issue.path))}`.trim(),
+    )
     .join('; ');
   throw new ClusterError('INVALID', { reason, fields: issues.map(({ path }) => path.join('.')) });
 }

@@ -8,7 +8,7 @@ import { hostNames } from '../host-names.ts';
 import type { EventEntry, NodeApi } from '../node-api.ts';
 import type { FollowedEvent } from '../operations/overview/overview-answers.ts';
 import type { Watched } from '../operations/bus.ts';
-import { isoOf } from '../operations/time-words.ts';
+import { isoOf } from '../operations/format-time.ts';
 import type { Clock } from '../ports.ts';
 
 /** Maximum number of concurrent event streams. */
@@ -43,12 +43,12 @@ export class EventFollowers {
   ): void {
     if (this.#open.size >= followersMax)
       throw new ClusterError('BUSY', { max: followersMax, what: 'event streams' });
-    let seen = new Set(heardBefore(node, lastId));
+    let seen = new Set(alreadyReceivedIds(node, lastId));
     const send = (text: string): void => {
       if (response.writableLength > bufferedBytesMax) response.destroy();
       else response.write(text);
     };
-    const look = (): void => {
+    const sendNewEvents = (): void => {
       const events = node.events().map((event) => ({ event, id: idOf(event) }));
       const fresh = events.filter(({ id }) => !seen.has(id));
       seen = new Set(events.map(({ id }) => id));
@@ -69,7 +69,7 @@ export class EventFollowers {
       send(': still here\n\n');
       timer = this.#clock.setTimer(keepAliveMs, beat.bind(this));
     }
-    const unsubscribe = node.onChange(look);
+    const unsubscribe = node.onChange(sendNewEvents);
     const close = (): void => {
       timer.cancel();
       unsubscribe();
@@ -87,7 +87,7 @@ export class EventFollowers {
       'x-accel-buffering': 'no',
     });
     response.flushHeaders();
-    look();
+    sendNewEvents();
   }
 
   /** Closes all event streams when the daemon stops or leaves the cluster. */
@@ -100,7 +100,7 @@ export class EventFollowers {
  * Returns the IDs of events that a reconnecting client has already received. Events from the minute before its last one
  * are sent again, because events from other hosts can arrive late.
  */
-function heardBefore(node: NodeApi, lastId: string | undefined): readonly string[] {
+function alreadyReceivedIds(node: NodeApi, lastId: string | undefined): readonly string[] {
   const events = node.events();
   const last = events.find((event) => idOf(event) === lastId);
   if (last === undefined) return [];

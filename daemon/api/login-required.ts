@@ -21,13 +21,13 @@ export function loginRequired(action: string, header: unknown): ClusterError {
 }
 
 /** Builds the error for a wall display's token, which grants access only to the live status stream. */
-export function onlyShown(display: string, action: string): ClusterError {
+export function displayTokenError(display: string, action: string): ClusterError {
   const error = new ClusterError('LOGIN_REQUIRED', { action, token: 'display' });
   error.message = `${action} requires an operator login, but this token is for the wall display ${display}; log in with ${login}`;
   return error;
 }
 
 /** Whether the request was rejected because its token is expired, revoked or unknown, rather than missing. */
-export function isEnded({ code, details }: ClusterError): boolean {
+export function isInvalidToken({ code, details }: ClusterError): boolean {
   return code === 'LOGIN_REQUIRED' && details['token'] === 'ended';
 }

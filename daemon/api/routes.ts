@@ -15,15 +15,15 @@ import type { Caller } from '../operations/operation.ts';
 import { toWireError } from '../operations/wire-error.ts';
 import { introduceBodyBytesMax, introducePath } from '../trust/introduce.ts';
 import { joinBodyBytesMax } from '../trust/join-wire.ts';
-import { StrangerLimits } from '../trust/limits.ts';
-import { answerLines, goneSignal } from './answer-lines.ts';
+import { JoinRateLimits } from '../trust/limits.ts';
+import { streamResponse, disconnectSignal } from './stream-response.ts';
 import { addCalls } from './calls.ts';
 import type { ApiContext } from './context.ts';
 import { describedApi } from './description.ts';
 import type { EventFollowers } from './events.ts';
-import { isEnded, loginRequired, onlyShown } from './login-required.ts';
+import { isInvalidToken, loginRequired, displayTokenError } from './login-required.ts';
 import { metricsContentType, renderMetrics } from './metrics.ts';
-import { addPage, pagePath } from './page.ts';
+import { addWebUi, pagePath } from './web-ui.ts';
 import { ServedMethods } from './served-methods.ts';
 
 /**
@@ -57,7 +57,7 @@ interface OperationRoute {
   Params: { group: string; command: string };
 }
 
-const strangersMay = new Set([
+const publicRoutes = new Set([
   'GET /',
   'GET /ui',
   'GET /healthz',
@@ -72,10 +72,10 @@ const strangersMay = new Set([
 /**
  * Matches `accept: application/x-ndjson; beat=yes`, with which a client declares that it ignores empty heartbeat lines.
  */
-const isBeating = /;\s*beat=yes\b/;
+const heartbeatOptIn = /;\s*beat=yes\b/;
 
 /** The only route that a wall display's token can access. */
-const displaysMay = 'POST /api/v1/cluster/live';
+const displayRoute = 'POST /api/v1/cluster/live';
 
 /** The `operator` operations that unauthenticated clients use to authenticate. */
 const logins = ['login', 'enter', 'redeem'];
@@ -88,7 +88,7 @@ export function addRoutes(app: FastifyInstance, options: RouteOptions): void {
     reply.headers(securityHeaders);
     const path = pathOf(request.url);
     // Report a wrong method to unauthenticated clients only for paths that they may access.
-    if (request.is404 && ['GET', 'POST'].some((method) => isForStrangers(method, path))) {
+    if (request.is404 && ['GET', 'POST'].some((method) => isPublicRoute(method, path))) {
       const wrong = served.refusal(request.method, path);
       if (wrong !== null) throw wrong;
     }
@@ -97,7 +97,7 @@ export function addRoutes(app: FastifyInstance, options: RouteOptions): void {
   });
   addPublicRoutes(app, options);
   addBundle(app, options);
-  addPage(app, options.context);
+  addWebUi(app, options.context);
   app.get('/metrics', async (_request, reply) =>
     reply.type(metricsContentType).send(renderMetrics(options.context.metrics())),
   );
@@ -124,7 +124,7 @@ export function addRoutes(app: FastifyInstance, options: RouteOptions): void {
     context: options.context,
     callerOf: ({ raw, method, url, ip }) => callerOf(options, raw, method, pathOf(url), ip),
   });
-  const limits = new StrangerLimits(() => options.context.clock.monotonicMs());
+  const limits = new JoinRateLimits(() => options.context.clock.monotonicMs());
   const login = {
     bodyLimit: joinBodyBytesMax,
     // Apply the rate limit before reading the body, because checking a passphrase costs 250 ms and 64 MiB.
@@ -158,11 +158,11 @@ export function callerOf(
   }
   const token = bearerOf(request.headers['authorization']);
   const display = token === null ? null : context.tokens.displays.find(token);
-  if (display !== null && `${method} ${path}` === displaysMay)
+  if (display !== null && `${method} ${path}` === displayRoute)
     return { via, session: null, display, address };
   const session = token === null ? null : sessionOf(context, token);
-  if (session === null && !isForStrangers(method, path)) {
-    if (display !== null) throw onlyShown(display.name, `${method} ${path.slice(0, 100)}`);
+  if (session === null && !isPublicRoute(method, path)) {
+    if (display !== null) throw displayTokenError(display.name, `${method} ${path.slice(0, 100)}`);
     throw loginRequired(`${method} ${path.slice(0, 100)}`, request.headers['authorization']);
   }
   return { via, session, address };
@@ -179,10 +179,10 @@ function sessionOf(context: ApiContext, token: string): EditSession | null {
   return session === null ? null : context.session(session.id);
 }
 
-function isForStrangers(method: string, path: string): boolean {
+function isPublicRoute(method: string, path: string): boolean {
   const asked = `${method === 'HEAD' ? 'GET' : method} ${path}`;
   return (
-    strangersMay.has(asked) ||
+    publicRoutes.has(asked) ||
     logins.some((command) => asked === `POST /api/v1/operator/${command}`) ||
     asked.startsWith('GET /bundle/') ||
     asked.startsWith(`GET ${pagePath}`)
@@ -226,16 +226,19 @@ function addErrors(app: FastifyInstance, options: RouteOptions, served: ServedMe
     );
   });
   app.setErrorHandler(async (error, request, reply) => {
-    const fault = httpFault(error, request);
-    if (fault.code === 'INTERNAL') context.log.error('api.fault', { error });
-    if ([401, 403, 429].includes(errorTable[fault.code].http)) options.onRefused?.();
-    const seconds = fault.details['seconds'];
-    if (fault.code === 'RATE_LIMITED' || fault.code === 'LOGIN_THROTTLED')
+    const failure = fromHttpError(error, request);
+    if (failure.code === 'INTERNAL') context.log.error('api.fault', { error });
+    if ([401, 403, 429].includes(errorTable[failure.code].http)) options.onRefused?.();
+    const seconds = failure.details['seconds'];
+    if (failure.code === 'RATE_LIMITED' || failure.code === 'LOGIN_THROTTLED')
       reply.header('retry-after', String(Number(seconds)));
-    if (fault.code === 'WRONG_METHOD') reply.header('allow', String(fault.details['allow']));
-    if (errorTable[fault.code].http === 401)
-      reply.header('www-authenticate', isEnded(fault) ? 'Bearer error="invalid_token"' : 'Bearer');
-    return reply.code(errorTable[fault.code].http).send({ error: toWireError(fault) });
+    if (failure.code === 'WRONG_METHOD') reply.header('allow', String(failure.details['allow']));
+    if (errorTable[failure.code].http === 401)
+      reply.header(
+        'www-authenticate',
+        isInvalidToken(failure) ? 'Bearer error="invalid_token"' : 'Bearer',
+      );
+    return reply.code(errorTable[failure.code].http).send({ error: toWireError(failure) });
   });
 }
 
@@ -243,7 +246,7 @@ function addErrors(app: FastifyInstance, options: RouteOptions, served: ServedMe
  * Converts an error to a ClusterError. Fastify errors with a 4xx status are client errors, and all others are internal
  * errors.
  */
-function httpFault(error: unknown, request: FastifyRequest): ClusterError {
+function fromHttpError(error: unknown, request: FastifyRequest): ClusterError {
   if (error instanceof ClusterError) return error;
   const { bodyLimit: max } = request.routeOptions;
   const type = request.headers['content-type'];
@@ -360,7 +363,7 @@ async function runOperation(
   const isLines =
     operation?.isStream === true || (request.headers.accept ?? '').includes('application/x-ndjson');
   if (!isLines || operation === null)
-    return (await bus.run(call, caller, { signal: goneSignal(reply.raw) })) ?? null;
-  const beats = isBeating.test(request.headers.accept ?? '') ? options.context.clock : null;
-  return answerLines(reply, (control) => bus.run(call, caller, control), { beats });
+    return (await bus.run(call, caller, { signal: disconnectSignal(reply.raw) })) ?? null;
+  const beats = heartbeatOptIn.test(request.headers.accept ?? '') ? options.context.clock : null;
+  return streamResponse(reply, (control) => bus.run(call, caller, control), { beats });
 }

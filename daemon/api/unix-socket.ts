@@ -54,7 +54,7 @@ async function removeStale(path: string): Promise<void> {
     if (isCode(error, 'ENOENT')) return;
     throw error;
   }
-  if (await answers(path))
+  if (await isListening(path))
     throw new ClusterError('SOCKET_IN_USE', {
       socket: path,
       reason: 'another daemon is listening on it',
@@ -66,7 +66,7 @@ async function removeStale(path: string): Promise<void> {
  * Whether a daemon is listening on the socket. One that does not accept a connection within a second is stuck, and
  * counts as listening.
  */
-function answers(path: string): Promise<boolean> {
+function isListening(path: string): Promise<boolean> {
   return new Promise((resolve) => {
     const probe = createConnection(path);
     const done = (isAnswering: boolean): void => {

@@ -12,13 +12,13 @@ export interface Account extends AccountClaim {
 
 export function newAccount(nowMs: number): Account {
   const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
-  return accountOf(privateKey.export({ type: 'pkcs8', format: 'pem' }).toString(), nowMs)!;
+  return parseAccount(privateKey.export({ type: 'pkcs8', format: 'pem' }).toString(), nowMs)!;
 }
 
 /**
  * Parses an ACME account key and computes its thumbprint (RFC 7638). Returns null if the text contains no P-256 key.
  */
-export function accountOf(text: string, sinceMs: number): Account | null {
+export function parseAccount(text: string, sinceMs: number): Account | null {
   try {
     const key = createPrivateKey(text);
     const { crv, kty, x, y } = createPublicKey(key).export({ format: 'jwk' });

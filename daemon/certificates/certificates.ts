@@ -1,6 +1,6 @@
 /**
  * Manages the TLS certificates of this host's sites. It stores them, copies them from other hosts, orders them when
- * this host is responsible, and publishes their metadata without the keys. See `daemon/docs/certificates.md`.
+ * this host is responsible, and publishes their metadata without the keys. See `daemon/docs/reference/certificates.md`.
  */
 import { certificatesTopic } from '../../crdt/facts/certificates-fact.ts';
 import type { CertificatesFact } from '../../crdt/facts/certificates-fact.ts';
@@ -10,15 +10,15 @@ import { reasonOf } from '../errors.ts';
 import type { WithLease } from '../exclusive/hold.ts';
 import type { NodeApi } from '../node-api.ts';
 import type { Clock, Log, Timer } from '../ports.ts';
-import { Copies } from './copies.ts';
+import { CertificateSync } from './sync.ts';
 import { serveKeys } from './exchange.ts';
 import type { KeyStreams } from './exchange.ts';
-import { lookAt } from './look.ts';
+import { checkDomain } from './domain-check.ts';
 import { Orders } from './orders.ts';
 import type { SiteCertificate } from './pem.ts';
-import { standingsOf } from './standing.ts';
+import { certificateStatuses } from './status.ts';
 import { CertificateStore, claimOf } from './store.ts';
-import { certificateTroubles } from './troubles.ts';
+import { certificateProblems } from './alerts.ts';
 
 export interface CertificatesOptions {
   readonly node: NodeApi;
@@ -38,14 +38,14 @@ export interface CertificatesOptions {
  */
 const soonMs = 200;
 const idleMs = 2_000;
-const mendMs = 30_000;
+const repairIntervalMs = 30_000;
 /** How long a damaged certificate file is still reported after it has been rewritten automatically. */
-const toldMs = 600_000;
+const reportDurationMs = 600_000;
 
 export class Certificates {
   readonly store: CertificateStore;
   readonly #options: CertificatesOptions;
-  readonly #copies: Copies;
+  readonly #copies: CertificateSync;
   readonly #orders: Orders;
   readonly #ending = new AbortController();
   #timer: Timer | null = null;
@@ -55,25 +55,25 @@ export class Certificates {
   /** The order in progress, if any. Orders run one at a time. */
   #ordering: Promise<unknown> | null = null;
   #stamp: string;
-  #hasSpoken = false;
-  #mendedMs = 0;
+  #hasPublished = false;
+  #repairedMs = 0;
   /** When each damaged file was rewritten, keyed by path. */
-  readonly #mended = new Map<string, number>();
-  #troubles: readonly HostFault[] = [];
+  readonly #repaired = new Map<string, number>();
+  #problems: readonly HostFault[] = [];
 
   constructor(options: CertificatesOptions) {
     const { node, streams, log } = options;
     this.#options = options;
     const store = (this.store = new CertificateStore(options.dir));
     const self = node.self.host;
-    const copies = (this.#copies = new Copies({ node, self, streams, store, log }));
+    const copies = (this.#copies = new CertificateSync({ node, self, streams, store, log }));
     this.#orders = new Orders({
       ...options,
       self,
       store,
       copies,
-      look: lookAt,
-      onChange: () => this.#tell(),
+      look: checkDomain,
+      onChange: () => this.#publish(),
     });
     this.#stamp = store.stamp;
   }
@@ -81,10 +81,10 @@ export class Certificates {
   start(): void {
     const { node, streams } = this.#options;
     serveKeys(streams, node, this.store);
-    this.#hasSpoken = node.fact(certificatesTopic, node.self.node) !== null;
-    this.#stopListening = node.onChange(() => this.#lookIn(soonMs));
-    this.#tell();
-    this.#lookIn(soonMs);
+    this.#hasPublished = node.fact(certificatesTopic, node.self.node) !== null;
+    this.#stopListening = node.onChange(() => this.#scheduleCheck(soonMs));
+    this.#publish();
+    this.#scheduleCheck(soonMs);
   }
 
   stop(): void {
@@ -98,7 +98,7 @@ export class Certificates {
     const id = certificateId(name, '');
     this.store.put({ ...certificate, id, origin: '' });
     this.#copies.noteUpload(id, this.#options.clock.wallMs());
-    this.#tell();
+    this.#publish();
   }
 
   /**
@@ -113,17 +113,17 @@ export class Certificates {
   }
 
   faults(): readonly HostFault[] {
-    return this.#troubles;
+    return this.#problems;
   }
 
-  #lookIn(delayMs: number): void {
+  #scheduleCheck(delayMs: number): void {
     const { clock } = this.#options;
     if (this.#ending.signal.aborted || clock.monotonicMs() + delayMs >= this.#dueMs) return;
     this.#timer?.cancel();
     this.#dueMs = clock.monotonicMs() + delayMs;
     this.#timer = clock.setTimer(delayMs, () => {
       this.#dueMs = Number.POSITIVE_INFINITY;
-      void this.#look().catch((error: unknown) => this.#failed(error));
+      void this.#check().catch((error: unknown) => this.#failed(error));
     });
   }
 
@@ -131,22 +131,22 @@ export class Certificates {
    * Syncs certificates with other hosts and starts any due orders. Syncing continues while an order waits for the
    * certificate authority.
    */
-  async #look(): Promise<void> {
+  async #check(): Promise<void> {
     const { node, clock } = this.#options;
     const { sites, siteSettings } = node.envView();
-    const isConcerned = sites.size > 0 || siteSettings !== undefined || this.#hasSpoken;
+    const isConcerned = sites.size > 0 || siteSettings !== undefined || this.#hasPublished;
     if (!isConcerned || node.exclusion() !== null) return;
-    this.#lookIn(idleMs);
+    this.#scheduleCheck(idleMs);
     if (this.#isCopying || !this.#options.hasHeardAll()) return;
     this.#isCopying = true;
     try {
-      await this.#copies.fetch(standingsOf(node));
+      await this.#copies.fetch(certificateStatuses(node));
       if (this.#ending.signal.aborted) return;
-      this.#tell();
-      const standings = standingsOf(node);
-      this.#copies.dropSpare(standings, clock.wallMs());
-      this.#tell();
-      this.#troubles = [...this.#fileTroubles(standings), ...this.#orderTroubles(standings)];
+      this.#publish();
+      const statuses = certificateStatuses(node);
+      this.#copies.dropSpare(statuses, clock.wallMs());
+      this.#publish();
+      this.#problems = [...this.#fileProblems(statuses), ...this.#orderProblems(statuses)];
     } finally {
       this.#isCopying = false;
     }
@@ -167,12 +167,12 @@ export class Certificates {
       this.#options.log.warn('certificates.failed', { reason: reasonOf(error) });
   }
 
-  #orderTroubles(standings: ReturnType<typeof standingsOf>): readonly HostFault[] {
+  #orderProblems(statuses: ReturnType<typeof certificateStatuses>): readonly HostFault[] {
     const { node, clock } = this.#options;
     const alive = new Set(
       node.hosts().flatMap(({ id, liveness }) => (liveness === 'alive' ? id : [])),
     );
-    return certificateTroubles(standings.values(), {
+    return certificateProblems(statuses.values(), {
       self: node.self.host,
       nowMs: clock.wallMs(),
       settings: node.envView().siteSettings ?? {},
@@ -180,19 +180,20 @@ export class Certificates {
     });
   }
 
-  #fileTroubles(standings: ReturnType<typeof standingsOf>): readonly HostFault[] {
+  #fileProblems(statuses: ReturnType<typeof certificateStatuses>): readonly HostFault[] {
     const { store } = this;
     const nowMs = this.#options.clock.monotonicMs();
-    if (nowMs - this.#mendedMs >= mendMs) {
-      this.#mendedMs = nowMs;
-      for (const path of store.mend()) this.#mended.set(path, nowMs);
+    if (nowMs - this.#repairedMs >= repairIntervalMs) {
+      this.#repairedMs = nowMs;
+      for (const path of store.mend()) this.#repaired.set(path, nowMs);
     }
-    for (const [path, atMs] of this.#mended) if (nowMs - atMs > toldMs) this.#mended.delete(path);
+    for (const [path, atMs] of this.#repaired)
+      if (nowMs - atMs > reportDurationMs) this.#repaired.delete(path);
     const needed = new Set(
-      store.damaged.size === 0 ? [] : [...standings.keys()].map((id) => store.pathOf(id)),
+      store.damaged.size === 0 ? [] : [...statuses.keys()].map((id) => store.pathOf(id)),
     );
     return [
-      ...[...this.#mended.keys()].map((path) => ({
+      ...[...this.#repaired.keys()].map((path) => ({
         subject: path,
         text: `${path} was modified or deleted and has been restored; the site was not affected`,
         todo: 'find out who or what changed the file',
@@ -208,12 +209,12 @@ export class Certificates {
   }
 
   /** Publishes this host's certificate status. A host that has never handled certificates publishes nothing. */
-  #tell(): void {
+  #publish(): void {
     const { store } = this;
     if (this.#ending.signal.aborted) return;
     const { tries } = this.#orders;
-    this.#hasSpoken ||= store.held.size > 0 || store.account !== null || tries.length > 0;
-    if (!this.#hasSpoken) return;
+    this.#hasPublished ||= store.held.size > 0 || store.account !== null || tries.length > 0;
+    if (!this.#hasPublished) return;
     const held = [...store.held.values()].map(claimOf).map((claim) => {
       const renewMs = this.#orders.suggestedMs(claim.print);
       return renewMs === null ? claim : { ...claim, renewMs };

@@ -13,8 +13,8 @@ const hookMsMax = 300_000;
  * The maximum wait for the DNS record to become visible. Local resolvers may cache its absence for longer, but the
  * certificate authority queries the authoritative servers.
  */
-const spreadMsMax = 60_000;
-const lookMs = 1_000;
+const propagationMsMax = 60_000;
+const pollMs = 1_000;
 const notFound = 127;
 
 export interface DnsRecord {
@@ -37,14 +37,14 @@ export async function runHook(
   };
   const { code, stderr, stdout } = await launch(hook, [step, name, value], limits);
   if (code === 0) return;
-  const said = (stderr.trim() || stdout.trim()).split('\n').at(-1)?.slice(0, 200) ?? '';
+  const lastLine = (stderr.trim() || stdout.trim()).split('\n').at(-1)?.slice(0, 200) ?? '';
   const how =
     code === notFound
       ? 'was not found'
       : code === null
         ? 'did not finish'
         : `exited with code ${code}`;
-  throw new Error(`\`${hook} ${step}\` ${how}: ${said}`);
+  throw new Error(`\`${hook} ${step}\` ${how}: ${lastLine}`);
 }
 
 /** Verifies that only root, and no operator's container, can replace the DNS hook, because it runs as root. */
@@ -66,11 +66,14 @@ async function assertProtected(hook: string): Promise<void> {
 }
 
 /** Waits until the DNS record is visible. On timeout it resolves instead of throwing. */
-export async function untilSeen({ name, value }: DnsRecord, signal: AbortSignal): Promise<void> {
-  for (const endMs = performance.now() + spreadMsMax; performance.now() < endMs;) {
-    const resolver = new Resolver({ timeout: lookMs, tries: 1 });
+export async function waitForRecord(
+  { name, value }: DnsRecord,
+  signal: AbortSignal,
+): Promise<void> {
+  for (const endMs = performance.now() + propagationMsMax; performance.now() < endMs;) {
+    const resolver = new Resolver({ timeout: pollMs, tries: 1 });
     const records = await resolver.resolveTxt(name).catch(() => []);
     if (records.some((parts) => parts.join('') === value)) return;
-    await pause(lookMs, undefined, { signal });
+    await pause(pollMs, undefined, { signal });
   }
 }

@@ -5,9 +5,9 @@
 import type { NodeId } from '../../crdt/ids.ts';
 import { isOrdered } from '../../crdt/sites/certificate-id.ts';
 import type { PeerNetwork } from '../net/peer-network.ts';
-import { needsOf } from './standing.ts';
-import type { NodeOfSites } from './standing.ts';
-import { accountText, textOf } from './store.ts';
+import { needsOf } from './status.ts';
+import type { NodeOfSites } from './status.ts';
+import { accountText, serializeCertificate } from './store.ts';
 import type { CertificateStore } from './store.ts';
 
 export type KeyStreams = Pick<PeerNetwork, 'openStream' | 'onStream'>;
@@ -25,7 +25,7 @@ export function serveKeys(streams: KeyStreams, node: NodeOfSites, store: Certifi
       const ids =
         asked.done === true ? [] : Buffer.from(asked.value).toString().split('\n', askedMax);
       for (const id of ids) {
-        const text = mayHave(node, from, id) ? textIn(store, id) : null;
+        const text = mayHave(node, from, id) ? serializeEntry(store, id) : null;
         if (text !== null) await stream.send(Buffer.from(text));
       }
     } finally {
@@ -43,10 +43,10 @@ function mayHave(node: NodeOfSites, asker: NodeId, id: string): boolean {
   return meant.some((need) => need?.hosts.includes(host.id) === true);
 }
 
-function textIn({ account, held }: CertificateStore, id: string): string | null {
+function serializeEntry({ account, held }: CertificateStore, id: string): string | null {
   if (id === accountId) return account === null ? null : accountText(account);
   const certificate = held.get(id);
-  return certificate === undefined ? null : textOf(certificate);
+  return certificate === undefined ? null : serializeCertificate(certificate);
 }
 
 /** Requests certificates from a host, and returns the text of those that it has and is willing to send. */

@@ -4,8 +4,8 @@
  * quorum nothing is ordered, which is tolerable because renewal starts weeks before expiry.
  */
 import { balancerTopic, readBalancerFact } from '../../crdt/facts/balancer-fact.ts';
-import { triesMax } from '../../crdt/facts/certificates-fact.ts';
-import type { Try } from '../../crdt/facts/certificates-fact.ts';
+import { attemptsMax } from '../../crdt/facts/certificates-fact.ts';
+import type { OrderAttempt } from '../../crdt/facts/certificates-fact.ts';
 import type { HostId } from '../../crdt/ids.ts';
 import type { HostView } from '../../crdt/model.ts';
 import { certificateName, isOrdered } from '../../crdt/sites/certificate-id.ts';
@@ -18,24 +18,30 @@ import { jobLeaseOf } from '../exclusive/jobs.ts';
 import type { NodeApi } from '../node-api.ts';
 import type { Clock, Log } from '../ports.ts';
 import { newAccount } from './account.ts';
-import type { Copies } from './copies.ts';
-import type { Look, lookAt } from './look.ts';
+import type { CertificateSync } from './sync.ts';
+import type { DomainCheck, checkDomain } from './domain-check.ts';
 import { readCertificate, covers } from './pem.ts';
-import { Refusal } from './refusal.ts';
-import { lookAgainMs, momentIn, orderDueMs, retryAfterMs, windowAgainMs } from './schedule.ts';
-import { isAsWanted, originOf, reportsOf, standingsOf, termsOf } from './standing.ts';
-import type { NodeOfSites, Standing } from './standing.ts';
-import { claimOf, printOf } from './store.ts';
+import { OrderError } from './order-error.ts';
+import {
+  recheckDelayMs,
+  pickTimeInWindow,
+  orderDueMs,
+  retryAfterMs,
+  windowAgainMs,
+} from './schedule.ts';
+import { matchesSettings, originOf, reportsOf, certificateStatuses, termsOf } from './status.ts';
+import type { NodeOfSites, CertificateStatus } from './status.ts';
+import { claimOf, shortFingerprint } from './store.ts';
 import type { CertificateStore } from './store.ts';
-import { dateWords } from './troubles.ts';
+import { formatUtcMinute } from './alerts.ts';
 
 interface Parts {
   readonly node: NodeOfSites & Pick<NodeApi, 'fact' | 'emit'>;
   readonly self: HostId;
   readonly store: CertificateStore;
-  readonly copies: Pick<Copies, 'take'>;
+  readonly copies: Pick<CertificateSync, 'take'>;
   readonly withLease: WithLease;
-  readonly look: typeof lookAt;
+  readonly look: typeof checkDomain;
   readonly clock: Pick<Clock, 'wallMs' | 'monotonicMs'>;
   readonly log: Log;
   /** Called when the stored certificates or the order attempts change. */
@@ -48,17 +54,17 @@ const rankStepMs = 60_000;
 const readyMsMax = 15_000;
 const blockedAgainMs = 10_000;
 const orderMsMax = 600_000;
-const looksAtOnceMax = 16;
+const concurrentChecksMax = 16;
 /**
  * The maximum retry delay accepted from a certificate authority. A longer one is assumed to be a mistake or a clock
  * error.
  */
-const patienceMsMax = 14 * 86_400_000;
+const retryAfterMsMax = 14 * 86_400_000;
 
 export class Orders {
   readonly #parts: Parts;
   /** The latest order attempt for each certificate ID. */
-  readonly #tries: Map<string, Try>;
+  readonly #attempts: Map<string, OrderAttempt>;
   readonly #dueSinceMs = new Map<string, number>();
   /**
    * For each certificate fingerprint, the renewal time chosen within the suggested window, and when to fetch that
@@ -71,11 +77,11 @@ export class Orders {
 
   constructor(parts: Parts) {
     this.#parts = parts;
-    this.#tries = new Map(parts.store.readTries().map((one) => [one.id, one]));
+    this.#attempts = new Map(parts.store.readTries().map((one) => [one.id, one]));
   }
 
-  get tries(): readonly Try[] {
-    return [...this.#tries.values()].toSorted((a, b) => b.atMs - a.atMs).slice(0, triesMax);
+  get tries(): readonly OrderAttempt[] {
+    return [...this.#attempts.values()].toSorted((a, b) => b.atMs - a.atMs).slice(0, attemptsMax);
   }
 
   suggestedMs(print: string): number | null {
@@ -85,36 +91,35 @@ export class Orders {
   /** Orders the certificates that are due, one at a time. */
   async run(signal: AbortSignal): Promise<void> {
     const { node, self } = this.#parts;
-    const own = [...standingsOf(node).values()].filter(
+    const own = [...certificateStatuses(node).values()].filter(
       ({ id, need }) => isOrdered(id) && need?.hosts.includes(self) === true,
     );
     this.#forgetBut(own);
-    const due = own.filter((one) => this.#isTurn(one)).slice(0, looksAtOnceMax);
-    const looks = await Promise.all(due.map((one) => this.#look(one)));
-    for (const [at, standing] of due.entries()) {
+    const due = own.filter((one) => this.#shouldOrder(one)).slice(0, concurrentChecksMax);
+    const looks = await Promise.all(due.map((one) => this.#checkDomain(one)));
+    for (const [at, status] of due.entries()) {
       const look = looks[at]!;
       // Attempt a renewal even if the domain check failed, because users need the certificate authority's own error
       // message.
-      if (look.obstacle === null || standing.best !== null)
-        await this.#order(standing, look, signal);
-      else this.#note(standing, { state: 'waiting', reason: look.obstacle });
+      if (look.obstacle === null || status.best !== null) await this.#order(status, look, signal);
+      else this.#recordAttempt(status, { state: 'waiting', reason: look.obstacle });
     }
-    await this.#askWindow(own, signal);
+    await this.#refreshRenewalWindow(own, signal);
   }
 
   /** Renews a certificate at an operator's request, even if it is not due. Throws with the reason if that fails. */
   async renew(id: string, signal: AbortSignal): Promise<void> {
-    const standing = standingsOf(this.#parts.node).get(id)!;
-    const { last } = standing;
+    const status = certificateStatuses(this.#parts.node).get(id)!;
+    const { last } = status;
     if (last?.state === 'limited' && last.nextMs > this.#parts.clock.wallMs())
       throw new ClusterError('CONFLICT', {
         reason: last.reason,
-        todo: `wait until ${dateWords(last.nextMs)}`,
+        todo: `wait until ${formatUtcMinute(last.nextMs)}`,
       });
-    this.#haveAccount();
-    const failed = await this.#order(standing, await this.#look(standing), signal);
+    this.#ensureAccount();
+    const failed = await this.#order(status, await this.#checkDomain(status), signal);
     if (failed === null) return;
-    const todo = `check \`trellis site show ${standing.need?.sites[0] ?? ''}\``;
+    const todo = `check \`trellis site show ${status.need?.sites[0] ?? ''}\``;
     throw new ClusterError('CONFLICT', { reason: `no certificate was issued: ${failed}`, todo });
   }
 
@@ -122,42 +127,42 @@ export class Orders {
     return this.#parts.node.envView().siteSettings ?? {};
   }
 
-  #forgetBut(own: readonly Standing[]): void {
+  #forgetBut(own: readonly CertificateStatus[]): void {
     const ids = new Set(own.map(({ id }) => id));
     const prints = new Set(own.map(({ best }) => best?.print));
     const nowMs = this.#parts.clock.wallMs();
-    const before = this.#tries.size;
-    for (const { id, state, nextMs, after } of this.#tries.values()) {
+    const before = this.#attempts.size;
+    for (const { id, state, nextMs, after } of this.#attempts.values()) {
       // Keep an active rate limit, so that removing and re-adding a site cannot bypass the certificate authority's
       // retry time.
       const isBinding = state === 'limited' && nextMs > nowMs;
       const isOver =
         !ids.has(id) || (own.find((one) => one.id === id)?.best?.print ?? '') !== after;
-      if (isOver && !isBinding) this.#tries.delete(id);
+      if (isOver && !isBinding) this.#attempts.delete(id);
     }
     for (const id of this.#dueSinceMs.keys()) if (!ids.has(id)) this.#dueSinceMs.delete(id);
     for (const print of this.#windows.keys()) if (!prints.has(print)) this.#windows.delete(print);
-    if (this.#tries.size < before) this.#keepTries();
+    if (this.#attempts.size < before) this.#saveAttempts();
   }
 
-  #isTurn(standing: Standing): boolean {
+  #shouldOrder(status: CertificateStatus): boolean {
     const { clock, self } = this.#parts;
     const nowMs = clock.wallMs();
     const ownMs =
-      this.#tries.get(standing.id)?.terms === termsOf(this.#settings)
-        ? this.#ownNextMs(standing)
+      this.#attempts.get(status.id)?.terms === termsOf(this.#settings)
+        ? this.#ownNextMs(status)
         : 0;
-    if (nowMs < Math.max(orderDueMs(standing, this.#settings), ownMs)) {
-      this.#dueSinceMs.delete(standing.id);
+    if (nowMs < Math.max(orderDueMs(status, this.#settings), ownMs)) {
+      this.#dueSinceMs.delete(status.id);
       return false;
     }
-    const sinceMs = this.#dueSinceMs.get(standing.id) ?? clock.monotonicMs();
-    this.#dueSinceMs.set(standing.id, sinceMs);
-    const balancers = this.#balancersOf(standing);
+    const sinceMs = this.#dueSinceMs.get(status.id) ?? clock.monotonicMs();
+    this.#dueSinceMs.set(status.id, sinceMs);
+    const balancers = this.#balancersOf(status);
     const waitedMs =
       clock.monotonicMs() - sinceMs - balancers.findIndex(({ id }) => id === self) * rankStepMs;
     if (waitedMs < 0) return false;
-    if (!this.#haveAccount(waitedMs < readyMsMax)) return false;
+    if (!this.#ensureAccount(waitedMs < readyMsMax)) return false;
     const isInstalling = balancers.some((host) => this.#balancerFact(host)?.state === 'installing');
     return (
       balancers.every((host) => this.#isReady(host)) || (waitedMs >= readyMsMax && !isInstalling)
@@ -168,8 +173,8 @@ export class Orders {
    * Returns the next attempt time from local state, because the published status fact contains only the latest
    * attempts.
    */
-  #ownNextMs({ id }: Standing): number {
-    const own = this.#tries.get(id);
+  #ownNextMs({ id }: CertificateStatus): number {
+    const own = this.#attempts.get(id);
     return own?.origin === originOf(this.#settings) ? own.nextMs : 0;
   }
 
@@ -177,7 +182,7 @@ export class Orders {
    * Ensures that there is an ACME account. With `isPatient`, returns false instead of creating one if another host
    * already has one.
    */
-  #haveAccount(isPatient = false): boolean {
+  #ensureAccount(isPatient = false): boolean {
     const { node, store, clock, onChange } = this.#parts;
     if (store.account !== null) return true;
     const isElsewhere = reportsOf(node).some(
@@ -189,7 +194,7 @@ export class Orders {
     return true;
   }
 
-  #balancersOf({ need }: Standing): readonly HostView[] {
+  #balancersOf({ need }: CertificateStatus): readonly HostView[] {
     const hosts = this.#parts.node
       .hosts()
       .filter(({ liveness }) => liveness === 'alive' || liveness === 'suspect');
@@ -216,16 +221,16 @@ export class Orders {
    * Returns the DNS hook if the next attempt should use a DNS challenge. It is tried after a failed HTTP challenge,
    * because the domain may be reachable only internally.
    */
-  #hookFor({ id, last }: Standing): string | null {
+  #hookFor({ id, last }: CertificateStatus): string | null {
     const domain = certificateName(id);
     const isByDns =
       isWildcard(domain) || (!isAddressName(domain) && (last?.failures ?? 0) % 2 === 1);
     return isByDns ? (this.#settings.acmeDnsHook ?? null) : null;
   }
 
-  #look(standing: Standing): Promise<Look> {
-    const domain = certificateName(standing.id);
-    if (this.#hookFor(standing) !== null) return Promise.resolve({ obstacle: null, doubt: null });
+  #checkDomain(status: CertificateStatus): Promise<DomainCheck> {
+    const domain = certificateName(status.id);
+    if (this.#hookFor(status) !== null) return Promise.resolve({ obstacle: null, doubt: null });
     if (isWildcard(domain))
       return Promise.resolve({
         obstacle:
@@ -237,87 +242,98 @@ export class Orders {
   }
 
   /** Orders one certificate. Returns the reason for a failure, or null if there is a new certificate. */
-  async #order(standing: Standing, look: Look, signal: AbortSignal): Promise<string | null> {
+  async #order(
+    status: CertificateStatus,
+    look: DomainCheck,
+    signal: AbortSignal,
+  ): Promise<string | null> {
     const { node, withLease } = this.#parts;
     const options = { title: 'job certificates', signal, waitMs: readyMsMax };
     let isBegun = false;
     try {
       await withLease(jobLeaseOf(node.env, 'certificates'), options, (hold) => {
         isBegun = true;
-        return this.#underLease(standing, hold);
+        return this.#underLease(status, hold);
       });
       return null;
     } catch (error) {
       signal.throwIfAborted();
-      if (this.#hasNewer(standing)) return null;
+      if (this.#hasNewer(status)) return null;
       const seen = look.obstacle ?? look.doubt;
       // The domain check is only useful context for errors that the certificate authority itself reported.
       const isVerdict = reasonOf(error).startsWith('the certificate authority reported');
       const reason = `${reasonOf(error)}${seen === null || !isVerdict ? '' : ` (${seen})`}`;
-      const notBeforeMs = error instanceof Refusal ? error.notBeforeMs : null;
+      const notBeforeMs = error instanceof OrderError ? error.notBeforeMs : null;
       const state = isBegun ? (notBeforeMs === null ? 'failed' : 'limited') : 'blocked';
-      this.#note(standing, { state, reason }, notBeforeMs ?? 0);
+      this.#recordAttempt(status, { state, reason }, notBeforeMs ?? 0);
       return reason;
     }
   }
 
-  #hasNewer({ id, best }: Standing): boolean {
+  #hasNewer({ id, best }: CertificateStatus): boolean {
     const held = this.#parts.store.held.get(id);
-    if (held === undefined || !isAsWanted(claimOf(held), this.#settings)) return false;
+    if (held === undefined || !matchesSettings(claimOf(held), this.#settings)) return false;
     return (
-      best === null || (printOf(held.fingerprint) !== best.print && held.fromMs >= best.fromMs)
+      best === null ||
+      (shortFingerprint(held.fingerprint) !== best.print && held.fromMs >= best.fromMs)
     );
   }
 
-  async #underLease(standing: Standing, hold: Hold): Promise<void> {
+  async #underLease(status: CertificateStatus, hold: Hold): Promise<void> {
     const { node, store, copies, self, log, onChange } = this.#parts;
-    const { id } = standing;
+    const { id } = status;
     // Ask the other load balancers first. The previous lease holder may have just obtained this certificate, and its
     // status may not have arrived yet.
-    const others = this.#balancersOf(standing).filter((host) => host.id !== self);
+    const others = this.#balancersOf(status).filter((host) => host.id !== self);
     await Promise.all(others.map((host) => copies.take(host, [id])));
-    if (this.#hasNewer(standing)) return onChange();
+    if (this.#hasNewer(status)) return onChange();
     const settings = this.#settings;
     const [domain, origin, held] = [certificateName(id), originOf(settings), store.held.get(id)];
-    const { orderCertificate } = await import('./authority.ts');
+    const { orderCertificate } = await import('./acme.ts');
     const text = await orderCertificate({
       directory: settings.acmeDirectory ?? letsEncrypt,
       accountKey: store.account?.pem ?? '',
       email: settings.acmeEmail ?? null,
       profile: settings.acmeProfile ?? null,
       domain,
-      dnsHook: this.#hookFor(standing),
+      dnsHook: this.#hookFor(status),
       replaces: held?.origin === origin ? held.pem : null,
       signal: AbortSignal.any([hold.signal, AbortSignal.timeout(orderMsMax)]),
       onLeftOver: (reason) => log.warn('certificates.record-left', { domain, reason }),
     });
     const read = readCertificate(text);
     if ('fault' in read || !covers(read.names, domain))
-      throw new Refusal(
+      throw new OrderError(
         `the issued certificate is unusable: ${'fault' in read ? read.fault : 'it is for a different domain'}`,
       );
     store.put({ ...read, id, origin });
-    this.#tries.delete(id);
-    this.#keepTries();
-    const words = `certificate for ${domain} ${held === undefined ? 'issued' : 'renewed'}, valid until ${dateWords(read.untilMs)}`;
+    this.#attempts.delete(id);
+    this.#saveAttempts();
+    const words = `certificate for ${domain} ${held === undefined ? 'issued' : 'renewed'}, valid until ${formatUtcMinute(read.untilMs)}`;
     node.emit({ kind: 'certificate.issued', severity: 'info', text: words });
   }
 
-  #note({ id, best, last }: Standing, said: Pick<Try, 'state' | 'reason'>, notBeforeMs = 0): void {
+  #recordAttempt(
+    { id, best, last }: CertificateStatus,
+    outcome: Pick<OrderAttempt, 'state' | 'reason'>,
+    notBeforeMs = 0,
+  ): void {
     const { clock, node } = this.#parts;
     const atMs = clock.wallMs();
-    const before = last ?? this.#tries.get(id);
-    const isRefused = said.state === 'failed' || said.state === 'limited';
+    const before = last ?? this.#attempts.get(id);
+    const isRefused = outcome.state === 'failed' || outcome.state === 'limited';
     const failures = (before?.failures ?? 0) + Number(isRefused);
     const sinceMs = before?.sinceMs ?? atMs;
     const pauseMs = isRefused
       ? retryAfterMs(failures, best)
-      : said.state === 'blocked'
+      : outcome.state === 'blocked'
         ? blockedAgainMs
-        : lookAgainMs(atMs - sinceMs);
+        : recheckDelayMs(atMs - sinceMs);
     // A retry time given by the certificate authority overrides the local backoff.
     const nextMs =
-      notBeforeMs > atMs ? Math.min(notBeforeMs, atMs + patienceMsMax) : atMs + Math.round(pauseMs);
+      notBeforeMs > atMs
+        ? Math.min(notBeforeMs, atMs + retryAfterMsMax)
+        : atMs + Math.round(pauseMs);
     const settings = this.#settings;
     const about = {
       id,
@@ -325,13 +341,13 @@ export class Orders {
       origin: originOf(settings),
       terms: termsOf(settings),
     };
-    this.#tries.set(id, { ...about, ...said, failures, sinceMs, atMs, nextMs });
-    this.#keepTries();
-    const text = `could not obtain a certificate for ${certificateName(id)}: ${said.reason}`;
+    this.#attempts.set(id, { ...about, ...outcome, failures, sinceMs, atMs, nextMs });
+    this.#saveAttempts();
+    const text = `could not obtain a certificate for ${certificateName(id)}: ${outcome.reason}`;
     if (isRefused) node.emit({ kind: 'certificate.refused', severity: 'warn', text });
   }
 
-  #keepTries(): void {
+  #saveAttempts(): void {
     this.#parts.onChange();
     this.#parts.store.keepTries(this.tries);
   }
@@ -340,29 +356,33 @@ export class Orders {
    * Refreshes the suggested renewal window of one certificate per round. If the request fails, the previous renewal
    * time is kept.
    */
-  async #askWindow(own: readonly Standing[], signal: AbortSignal): Promise<void> {
+  async #refreshRenewalWindow(
+    own: readonly CertificateStatus[],
+    signal: AbortSignal,
+  ): Promise<void> {
     const { store, clock, self, log, onChange } = this.#parts;
     const settings = this.#settings;
-    const standing = own.find(
+    const status = own.find(
       (one) =>
         one.best !== null &&
-        isAsWanted(one.best, settings) &&
+        matchesSettings(one.best, settings) &&
         clock.wallMs() >= (this.#windows.get(one.best.print)?.askMs ?? 0) &&
         this.#balancersOf(one)[0]?.id === self &&
         one.holders.some(({ id }) => id === self),
     );
-    const held = store.held.get(standing?.id ?? '');
+    const held = store.held.get(status?.id ?? '');
     if (held === undefined) return;
-    const print = printOf(held.fingerprint);
+    const print = shortFingerprint(held.fingerprint);
     const askMs = clock.wallMs() + windowAgainMs(held);
     this.#windows.set(print, { renewMs: this.suggestedMs(print), askMs });
     try {
-      const { renewalWindow } = await import('./authority.ts');
+      const { renewalWindow } = await import('./acme.ts');
       const window = await renewalWindow(settings.acmeDirectory ?? letsEncrypt, held.pem, signal);
       // Enforce a minimum age. Otherwise a certificate authority that always suggests immediate renewal would cause an
       // endless loop.
       const earliestMs = held.fromMs + Math.min(2 * 3_600_000, (held.untilMs - held.fromMs) / 10);
-      const renewMs = window === null ? null : Math.max(earliestMs, momentIn(window, print));
+      const renewMs =
+        window === null ? null : Math.max(earliestMs, pickTimeInWindow(window, print));
       this.#windows.set(print, { renewMs, askMs });
       onChange();
     } catch (error) {

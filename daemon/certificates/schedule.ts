@@ -2,25 +2,25 @@
  * Pure functions that decide when certificates are ordered, retried and alerted on. All times derive from the
  * certificate's lifetime or from the certificate authority.
  */
-import type { Claim, Try } from '../../crdt/facts/certificates-fact.ts';
+import type { Claim, OrderAttempt } from '../../crdt/facts/certificates-fact.ts';
 import type { SiteSettings } from '../../crdt/sites/site.ts';
-import { isAsWanted } from './standing.ts';
-import type { Standing } from './standing.ts';
+import { matchesSettings } from './status.ts';
+import type { CertificateStatus } from './status.ts';
 
 const minuteMs = 60_000;
 const hourMs = 60 * minuteMs;
 const dayMs = 24 * hourMs;
 const retriesMs = [15 * minuteMs, hourMs, 6 * hourMs, dayMs];
-const lookMsMin = 5_000;
+const intervalMsMin = 5_000;
 
-type Life = Pick<Claim, 'fromMs' | 'untilMs'>;
+type Validity = Pick<Claim, 'fromMs' | 'untilMs'>;
 
 /** Returns when the next order is due, or 0 if it is due immediately. */
 export function orderDueMs(
-  { best, last }: Pick<Standing, 'best' | 'last'>,
+  { best, last }: Pick<CertificateStatus, 'best' | 'last'>,
   settings: SiteSettings,
 ): number {
-  const renewMs = best === null || !isAsWanted(best, settings) ? 0 : renewalMs(best);
+  const renewMs = best === null || !matchesSettings(best, settings) ? 0 : renewalMs(best);
   // Do not wait after a host failed to get the lease, because another host may succeed.
   return Math.max(renewMs, last === null || last.state === 'blocked' ? 0 : last.nextMs);
 }
@@ -37,7 +37,7 @@ export function renewalMs({ fromMs, untilMs, renewMs }: Claim): number {
  * Picks a time in the renewal window from the certificate's fingerprint, so that it is random but the same on every
  * host and every call.
  */
-export function momentIn(
+export function pickTimeInWindow(
   window: { readonly startMs: number; readonly endMs: number },
   print: string,
 ): number {
@@ -49,34 +49,36 @@ export function momentIn(
  * Returns the retry delay after `failures` consecutive failures, including this one. The delay is capped for
  * short-lived certificates.
  */
-export function retryAfterMs(failures: number, life: Life | null): number {
+export function retryAfterMs(failures: number, life: Validity | null): number {
   const ms = retriesMs[Math.min(failures, retriesMs.length) - 1] ?? 0;
-  return life === null ? ms : Math.min(ms, Math.max(lookMsMin, (life.untilMs - life.fromMs) / 12));
+  return life === null
+    ? ms
+    : Math.min(ms, Math.max(intervalMsMin, (life.untilMs - life.fromMs) / 12));
 }
 
 /**
  * Returns the delay before the next domain check. Checks are frequent at first, because a new site's DNS record is
  * probably about to be created.
  */
-export function lookAgainMs(waitedMs: number): number {
-  return Math.min(minuteMs, Math.max(lookMsMin, waitedMs / 2));
+export function recheckDelayMs(waitedMs: number): number {
+  return Math.min(minuteMs, Math.max(intervalMsMin, waitedMs / 2));
 }
 
-export function windowAgainMs({ fromMs, untilMs }: Life): number {
-  return Math.min(6 * hourMs, Math.max(lookMsMin, (untilMs - fromMs) / 12));
+export function windowAgainMs({ fromMs, untilMs }: Validity): number {
+  return Math.min(6 * hourMs, Math.max(intervalMsMin, (untilMs - fromMs) / 12));
 }
 
 /**
  * Returns when to raise an alert for failing orders. It is immediate if the site has no HTTPS or the certificate
  * authority has imposed a rate limit.
  */
-export function alertAtMs(last: Try, best: Life | null): number {
+export function alertAtMs(last: OrderAttempt, best: Validity | null): number {
   if (last.state === 'limited' || (last.state === 'failed' && best === null)) return last.sinceMs;
   const leftMs = best === null ? Number.POSITIVE_INFINITY : best.untilMs - last.sinceMs;
   return last.sinceMs + Math.min(dayMs, Math.max(0, leftMs / 4));
 }
 
 /** Returns when to warn that an uploaded certificate, which is not renewed automatically, is about to expire. */
-export function endingAlertMs({ fromMs, untilMs }: Life): number {
+export function expiryAlertMs({ fromMs, untilMs }: Validity): number {
   return untilMs - Math.min(30 * dayMs, (untilMs - fromMs) / 4);
 }

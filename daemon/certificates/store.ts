@@ -5,12 +5,12 @@
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { heldMax, readTries } from '../../crdt/facts/certificates-fact.ts';
-import type { Claim, Try } from '../../crdt/facts/certificates-fact.ts';
+import { heldMax, readAttempts } from '../../crdt/facts/certificates-fact.ts';
+import type { Claim, OrderAttempt } from '../../crdt/facts/certificates-fact.ts';
 import { certificateName, isCertificateId, isOrdered } from '../../crdt/sites/certificate-id.ts';
 import { ClusterError } from '../errors.ts';
 import { writeSecretFile } from '../trust/secret-file.ts';
-import { accountOf } from './account.ts';
+import { parseAccount } from './account.ts';
 import type { Account } from './account.ts';
 import { covers, readCertificate } from './pem.ts';
 import type { SiteCertificate } from './pem.ts';
@@ -21,7 +21,7 @@ const printDigits = 16;
 /** The maximum number of an uploaded certificate's names that are listed in the status fact. */
 export const shownNamesMax = 20;
 
-export function printOf(fingerprint: string): string {
+export function shortFingerprint(fingerprint: string): string {
   return fingerprint.slice(0, printDigits);
 }
 
@@ -35,15 +35,15 @@ export function claimOf({
   names,
 }: HeldCertificate): Claim {
   const more = isOrdered(id) ? {} : { names: names.slice(0, shownNamesMax) };
-  return { id, print: printOf(fingerprint), fromMs, untilMs, issuer, origin, ...more };
+  return { id, print: shortFingerprint(fingerprint), fromMs, untilMs, issuer, origin, ...more };
 }
 
 /** Serializes a certificate for storage on disk and transfer between hosts. */
-export function textOf({ id, origin, pem }: HeldCertificate): string {
+export function serializeCertificate({ id, origin, pem }: HeldCertificate): string {
   return `# ${id} ${origin}\n${pem}`;
 }
 
-export function fromText(text: string): HeldCertificate | { readonly fault: string } {
+export function parseStoredCertificate(text: string): HeldCertificate | { readonly fault: string } {
   const [, id, origin = ''] = /^# (\S+) ([0-9a-f]*)\n/.exec(text) ?? [];
   if (!isCertificateId(id)) return { fault: 'its header line is missing or invalid' };
   const read = readCertificate(text);
@@ -58,7 +58,7 @@ export function accountText({ sinceMs, pem }: Account): string {
 
 export function accountFromText(text: string): Account | null {
   const sinceMs = /^# account (\d+)\n/.exec(text)?.[1];
-  return sinceMs === undefined ? null : accountOf(text, Number(sinceMs));
+  return sinceMs === undefined ? null : parseAccount(text, Number(sinceMs));
 }
 
 export class CertificateStore {
@@ -71,12 +71,12 @@ export class CertificateStore {
 
   constructor(dir: string) {
     this.#dir = dir;
-    this.#account = accountFromText(textIn(this.#accountPath()));
+    this.#account = accountFromText(readTextOrEmpty(this.#accountPath()));
     const names = existsSync(dir) ? readdirSync(dir) : [];
     for (const path of names
       .filter((name) => /^(acme|own)\..*\.pem$/.test(name))
       .map((name) => join(dir, name))) {
-      const read = fromText(textIn(path));
+      const read = parseStoredCertificate(readTextOrEmpty(path));
       if ('fault' in read) this.damaged.set(path, read.fault);
       else this.#held.set(read.id, read);
     }
@@ -95,7 +95,7 @@ export class CertificateStore {
     const prints = (): string[] =>
       [...this.#held.values()].map(({ id, fingerprint }) => id + fingerprint);
     const all = (): string => JSON.stringify([this.#account?.thumbprint, prints().toSorted()]);
-    return (this.#stamp ??= printOf(createHash('sha256').update(all()).digest('hex')));
+    return (this.#stamp ??= shortFingerprint(createHash('sha256').update(all()).digest('hex')));
   }
 
   /** Stores a certificate. Throws DISK_FULL, or CONFLICT if the host's certificate limit has been reached. */
@@ -105,7 +105,7 @@ export class CertificateStore {
         reason: `this host has reached the limit of ${heldMax} certificates`,
         todo: 'move some sites to other load balancers with `lb`, or use a wildcard certificate',
       });
-    writeSecretFile(this.pathOf(certificate.id), textOf(certificate));
+    writeSecretFile(this.pathOf(certificate.id), serializeCertificate(certificate));
     this.damaged.delete(this.pathOf(certificate.id));
     this.#held.set(certificate.id, certificate);
     this.#stamp = null;
@@ -129,10 +129,12 @@ export class CertificateStore {
   mend(): readonly string[] {
     const account = this.#account;
     const files = [
-      ...[...this.#held.values()].map((one) => [this.pathOf(one.id), textOf(one)] as const),
+      ...[...this.#held.values()].map(
+        (one) => [this.pathOf(one.id), serializeCertificate(one)] as const,
+      ),
       ...(account === null ? [] : [[this.#accountPath(), accountText(account)] as const]),
     ];
-    const wrong = files.filter(([path, text]) => textIn(path) !== text);
+    const wrong = files.filter(([path, text]) => readTextOrEmpty(path) !== text);
     for (const [path, text] of wrong) writeSecretFile(path, text);
     return wrong.map(([path]) => path);
   }
@@ -141,15 +143,15 @@ export class CertificateStore {
    * Reads the stored order attempts. They are persisted so that a daemon in a restart loop does not contact the
    * certificate authority each time.
    */
-  readTries(): readonly Try[] {
+  readTries(): readonly OrderAttempt[] {
     try {
-      return readTries(JSON.parse(textIn(join(this.#dir, 'tries.json')) || '[]'));
+      return readAttempts(JSON.parse(readTextOrEmpty(join(this.#dir, 'tries.json')) || '[]'));
     } catch {
       return [];
     }
   }
 
-  keepTries(tries: readonly Try[]): void {
+  keepTries(tries: readonly OrderAttempt[]): void {
     writeSecretFile(join(this.#dir, 'tries.json'), JSON.stringify(tries));
   }
 
@@ -165,7 +167,7 @@ export class CertificateStore {
     const short =
       name.length <= 200
         ? name
-        : `${name.slice(0, 180)}.${printOf(createHash('sha256').update(id).digest('hex'))}`;
+        : `${name.slice(0, 180)}.${shortFingerprint(createHash('sha256').update(id).digest('hex'))}`;
     return join(this.#dir, `${short}.pem`);
   }
 
@@ -175,7 +177,7 @@ export class CertificateStore {
 }
 
 /** Reads a file, or returns '' if it is missing or unreadable. */
-function textIn(path: string): string {
+function readTextOrEmpty(path: string): string {
   try {
     return readFileSync(path, 'utf8');
   } catch {

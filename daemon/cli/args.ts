@@ -7,7 +7,7 @@
  */
 import { durationMs } from '../../crdt/durations.ts';
 import { ClusterError } from '../errors.ts';
-import { insteadOfDocker } from './docker-words.ts';
+import { dockerEquivalent } from './docker-equivalents.ts';
 import type { Params } from './client.ts';
 import type { Command, Flag, Positional } from './spec.ts';
 import { globalFlags } from './spec.ts';
@@ -145,17 +145,19 @@ function unknownCommand(table: readonly Command[], words: readonly string[]): Cl
   const typed = `unknown command \`trellis ${[...known, word].join(' ')}\``;
   const here =
     known.length === 0
-      ? (forHosts(table, words) ?? listOf(table, word) ?? insteadOfDocker(word))
+      ? (suggestHostCommand(table, words) ??
+        suggestListCommand(table, word) ??
+        dockerEquivalent(word))
       : null;
   if (here !== null) return usageError(`${typed}; use ${here}`, group);
   const near = suggestCommand(word, choices);
   if (near !== null)
     return usageError(`${typed}, did you mean \`trellis ${[...known, near].join(' ')}\`?`, group);
   const own = findCommand(table, known)?.command;
-  if (own?.words.length === known.length && known.length > 0) return notTaken(own, word);
+  if (own?.words.length === known.length && known.length > 0) return unexpectedArgument(own, word);
   // Some service operations are top-level commands, so suggest `trellis logs` for `trellis service logs`.
   const other = findCommand(table, [word]) === null ? null : `\`trellis ${word}\``;
-  const instead = group === 'service' ? (other ?? insteadOfDocker(word)) : other;
+  const instead = group === 'service' ? (other ?? dockerEquivalent(word)) : other;
   return usageError(`${typed}${instead === null ? '' : `; use ${instead}`}`, group);
 }
 
@@ -163,20 +165,23 @@ function unknownCommand(table: readonly Command[], words: readonly string[]): Cl
  * Suggests the `trellis host` command for input such as `trellis node drain`, since other tools call hosts nodes.
  * Returns null if there is no such command.
  */
-function forHosts(table: readonly Command[], [group, word = '']: readonly string[]): string | null {
+function suggestHostCommand(
+  table: readonly Command[],
+  [group, word = '']: readonly string[],
+): string | null {
   if (group !== 'node' && group !== 'nodes' && group !== 'hosts') return null;
   const own = suggestCommand(word, subcommands(table, ['host']));
   return word === '' || own === null ? null : `\`trellis host ${own}\``;
 }
 
 /** Suggests the `ls` command for a plural noun such as `trellis hosts`. Returns null if there is no such command. */
-function listOf(table: readonly Command[], word: string): string | null {
+function suggestListCommand(table: readonly Command[], word: string): string | null {
   const one = word.replace(/s$/, '');
   const isListed = one !== word && findCommand(table, [one, 'ls'])?.taken === 2;
   return isListed ? `\`trellis ${one} ls\`` : null;
 }
 
-function notTaken(command: Command, word: string | undefined): ClusterError {
+function unexpectedArgument(command: Command, word: string | undefined): ClusterError {
   const words = command.words.join(' ');
   const isFile = command.flags?.some(({ name, short }) => name === 'file' && short === 'f');
   const hint = isFile === true ? `; to pass a file, use -f: \`trellis ${words} -f ${word}\`` : '';
@@ -211,7 +216,7 @@ function scanFlags(command: Command, words: readonly string[]): Scan {
       continue;
     }
     for (const part of splitShort(flags, word)) {
-      i += takeFlag({ command, flags, word: part, next: words[i + 1], values: scan.values });
+      i += parseFlag({ command, flags, word: part, next: words[i + 1], values: scan.values });
     }
   }
   return scan;
@@ -226,7 +231,7 @@ function splitShort(flags: readonly Flag[], word: string): string[] {
 }
 
 /** Parses and stores one flag, and returns how many of the following arguments it consumed. */
-function takeFlag(options: {
+function parseFlag(options: {
   command: Command;
   flags: readonly Flag[];
   word: string;
@@ -266,14 +271,14 @@ function takeFlag(options: {
   if (isSecond) throw usageError(`--${flag.name} can be given only once`, place);
   const value = flagValue(flag, text, values.get(flag.name));
   if (value === null) {
-    const reason = `invalid value ${JSON.stringify(text)} for --${flag.name}: ${kindText[flag.kind]}`;
+    const reason = `invalid value ${JSON.stringify(text)} for --${flag.name}: ${expectedValueHints[flag.kind]}`;
     throw usageError(reason, place);
   }
   values.set(flag.name, value);
   return inline === undefined ? 1 : 0;
 }
 
-const kindText = {
+const expectedValueHints = {
   boolean: 'the flag does not take a value',
   string: 'expected a string',
   strings: 'expected a string',
@@ -357,7 +362,7 @@ function bindPositionals(command: Command, given: readonly string[]): Record<str
     }
     out[spec.param] = isMany ? values : values[0];
   }
-  if (at < given.length) throw notTaken(command, given[at]);
+  if (at < given.length) throw unexpectedArgument(command, given[at]);
   return out;
 }
 

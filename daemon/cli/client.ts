@@ -31,10 +31,10 @@ export interface Client {
   /** Calls the operation '<group>/<command>' and returns its result. Throws ClusterError on failure. */
   call(call: string, params: Params, hooks?: CallHooks): Promise<unknown>;
   /** Opens a bidirectional stream to an operation. Throws ClusterError if the daemon rejects the request. */
-  open(call: string, params: Params): Promise<TwoWay>;
+  open(call: string, params: Params): Promise<DuplexCall>;
 }
 
-export interface TwoWay {
+export interface DuplexCall {
   /** Sends a line. Returns false if the buffer is full, in which case the caller should wait for `drained`. */
   send(line: ClientLine): boolean;
   drained(): Promise<void>;
@@ -67,21 +67,21 @@ export function makeClient(socket: string, operator?: string): Client {
         throw unreachable(error);
       });
       const type = response.headers['content-type'] ?? '';
-      if (!type.startsWith('application/x-ndjson')) return plainAnswer(response);
+      if (!type.startsWith('application/x-ndjson')) return readJsonResponse(response);
       for await (const line of readLines(response)) {
-        const end = takeLine(line, hooks);
+        const end = handleLine(line, hooks);
         if (end !== null) return end.data;
       }
       throw new ClusterError('INTERNAL', {
         reason: 'the daemon closed the connection before finishing its response',
       });
     },
-    open: (call, params) => openTwoWay({ socket, call, params, who, unreachable }),
+    open: (call, params) => openDuplexCall({ socket, call, params, who, unreachable }),
   };
 }
 
 /** Returns the data of a result line, throws for an error line, and passes other lines to the hooks. */
-function takeLine(line: ServerLine, hooks: CallHooks): { data: unknown } | null {
+function handleLine(line: ServerLine, hooks: CallHooks): { data: unknown } | null {
   switch (line.type) {
     case 'progress': {
       const { message, code } = readProgress(line);
@@ -129,7 +129,7 @@ function send(options: {
   });
 }
 
-async function plainAnswer(response: IncomingMessage): Promise<unknown> {
+async function readJsonResponse(response: IncomingMessage): Promise<unknown> {
   const chunks: Buffer[] = [];
   for await (const chunk of response) chunks.push(chunk as Buffer);
   const text = Buffer.concat(chunks).toString('utf8');
@@ -157,13 +157,13 @@ function isErrorBody(body: unknown): body is { error: WireError } {
   return typeof error === 'object' && error !== null && 'code' in error && 'message' in error;
 }
 
-async function openTwoWay(options: {
+async function openDuplexCall(options: {
   socket: string;
   call: string;
   params: Params;
   who: Readonly<Record<string, string>>;
   unreachable: (error: unknown) => ClusterError;
-}): Promise<TwoWay> {
+}): Promise<DuplexCall> {
   const { socket, call, params, who, unreachable } = options;
   const { promise, resolve, reject } = Promise.withResolvers<Duplex>();
   const outgoing = request({
@@ -182,7 +182,7 @@ async function openTwoWay(options: {
     resolve(connection);
   });
   outgoing.on('response', (response) => {
-    plainAnswer(response).then(
+    readJsonResponse(response).then(
       () =>
         reject(
           new ClusterError('INTERNAL', {
@@ -194,10 +194,10 @@ async function openTwoWay(options: {
   });
   outgoing.on('error', (error) => reject(unreachable(error)));
   outgoing.end();
-  return twoWay(await promise);
+  return wrapDuplex(await promise);
 }
 
-function twoWay(connection: Duplex): TwoWay {
+function wrapDuplex(connection: Duplex): DuplexCall {
   return {
     send: (line) => connection.writable && connection.write(`${JSON.stringify(line)}\n`),
     drained: () =>
@@ -210,12 +210,12 @@ function twoWay(connection: Duplex): TwoWay {
         };
         connection.on('drain', done).on('close', done);
       }),
-    lines: twoWayLines(connection),
+    lines: duplexLines(connection),
     close: () => void connection.destroy(),
   };
 }
 
-async function* twoWayLines(connection: Duplex): AsyncGenerator<ServerLine> {
+async function* duplexLines(connection: Duplex): AsyncGenerator<ServerLine> {
   for await (const line of readLines(connection)) {
     if (line.type === 'error') throw new RemoteError(line.error);
     yield line;
@@ -238,7 +238,7 @@ export async function* readLines(source: AsyncIterable<unknown>): AsyncGenerator
 }
 
 /** Whether the path exists. A path in a directory that this user cannot access is assumed to exist. */
-function isThere(path: string): boolean {
+function pathExists(path: string): boolean {
   try {
     return statSync(path, { throwIfNoEntry: false }) !== undefined;
   } catch (error) {
@@ -247,7 +247,7 @@ function isThere(path: string): boolean {
 }
 
 function isSystemdService(): boolean {
-  return ['/run/systemd/system', '/etc/systemd/system/trellis.service'].every(isThere);
+  return ['/run/systemd/system', '/etc/systemd/system/trellis.service'].every(pathExists);
 }
 
 function unreachableError(socket: string, error: unknown): ClusterError {
@@ -260,7 +260,7 @@ function unreachableError(socket: string, error: unknown): ClusterError {
   if (code === 'ENOENT' || code === 'ECONNREFUSED' || code === 'ENOTSOCK') {
     const refused = new ClusterError('DAEMON_UNREACHABLE', { socket }, error);
     // If root already runs a daemon, point the user to it instead of suggesting that they start a second one.
-    if (socket !== rootSocket && isThere(rootSocket))
+    if (socket !== rootSocket && pathExists(rootSocket))
       refused.message = `cannot connect to a daemon at ${socket}, but root runs one; use sudo, or set TRELLIS_SOCKET=${rootSocket}`;
     else if (socket === rootSocket && isSystemdService())
       refused.message = `cannot connect to the daemon at ${socket}; start it with \`systemctl start trellis\`, and check \`journalctl -u trellis\` if that fails`;

@@ -27,12 +27,12 @@ export async function complete(
   terminal: Terminal,
   client: Client,
 ): Promise<number> {
-  const wanted = whatNext(commands, words);
+  const wanted = completionAtCursor(commands, words);
   if (wanted.completer === 'file') {
     terminal.out(':files\n');
     return 0;
   }
-  const names = wanted.completer === null ? [] : await namesOf(wanted.completer, client);
+  const names = wanted.completer === null ? [] : await fetchCandidates(wanted.completer, client);
   const found = [...wanted.fixed, ...names].filter(({ word }) => word.startsWith(wanted.typed));
   for (const { word, meaning } of found) {
     terminal.out(`${wanted.before}${word}${meaning === '' ? '' : `\t${meaning}`}\n`);
@@ -40,7 +40,7 @@ export async function complete(
   return 0;
 }
 
-export interface Wanted {
+export interface CompletionRequest {
   readonly fixed: readonly Candidate[];
   readonly completer: Completer | null;
   /** The prefix that candidates must start with. */
@@ -50,7 +50,10 @@ export interface Wanted {
 }
 
 /** Determines what can be completed at the cursor position, without contacting the daemon. */
-export function whatNext(table: readonly Command[], given: readonly string[]): Wanted {
+export function completionAtCursor(
+  table: readonly Command[],
+  given: readonly string[],
+): CompletionRequest {
   // Bash splits `--host=h` into three words.
   const words = given.at(-1) === '=' ? [...given, ''] : given;
   const typed = words.at(-1) ?? '';
@@ -58,7 +61,7 @@ export function whatNext(table: readonly Command[], given: readonly string[]): W
   const bare = done.filter((word) => !word.startsWith('-'));
   const found = findCommand(table, bare);
   const next = subcommands(table, bare);
-  const nothing: Wanted = { fixed: [], completer: null, typed, before: '' };
+  const nothing: CompletionRequest = { fixed: [], completer: null, typed, before: '' };
   const flags = [...(found?.command.flags ?? []), ...globalFlags];
   const previous = done.at(-1);
   const pending = previous === undefined ? undefined : flagOf(flags, previous);
@@ -79,7 +82,7 @@ export function whatNext(table: readonly Command[], given: readonly string[]): W
   }
   if (typed.startsWith('-')) return { ...nothing, fixed: flagCandidates(flags, done) };
   if (next.length > 0 && (found === null || found.taken === bare.length)) {
-    const fixed = next.map((word) => ({ word, meaning: meaningOf(table, [...bare, word]) }));
+    const fixed = next.map((word) => ({ word, meaning: describeCommand(table, [...bare, word]) }));
     const completer = found === null ? null : completerAt(found.command, 0, '');
     return { ...nothing, fixed, completer };
   }
@@ -94,10 +97,10 @@ export function whatNext(table: readonly Command[], given: readonly string[]): W
 function helpWords(
   table: readonly Command[],
   given: readonly string[],
-): Pick<Wanted, 'fixed' | 'completer'> {
+): Pick<CompletionRequest, 'fixed' | 'completer'> {
   if (given[0] === 'file') return { fixed: [], completer: given.length === 1 ? 'field' : null };
   const next = subcommands(table, given);
-  const fixed = next.map((word) => ({ word, meaning: meaningOf(table, [...given, word]) }));
+  const fixed = next.map((word) => ({ word, meaning: describeCommand(table, [...given, word]) }));
   const file = { word: 'file', meaning: 'Fields of the desired-state file' };
   return { fixed: given.length === 0 ? [...fixed, file] : fixed, completer: null };
 }
@@ -135,7 +138,7 @@ function isRepeatable(flag: Flag): boolean {
   return flag.kind === 'strings' || flag.kind === 'pairs';
 }
 
-function meaningOf(table: readonly Command[], words: readonly string[]): string {
+function describeCommand(table: readonly Command[], words: readonly string[]): string {
   const found = findCommand(table, words);
   if (found?.taken === words.length) return found.command.summary;
   return `Subcommands: ${subcommands(table, words).join(', ')}`;
@@ -184,7 +187,7 @@ const sources: Readonly<
   alert: { call: 'cluster/findings', field: 'id' },
 };
 
-async function namesOf(completer: Completer, client: Client): Promise<Candidate[]> {
+async function fetchCandidates(completer: Completer, client: Client): Promise<Candidate[]> {
   if (typeof completer !== 'string') return completer.map((word) => ({ word, meaning: '' }));
   if (completer === 'field') {
     const { everyField } = await import('../../crdt/kinds/reference.ts');
@@ -196,7 +199,7 @@ async function namesOf(completer: Completer, client: Client): Promise<Candidate[
     if (!Array.isArray(rows)) return [];
     return (rows as Record<string, unknown>[]).map((row) => ({
       word: String(row[field]),
-      meaning: meaning === undefined ? completer : lineOf(row[meaning]),
+      meaning: meaning === undefined ? completer : toSingleLine(row[meaning]),
     }));
   } catch {
     // Offer no names if the daemon is unreachable. Completion must not print errors into the line being typed.
@@ -205,6 +208,6 @@ async function namesOf(completer: Completer, client: Client): Promise<Candidate[
 }
 
 /** Collapses a description to one line without tabs, because shells read one tab-separated candidate per line. */
-function lineOf(value: unknown): string {
+function toSingleLine(value: unknown): string {
   return plainText(String(value)).replaceAll(/\s+/g, ' ');
 }

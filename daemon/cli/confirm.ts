@@ -10,7 +10,7 @@ import { makeStyle } from './terminal.ts';
  * Lists the consequences and asks for confirmation. Throws REFUSED_UNCONFIRMED if the user declines or standard input
  * is not a terminal.
  */
-export async function askFirst(run: Run, losses: readonly string[]): Promise<void> {
+export async function askForConfirmation(run: Run, losses: readonly string[]): Promise<void> {
   if (losses.length === 0 || run.options.isConfirmed) return;
   const action = `\`trellis ${run.command.words.join(' ')}\``;
   for (const line of losses) run.terminal.note(`  ${plainText(line)}`);
@@ -38,7 +38,7 @@ export async function dryRun(run: Run): Promise<DryRun> {
 }
 
 /** Lists the fields that `operator revert` would change, with their current and restored values. */
-export async function whatRevertChanges(run: Run): Promise<ToConfirm> {
+export async function previewRevert(run: Run): Promise<ToConfirm> {
   const { changes = [] } = (await dryRun(run)) as {
     changes?: readonly { field: string; now: string | null; before: string | null }[];
   };
@@ -52,7 +52,7 @@ export async function whatRevertChanges(run: Run): Promise<ToConfirm> {
  * Lists the fields that `history undo` would revert or keep, and the resulting actions on hosts. Empty if there is
  * nothing to revert.
  */
-export async function whatUndoChanges(run: Run): Promise<ToConfirm> {
+export async function previewUndo(run: Run): Promise<ToConfirm> {
   const answer = (await dryRun(run)) as unknown as UndoAnswer;
   if (answer.changes.length === 0) return { lines: [] };
   const { undoLines } = await import('./views-history.ts');
@@ -60,7 +60,7 @@ export async function whatUndoChanges(run: Run): Promise<ToConfirm> {
 }
 
 /** Builds the confirmation from a dry run, for operations that accept `dryRun` and return `{plan: string[]}`. */
-export async function whatDryRunSays(run: Run): Promise<ToConfirm> {
+export async function previewDryRun(run: Run): Promise<ToConfirm> {
   const { plan = [], planned } = await dryRun(run);
   return { lines: plan, plan: planned?.id };
 }
@@ -69,7 +69,7 @@ export async function whatDryRunSays(run: Run): Promise<ToConfirm> {
  * Pins the rollback to the snapshot that is shown. A relative time such as `1h` could select a different snapshot by
  * the time the user confirms.
  */
-export async function whatRollbackReplaces(run: Run): Promise<ToConfirm> {
+export async function previewStorageRollback(run: Run): Promise<ToConfirm> {
   const { plan = [], snapshot } = (await dryRun(run)) as RollbackAnswer;
   return { lines: plan, params: { to: snapshot.id } };
 }
@@ -78,7 +78,7 @@ export async function whatRollbackReplaces(run: Run): Promise<ToConfirm> {
  * Lists the consequences of leaving the cluster: instances that stop, storage that exists only on this host, and the
  * state that is deleted.
  */
-export async function whatLeaveLoses(run: Run): Promise<ToConfirm> {
+export async function previewLeave(run: Run): Promise<ToConfirm> {
   const info = (await run.client.call('cluster/info', {})) as {
     isMember?: boolean;
     clusterName?: string;
@@ -87,9 +87,9 @@ export async function whatLeaveLoses(run: Run): Promise<ToConfirm> {
   // A host that was removed from the cluster has already stopped its services but still has the cluster state, so it
   // needs a confirmation too.
   if (info.isMember === false && info.clusterName === undefined) return { lines: [] };
-  const { lines: told } = await whatDryRunSays(run);
+  const { lines: dryRunLines } = await previewDryRun(run);
   if (info.isMember === false)
-    return { lines: [...told, 'delete the keys and cluster state of this host'] };
+    return { lines: [...dryRunLines, 'delete the keys and cluster state of this host'] };
   const hostName = info.host?.name ?? 'this host';
   const rows = (await run.client.call('service/ps', { host: hostName })) as {
     instance: string;
@@ -106,5 +106,7 @@ export async function whatLeaveLoses(run: Run): Promise<ToConfirm> {
         `keep the volume for ${path} of ${instance} in Docker: run \`docker volume rm ${name}\` to delete it`,
     ),
   ];
-  return { lines: [...stopped, ...told, `delete the keys and cluster state of ${hostName}`] };
+  return {
+    lines: [...stopped, ...dryRunLines, `delete the keys and cluster state of ${hostName}`],
+  };
 }

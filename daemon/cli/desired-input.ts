@@ -32,28 +32,29 @@ export async function desiredInput(
 ): Promise<DesiredInput> {
   const { file, moreFiles, ...given } = run.params;
   const { project, role, empty, build, profile, envFile, strict, ...params } = given;
-  const ofCompose = { project, role, empty, build, profile, 'env-file': envFile, strict };
+  const composeFlags = { project, role, empty, build, profile, 'env-file': envFile, strict };
   if (typeof file !== 'string' && !options.isNeeded) return plain(params);
   const command = run.command.words.join(' ');
-  const found = typeof file === 'string' ? named(file) : chosen(run);
+  const found = typeof file === 'string' ? named(file) : defaultComposeFile(run);
   if (found === null || isDockerfile(found)) {
     const directory = typeof file !== 'string' ? '.' : found === null ? file : path.dirname(found);
-    throw new ClusterError('USAGE', { reason: await whyNoFile(directory), command });
+    throw new ClusterError('USAGE', { reason: await missingFileMessage(directory), command });
   }
   const others = (moreFiles ?? []) as readonly string[];
-  if (found === byVariable) return await ofProject(run, params, { text: '', fileName: '' });
-  const first = await textOf(run, found);
+  if (found === byVariable)
+    return await composeProjectInput(run, params, { text: '', fileName: '' });
+  const first = await readFileText(run, found);
   if (isComposeText(first.text)) {
     const more: FileText[] = [];
-    for (const other of others.slice(0, filesMax)) more.push(await textOf(run, other));
+    for (const other of others.slice(0, filesMax)) more.push(await readFileText(run, other));
     const isChosen = found !== file && others.length === 0;
-    return await ofProject(run, params, { ...first, isChosen, more });
+    return await composeProjectInput(run, params, { ...first, isChosen, more });
   }
   if (others.length > 0) {
     const reason = `only Compose files can be merged, and ${first.fileName} is not a Compose file; apply each file separately`;
     throw new ClusterError('USAGE', { reason, command });
   }
-  for (const [flag, value] of Object.entries(ofCompose))
+  for (const [flag, value] of Object.entries(composeFlags))
     if (value !== undefined) {
       const reason = `--${flag} applies only to Compose files, and ${first.fileName} is not a Compose file`;
       throw new ClusterError('USAGE', { reason, command });
@@ -62,7 +63,7 @@ export async function desiredInput(
     const reason = '--prune requires --source NAME when the file is read from a pipe';
     throw new ClusterError('USAGE', { reason, command });
   }
-  const source = first.isPipe ? first.fileName : sourceOf(path.resolve(found));
+  const source = first.isPipe ? first.fileName : sourceNameOf(path.resolve(found));
   return await withNamedFiles(run, first, { source, ...params });
 }
 
@@ -90,7 +91,7 @@ interface FileText {
   readonly isPipe: boolean;
 }
 
-async function textOf(run: Run, found: string): Promise<FileText> {
+async function readFileText(run: Run, found: string): Promise<FileText> {
   // Shell process substitution (`<(…)`) yields a pipe whose path differs on every run, so it cannot serve as a source
   // name.
   const isPipe = found === '-' || /^\/(dev|proc\/(self|\d+))\/fd\/\d+$/.test(found);
@@ -110,7 +111,7 @@ const byVariable = '';
  * Converts a Compose file to desired state. If the file name is empty, uses the file that COMPOSE_FILE specifies,
  * relative to the current directory.
  */
-async function ofProject(
+async function composeProjectInput(
   run: Run,
   params: Params,
   file: Pick<FileText, 'text' | 'fileName'> &
@@ -124,7 +125,10 @@ async function ofProject(
     fileName: one.isPipe ? one.fileName : path.relative(directory, one.path),
   }));
   const envFiles = await Promise.all(
-    envFilesOf(run).map(async (name) => ({ text: (await textOf(run, name)).text, fileName: name })),
+    envFilesOf(run).map(async (name) => ({
+      text: (await readFileText(run, name)).text,
+      fileName: name,
+    })),
   );
   const made = await composeInput(run, {
     text,
@@ -145,9 +149,9 @@ function envFilesOf({ params, terminal }: Run): readonly string[] {
 }
 
 /** Finds the default Compose file when `--file` is not given. Returns null if there is none. */
-function chosen({ terminal }: Run): string | null {
+function defaultComposeFile({ terminal }: Run): string | null {
   if ((terminal.env['COMPOSE_FILE'] ?? '') !== '') return byVariable;
-  const found = inOrAbove(process.cwd());
+  const found = findComposeFileUpward(process.cwd());
   const file = found === null ? statSync('.env', { throwIfNoEntry: false }) : undefined;
   const isNamed =
     file?.isFile() === true &&
@@ -159,18 +163,18 @@ function isDockerfile(file: string): boolean {
   return /^(Dockerfile|Containerfile)(\.[\w.-]+)?$/i.test(path.basename(file));
 }
 
-async function whyNoFile(directory: string): Promise<string> {
-  const { wayFromDockerfile } = await import('./dockerfile-alone.ts');
+async function missingFileMessage(directory: string): Promise<string> {
+  const { dockerfileHint } = await import('./dockerfile-hint.ts');
   const none =
     directory === '.'
       ? 'no Compose file found in this directory or its parents; specify a file or directory with --file'
       : `directory ${directory} contains no Compose file (${composeNames[0]}); specify the file instead`;
-  return wayFromDockerfile(directory) ?? none;
+  return dockerfileHint(directory) ?? none;
 }
 
 /** Returns the Compose file that `trellis apply` would use in the current directory, or null if there is none. */
 export function composeFile(): string | null {
-  return inOrAbove(process.cwd());
+  return findComposeFileUpward(process.cwd());
 }
 
 /**
@@ -186,7 +190,7 @@ export function composeDirectory(): string | null {
  * Converts a file path to a source name. A path that is too long is shortened to its more informative end, plus a hash
  * that keeps it unique.
  */
-function sourceOf(file: string): string {
+function sourceNameOf(file: string): string {
   if (file.length <= sourceCharsMax) return file;
   const hash = createHash('sha256').update(file).digest('hex').slice(0, 12);
   return `${hash}…${file.slice(sourceCharsMax / -2)}`;
@@ -207,15 +211,15 @@ function plain(params: Params): DesiredInput {
 /** Resolves a `--file` argument. For a directory, returns the Compose file in it. */
 function named(file: string): string | null {
   const isDirectory = file !== '-' && existsSync(file) && statSync(file).isDirectory();
-  return isDirectory ? inside(file) : file;
+  return isDirectory ? composeFileIn(file) : file;
 }
 
-function inside(directory: string): string | null {
+function composeFileIn(directory: string): string | null {
   const files = composeNames.map((name) => path.join(directory, name));
   return files.find((file) => existsSync(file)) ?? null;
 }
 
-function inOrAbove(directory: string): string | null {
+function findComposeFileUpward(directory: string): string | null {
   const above = path.dirname(directory);
-  return inside(directory) ?? (above === directory ? null : inOrAbove(above));
+  return composeFileIn(directory) ?? (above === directory ? null : findComposeFileUpward(above));
 }

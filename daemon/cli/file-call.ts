@@ -11,17 +11,17 @@ import type { PlanRows, ProgressCode } from '../operations/wire.ts';
 import type { Params } from './client.ts';
 import type { Run } from './spec.ts';
 
-/** Calls an operation with a file. Progress lines that are printed during the call are added to `said`. */
+/** Calls an operation with a file. Progress lines that are printed during the call are added to `printed`. */
 export async function callWithFile(
   run: Run,
   { inFile }: Pick<DesiredInput, 'inFile'>,
   call: string,
   params: Params,
-  said?: Set<string>,
+  printed?: Set<string>,
 ): Promise<unknown> {
   const hooks = progressHooks(run);
   const onProgress = (text: string, plan?: PlanRows, code?: ProgressCode): void => {
-    said?.add(text);
+    printed?.add(text);
     hooks.onProgress(text, plan, code);
   };
   try {
@@ -32,15 +32,15 @@ export async function callWithFile(
 }
 
 /** Removes warnings from the response if they were already printed as progress. JSON output keeps all warnings. */
-export function withoutSaid(
+export function withoutPrintedWarnings(
   { options }: Pick<Run, 'options'>,
   data: unknown,
-  said: ReadonlySet<string>,
+  printed: ReadonlySet<string>,
 ): unknown {
   const answer = data as Partial<ApplyAnswer>;
   const { plan } = answer;
   if (options.isJson || plan == null) return data;
-  const isNew = (words: string): boolean => !said.has(`${warningMark}${words}`);
+  const isNew = (words: string): boolean => !printed.has(`${warningMark}${words}`);
   const { powers = [], warnings } = plan;
   const left = { powers: powers.filter(isNew), warnings: warnings.filter(isNew) };
   return { ...answer, plan: { ...plan, ...left } };
@@ -52,16 +52,16 @@ export async function withBuilds(
   answer: Partial<ApplyNotes>,
 ): Promise<Partial<ApplyNotes>> {
   if (images === undefined || images.builds.length === 0) return answer;
-  const { refuseMissing } = await import('../compose/make-images.ts');
-  refuseMissing({ ...images, builds: images.builds.filter(({ isFallback }) => !isFallback) });
-  const { toldBuilds } = await import('../compose/told-builds.ts');
-  return toldBuilds(answer, images.builds);
+  const { checkBuildSources } = await import('../compose/build-images.ts');
+  checkBuildSources({ ...images, builds: images.builds.filter(({ isFallback }) => !isFallback) });
+  const { withPlannedBuilds } = await import('../compose/planned-builds.ts');
+  return withPlannedBuilds(answer, images.builds);
 }
 
 /**
  * Returns the parameters that tell the daemon how to resolve each image before the project's images have been built.
  */
-export function looksBefore({ images }: Pick<DesiredInput, 'images'>): Params {
+export function imageLookupsBeforeBuild({ images }: Pick<DesiredInput, 'images'>): Params {
   if (images === undefined) return {};
   const later = images.builds.filter(({ isFallback }) => !isFallback);
   const looks = [...images.looks, ...later.map(({ image }) => [image, 'later'] as const)];

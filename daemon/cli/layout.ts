@@ -52,9 +52,9 @@ function widthOf(widths: readonly number[]): number {
 }
 
 /** Shrinks the widest columns first until the table fits the available width. */
-function fitted(widths: readonly number[], room: number): readonly number[] {
+function fitted(widths: readonly number[], available: number): readonly number[] {
   const out = [...widths];
-  while (widthOf(out) > room) {
+  while (widthOf(out) > available) {
     const widest = Math.max(...out);
     if (widest <= cellCharsMin) break;
     out[out.indexOf(widest)] = widest - 1;
@@ -119,7 +119,7 @@ export function count(n: number, noun: string): string {
   return `${n} ${noun}${n === 1 ? '' : 's'}`;
 }
 
-const colours: Readonly<Record<string, 'good' | 'warn' | 'bad' | 'dim'>> = {
+const colors: Readonly<Record<string, 'good' | 'warn' | 'bad' | 'dim'>> = {
   ready: 'good',
   active: 'good',
   running: 'good',
@@ -179,9 +179,9 @@ export function stateLabel(word: string): string {
 
 /** Formats a status word in its color. */
 export function state(word: string, style: Style): string {
-  const colour = colours[word];
+  const color = colors[word];
   const label = stateLabel(word);
-  return colour === undefined ? label : style[colour](label);
+  return color === undefined ? label : style[color](label);
 }
 
 /** Formats the value of a configuration field for display. */

@@ -5,7 +5,10 @@ import { ClusterError } from '../errors.ts';
 import { camelCase } from './args.ts';
 import type { Command } from './spec.ts';
 
-export function inTypedWords(error: unknown, { flags = [], positionals = [] }: Command): unknown {
+export function withCliParamNames(
+  error: unknown,
+  { flags = [], positionals = [] }: Command,
+): unknown {
   if (!(error instanceof ClusterError) || error.code !== 'INVALID') return error;
   const { fields, reason } = error.details;
   if (!Array.isArray(fields) || typeof reason !== 'string') return error;

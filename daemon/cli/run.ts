@@ -12,7 +12,7 @@ import { plainText } from './plain-text.ts';
 import { progressHooks, show } from './show.ts';
 import { socketPath } from './socket.ts';
 import type { Run, ToConfirm } from './spec.ts';
-import { refuseLater } from './later-commands.ts';
+import { rejectReservedCommand } from './reserved-commands.ts';
 import { commands } from './table.ts';
 import type { Terminal } from './terminal.ts';
 
@@ -55,7 +55,7 @@ async function dispatch(
     terminal.out(overview(commands, terminal.style));
     return 0;
   }
-  refuseLater(argv);
+  rejectReservedCommand(argv);
   const isGroupHelp = argv.includes('--help') || argv.includes('-h');
   if (isGroupHelp) {
     const { groupHelp } = await import('./help.ts');
@@ -89,8 +89,8 @@ async function dispatch(
       ? await runPlain(run)
       : await (await command.handler()).run(run);
   } catch (error) {
-    const { inTypedWords } = await import('./param-names.ts');
-    throw inTypedWords(error, command);
+    const { withCliParamNames } = await import('./param-names.ts');
+    throw withCliParamNames(error, command);
   }
 }
 
@@ -129,10 +129,10 @@ async function confirmed(
   { lines, plan, params }: ToConfirm,
   call: (more: Params) => Promise<unknown>,
 ): Promise<unknown> {
-  const { askFirst } = await import('./confirm.ts');
-  await askFirst(run, lines);
-  const { doAsSeen } = await import('./as-seen.ts');
-  return await doAsSeen(plan, (more) => call({ ...params, ...more }));
+  const { askForConfirmation } = await import('./confirm.ts');
+  await askForConfirmation(run, lines);
+  const { applyConfirmedPlan } = await import('./confirmed-plan.ts');
+  return await applyConfirmedPlan(plan, (more) => call({ ...params, ...more }));
 }
 
 function showError(error: ClusterError, isJson: boolean, terminal: Terminal): number {

@@ -26,8 +26,8 @@ export function readSecret(
       act();
     };
     const onData = (text: string) => {
-      for (const letter of text) {
-        const step = editSecret(typed, letter);
+      for (const char of text) {
+        const step = editSecret(typed, char);
         if (step === 'done') return finish(() => resolve(typed));
         if (step === 'break') {
           return finish(() => reject(new Interrupted()));

@@ -21,11 +21,13 @@ export function progressHooks(run: Run): {
         printedPlans.set(options, lines);
       }
       if (code === 'change-saved')
-        terminal.sayOnInterrupt(
+        terminal.setInterruptMessage(
           'the change was saved and continues in the background; check it with `trellis status`',
         );
       if (code === 'no-change')
-        terminal.sayOnInterrupt('nothing was changed; check the cluster with `trellis status`');
+        terminal.setInterruptMessage(
+          'nothing was changed; check the cluster with `trellis status`',
+        );
       const { style } = terminal;
       const words = plainText(text);
       terminal.note(text.startsWith(warningMark) ? style.warn(words) : style.dim(words));

@@ -4,7 +4,7 @@ import { progressHooks } from './show.ts';
 import { sitePlanLines } from './site-plan.ts';
 import type { Run, ToConfirm } from './spec.ts';
 
-export async function whatSiteAddDoes(run: Run): Promise<ToConfirm> {
+export async function previewSiteAdd(run: Run): Promise<ToConfirm> {
   const params = { ...run.params, dryRun: true };
   const answer = (await run.client.call('site/add', params, progressHooks(run))) as SiteAddAnswer;
   return { lines: answer.changed === 0 ? [] : sitePlanLines(answer), plan: answer.planned?.id };

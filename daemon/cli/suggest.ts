@@ -1,7 +1,7 @@
 /** "Did you mean" suggestions based on edit distance (insertions, deletions, substitutions and transpositions). */
 
 /** Synonyms for subcommands, best match first. Command groups use different verbs for similar actions. */
-const alike: Readonly<Record<string, readonly string[]>> = {
+const synonyms: Readonly<Record<string, readonly string[]>> = {
   add: ['create', 'invite'],
   del: ['delete', 'rm', 'remove', 'revoke'],
   delete: ['rm', 'remove', 'revoke'],
@@ -18,7 +18,7 @@ const alike: Readonly<Record<string, readonly string[]>> = {
 
 /** Suggests a subcommand that is a synonym of `word`, or otherwise one with a similar spelling. */
 export function suggestCommand(word: string, choices: readonly string[]): string | null {
-  const same = Object.hasOwn(alike, word) ? alike[word] : undefined;
+  const same = Object.hasOwn(synonyms, word) ? synonyms[word] : undefined;
   return same?.find((one) => choices.includes(one)) ?? suggest(word, choices);
 }
 

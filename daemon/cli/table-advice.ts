@@ -1,6 +1,6 @@
 /** Commands that show or apply the planner's recommendations. */
 import type { Command } from './spec.ts';
-import { dryRunFlag, seenPlanFlag } from './table-cluster.ts';
+import { dryRunFlag, expectedPlanFlag } from './table-cluster.ts';
 
 export const adviceCommands: readonly Command[] = [
   {
@@ -21,7 +21,7 @@ export const adviceCommands: readonly Command[] = [
     about:
       'Services with `relocatable: yes` are moved automatically. This command also moves other services, except those with `relocatable: no`. ' +
       'Run `trellis plan advise` to see which instances would move.',
-    flags: [{ ...dryRunFlag, view: 'planRoom' }, seenPlanFlag],
+    flags: [{ ...dryRunFlag, view: 'planRoom' }, expectedPlanFlag],
     examples: ['trellis plan make-room --dry-run', 'trellis plan make-room'],
     call: 'plan/make-room',
     view: 'planRoom',

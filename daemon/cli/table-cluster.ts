@@ -24,7 +24,7 @@ export const dryRunFlag: Flag = {
 };
 
 /** The `--plan` flag, for commands that decide for themselves which instances to move. */
-export const seenPlanFlag: Flag = {
+export const expectedPlanFlag: Flag = {
   name: 'plan',
   kind: 'string',
   value: 'ID',
@@ -300,7 +300,7 @@ export const clusterCommands: readonly Command[] = [
     examples: ['trellis leave', 'trellis leave --yes'],
     call: 'cluster/leave',
     view: 'leave',
-    confirm: async (run) => (await import('./confirm.ts')).whatLeaveLoses(run),
+    confirm: async (run) => (await import('./confirm.ts')).previewLeave(run),
   },
   {
     words: ['login'],

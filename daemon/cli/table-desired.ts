@@ -1,6 +1,6 @@
 /** Commands for managing the desired state and the plan. */
 import type { Command, Flag } from './spec.ts';
-import { dryRunFlag, seenPlanFlag } from './table-cluster.ts';
+import { dryRunFlag, expectedPlanFlag } from './table-cluster.ts';
 
 const fileFlag: Flag = {
   name: 'file',
@@ -82,7 +82,7 @@ const setFlag: Flag = {
   value: 'NAME=VALUE',
   summary: 'Set a value declared under `config` for this environment',
 };
-const beginOnFlag: Flag = {
+const initOnFlag: Flag = {
   name: 'init-on',
   alias: 'begin-on',
   param: 'beginOn',
@@ -150,7 +150,7 @@ export const desiredCommands: readonly Command[] = [
         summary: 'Replace all instances at once instead of doing a rolling update',
       },
       setFlag,
-      beginOnFlag,
+      initOnFlag,
       {
         name: 'empty',
         kind: 'boolean',
@@ -253,7 +253,7 @@ export const desiredCommands: readonly Command[] = [
       pruneFlag,
       overwriteFlag,
       setFlag,
-      beginOnFlag,
+      initOnFlag,
       {
         name: 'without',
         kind: 'string',
@@ -297,7 +297,7 @@ export const desiredCommands: readonly Command[] = [
     about:
       'Use this after a host comes back online. Services with `relocatable: yes` are rebalanced automatically five minutes after the host returns. Each ' +
       'instance is removed once its replacement is ready.',
-    flags: [fileDryRunFlag, seenPlanFlag],
+    flags: [fileDryRunFlag, expectedPlanFlag],
     examples: ['trellis plan spread --dry-run', 'trellis plan spread'],
     call: 'plan/spread',
     view: 'planSpread',
@@ -400,6 +400,6 @@ export const desiredCommands: readonly Command[] = [
     ],
     call: 'history/undo',
     view: 'undone',
-    confirm: async (run) => (await import('./confirm.ts')).whatUndoChanges(run),
+    confirm: async (run) => (await import('./confirm.ts')).previewUndo(run),
   },
 ];

@@ -108,7 +108,7 @@ export const filesCommands: readonly Command[] = [
     examples: ['trellis file rm nginx.conf'],
     call: 'file/rm',
     view: 'edited',
-    confirm: async (run) => (await import('./confirm.ts')).whatDryRunSays(run),
+    confirm: async (run) => (await import('./confirm.ts')).previewDryRun(run),
   },
   {
     words: ['file', 'put'],

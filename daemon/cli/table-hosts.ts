@@ -177,7 +177,7 @@ export const hostCommands: readonly Command[] = [
     examples: ['trellis host remove h3', 'trellis host remove h3 --yes'],
     call: 'host/remove',
     view: 'hostRemove',
-    confirm: async (run) => (await import('./confirm.ts')).whatDryRunSays(run),
+    confirm: async (run) => (await import('./confirm.ts')).previewDryRun(run),
   },
   {
     words: ['host', 'wait'],
@@ -298,6 +298,6 @@ export const hostCommands: readonly Command[] = [
     examples: ['trellis role delete web --yes'],
     call: 'role/delete',
     view: 'edited',
-    confirm: async (run) => (await import('./confirm.ts')).whatDryRunSays(run),
+    confirm: async (run) => (await import('./confirm.ts')).previewDryRun(run),
   },
 ];

@@ -9,7 +9,7 @@ const leasePositional: Positional = {
   complete: 'lease',
 };
 
-const nameWords =
+const leaseNameHelp =
   'NAME can be `service db`, `storage dbdata`, just `db` if that is unambiguous, or the full name shown by `trellis lease ls --json`.';
 
 const forceConfirm = (what: string): Flag => ({
@@ -32,7 +32,7 @@ export const leaseCommands: readonly Command[] = [
     words: ['lease', 'show'],
     section: 'leases',
     summary: "Show a lease's holder, failover candidates, time left and history",
-    about: `${nameWords} If you are logged in, the holder is queried, because only the holder knows the remaining time and the state of the cgroup gate.`,
+    about: `${leaseNameHelp} If you are logged in, the holder is queried, because only the holder knows the remaining time and the state of the cgroup gate.`,
     positionals: [leasePositional],
     examples: ['trellis lease show db', 'trellis lease show service db --json'],
     call: 'lease/show',
@@ -43,7 +43,7 @@ export const leaseCommands: readonly Command[] = [
     section: 'leases',
     summary: 'Hand a lease over to another host gracefully',
     about:
-      `${nameWords} The target host prepares first. The workload is then stopped gracefully on the current holder and started on the target. ` +
+      `${leaseNameHelp} The target host prepares first. The workload is then stopped gracefully on the current holder and started on the target. ` +
       'If anything fails before the workload is stopped, it stays on the current holder.',
     positionals: [leasePositional],
     flags: [
@@ -59,25 +59,25 @@ export const leaseCommands: readonly Command[] = [
     examples: ['trellis lease switch db', 'trellis lease switch db --to h2 --yes'],
     call: 'lease/switch',
     view: 'leaseMove',
-    confirm: async (run) => (await import('./confirm.ts')).whatDryRunSays(run),
+    confirm: async (run) => (await import('./confirm.ts')).previewDryRun(run),
   },
   {
     words: ['lease', 'release'],
     section: 'leases',
     summary: "Stop a lease's workload and release the lease",
-    about: `${nameWords} Another candidate may then acquire the lease. The previous holder does not try again for 15 seconds.`,
+    about: `${leaseNameHelp} Another candidate may then acquire the lease. The previous holder does not try again for 15 seconds.`,
     positionals: [leasePositional],
     flags: [dryRunFlag],
     examples: ['trellis lease release db', 'trellis lease release db --yes'],
     call: 'lease/release',
     view: 'leaseMove',
-    confirm: async (run) => (await import('./confirm.ts')).whatDryRunSays(run),
+    confirm: async (run) => (await import('./confirm.ts')).previewDryRun(run),
   },
   {
     words: ['lease', 'freeze'],
     section: 'leases',
     summary: 'Disable automatic failover and handover for a lease',
-    about: `${nameWords} The current holder keeps the lease. A holder that becomes unreachable is still fenced.`,
+    about: `${leaseNameHelp} The current holder keeps the lease. A holder that becomes unreachable is still fenced.`,
     positionals: [leasePositional],
     flags: editFlags,
     examples: ['trellis lease freeze db'],

@@ -4,7 +4,7 @@ import { dryRunFlag, passphraseFile, waitFlags } from './table-cluster.ts';
 
 const name: Positional = { name: 'NAME', param: 'name', complete: 'operator' };
 
-const right: Flag = {
+const permissionFlag: Flag = {
   name: 'permission',
   alias: 'right',
   param: 'right',
@@ -63,7 +63,7 @@ export const operatorCommands: readonly Command[] = [
       'The new operator runs `trellis operator enter` on any host and chooses a passphrase, which you never see. Send the code privately.',
     positionals: [{ ...name, complete: [] }],
     flags: [
-      right,
+      permissionFlag,
       {
         name: 'ttl',
         kind: 'duration',
@@ -105,7 +105,7 @@ export const operatorCommands: readonly Command[] = [
     summary: 'Grant an additional permission to an operator',
     about: 'Permissions cannot be reduced. To reduce them, remove the operator and add them again.',
     positionals: [name],
-    flags: [right],
+    flags: [permissionFlag],
     examples: ['trellis operator grant ben --permission admin'],
     call: 'operator/grant',
     view: 'operatorGrant',
@@ -121,7 +121,7 @@ export const operatorCommands: readonly Command[] = [
     examples: ['trellis operator rm ben', 'trellis operator rm ben --yes'],
     call: 'operator/rm',
     view: 'operatorRm',
-    confirm: async (run) => (await import('./confirm.ts')).whatDryRunSays(run),
+    confirm: async (run) => (await import('./confirm.ts')).previewDryRun(run),
   },
   {
     words: ['operator', 'revert'],
@@ -157,7 +157,7 @@ export const operatorCommands: readonly Command[] = [
     examples: ['trellis operator revert ben --dry-run', 'trellis operator revert ann --host h3'],
     call: 'operator/revert',
     view: 'operatorRevert',
-    confirm: async (run) => (await import('./confirm.ts')).whatRevertChanges(run),
+    confirm: async (run) => (await import('./confirm.ts')).previewRevert(run),
   },
   {
     words: ['operator', 'logins'],

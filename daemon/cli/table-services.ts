@@ -26,7 +26,7 @@ const instanceFlag: Flag = {
   summary: 'Limit to this instance, such as site-0',
   complete: 'instance',
 };
-const asWhoFlags: readonly Flag[] = [
+const execContextFlags: readonly Flag[] = [
   {
     name: 'user',
     short: 'u',
@@ -160,7 +160,7 @@ export const serviceCommands: readonly Command[] = [
     examples: ['trellis service rm shop'],
     call: 'service/rm',
     view: 'edited',
-    confirm: async (run) => (await import('./confirm.ts')).whatDryRunSays(run),
+    confirm: async (run) => (await import('./confirm.ts')).previewDryRun(run),
   },
   {
     words: ['service', 'restart'],
@@ -241,7 +241,7 @@ export const serviceCommands: readonly Command[] = [
     view: 'serviceChanged',
     confirm: async (run) =>
       run.params['service'] === undefined
-        ? (await import('./confirm.ts')).whatDryRunSays(run)
+        ? (await import('./confirm.ts')).previewDryRun(run)
         : { lines: [] },
   },
   {
@@ -267,7 +267,7 @@ export const serviceCommands: readonly Command[] = [
     examples: ['trellis project move shop', 'trellis project move shop h2 --yes'],
     call: 'lease/switch',
     view: 'leaseMove',
-    confirm: async (run) => (await import('./confirm.ts')).whatDryRunSays(run),
+    confirm: async (run) => (await import('./confirm.ts')).previewDryRun(run),
   },
   {
     words: ['project', 'start'],
@@ -399,7 +399,7 @@ export const serviceCommands: readonly Command[] = [
         summary:
           'Set an environment variable (same as `--env K=V`); K without a value passes your local value',
       },
-      ...asWhoFlags,
+      ...execContextFlags,
     ],
     examples: [
       'trellis exec site -- ls -l /',
@@ -414,7 +414,7 @@ export const serviceCommands: readonly Command[] = [
     section: 'services',
     summary: 'Open a shell in a service instance',
     positionals: [servicePositional],
-    flags: [hostFlag, instanceFlag, ...asWhoFlags],
+    flags: [hostFlag, instanceFlag, ...execContextFlags],
     examples: ['trellis shell site', 'trellis shell site --instance site-1'],
     call: 'service/exec',
     handler: () => import('./handlers/exec.ts'),
@@ -472,6 +472,6 @@ export const serviceCommands: readonly Command[] = [
     examples: ['trellis volume rm trellis-1a2b3c4d-blog-0.data --host h2'],
     call: 'volume/rm',
     view: 'volumeRm',
-    confirm: async (run) => (await import('./confirm.ts')).whatDryRunSays(run),
+    confirm: async (run) => (await import('./confirm.ts')).previewDryRun(run),
   },
 ];

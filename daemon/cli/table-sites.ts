@@ -1,6 +1,6 @@
 /** Commands for managing sites, load balancers and certificates. */
 import type { Command, Flag, Positional } from './spec.ts';
-import { dryRunFlag, editFlags, seenPlanFlag, waitFlags } from './table-cluster.ts';
+import { dryRunFlag, editFlags, expectedPlanFlag, waitFlags } from './table-cluster.ts';
 
 const site: Positional = { name: 'SITE', param: 'site', complete: 'site' };
 const certificate: Positional = { name: 'NAME', param: 'name', complete: 'cert' };
@@ -14,7 +14,7 @@ const hostFlag: Flag = {
 };
 
 const confirm: NonNullable<Command['confirm']> = async (run) =>
-  (await import('./confirm.ts')).whatDryRunSays(run);
+  (await import('./confirm.ts')).previewDryRun(run);
 
 const addFlags: readonly Flag[] = [
   {
@@ -127,7 +127,7 @@ const addFlags: readonly Flag[] = [
   },
   { name: 'strip-prefix', kind: 'boolean', summary: "Remove the site's path prefix from requests" },
   { ...dryRunFlag, view: 'sitePlan' },
-  seenPlanFlag,
+  expectedPlanFlag,
   { name: 'no-wait', kind: 'boolean', summary: 'Do not wait for the site to respond' },
   ...timeoutFlag,
 ];
@@ -149,7 +149,7 @@ export const siteCommands: readonly Command[] = [
     ],
     call: 'site/add',
     view: 'siteAdded',
-    confirm: async (run) => (await import('./site-confirm.ts')).whatSiteAddDoes(run),
+    confirm: async (run) => (await import('./site-confirm.ts')).previewSiteAdd(run),
   },
   {
     words: ['site', 'hash-password'],

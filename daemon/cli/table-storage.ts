@@ -64,7 +64,7 @@ export const storageCommands: readonly Command[] = [
     confirm: async (run) =>
       run.params['rm'] === undefined
         ? { lines: [] }
-        : (await import('./confirm.ts')).whatDryRunSays(run),
+        : (await import('./confirm.ts')).previewDryRun(run),
   },
   {
     words: ['storage', 'rollback'],
@@ -89,7 +89,7 @@ export const storageCommands: readonly Command[] = [
     ],
     call: 'storage/rollback',
     view: 'storageRollback',
-    confirm: async (run) => (await import('./confirm.ts')).whatRollbackReplaces(run),
+    confirm: async (run) => (await import('./confirm.ts')).previewStorageRollback(run),
   },
   {
     words: ['storage', 'convert'],
@@ -112,7 +112,7 @@ export const storageCommands: readonly Command[] = [
     examples: ['trellis storage convert shop', 'trellis storage convert shop --to rsync'],
     call: 'storage/convert',
     view: 'storageConvert',
-    confirm: async (run) => (await import('./confirm.ts')).whatDryRunSays(run),
+    confirm: async (run) => (await import('./confirm.ts')).previewDryRun(run),
   },
   {
     words: ['storage', 'init'],
@@ -136,7 +136,7 @@ export const storageCommands: readonly Command[] = [
     examples: ['trellis storage init pgdata --on h2'],
     call: 'storage/begin',
     view: 'edited',
-    confirm: async (run) => (await import('./confirm.ts')).whatDryRunSays(run),
+    confirm: async (run) => (await import('./confirm.ts')).previewDryRun(run),
   },
   {
     words: ['storage', 'restore'],
@@ -150,7 +150,7 @@ export const storageCommands: readonly Command[] = [
     examples: ['trellis storage restore dbdata aside-copy-3-41 --host h2'],
     call: 'storage/restore',
     view: 'storageRestore',
-    confirm: async (run) => (await import('./confirm.ts')).whatDryRunSays(run),
+    confirm: async (run) => (await import('./confirm.ts')).previewDryRun(run),
   },
   {
     words: ['storage', 'discard'],
@@ -167,6 +167,6 @@ export const storageCommands: readonly Command[] = [
     ],
     call: 'storage/discard',
     view: 'storageDiscard',
-    confirm: async (run) => (await import('./confirm.ts')).whatDryRunSays(run),
+    confirm: async (run) => (await import('./confirm.ts')).previewDryRun(run),
   },
 ];

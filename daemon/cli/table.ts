@@ -3,7 +3,7 @@
  * daemon's operations.
  *
  * Users and scripts depend on these names. When you rename a command or flag, keep the old name as its `alias`. Names
- * reserved for future releases are in `later-commands.ts`.
+ * reserved for future releases are in `reserved-commands.ts`.
  */
 import { adviceCommands } from './table-advice.ts';
 import { clusterCommands } from './table-cluster.ts';
@@ -13,7 +13,7 @@ import { firewallCommands } from './table-firewall.ts';
 import { hostCommands } from './table-hosts.ts';
 import { jobCommands } from './table-jobs.ts';
 import { leaseCommands } from './table-leases.ts';
-import { lookCommands } from './table-look.ts';
+import { monitoringCommands } from './table-monitoring.ts';
 import { operatorCommands } from './table-operators.ts';
 import { serviceCommands } from './table-services.ts';
 import { siteCommands } from './table-sites.ts';
@@ -33,5 +33,5 @@ export const commands: readonly Command[] = [
   ...firewallCommands,
   ...storageCommands,
   ...leaseCommands,
-  ...lookCommands,
+  ...monitoringCommands,
 ];

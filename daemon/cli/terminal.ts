@@ -17,7 +17,7 @@ export interface Terminal {
   /** Writes one line of progress or diagnostics to stderr. */
   note(text: string): void;
   /** Sets a message to print if the user presses Ctrl-C, before the CLI exits. */
-  sayOnInterrupt(text: string): void;
+  setInterruptMessage(text: string): void;
   /** Prompts on stderr and returns the user's input. Call it only if `isInTty` is true. */
   ask(question: string): Promise<string>;
   /** Like `ask`, but does not echo the input. */
@@ -40,13 +40,13 @@ export interface Style {
   readonly columns?: number;
 }
 
-export function makeStyle(isColoured: boolean): Style {
+export function makeStyle(isColored: boolean): Style {
   const paint = (code: number) => (text: string) =>
-    isColoured && text !== '' ? `\u001b[${code}m${text}\u001b[0m` : text;
+    isColored && text !== '' ? `\u001b[${code}m${text}\u001b[0m` : text;
   return { good: paint(32), warn: paint(33), bad: paint(31), dim: paint(2), bold: paint(1) };
 }
 
-export function isColoured(
+export function isColored(
   env: Readonly<Record<string, string | undefined>>,
   isTty: boolean,
 ): boolean {
@@ -72,13 +72,13 @@ export function processTerminal(): Terminal {
     isInTty: stdin.isTTY,
     columns: terminalSize(stdout).columns,
     style: {
-      ...makeStyle(isColoured(env, stdout.isTTY)),
+      ...makeStyle(isColored(env, stdout.isTTY)),
       ...(stdout.isTTY ? { columns: terminalSize(stdout).columns } : {}),
     },
     out: (text) => void stdout.write(text),
     write: (stream, bytes) => writeAll(stream === 'stdout' ? stdout : stderr, bytes),
     note: (text) => void stderr.write(`${text}\n`),
-    sayOnInterrupt: (text) => {
+    setInterruptMessage: (text) => {
       process.once('SIGINT', () => {
         stderr.write(`\n${text}\n`);
         process.exit(interruptedExit);

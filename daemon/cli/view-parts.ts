@@ -2,25 +2,29 @@
 import type { EditAnswer, PlanAnswer } from '../operations/edit-answers.ts';
 import type { ForeignFields } from '../operations/desired/apply-answers.ts';
 import type { InstanceRow } from '../operations/services/service-answers.ts';
-import { apartGroups } from '../operations/desired/apart-words.ts';
+import { splitNetworkGroups } from '../operations/desired/split-networks.ts';
 import type { ApplyNotes } from '../operations/desired/apply-answers.ts';
-import type { ToldBuilds } from '../compose/told-builds.ts';
-import { fieldInFile } from '../operations/history/change-words.ts';
-import { toBuildWords, unseenImageWords } from '../operations/images/image-words.ts';
-import { replicationLines } from '../operations/storage/replication-words.ts';
-import { settledWords } from '../operations/storage/settled-words.ts';
-import { stepWords } from '../operations/planning/step-words.ts';
+import type { PlannedBuilds } from '../compose/planned-builds.ts';
+import { fieldInFile } from '../operations/history/format-change.ts';
+import { formatImageToBuild, formatUnseenImage } from '../operations/images/format-image-notes.ts';
+import { replicationLines } from '../operations/storage/format-replication.ts';
+import { formatExistingStorage } from '../operations/storage/format-existing-storage.ts';
+import { formatStep } from '../operations/planning/format-steps.ts';
 import { ago, count, planTable, state, table } from './layout.ts';
 import { shortPorts } from './short-ports.ts';
 import type { Style } from './terminal.ts';
 
 /**
- * Formats the result of a configuration change. Warnings listed in `told` are skipped because they have already been
+ * Formats the result of a configuration change. Warnings listed in `printed` are skipped because they have already been
  * printed.
  */
-export function editedText(data: EditAnswer, style: Style, told: readonly string[] = []): string {
+export function editedText(
+  data: EditAnswer,
+  style: Style,
+  printed: readonly string[] = [],
+): string {
   const lines = (data.warnings ?? [])
-    .filter((warning) => !told.includes(warning))
+    .filter((warning) => !printed.includes(warning))
     .map((warning) => style.warn(`warning: ${warning}`));
   if (data.hash === null) lines.push('no changes needed');
   else lines.push(`${count(data.changed, 'field')} changed (change ${data.hash.slice(0, 12)})`);
@@ -57,7 +61,7 @@ export function noteLines(
     unseenImages = [],
     toBuild = [],
     replication = [],
-  }: Partial<ApplyNotes & ToldBuilds>,
+  }: Partial<ApplyNotes & PlannedBuilds>,
   style: Style,
   prune: string,
 ): string[] {
@@ -73,13 +77,13 @@ export function noteLines(
         ? `${path} is no longer used; its data is kept`
         : `${service} now uses ${instead} without the data in ${path}: that data is kept, and is used again if you restore the old name`,
     ),
-    ...apartGroups(apart).map(
+    ...splitNetworkGroups(apart).map(
       ({ services, networks }) =>
         `${services} share ${networks} but may run on different hosts: across hosts they can reach each other only on the ports that \`trellis names show\` lists`,
     ),
-    ...settled.map(settledWords),
-    ...toBuild.map(toBuildWords),
-    ...unseenImages.map(unseenImageWords),
+    ...settled.map(formatExistingStorage),
+    ...toBuild.map(formatImageToBuild),
+    ...unseenImages.map(formatUnseenImage),
     ...stopped.map((name) => `${name} is stopped: start it with \`trellis service start ${name}\``),
   ];
   return [...replicationLines(replication), ...warnings.map((line) => style.warn(line))];
@@ -88,19 +92,24 @@ export function noteLines(
 const signs = { start: '+', stop: '-', move: '>', update: '~' } as const;
 
 /** Formats the host privileges that a plan grants. They are printed before the rest of the plan. */
-export function powerLines({ powers = [] }: Pick<PlanAnswer, 'powers'>, style: Style): string[] {
+export function privilegeLines(
+  { powers = [] }: Pick<PlanAnswer, 'powers'>,
+  style: Style,
+): string[] {
   return powers.map((power) => style.bad(power));
 }
 
 /** Formats one line per changed service, or one line per step if the daemon is too old to report services. */
 function changedLines({ services, steps }: PlanAnswer, style: Style): readonly string[] {
   if (services === undefined)
-    return steps.map((step) => `${signs[step.kind]} ${stepWords(step)}  ${style.dim(step.reason)}`);
+    return steps.map(
+      (step) => `${signs[step.kind]} ${formatStep(step)}  ${style.dim(step.reason)}`,
+    );
   return planTable(services, style);
 }
 
 export function planLines(plan: PlanAnswer, style: Style): string[] {
-  const lines = [...powerLines(plan, style), ...changedLines(plan, style)];
+  const lines = [...privilegeLines(plan, style), ...changedLines(plan, style)];
   for (const warning of plan.warnings) lines.push(style.warn(`warning: ${warning}`));
   for (const entry of plan.unplaceable) {
     lines.push(style.bad(`${entry.service}-${entry.slot} cannot be placed on any host`));
@@ -120,7 +129,7 @@ export function summaryLines(plan: PlanAnswer, style: Style): string[] {
   return [...others, style.bold(summary)];
 }
 
-export function shellWord(text: string): string {
+export function shellQuote(text: string): string {
   return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }
 
@@ -149,7 +158,7 @@ export function instanceTable(rows: readonly InstanceRow[], style: Style): strin
       shortImage(row.image),
       shortPorts(row.ports),
       row.since === null ? '' : ago(Math.max(0, Date.now() - Date.parse(row.since))),
-      whyOf(row),
+      statusReason(row),
     ]),
     style,
   );
@@ -164,7 +173,7 @@ function shortImage(image: string): string {
 }
 
 /** Returns an instance's status reason without the instance and host prefix, which have their own columns. */
-function whyOf({ cause, instance, host }: InstanceRow): string {
+function statusReason({ cause, instance, host }: InstanceRow): string {
   const name = `${instance} on ${host} `;
   return cause?.startsWith(name) === true ? cause.slice(name.length) : (cause ?? '');
 }

@@ -5,7 +5,7 @@ import type {
   InviteRow,
   InviteWatchAnswer,
 } from '../operations/cluster/invite-answers.ts';
-import { invitedWords } from '../operations/cluster/invited-words.ts';
+import { formatInviteProgress } from '../operations/cluster/format-invite-progress.ts';
 import type { JoinOutcome } from '../operations/cluster/lifecycle.ts';
 import { count, pairs, table, when } from './layout.ts';
 import type { Views } from './view.ts';
@@ -50,7 +50,7 @@ export const clusterViews: Views = {
       lines.push('', style.warn('Recovery key (shown only once; store it outside the cluster):'));
       lines.push(data.recovery.trimEnd());
     }
-    lines.push(...formerWork(data.ended));
+    lines.push(...removedContainerLines(data.ended));
     lines.push(
       '',
       'Next, run `trellis invite` to add another host, or `trellis ui` to open the web UI.',
@@ -79,7 +79,7 @@ export const clusterViews: Views = {
         row.state,
         row.madeBy ?? '',
         row.madeOn ?? '',
-        onTheirWay(row),
+        formatJoiningHosts(row),
       ]),
       style,
     ) || 'no invitations',
@@ -92,10 +92,13 @@ export const clusterViews: Views = {
     [
       `${data.hostName} joined cluster ${data.name}, environment ${data.env}, ` +
         (data.roles.length === 0 ? 'with no roles' : `with roles ${data.roles.join(', ')}`),
-      ...formerWork(data.ended),
+      ...removedContainerLines(data.ended),
     ].join('\n'),
   leave: (data: { name: string; toldPeers?: number; files?: readonly string[] }) =>
-    [`left cluster ${data.name}; ${told(data.toldPeers ?? 0)}`, ...(data.files ?? [])].join('\n'),
+    [
+      `left cluster ${data.name}; ${formatNotified(data.toldPeers ?? 0)}`,
+      ...(data.files ?? []),
+    ].join('\n'),
   login: (data: { operator: string; expiresAt: string | number }) =>
     `${data.operator} is logged in until ${time(data.expiresAt)}`,
   logout: (data: Partial<LogoutAnswer>) => {
@@ -120,10 +123,14 @@ export const clusterViews: Views = {
 };
 
 /** Describes the hosts that are still joining with an invitation. Older daemons do not report this progress. */
-function onTheirWay({ progress = [] }: { readonly progress?: readonly InvitedHost[] }): string {
+function formatJoiningHosts({
+  progress = [],
+}: {
+  readonly progress?: readonly InvitedHost[];
+}): string {
   return progress
     .filter(({ step }) => step !== 'ready')
-    .map(invitedWords)
+    .map(formatInviteProgress)
     .join(' · ');
 }
 
@@ -132,12 +139,12 @@ function time(at: string | number): string {
   return when(typeof at === 'number' ? new Date(at).toISOString() : at);
 }
 
-function told(peers: number): string {
+function formatNotified(peers: number): string {
   return peers === 1 ? 'notified 1 host' : `notified ${peers} hosts`;
 }
 
 /** Lists containers that were removed because they were left over from this host's previous cluster membership. */
-function formerWork(ended: readonly string[] = []): readonly string[] {
+function removedContainerLines(ended: readonly string[] = []): readonly string[] {
   if (ended.length === 0) return [];
   return [
     "removed these containers from this host's previous cluster membership (their data is kept):",

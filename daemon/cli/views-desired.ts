@@ -6,15 +6,15 @@ import type {
 } from '../operations/desired/desired-answers.ts';
 import type { ConflictRow } from '../operations/history/history-answers.ts';
 import type { PlanAnswer } from '../operations/edit-answers.ts';
-import { inFileWords } from '../operations/history/change-words.ts';
+import { inFileSyntax } from '../operations/history/format-change.ts';
 import { count, value, when } from './layout.ts';
 import type { Style } from './terminal.ts';
 import {
   foreignLines,
   noteLines,
   planLines,
-  powerLines,
-  shellWord,
+  privilegeLines,
+  shellQuote,
   summaryLines,
 } from './view-parts.ts';
 import type { Views } from './view.ts';
@@ -24,7 +24,7 @@ const valueCharsMax = 60;
 export const desiredViews: Views = {
   applied: (data: ApplyAnswer, { style, params }) => {
     const { powers = [], ...plan } = data.plan ?? {};
-    const lines = powerLines({ powers }, style);
+    const lines = privilegeLines({ powers }, style);
     if (data.dryRun) lines.push(...changeLines(data, style));
     if (data.madeRole !== undefined)
       lines.push(
@@ -62,7 +62,7 @@ export const desiredViews: Views = {
     lines.push(...summaryLines(data, style), ...foreignLines(data.foreign, style));
     lines.push(...noteLines(data, style, applyCommand({ ...params, prune: true })));
     lines.push(...adviceLines(data));
-    if (data.unplaceable.length > 0) lines.push(roomHint(params));
+    if (data.unplaceable.length > 0) lines.push(unplaceableHint(params));
     if (data.steps.length === 0 && data.isQuiet !== true)
       lines.push(data.unplaceable.length > 0 ? 'nothing to apply' : 'nothing to do');
     else if (typeof params['without'] === 'string')
@@ -107,7 +107,7 @@ function movedText(data: PlanAnswer, style: Style, command: string | null): stri
  * Builds the hint for instances that cannot be placed. `plan advise` only examines the current desired state, so it
  * cannot help with an unapplied file or with `--without`.
  */
-function roomHint({ file, without }: Readonly<Record<string, unknown>>): string {
+function unplaceableHint({ file, without }: Readonly<Record<string, unknown>>): string {
   if (typeof without === 'string') return `some instances cannot be placed without ${without}`;
   const when = typeof file === 'string' ? 'after applying the file, ' : '';
   return `instances that cannot be placed will not run: ${when}run \`trellis plan advise\` for recommendations`;
@@ -124,7 +124,7 @@ function adviceLines({ recommendations = [] }: Partial<PlanAnswer>): readonly st
 function applyCommand(params: Readonly<Record<string, unknown>>): string {
   const { file, moreFiles = [] } = params;
   const files = typeof file === 'string' ? [file, ...(moreFiles as readonly string[])] : [];
-  const named = files.map((one) => ` -f ${shellWord(one)}`).join('');
+  const named = files.map((one) => ` -f ${shellQuote(one)}`).join('');
   return `trellis apply${named}${flagsOf(params)}`;
 }
 
@@ -133,11 +133,11 @@ function flagsOf(params: Readonly<Record<string, unknown>>): string {
   const flags = [
     ...['project', 'role', 'source'].flatMap((name) => {
       const value = params[name];
-      return typeof value === 'string' ? [`--${name} ${shellWord(value)}`] : [];
+      return typeof value === 'string' ? [`--${name} ${shellQuote(value)}`] : [];
     }),
     ...['profile', 'envFile'].flatMap((name) =>
       ((params[name] ?? []) as readonly string[]).map(
-        (value) => `--${name === 'envFile' ? 'env-file' : name} ${shellWord(value)}`,
+        (value) => `--${name === 'envFile' ? 'env-file' : name} ${shellQuote(value)}`,
       ),
     ),
     ...(prune === true ? ['--prune'] : []),
@@ -169,7 +169,7 @@ function appliedLine(data: ApplyAnswer, isNow: boolean): string {
 function inFile(change: FieldChange): FieldChange {
   const [, object, field] = /^([^/]+\/[^/]+)\/(.+)$/s.exec(change.path) ?? [];
   if (object === undefined || field === undefined) return change;
-  const { from, to, field: name } = inFileWords({ ...change, object, field });
+  const { from, to, field: name } = inFileSyntax({ ...change, object, field });
   return { path: `${object}/${name}`, from, to };
 }
 

@@ -27,31 +27,32 @@ export const filesViews: Views = {
     );
   },
   configGet: (row: ValueRow, { style }) =>
-    [...(row.value === null ? [] : [row.value]), style.dim(originWords(row))].join('\n'),
+    [...(row.value === null ? [] : [row.value]), style.dim(formatOrigin(row))].join('\n'),
   givenChanged: (data: EditAnswer, { style }) => {
     const { planned = null, dryRun } = data;
     const lines = planned === null || data.changed === 0 ? [] : planLines(planned, style);
-    const told = lines.length === 0 ? [] : (planned?.warnings ?? []);
-    const last = dryRun === true ? 'dry run: nothing was changed' : editedText(data, style, told);
+    const printed = lines.length === 0 ? [] : (planned?.warnings ?? []);
+    const last =
+      dryRun === true ? 'dry run: nothing was changed' : editedText(data, style, printed);
     return [...lines, last].join('\n');
   },
   fileLs: (rows: readonly FileRow[], { style }) => {
-    const lines = rows.map((row) => [row.name, kindWords(row), row.onChange, placeWords(row)]);
+    const lines = rows.map((row) => [row.name, formatKind(row), row.onChange, formatMounts(row)]);
     return (
       table(['NAME', 'KIND', 'ON CHANGE', 'USED AT'], lines, style) ||
       'no configuration files; see `trellis help file files`'
     );
   },
   fileShow: (file: FileDetails, { style }) => {
-    if (file.filled !== undefined) return textOf(file.filled);
+    if (file.filled !== undefined) return formatContent(file.filled);
     const texts = file.texts.map((one) => {
       const pairs = Object.entries(one.when ?? {}).map(([key, text]) => `${key}=${text}`);
       const rest = file.texts.length > 1 ? ' for all other hosts' : '';
       const hosts = one.when === null ? rest : ` for hosts with ${pairs.join(', ')}`;
-      return `\n${style.bold(`${one.kind}${hosts}`)}\n${textOf(one).replace(/\n$/, '')}`;
+      return `\n${style.bold(`${one.kind}${hosts}`)}\n${formatContent(one).replace(/\n$/, '')}`;
     });
     return [
-      `${style.bold(file.name)}: ${placeWords(file)}`,
+      `${style.bold(file.name)}: ${formatMounts(file)}`,
       `mode ${file.mode}, owner ${file.owner}, on change ${file.onChange}, drift ${file.drift}`,
       ...texts,
     ].join('\n');
@@ -63,7 +64,7 @@ function inOneLine(text: string, charsMax = valueCharsMax): string {
   return line.length > charsMax ? `${line.slice(0, charsMax)}…` : line;
 }
 
-function originWords({ name, from, setBy, source, default: text }: ValueRow): string {
+function formatOrigin({ name, from, setBy, source, default: text }: ValueRow): string {
   const set = `\`trellis config set ${name} VALUE\``;
   const by = setBy === null ? '' : `, set by ${setBy.operator} at ${when(setBy.at)}`;
   if (from === 'missing') return `required but not set: run ${set}`;
@@ -72,12 +73,12 @@ function originWords({ name, from, setBy, source, default: text }: ValueRow): st
   return `specific to this environment${by}${text === null ? '' : `; the default is ${inOneLine(text)}`}`;
 }
 
-function kindWords({ kind, variants }: FileRow): string {
+function formatKind({ kind, variants }: FileRow): string {
   const more = variants === 0 ? [] : [`${variants} ${variants === 1 ? 'variant' : 'variants'}`];
   return [...(kind === null ? [] : [kind]), ...more].join(', ');
 }
 
-function placeWords({ mounts, onHosts }: FileRow): string {
+function formatMounts({ mounts, onHosts }: FileRow): string {
   const places = [
     ...mounts.map(({ service, mount }) => `${mount} in ${service}`),
     ...(onHosts === null ? [] : [`${onHosts.path} on hosts with role ${onHosts.role}`]),
@@ -85,6 +86,6 @@ function placeWords({ mounts, onHosts }: FileRow): string {
   return places.join(', ') || 'unused';
 }
 
-function textOf({ text, blob }: Omit<FileText, 'kind'>): string {
+function formatContent({ text, blob }: Omit<FileText, 'kind'>): string {
   return text ?? `(large or binary content, SHA-256 ${blob})`;
 }

@@ -1,7 +1,7 @@
 /** Formats the output of `history` and `history undo`. */
 import type { HistoryRow, UndoAnswer, ValueChange } from '../operations/history/history-answers.ts';
-import { deedWords, fieldName, inFileWords } from '../operations/history/change-words.ts';
-import { keptWords } from '../operations/history/undo-words.ts';
+import { formatAction, fieldName, inFileSyntax } from '../operations/history/format-change.ts';
+import { formatKeptField } from '../operations/history/format-undo.ts';
 import { count, table, value, when } from './layout.ts';
 import type { Style } from './terminal.ts';
 import { editedText, planLines, summaryLines } from './view-parts.ts';
@@ -58,9 +58,9 @@ function changeLine(change: ValueChange & { readonly isFromLost?: true }, style:
   if (field === 'kind' && change.from === null) return style.good(`+ ${object}`);
   if (field === 'deleted')
     return change.to === true ? style.bad(`- ${object}`) : style.good(`+ ${object}`);
-  const deed = deedWords(change);
-  if (deed !== null) return style.warn(`~ ${deed}`);
-  const { from, to } = inFileWords(change);
+  const action = formatAction(change);
+  if (action !== null) return style.warn(`~ ${action}`);
+  const { from, to } = inFileSyntax(change);
   const name = fieldName(change);
   if (change.isHidden === true && from !== null && to !== null)
     return style.warn(`~ ${name}: changed`);
@@ -71,7 +71,7 @@ function changeLine(change: ValueChange & { readonly isFromLost?: true }, style:
 }
 
 function keptLines({ kept }: Pick<UndoAnswer, 'kept'>, style: Style): readonly string[] {
-  return kept.map((one) => style.dim(`  ${keptWords(one)}`));
+  return kept.map((one) => style.dim(`  ${formatKeptField(one)}`));
 }
 
 function shortHash({ hash }: HistoryRow): string {

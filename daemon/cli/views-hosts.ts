@@ -93,17 +93,17 @@ export const hostViews: Views = {
     const { host, wait } = params;
     const next =
       data.left !== undefined
-        ? leftText(data.left, String(host), style)
+        ? formatRemaining(data.left, String(host), style)
         : wait === true
           ? `all movable instances have left ${String(host)}`
           : 'the host is draining: `trellis host ls` shows `drained` when it is done, or use --wait to wait for it';
     return `${editedText(data, style)}\n${next}`;
   },
   hostRemove: (data: HostRemovedAnswer, { style, params }) => {
-    const said = `${data.removed ?? String(params['host'])} was removed from the cluster`;
+    const summary = `${data.removed ?? String(params['host'])} was removed from the cluster`;
     // Removing a host that has no settings changes no fields, so there may be no configuration change to report.
     const warnings = (data.warnings ?? []).map((text) => style.warn(`warning: ${text}`));
-    return [said, ...(data.hash === null ? warnings : [editedText(data, style)])].join('\n');
+    return [summary, ...(data.hash === null ? warnings : [editedText(data, style)])].join('\n');
   },
   edited: (data: EditAnswer, { style }) => editedText(data, style),
   dryRun: ({ plan = [], warnings = [] }: Pick<EditAnswer, 'plan' | 'warnings'>, { style }) =>
@@ -114,7 +114,7 @@ export const hostViews: Views = {
     ].join('\n'),
 };
 
-function leftText(left: readonly LeftWork[], host: string, style: Style): string {
+function formatRemaining(left: readonly LeftWork[], host: string, style: Style): string {
   if (left.length === 0) return `no instances are left on ${host}`;
   const lines = left.map(({ instance, reason }) => `  ${instance} ${reason}`);
   const isMoving = left.some(({ stays }) => !stays);

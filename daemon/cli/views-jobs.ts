@@ -29,12 +29,12 @@ export const jobViews: Views = {
       job.runs.map((run) => [
         when(run.started),
         run.host,
-        tookText(run),
+        formatRunDuration(run),
         resultText(run, style),
         run.isAsked ? 'manual run' : when(run.due),
       ]),
       style,
-    )}${keptText(job.runs)}`;
+    )}${formatLastOutput(job.runs)}`;
   },
 };
 
@@ -52,7 +52,7 @@ export function jobPairs(job: JobRow, style: Style): readonly (readonly [string,
   ];
 }
 
-function keptText(runs: readonly RunRow[]): string {
+function formatLastOutput(runs: readonly RunRow[]): string {
   const run = runs.find(({ output }) => output !== undefined);
   if (run?.output === undefined) return '';
   const lines = run.output.map((line) => `  ${plainText(line)}`);
@@ -81,7 +81,7 @@ function outcomeText({ state, exitCode, why }: RunRow, style: Style): string {
   return style.bad(why ?? (exitCode === null ? state : `exit code ${exitCode}`));
 }
 
-function tookText({ durationMs }: RunRow): string {
+function formatRunDuration({ durationMs }: RunRow): string {
   const seconds = Math.round(durationMs / 1_000);
   if (seconds < 120) return `${seconds} s`;
   const minutes = Math.round(seconds / 60);

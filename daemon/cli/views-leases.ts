@@ -22,7 +22,7 @@ export const leaseViews: Views = {
       row.holder ?? style.bad('none'),
       row.epoch === 0 ? '' : String(row.epoch),
       state(row.state, style),
-      leftText(row.expiresInMs),
+      formatTimeLeft(row.expiresInMs),
       row.candidates.join(','),
       [...row.trouble, ...(row.frozen ? ['frozen by an operator'] : [])].join('; '),
     ]);
@@ -127,7 +127,7 @@ function headRows(data: LeaseDetails, style: Style): [string, string][] {
         ? ''
         : `to ${data.moving.to ?? 'the best candidate'}: ${data.moving.step}`,
     ],
-    ['time left', leftText(data.expiresInMs)],
+    ['time left', formatTimeLeft(data.expiresInMs)],
     ['profile', timing === null ? '' : profileText(data, timing)],
     ['on loss', data.onLoss ?? ''],
     ['frozen', data.frozen ? 'yes (automatic failover is disabled)' : ''],
@@ -159,7 +159,7 @@ function gateText(gate: NonNullable<LeaseDetails['gate']>, style: Style): string
   return gate.fault === null ? gate.state : style.bad(`${gate.state}: ${gate.fault}`);
 }
 
-function leftText(ms: number | null): string {
+function formatTimeLeft(ms: number | null): string {
   return ms === null ? '' : `${(ms / 1_000).toFixed(1)} s`;
 }
 

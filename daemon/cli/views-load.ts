@@ -16,11 +16,11 @@ const barMs = 60_000;
 export const loadViews: Views = {
   hostLoad: (data: HostLoadAnswer, { style }) => {
     const { total, stepMs } = data;
-    const row = (name: string, series: LoadSeries, all: number, words: (n: number) => string) => [
+    const row = (name: string, series: LoadSeries, all: number, format: (n: number) => string) => [
       name,
       bars(series, stepMs, all),
-      `${percent(lastOf(series), all)} of ${words(all)}`,
-      `peak ${percent(mostOf(series), all)}`,
+      `${percent(lastOf(series), all)} of ${format(all)}`,
+      `peak ${percent(peakOf(series), all)}`,
     ];
     return table(
       [data.host, 'LAST HOUR', 'NOW', ''],
@@ -34,25 +34,31 @@ export const loadViews: Views = {
   },
   serviceLoad: ({ service, instances, unheard }: ServiceLoadAnswer, { style }) => {
     const rows = instances.flatMap(({ instance, host, cores, memoryBytes, stepMs }) => [
-      [instance, host, 'cpu', bars(cores, stepMs), nowAndMost(cores, (value) => value.toFixed(2))],
-      ['', '', 'memory', bars(memoryBytes, stepMs), nowAndMost(memoryBytes, size)],
+      [
+        instance,
+        host,
+        'cpu',
+        bars(cores, stepMs),
+        formatCurrentAndPeak(cores, (value) => value.toFixed(2)),
+      ],
+      ['', '', 'memory', bars(memoryBytes, stepMs), formatCurrentAndPeak(memoryBytes, size)],
     ]);
     const head = ['INSTANCE', 'HOST', '', 'LAST HOUR', 'NOW, PEAK'];
     const text = table(head, rows, style) || `no usage data for ${service} yet\n`;
-    return `${text}${silent(unheard, style)}`;
+    return `${text}${formatUnreachable(unheard, style)}`;
   },
 };
 
-function silent(unheard: ServiceLoadAnswer['unheard'], style: Style): string {
+function formatUnreachable(unheard: ServiceLoadAnswer['unheard'], style: Style): string {
   return unheard.map(({ host, reason }) => `${style.warn(`${host} ${reason}`)}\n`).join('');
 }
 
 /** Draws a series as a sparkline. `all` is the value of a full bar and defaults to the highest value in the series. */
-function bars(series: LoadSeries, stepMs: number, all = mostOf(series) ?? 0): string {
+function bars(series: LoadSeries, stepMs: number, all = peakOf(series) ?? 0): string {
   const perBar = Math.max(1, Math.round(barMs / stepMs));
   const out: string[] = [];
   for (let at = 0; at < series.length; at += perBar) {
-    const most = mostOf(series.slice(at, at + perBar));
+    const most = peakOf(series.slice(at, at + perBar));
     const level = Math.min(
       levels.length - 1,
       Math.floor(((most ?? 0) / (all || 1)) * levels.length),
@@ -62,7 +68,7 @@ function bars(series: LoadSeries, stepMs: number, all = mostOf(series) ?? 0): st
   return out.join('');
 }
 
-function mostOf(series: LoadSeries): number | null {
+function peakOf(series: LoadSeries): number | null {
   const known = series.filter((value) => value !== null);
   return known.length === 0 ? null : Math.max(...known);
 }
@@ -75,8 +81,8 @@ function percent(value: number | null, all: number): string {
   return value === null || all === 0 ? 'unknown' : `${Math.round((value / all) * 100)} %`;
 }
 
-function nowAndMost(series: LoadSeries, words: (value: number) => string): string {
-  return [lastOf(series), mostOf(series)]
-    .map((value) => (value === null ? 'unknown' : words(value)))
+function formatCurrentAndPeak(series: LoadSeries, format: (value: number) => string): string {
+  return [lastOf(series), peakOf(series)]
+    .map((value) => (value === null ? 'unknown' : format(value)))
     .join(', ');
 }

@@ -1,5 +1,5 @@
 /** Formats the cluster map as text: a table of hosts by group, and a table of the services and storage on them. */
-import type { MapAnswer, MapBox, MapRelation, MapTone } from '../map/answer.ts';
+import type { MapAnswer, MapBox, MapRelation, MapTone } from '../map/response.ts';
 import { count, table, when } from './layout.ts';
 import type { Style } from './terminal.ts';
 import type { Views } from './view.ts';
@@ -7,7 +7,7 @@ import type { Views } from './view.ts';
 export const mapViews: Views = {
   map: (map: MapAnswer, { style }) => {
     const { cluster, env, seenBy, at, hosts, services, moreLinks } = map;
-    const work = workTable(map, style);
+    const work = serviceTable(map, style);
     return [
       `${cluster} / ${env} as reported by ${seenBy} at ${when(at)}`,
       `${hosts}; ${services}`,
@@ -35,7 +35,7 @@ function hostTable(map: MapAnswer, style: Style): string {
   return table(['LANE', 'HOST', 'STATE', 'ADDRESS', 'ROLES', 'RUNS'], oncePerLane(rows), style);
 }
 
-function workTable(map: MapAnswer, style: Style): string {
+function serviceTable(map: MapAnswer, style: Style): string {
   const boxes = map.boxes.filter(({ kind }) => kind !== 'host' && kind !== 'hosts');
   const rows = boxes.map((box) => [
     ...named(box, style, 'service'),
@@ -52,11 +52,11 @@ function workTable(map: MapAnswer, style: Style): string {
  */
 function named(box: MapBox, style: Style, noun: string): string[] {
   const { name, lane, state, tone, count: many } = box;
-  const shown = style[colours[tone]](state);
+  const shown = style[colors[tone]](state);
   return many === undefined ? [lane, name, shown] : [name, count(many, noun), shown];
 }
 
-const colours: Readonly<Record<MapTone, 'good' | 'warn' | 'bad' | 'dim'>> = {
+const colors: Readonly<Record<MapTone, 'good' | 'warn' | 'bad' | 'dim'>> = {
   ok: 'good',
   busy: 'warn',
   warn: 'warn',

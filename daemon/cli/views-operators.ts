@@ -6,7 +6,7 @@ import type {
 } from '../operations/operators/operator-answers.ts';
 import type { RevertAnswer } from '../operations/history/history-answers.ts';
 import type { DisplayAnswer, DisplayRow } from '../operations/cluster/cluster-answers.ts';
-import { loginLinkLines } from '../operations/operators/login-link-words.ts';
+import { loginLinkLines } from '../operations/operators/format-login-link.ts';
 import { table, when } from './layout.ts';
 import type { Style } from './terminal.ts';
 import type { Views } from './view.ts';
@@ -23,7 +23,7 @@ export const operatorViews: Views = {
       ['NAME', 'PERMISSIONS', 'STATE'],
       rows.map((row) => [
         row.name,
-        rightsText(row.rights),
+        formatPermissions(row.rights),
         row.expiresAt === null ? row.state : `invited, code expires ${when(row.expiresAt)}`,
       ]),
       style,
@@ -73,10 +73,10 @@ export const operatorViews: Views = {
   operatorEnter: (data: Entered, { style }) =>
     [
       `${data.operator} is now an operator and is logged in on this host until ${when(data.expiresAt)}`,
-      ...shown(data, style),
+      ...passphraseLines(data, style),
     ].join('\n'),
   operatorGrant: (data: { name: string; rights: OperatorRow['rights'] }) =>
-    `${data.name}: ${rightsText(data.rights)}`,
+    `${data.name}: ${formatPermissions(data.rights)}`,
   operatorRm: (data: { name: string; wasInvited: boolean; changes: number }) =>
     [
       data.wasInvited
@@ -108,7 +108,7 @@ export const operatorViews: Views = {
       data.newKey
         ? `${data.operator} has a new key and passphrase; all previous logins are revoked`
         : `${data.operator} has a new passphrase`,
-      ...shown(data, style),
+      ...passphraseLines(data, style),
     ].join('\n'),
   operatorRecover: (
     data: {
@@ -124,16 +124,16 @@ export const operatorViews: Views = {
       : [
           `${data.operator} is now an admin of ${data.cluster} and is logged in on this host`,
           ...(data.removed.length === 0 ? [] : [`removed: ${data.removed.join(', ')}`]),
-          ...shown(data, style),
+          ...passphraseLines(data, style),
         ].join('\n'),
 };
 
-function shown({ passphrase }: { passphrase?: string }, style: Style): readonly string[] {
+function passphraseLines({ passphrase }: { passphrase?: string }, style: Style): readonly string[] {
   return passphrase === undefined
     ? []
     : ['', style.warn('Passphrase (shown only once):'), `  ${passphrase}`];
 }
 
-function rightsText(rights: OperatorRow['rights']): string {
+function formatPermissions(rights: OperatorRow['rights']): string {
   return rights.map(({ right, env }) => (env === null ? right : `${right} in ${env}`)).join(', ');
 }

@@ -1,6 +1,6 @@
 /** Formats the output of `ps` and of the `service`, `project`, `image` and `volume` commands. */
 import type { EditAnswer, PlanAnswer } from '../operations/edit-answers.ts';
-import type { ChangeAnswer } from '../operations/services/change-answers.ts';
+import type { ChangeAnswer } from '../operations/services/rollout-answers.ts';
 import type { ImageRow, VolumeRow } from '../operations/images/image-answers.ts';
 import type {
   InstanceRow,
@@ -8,7 +8,7 @@ import type {
   ServiceRow,
 } from '../operations/services/service-answers.ts';
 import type { ProjectRow } from '../operations/projects/project-answers.ts';
-import { isServiceRight } from '../operations/services/work-state.ts';
+import { isServiceHealthy } from '../operations/services/conditions.ts';
 import { ago, pairs, size, state, table } from './layout.ts';
 import type { Style } from './terminal.ts';
 import type { Views } from './view.ts';
@@ -50,9 +50,11 @@ export const serviceViews: Views = {
     );
     if (data.instances.length === 0) return text;
     // Several hosts may report the same container engine message, so remove duplicates.
-    const said = [...new Set(data.instances.flatMap(({ engineSaid }) => engineSaid ?? []))];
+    const engineMessages = [
+      ...new Set(data.instances.flatMap(({ engineSaid }) => engineSaid ?? [])),
+    ];
     const lines = [
-      ...said.map((words) => style.dim(`container engine message: ${words}`)),
+      ...engineMessages.map((words) => style.dim(`container engine message: ${words}`)),
       ...data.instances.flatMap(({ healthOutput, instance, host }) =>
         healthOutput === undefined
           ? []
@@ -154,7 +156,7 @@ function conditionsText(services: ProjectRow['services'], style: Style): string 
 
 function counts(row: ServiceRow, style: Style): string {
   const text = `${row.running}/${row.desired}`;
-  return isServiceRight(row) ? style.good(text) : style.bad(text);
+  return isServiceHealthy(row) ? style.good(text) : style.bad(text);
 }
 
 function portText(port: ServiceDetails['ports'][number]): string {

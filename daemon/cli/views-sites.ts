@@ -1,8 +1,8 @@
 /** Formats the output of the `site`, `lb` and `cert` commands. */
 import { formatDuration } from '../../crdt/durations.ts';
 import { listed } from '../../crdt/listed.ts';
-import { certificateWords } from '../operations/sites/certificate-words.ts';
-import { dnsWords } from '../operations/sites/dns-words.ts';
+import { formatCertificateStatus } from '../operations/sites/format-certificate.ts';
+import { formatDnsStatus } from '../operations/sites/format-dns.ts';
 import type {
   BalancerRow,
   CertificatePutAnswer,
@@ -15,7 +15,7 @@ import type {
 import { count, pairs, table, stateLabel } from './layout.ts';
 import { sitePlanLines } from './site-plan.ts';
 import type { Style } from './terminal.ts';
-import { shellWord } from './view-parts.ts';
+import { shellQuote } from './view-parts.ts';
 import type { Views } from './view.ts';
 
 export const siteViews: Views = {
@@ -79,7 +79,7 @@ function addedText(
   const lines = warnings.map((warning) => style.warn(`warning: ${warning}`));
   lines.push(hash === null ? `${headline}; no changes needed` : headline);
   if (site === null) return lines.join('\n');
-  const more = `see: trellis site show ${shellWord(site.name)}`;
+  const more = `see: trellis site show ${shellQuote(site.name)}`;
   const { certificate } = site;
   const served =
     site.state === 'serving'
@@ -90,11 +90,13 @@ function addedText(
       ? `waiting for the DNS record, which is checked every minute; ${more}`
       : certificate === null
         ? ''
-        : `${certificateWords(certificate, Date.now())}${certificate.state === 'valid' ? '' : `; ${more}`}`;
+        : `${formatCertificateStatus(certificate, Date.now())}${certificate.state === 'valid' ? '' : `; ${more}`}`;
   const rows: (readonly [string, string])[] = [
     [site.name.startsWith(':') ? 'tcp' : 'http', served],
     ['https', secured],
-    ...names.filter(({ isRight }) => !isRight).map((name) => ['dns', dnsWords(name)] as const),
+    ...names
+      .filter(({ isRight }) => !isRight)
+      .map((name) => ['dns', formatDnsStatus(name)] as const),
   ];
   return [...lines, pairs(rows, style)].join('\n');
 }
@@ -118,9 +120,9 @@ function detailsText(site: SiteDetails, style: Style): string {
     ['sticky', site.sticky ? 'yes' : ''],
     ['timeout', site.name.startsWith(':') ? '' : formatDuration(site.timeoutMs)],
     ...site.certificates.map(
-      (row) => ['certificate', named(row) + certificateWords(row, Date.now())] as const,
+      (row) => ['certificate', named(row) + formatCertificateStatus(row, Date.now())] as const,
     ),
-    ...site.names.map((name) => ['dns', dnsWords(name)] as const),
+    ...site.names.map((name) => ['dns', formatDnsStatus(name)] as const),
     ['source', site.source === 'command' ? '' : site.source],
   ];
   const figure = ({ count: counted }: SiteOnHost, field: 'requests' | 'errors' | 'open'): string =>

@@ -1,5 +1,5 @@
 /** Formats the output of the `storage` commands. */
-import { sizeOf } from '../../plugins/shared/sizes.ts';
+import { formatBytes } from '../../plugins/shared/sizes.ts';
 import type {
   ConvertAnswer,
   DiscardAnswer,
@@ -11,7 +11,7 @@ import type {
 } from '../operations/storage/storage-answers.ts';
 import { state, table, when } from './layout.ts';
 import type { Style } from './terminal.ts';
-import { shellWord } from './view-parts.ts';
+import { shellQuote } from './view-parts.ts';
 import type { Views } from './view.ts';
 
 export const storageViews: Views = {
@@ -19,12 +19,12 @@ export const storageViews: Views = {
     const lines = rows.flatMap((row) =>
       row.hosts
         .flatMap((copy) => [
-          ...(row.id === '' ? [] : [copyLine(row, copy, style)]),
+          ...(row.id === '' ? [] : [replicaRow(row, copy, style)]),
           ...(copy.isLeft === true
             ? [[copy.host, style.warn('unused'), '', '', '', 'the data is kept but no longer used']]
             : []),
           ...(copy.asides ?? []).map(({ name, at, bytes }) => {
-            const many = bytes === null ? '' : sizeOf(bytes);
+            const many = bytes === null ? '' : formatBytes(bytes);
             return [
               copy.host,
               style.warn('quarantined'),
@@ -42,7 +42,7 @@ export const storageViews: Views = {
     );
     const head = ['STORAGE', 'METHOD', 'HOST', 'STATE', 'EPOCH', 'LAG', 'SIZE', ''];
     const left = rows.find(({ hosts }) => hosts.some(({ isLeft }) => isLeft === true));
-    const hint = `unused data is reused if you apply its project's file again; to delete it permanently, run \`rm -r ${shellWord(left?.path ?? '')}\` on its host`;
+    const hint = `unused data is reused if you apply its project's file again; to delete it permanently, run \`rm -r ${shellQuote(left?.path ?? '')}\` on its host`;
     const text =
       table(head, lines, style) || 'no storage is configured, and no host reports any storage data';
     const notes = [
@@ -105,13 +105,13 @@ export const storageViews: Views = {
     `deleted quarantined data ${data.aside} of ${data.name} from ${data.host}`,
 };
 
-function copyLine(row: StorageRow, copy: StorageCopyRow, style: Style): string[] {
+function replicaRow(row: StorageRow, copy: StorageCopyRow, style: Style): string[] {
   return [
     copy.host,
     state(copy.isAlive ? copy.state : 'dead', style),
     copy.epoch === 0 ? '' : String(copy.epoch),
     lagText(row, copy),
-    copy.bytes === 0 ? '' : sizeOf(copy.bytes),
+    copy.bytes === 0 ? '' : formatBytes(copy.bytes),
     copy.progress ?? copy.reason ?? filesText(row, copy),
   ];
 }

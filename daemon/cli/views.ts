@@ -10,7 +10,7 @@ import { hostViews } from './views-hosts.ts';
 import { jobViews } from './views-jobs.ts';
 import { leaseViews } from './views-leases.ts';
 import { loadViews } from './views-load.ts';
-import { lookViews } from './views-look.ts';
+import { monitoringViews } from './views-monitoring.ts';
 import { mapViews } from './views-map.ts';
 import { operatorViews } from './views-operators.ts';
 import { serviceViews } from './views-services.ts';
@@ -31,7 +31,7 @@ export const views = {
   ...firewallViews,
   ...storageViews,
   ...leaseViews,
-  ...lookViews,
+  ...monitoringViews,
   ...mapViews,
   ...loadViews,
 } as Readonly<Record<string, View>>;

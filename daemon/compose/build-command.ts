@@ -18,7 +18,7 @@ const lineCharsMax = 500;
 /**
  * The first Docker version that uses BuildKit automatically if it is installed. Older versions need DOCKER_BUILDKIT=1.
  */
-const ownChoiceSince = 23;
+const buildKitDefaultSince = 23;
 
 /** Returns the `docker` arguments for a build. */
 export function buildArguments(build: ImageBuild): readonly string[] {
@@ -51,13 +51,13 @@ export async function buildImage(
     stdio: ['pipe', isDrawn ? 2 : 'pipe', isDrawn ? 2 : 'pipe'],
   });
   const last: string[] = [];
-  const say = (line: string): void => {
+  const report = (line: string): void => {
     terminal.note(line);
     if (line.trim() === '') return;
     last.push(line.slice(0, lineCharsMax));
     if (last.length > lastLinesMax) last.shift();
   };
-  const ends = [child.stdout, child.stderr].map((stream) => eachLine(stream, say));
+  const ends = [child.stdout, child.stderr].map((stream) => eachLine(stream, report));
   // The command may exit before reading all of its input. Its exit code reports the failure.
   child.stdin?.on('error', () => undefined);
   child.stdin?.end(build.inline ?? '');
@@ -76,7 +76,9 @@ function environment(
   return {
     ...own,
     DOCKER_HOST: endpoint,
-    ...(own['DOCKER_BUILDKIT'] === undefined && needsAsking(own) ? { DOCKER_BUILDKIT: '1' } : {}),
+    ...(own['DOCKER_BUILDKIT'] === undefined && needsBuildKitOptIn(own)
+      ? { DOCKER_BUILDKIT: '1' }
+      : {}),
     // A custom builder would not load the image into the container engine.
     BUILDX_BUILDER: undefined,
     // Attestations include the build time, which would make every rebuilt image different.
@@ -85,16 +87,16 @@ function environment(
   };
 }
 
-function needsAsking(env: Terminal['env']): boolean {
+function needsBuildKitOptIn(env: Terminal['env']): boolean {
   const { stdout, error } = spawnSync('docker', ['--version'], { env, encoding: 'utf8' });
   if (error !== undefined) throw missing(error);
   const [, major = ''] = /^Docker version (\d+)\./.exec(stdout) ?? [];
-  return major !== '' && Number(major) < ownChoiceSince;
+  return major !== '' && Number(major) < buildKitDefaultSince;
 }
 
 async function eachLine(
   stream: NodeJS.ReadableStream | null,
-  say: (line: string) => void,
+  report: (line: string) => void,
 ): Promise<void> {
   if (stream === null) return;
   let rest = '';
@@ -102,9 +104,9 @@ async function eachLine(
   for await (const text of stream) {
     const lines = `${rest}${text as string}`.split('\n');
     rest = (lines.pop() ?? '').slice(-lineCharsMax);
-    for (const line of lines) say(asDrawn(line));
+    for (const line of lines) report(asDrawn(line));
   }
-  if (rest !== '') say(asDrawn(rest));
+  if (rest !== '') report(asDrawn(rest));
 }
 
 /** Returns the final state of a progress line that overwrites itself with carriage returns. */
@@ -129,11 +131,13 @@ function failed(
   code: number | null,
   { last, isSeen }: { readonly last: readonly string[]; readonly isSeen: boolean },
 ): ClusterError {
-  const said = last.join('\n');
-  const isAway = /cannot connect to the docker daemon/i.test(said);
+  const output = last.join('\n');
+  const isUnreachable = /cannot connect to the docker daemon/i.test(output);
   const needsBuildKit =
-    /requires BuildKit|BuildKit is (?:enabled|disabled)|unknown flag: --build-context/i.test(said);
-  const todo = isAway
+    /requires BuildKit|BuildKit is (?:enabled|disabled)|unknown flag: --build-context/i.test(
+      output,
+    );
+  const todo = isUnreachable
     ? 'start Docker on this host, or apply from a host that runs it'
     : needsBuildKit
       ? 'install BuildKit (docker-buildx on Debian, or docker-buildx-plugin from Docker’s repository) and apply again'

@@ -3,16 +3,16 @@ import { mkdirSync } from 'node:fs';
 import type { Variables } from '../../crdt/compose/variables.ts';
 import type { DesiredInput, ProjectImages } from './file-input.ts';
 import type { Run } from '../cli/spec.ts';
-import { shellWord } from '../../crdt/compose/words.ts';
+import { shellWord } from '../../crdt/compose/shell-words.ts';
 import { ClusterError, reasonOf } from '../errors.ts';
-import { besideFile } from './beside-file.ts';
-import { projectInput, refusalOfRenamed } from './project-input.ts';
+import { projectDirectory } from './project-directory.ts';
+import { projectInput, renamedProjectError } from './project-input.ts';
 import { readProject } from './read-project.ts';
 import type { ComposeFile } from './project-texts.ts';
 
 export async function composeInput(run: Run, file: ComposeFile): Promise<DesiredInput> {
-  const files = besideFile(file.directory);
-  const bringer = {
+  const files = projectDirectory(file.directory);
+  const client = {
     params: run.params,
     isApplied: run.command.words.join(' ') === 'apply' && run.params['dryRun'] !== true,
     files,
@@ -21,10 +21,10 @@ export async function composeInput(run: Run, file: ComposeFile): Promise<Desired
     placeOf: (ground, made, services) => {
       const directory = file.isPipe ? null : file.directory;
       const project = projectInput(ground, made, { directory, services });
-      return { project, refusal: refusalOfRenamed(made.name, project) };
+      return { project, refusal: renamedProjectError(made.name, project) };
     },
   } satisfies Parameters<typeof readProject>[0];
-  const made = await readProject(bringer, file);
+  const made = await readProject(client, file);
   const { images } = made;
   return {
     ...made,

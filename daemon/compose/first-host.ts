@@ -2,9 +2,9 @@
 import { ClusterError } from '../errors.ts';
 import type { ProjectGround } from '../operations/projects/project-answers.ts';
 
-type Ground = Pick<ProjectGround, 'hosts'>;
+type ClusterInfo = Pick<ProjectGround, 'hosts'>;
 
-interface Beginning {
+interface StartRequirements {
   /** The project's role, or null if a new role will be created for all hosts. */
   readonly role: string | null;
   /**
@@ -29,7 +29,10 @@ interface Found {
  * Chooses the local host if it is eligible and the project's ports are free. A host with data from an earlier project
  * of the same name takes priority; if there are several, the user must choose.
  */
-export function firstHost({ hosts }: Ground, { role, ports, isBound }: Beginning): Found {
+export function firstHost(
+  { hosts }: ClusterInfo,
+  { role, ports, isBound }: StartRequirements,
+): Found {
   const able = hosts.filter(({ roles }) => role === null || roles.includes(role));
   const full = able.filter(({ hasFiles }) => hasFiles).map(({ name }) => name);
   if (full.length > 1)
@@ -47,7 +50,7 @@ export function firstHost({ hosts }: Ground, { role, ports, isBound }: Beginning
   // On the non-voting host, the project would depend on both hosts. Let the planner decide: it prefers the voter and
   // knows whether the project fits there.
   if (voter !== undefined && voter !== self && !isBound) return { host: null, notes: [] };
-  const takenOn = ({ ports: taken = [] }: Ground['hosts'][number]): string | undefined =>
+  const takenOn = ({ ports: taken = [] }: ClusterInfo['hosts'][number]): string | undefined =>
     ports.find((port) => taken.includes(port));
   const taken = self === undefined ? undefined : takenOn(self);
   const other = able.find((host) => takenOn(host) === undefined);
@@ -60,7 +63,7 @@ export function firstHost({ hosts }: Ground, { role, ports, isBound }: Beginning
 }
 
 /** Explains why a project cannot fail over, or returns null if it can move with its data. */
-export function whyItStays({ hosts }: Ground, role: string | null): string | null {
+export function noFailoverReason({ hosts }: ClusterInfo, role: string | null): string | null {
   const able = hosts.filter(({ roles }) => role === null || roles.includes(role));
   const [first] = able;
   if (first === undefined || able.some(({ leaseFault }) => leaseFault === null)) return null;

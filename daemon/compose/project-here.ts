@@ -29,11 +29,11 @@ export function projectHere(env: Readonly<Record<string, string | undefined>>): 
     const tree = parseTree(decodeLeniently(readFileSync(file)), errors, { tags: mergeTags });
     const entry = tree === null ? undefined : entryOf(tree, 'name');
     const silent = { unset: () => undefined, error: () => undefined };
-    const said = replaceVariables(textIn(tree ?? undefined, 'name') ?? '', variables, silent);
-    const value = { kind: 'scalar', value: said, text: said, line: 1, column: 1 } as const;
+    const declared = replaceVariables(textIn(tree ?? undefined, 'name') ?? '', variables, silent);
+    const value = { kind: 'scalar', value: declared, text: declared, line: 1, column: 1 } as const;
     const name = projectName(
       { variables, directory: path.basename(directory) },
-      entry === undefined || said === '' ? undefined : { ...entry, value },
+      entry === undefined || declared === '' ? undefined : { ...entry, value },
       errors,
     );
     return errors.count > 0 ? null : name;

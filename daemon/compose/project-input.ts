@@ -9,12 +9,12 @@ import type { ProjectGround } from '../operations/projects/project-answers.ts';
 type Here = Pick<ProjectInput, 'directory' | 'services'>;
 type Made = Pick<ComposeProject, 'name' | 'isNamed' | 'text'>;
 type Origin = NonNullable<NonNullable<ProjectGround['project']>['origin']>;
-type Former = NonNullable<ProjectInput['formerly']>;
+type PreviousProject = NonNullable<ProjectInput['formerly']>;
 
-export function projectInput(ground: ProjectGround, project: Made, here: Here): ProjectInput {
-  const origin = otherOrigin(ground.project, project, here.directory);
+export function projectInput(info: ProjectGround, project: Made, here: Here): ProjectInput {
+  const origin = otherOrigin(info.project, project, here.directory);
   if (origin === null)
-    return { ...here, isOthers: false, ...formerProject(ground, project, here.directory) };
+    return { ...here, isOthers: false, ...previousProject(info, project, here.directory) };
   const { directory, host } = origin;
   return {
     ...here,
@@ -27,7 +27,7 @@ export function projectInput(ground: ProjectGround, project: Made, here: Here): 
  * Looks for an existing project that this directory was applied as under another name. An uncertain match only produces
  * a warning, and an explicit project name skips the check.
  */
-function formerProject(
+function previousProject(
   { others = [] }: ProjectGround,
   made: Made,
   directory: string | null,
@@ -36,7 +36,9 @@ function formerProject(
   const now = imagesIn(made);
   const found = others.flatMap((other) => {
     const isSame = isSameDirectory(other.directory, directory);
-    const likeness = isSame ? likenessOf(now, new Map(Object.entries(other.images ?? {}))) : 'none';
+    const likeness = isSame
+      ? similarityOf(now, new Map(Object.entries(other.images ?? {})))
+      : 'none';
     return likeness === 'none' ? [] : [{ ...other, likeness }];
   });
   const sure = found.find((one) => one.likeness === 'whole' || !isGone(one.directory));
@@ -67,7 +69,7 @@ function imagesIn({ name, text }: Made): ReadonlyMap<string, string> {
  * Compares two projects by service name and image, since names such as `db` are common. 'whole' means that all services
  * match and there are at least two; 'most' means that more than half match.
  */
-function likenessOf(
+function similarityOf(
   now: ReadonlyMap<string, string>,
   before: ReadonlyMap<string, string>,
 ): 'whole' | 'most' | 'none' {
@@ -81,18 +83,18 @@ function likenessOf(
  * Returns an error if applying a renamed project would create an empty second project while the original keeps running,
  * or else null.
  */
-export function refusalOfRenamed(
+export function renamedProjectError(
   name: string,
   { formerly }: Pick<ProjectInput, 'formerly'>,
 ): ClusterError | null {
   if (formerly === undefined) return null;
   return new ClusterError('CONFLICT', {
-    reason: `${likeWords(formerly)}; applying it as ${name} would create a second project with no data`,
+    reason: `${describeMatch(formerly)}; applying it as ${name} would create a second project with no data`,
     todo: `if it is the same project, use --project ${formerly.name} or set \`name: ${formerly.name}\` in the file; otherwise create a new one with --project ${name}`,
   });
 }
 
-function likeWords({ name, directory }: Former): string {
+function describeMatch({ name, directory }: PreviousProject): string {
   return isGone(directory)
     ? `project ${name} has the same services and was applied from ${directory}, which no longer exists`
     : `project ${name} was applied from this directory with similar services`;
@@ -111,7 +113,7 @@ function otherOrigin(
   const isOther =
     images !== undefined &&
     isGone(origin.directory) &&
-    likenessOf(imagesIn(made), new Map(Object.entries(images))) === 'none';
+    similarityOf(imagesIn(made), new Map(Object.entries(images))) === 'none';
   if (isOther) return origin;
   return origin.isSelf && isSameDirectory(origin.directory, directory) ? null : origin;
 }

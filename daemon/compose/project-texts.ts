@@ -3,7 +3,7 @@
  * or else the directory's Compose file and its override file.
  */
 import { readAllVariables } from '../../crdt/compose/env-text.ts';
-import type { ComposeText } from '../../crdt/compose/one-file.ts';
+import type { ComposeText } from '../../crdt/compose/parse-file.ts';
 import { directoryOf, joined, relativePath, shownPath } from '../../crdt/compose/paths.ts';
 import type { ProjectFiles } from '../../crdt/compose/project-files.ts';
 import type { ComposeWarning } from '../../crdt/compose/warnings.ts';

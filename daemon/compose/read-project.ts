@@ -13,12 +13,18 @@ import { isHostAddress } from '../../crdt/addresses/host-address.ts';
 import { ClusterError } from '../errors.ts';
 import type { ProjectGround } from '../operations/projects/project-answers.ts';
 import { projectsDir } from '../../crdt/compose/project-name.ts';
-import { besideNotes, besideOf, hasBeside, partBeside, storageParts } from './beside-notes.ts';
-import { hostOf, onHost, partsInDoubt, unpinNotes } from './bound-host.ts';
-import { fileError, noDotEnv, refuseWarnings, unsetLines, warningNotes } from './file-words.ts';
-import { firstHost, whyItStays } from './first-host.ts';
+import {
+  writableMountNotes,
+  localPathOf,
+  hasWritableMounts,
+  writableDirectoryMarker,
+  storageParts,
+} from './writable-mount-notes.ts';
+import { choosePinnedHost, pinToHost, pathsToCheck, unpinNotes } from './pinned-host.ts';
+import { fileError, noDotEnv, refuseWarnings, unsetLines, warningNotes } from './file-messages.ts';
+import { firstHost, noFailoverReason } from './first-host.ts';
 import { withoutNewLimits } from './older-hosts.ts';
-import { refusalOfLeft } from './left-volumes.ts';
+import { leftoverVolumesError } from './leftover-volumes.ts';
 import { mayMiss, refuseLost } from './lost-variables.ts';
 import type { Tried } from './lost-variables.ts';
 import type { DesiredInput, ProjectInput } from './file-input.ts';
@@ -32,7 +38,7 @@ import type { ComposeFile, ProjectTexts } from './project-texts.ts';
 const firstRole = 'main';
 
 /** The client that submits a Compose file, either the CLI or the web UI, with the inputs that only it has. */
-export interface Bringer {
+export interface ComposeClient {
   /** The user's `project`, `role`, `beginOn`, `empty`, `profile`, `strict` and `env` parameters. */
   readonly params: Params;
   /** False for a preview, which reports as notes the errors that would stop `apply`. */
@@ -43,7 +49,7 @@ export interface Bringer {
   call(name: string, params: Params): Promise<unknown>;
   /** Determines the project's origin. `refusal` is set if the project seems to exist already under another name. */
   placeOf(
-    ground: ProjectGround,
+    info: ProjectGround,
     made: ComposeProject,
     services: readonly string[],
   ): { readonly project: ProjectInput; readonly refusal: ClusterError | null };
@@ -60,57 +66,57 @@ interface Desired {
  * cluster's state.
  */
 export async function readProject(
-  bringer: Bringer,
+  client: ComposeClient,
   given: ComposeFile,
 ): Promise<Omit<DesiredInput, 'send'>> {
-  const { files } = bringer;
-  const texts = projectTexts(files, given, bringer.variables);
+  const { files } = client;
+  const texts = projectTexts(files, given, client.variables);
   const file = { fileName: texts.first.fileName, directory: given.directory };
-  const reader = new Reader(bringer, texts, file);
-  const said = saidProfiles(bringer, texts.variables);
+  const reader = new Reader(client, texts, file);
+  const requested = requestedProfiles(client, texts.variables);
   // The file is read twice: first to get the project name for querying the cluster, and then with the cluster's
   // response.
-  const named = reader.first(said ?? []);
+  const named = reader.first(requested ?? []);
   const { name } = named;
-  const ground = await groundOf(bringer, named);
-  await followNames(bringer, name, ground);
-  const role = chooseRole(ground, textParam(bringer, 'role'));
-  const stay = ground.project === null ? whyItStays(ground, role) : null;
-  const former = ground.project?.profiles ?? [];
+  const info = await fetchProjectInfo(client, named);
+  await adoptSalt(client, name, info);
+  const role = chooseRole(info, textParam(client, 'role'));
+  const stay = info.project === null ? noFailoverReason(info, role) : null;
+  const former = info.project?.profiles ?? [];
   const reading = {
     role: role ?? firstRole,
-    mayMove: ground.project?.mayMove ?? stay === null,
-    profiles: said ?? former,
-    imageChecks: new Map(Object.entries(ground.checks ?? {})),
+    mayMove: info.project?.mayMove ?? stay === null,
+    profiles: requested ?? former,
+    imageChecks: new Map(Object.entries(info.checks ?? {})),
   };
   const made = reader.whole(reading);
-  const known = withoutNewLimits(made.text, ground.level);
-  const isCompared = mayMiss(made) || made.bound.length > 0 || hasBeside(known.text);
-  const applied = ground.project === null || !isCompared ? {} : await appliedAs(bringer, name);
+  const known = withoutNewLimits(made.text, info.level);
+  const isCompared = mayMiss(made) || made.bound.length > 0 || hasWritableMounts(known.text);
+  const applied = info.project === null || !isCompared ? {} : await appliedAs(client, name);
   await refuseLost(made, applied, { files, read: (more) => reader.made(reading, more) });
-  const begun = await withBegun({ name, text: known.text }, applied, files);
+  const begun = await withInitialContents({ name, text: known.text }, applied, files);
   const desired = JSON.parse(begun.text) as Desired;
   const services = Object.keys(desired.services ?? {});
-  const { project, refusal } = bringer.placeOf(ground, made, services);
-  const { first, notes } = beginning(bringer, ground, { made, desired, role, refusal });
+  const { project, refusal } = client.placeOf(info, made, services);
+  const { first, notes } = chooseStart(client, info, { made, desired, role, refusal });
   const uses = {
     name,
     role,
     applied,
     parts: made.bound,
     missing: made.missing,
-    said: textParam(bringer, 'beginOn') ?? first,
+    said: textParam(client, 'beginOn') ?? first,
   };
-  const bound = hostOf(await groundFor(bringer, ground, uses), uses);
+  const bound = choosePinnedHost(await withPathChecks(client, info, uses), uses);
   return {
     params: {
       source: name,
       fileName: file.fileName,
-      text: bound === null ? begun.text : onHost(begun.text, name, bound.host),
+      text: bound === null ? begun.text : pinToHost(begun.text, name, bound.host),
       ...(role === null ? { firstRole } : {}),
       ...(first === null ? {} : { beginOn: first }),
       // Only a new project gets a starting host. For an existing one, the notes explain where it stays.
-      ...(ground.project === null ? {} : { beginOn: undefined }),
+      ...(info.project === null ? {} : { beginOn: undefined }),
     },
     images: { ...made.images, ...file },
     project: isSameList(former, reading.profiles)
@@ -120,14 +126,14 @@ export async function readProject(
     notes: [
       ...[project.warning ?? []].flat(),
       ...(given.isChosen ? texts.more.map(({ fileName }) => `also using ${fileName}`) : []),
-      ...(said === null && former.length > 0 ? [profileNote(former)] : []),
+      ...(requested === null && former.length > 0 ? [profileNote(former)] : []),
       ...(await reader.notesOn(made)),
       ...known.notes,
       ...(stay === null ? [] : [stay]),
       ...notes,
-      ...(bound?.notes ?? []).concat(isUnpinShown(bringer, ground, stay) ? unpinNotes(uses) : []),
+      ...(bound?.notes ?? []).concat(isUnpinShown(client, info, stay) ? unpinNotes(uses) : []),
       ...begun.notes,
-      ...besideNotes({ name, files }, desired, applied),
+      ...writableMountNotes({ name, files }, desired, applied),
     ],
     inFile: (error) => errorInFile(error, file.fileName, made),
   };
@@ -138,7 +144,7 @@ export async function readProject(
  * anyway.
  */
 function isUnpinShown(
-  { isApplied }: Bringer,
+  { isApplied }: ComposeClient,
   { project }: ProjectGround,
   stay: string | null,
 ): boolean {
@@ -146,47 +152,47 @@ function isUnpinShown(
 }
 
 /** Asks the hosts whether they have the project's directories and devices, if that affects the choice of host. */
-async function groundFor(
-  bringer: Bringer,
-  ground: ProjectGround,
-  bound: Parameters<typeof partsInDoubt>[1],
+async function withPathChecks(
+  client: ComposeClient,
+  info: ProjectGround,
+  bound: Parameters<typeof pathsToCheck>[1],
 ): Promise<ProjectGround> {
-  const uses = partsInDoubt(ground, bound);
-  if (uses.length === 0) return ground;
-  const params = { ...envOf(bringer), project: bound.name, uses };
-  return (await bringer.call('project/ground', params)) as ProjectGround;
+  const uses = pathsToCheck(info, bound);
+  if (uses.length === 0) return info;
+  const params = { ...envOf(client), project: bound.name, uses };
+  return (await client.call('project/ground', params)) as ProjectGround;
 }
 
 /** Fetches the project's salt so that unchanged files keep their hashes. */
-async function followNames(
-  bringer: Bringer,
+async function adoptSalt(
+  client: ComposeClient,
   source: string,
   { project }: ProjectGround,
 ): Promise<void> {
   if (project === null || project.hasFiles === false) return;
-  if (project.hasFiles === undefined) return bringer.files.follow(null);
+  if (project.hasFiles === undefined) return client.files.follow(null);
   try {
-    const salt = await bringer.call('file/salt', { ...envOf(bringer), source });
-    bringer.files.follow(salt as ProjectSalt);
+    const salt = await client.call('file/salt', { ...envOf(client), source });
+    client.files.follow(salt as ProjectSalt);
   } catch (error) {
     // Operators without permission to apply the project get no salt, so all of its files appear changed to them.
     if ((error as { readonly code?: unknown }).code !== 'FORBIDDEN') throw error;
   }
 }
 
-async function groundOf(
-  bringer: Bringer,
+async function fetchProjectInfo(
+  client: ComposeClient,
   { name, text, checkedImages }: Pick<ComposeProject, 'name' | 'text' | 'checkedImages'>,
 ): Promise<ProjectGround> {
   const images = imagesOnHost(JSON.parse(text) as Desired);
-  const ground = (await bringer.call('project/ground', {
-    ...envOf(bringer),
+  const info = (await client.call('project/ground', {
+    ...envOf(client),
     project: name,
     ...(images.length === 0 ? {} : { images }),
     ...(checkedImages.length === 0 ? {} : { checks: checkedImages }),
   })) as ProjectGround;
-  refuseOthers(ground, name);
-  return ground;
+  checkStorageOwner(info, name);
+  return info;
 }
 
 interface FilePlace {
@@ -204,12 +210,12 @@ interface ReadingAs {
 
 /** Converts the same Compose files repeatedly with different options. */
 class Reader {
-  readonly #bringer: Bringer;
+  readonly #bringer: ComposeClient;
   readonly #texts: ProjectTexts;
   readonly #file: FilePlace;
 
-  constructor(bringer: Bringer, texts: ProjectTexts, file: FilePlace) {
-    this.#bringer = bringer;
+  constructor(client: ComposeClient, texts: ProjectTexts, file: FilePlace) {
+    this.#bringer = client;
     this.#texts = texts;
     this.#file = file;
   }
@@ -247,7 +253,7 @@ class Reader {
    */
   whole(as: ReadingAs): ComposeProject {
     const made = this.read(as);
-    refuseNothing(this.#file, made);
+    requireServices(this.#file, made);
     if (this.#bringer.params['strict'] === true)
       refuseWarnings(this.#file, [...this.#texts.warnings, ...made.warnings]);
     return made;
@@ -278,11 +284,16 @@ class Reader {
 }
 
 /** Returns the requested profiles, or null to keep those of the last apply. An empty name selects no profiles. */
-function saidProfiles({ params }: Bringer, variables: Variables): readonly string[] | null {
+function requestedProfiles(
+  { params }: ComposeClient,
+  variables: Variables,
+): readonly string[] | null {
   const flags = params['profile'];
   const listed = variables['COMPOSE_PROFILES']?.split(',');
-  const said = Array.isArray(flags) ? flags.map(String) : (listed ?? null);
-  return said === null ? null : said.map((name) => name.trim()).filter((name) => name !== '');
+  const requested = Array.isArray(flags) ? flags.map(String) : (listed ?? null);
+  return requested === null
+    ? null
+    : requested.map((name) => name.trim()).filter((name) => name !== '');
 }
 
 function profileNote(profiles: readonly string[]): string {
@@ -294,7 +305,7 @@ function isSameList(a: readonly string[], b: readonly string[]): boolean {
   return a.length === b.length && a.every((one, i) => one === b[i]);
 }
 
-function refuseNothing(file: { readonly fileName: string }, made: ComposeProject): void {
+function requireServices(file: { readonly fileName: string }, made: ComposeProject): void {
   const { services = {} } = JSON.parse(made.text) as Desired;
   if (Object.keys(services).length > 0) return;
   const names = made.idleProfiles.map((name) => `--profile ${name}`).join(' or ');
@@ -309,9 +320,9 @@ function refuseNothing(file: { readonly fileName: string }, made: ComposeProject
  * Chooses a new project's starting host (`first`) if the user did not. Errors are thrown for `apply` and returned as
  * notes for a preview.
  */
-function beginning(
-  bringer: Bringer,
-  ground: ProjectGround,
+function chooseStart(
+  client: ComposeClient,
+  info: ProjectGround,
   project: {
     readonly made: ComposeProject;
     readonly desired: Desired;
@@ -320,30 +331,33 @@ function beginning(
   },
 ): { readonly first: string | null; readonly notes: readonly string[] } {
   const { made, desired, role } = project;
-  const said = textParam(bringer, 'beginOn');
-  if (ground.project !== null) {
-    const { runsOn } = ground.project;
+  const requested = textParam(client, 'beginOn');
+  if (info.project !== null) {
+    const { runsOn } = info.project;
     const isFree = made.bound.length === 0;
-    const isMoved = said !== undefined && runsOn !== undefined && said !== runsOn;
-    return { first: null, notes: isFree && isMoved ? [stayNote(made.name, runsOn, said)] : [] };
+    const isMoved = requested !== undefined && runsOn !== undefined && requested !== runsOn;
+    return {
+      first: null,
+      notes: isFree && isMoved ? [stayNote(made.name, runsOn, requested)] : [],
+    };
   }
   const isBound = made.bound.length > 0;
   const found =
-    said === undefined
-      ? firstHost(ground, { role, ports: hostPorts(desired, ground), isBound })
+    requested === undefined
+      ? firstHost(info, { role, ports: hostPorts(desired, info), isBound })
       : null;
   const first = found?.host ?? null;
   const parts = storageParts(desired).map(({ part }) => `${part}/`);
   const volumes = made.volumes.filter(({ part }) =>
     parts.some((one) => one.startsWith(`${part}/`)),
   );
-  const host = said ?? first;
-  const isEmpty = bringer.params['empty'] === true;
+  const host = requested ?? first;
+  const isEmpty = client.params['empty'] === true;
   const refusal =
     project.refusal ??
-    (isEmpty ? null : refusalOfLeft(ground, { name: made.name, volumes, role, host }));
-  if (refusal !== null && bringer.isApplied) throw refusal;
-  const isGoingOn = ground.hosts.some(({ name, hasFiles }) => hasFiles && name === first);
+    (isEmpty ? null : leftoverVolumesError(info, { name: made.name, volumes, role, host }));
+  if (refusal !== null && client.isApplied) throw refusal;
+  const isGoingOn = info.hosts.some(({ name, hasFiles }) => hasFiles && name === first);
   return {
     first,
     notes: [
@@ -356,8 +370,8 @@ function beginning(
   };
 }
 
-function stayNote(name: string, home: string, said: string): string {
-  return `${name} already exists and stays on ${home}: run \`trellis project move ${name} ${said}\` to move it`;
+function stayNote(name: string, home: string, requested: string): string {
+  return `${name} already exists and stays on ${home}: run \`trellis project move ${name} ${requested}\` to move it`;
 }
 
 /** Lists the host resources that a project needs exclusively, as `HostClaim` keys. */
@@ -369,13 +383,13 @@ function hostPorts(
   return all.flatMap((service) => {
     const isOnHost = service.networkMode === 'host';
     const atAll = (port: string): string[] => (isOnHost ? [port, loopbackKey(port)] : [port]);
-    const said = (service.ports ?? []).flatMap(({ host, protocol = 'tcp', reach }) => {
+    const requested = (service.ports ?? []).flatMap(({ host, protocol = 'tcp', reach }) => {
       if (host === undefined || isHostAddress(reach)) return [];
       const port = `${host}/${protocol}`;
       return reach === 'loopback' && !isOnHost ? [loopbackKey(port)] : atAll(port);
     });
     const guessed = hasImagePorts(service) ? (declared[service.image] ?? []) : [];
-    return [...said, ...guessed.flatMap(atAll), ...[imageClaim(service) ?? []].flat()];
+    return [...requested, ...guessed.flatMap(atAll), ...[imageClaim(service) ?? []].flat()];
   });
 }
 
@@ -393,11 +407,11 @@ interface Ported {
   }[];
 }
 
-function envOf({ params }: Bringer): Params {
+function envOf({ params }: ComposeClient): Params {
   return params['env'] === undefined ? {} : { env: params['env'] };
 }
 
-function textParam({ params }: Bringer, name: string): string | undefined {
+function textParam({ params }: ComposeClient, name: string): string | undefined {
   const value = params[name];
   return typeof value === 'string' ? value : undefined;
 }
@@ -409,7 +423,7 @@ function errorInFile(error: unknown, fileName: string, made: ComposeProject): un
   return fileError(fileName, made.inFile(errors as readonly FileError[]));
 }
 
-function refuseOthers({ project }: ProjectGround, name: string): void {
+function checkStorageOwner({ project }: ProjectGround, name: string): void {
   if (project === null || project.source === name) return;
   throw new ClusterError('CONFLICT', {
     reason: `storage ${name} belongs to ${project.source || 'an unknown source'}, and a project with that name would need it`,
@@ -418,8 +432,11 @@ function refuseOthers({ project }: ProjectGround, name: string): void {
 }
 
 /** Chooses the project's role. Returns null if no role exists and one must be created. */
-function chooseRole({ project, roles }: ProjectGround, said: string | undefined): string | null {
-  if (said !== undefined) return said;
+function chooseRole(
+  { project, roles }: ProjectGround,
+  requested: string | undefined,
+): string | null {
+  if (requested !== undefined) return requested;
   if (project !== null) return project.role;
   // Prefer roles that have hosts, because a role without hosts cannot run anything.
   const carried = roles.filter(({ hosts }) => hosts.length > 0);
@@ -432,25 +449,26 @@ function chooseRole({ project, roles }: ProjectGround, said: string | undefined)
 }
 
 /** Fetches the project as it was last applied. */
-async function appliedAs(bringer: Bringer, source: string): Promise<Desired> {
-  const params = { ...envOf(bringer), source, format: 'json' };
-  return (await bringer.call('desired/export', params)) as Desired;
+async function appliedAs(client: ComposeClient, source: string): Promise<Desired> {
+  const params = { ...envOf(client), source, format: 'json' };
+  return (await client.call('desired/export', params)) as Desired;
 }
 
 /**
  * Keeps the initial contents of writable local directories. They are copied only once, and later local changes just
  * produce a note.
  */
-async function withBegun(
+async function withInitialContents(
   { name, text }: Pick<ComposeProject, 'name' | 'text'>,
   applied: Desired,
   files: ProjectFiles,
 ): Promise<{ text: string; notes: readonly string[] }> {
-  if (applied.services === undefined || !text.includes(partBeside)) return { text, notes: [] };
-  const { keepBegun } = await import('../../crdt/compose/begun-parts.ts');
-  const kept = keepBegun(text, applied);
+  if (applied.services === undefined || !text.includes(writableDirectoryMarker))
+    return { text, notes: [] };
+  const { keepInitialContents } = await import('../../crdt/compose/initial-contents.ts');
+  const kept = keepInitialContents(text, applied);
   const notes = kept.changed
-    .map((part) => ({ part, beside: besideOf(part, files) }))
+    .map((part) => ({ part, beside: localPathOf(part, files) }))
     .filter(({ beside }) => files.kind(beside) !== 'empty directory')
     .map(
       ({ part, beside }) =>

@@ -4,7 +4,7 @@
  * containers never see and that is known only to those who can read the files anyway. A project keeps its salt, so
  * unchanged files keep their hashes.
  */
-import { entryBeside, textBeside } from './tar.ts';
+import { extraEntry, extraEntryText } from './tar.ts';
 
 const entryName = 'salt';
 const saltBytes = 16;
@@ -40,7 +40,7 @@ export class Salting {
     // Keep unsalted hashes from older releases. They are already in the history, and a new hash would recreate
     // containers.
     if (this.#salt === null || this.#names.has(plain.hash)) return plain;
-    const entry = entryBeside(entryName, this.#salt);
+    const entry = extraEntry(entryName, this.#salt);
     const salted = new Uint8Array(entry.length + archive.length);
     salted.set(entry);
     salted.set(archive, entry.length);
@@ -50,7 +50,7 @@ export class Salting {
 
 /** Extracts the salt from the first blocks of an archive, or returns null if it has none. */
 export function saltIn(head: Uint8Array): string | null {
-  const text = textBeside(entryName, head);
+  const text = extraEntryText(entryName, head);
   return text !== null && /^[0-9a-f]{32}$/.test(text) ? text : null;
 }
 

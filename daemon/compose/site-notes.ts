@@ -1,7 +1,7 @@
 /** Builds notes for the routes that a Compose file declares for another reverse proxy. */
 import type { SiteHint } from '../../crdt/compose/proxies/site-hints.ts';
 import type { SiteRow } from '../operations/sites/site-answers.ts';
-import { warningNotes } from './file-words.ts';
+import { warningNotes } from './file-messages.ts';
 
 /** Returns a note for each route that does not have a site yet. */
 export async function siteNotes(

@@ -2,14 +2,14 @@
  * Writes the archives that hosts unpack: a GNU tar entry named `content`, without timestamps and owned by root by
  * default. The output is byte-identical to that of `tar`, so a file has the same hash whichever client packs it.
  */
-import type { Rights } from '../../crdt/compose/project-files.ts';
+import type { FilePermissions } from '../../crdt/compose/project-files.ts';
 
 export interface TarEntry {
   /** The path under `content`, such as 'conf/app.ini', or '' for `content` itself. */
   readonly path: string;
   /** The file's contents, or null for a directory. */
   readonly bytes: Uint8Array | null;
-  readonly rights?: Rights;
+  readonly rights?: FilePermissions;
 }
 
 const blockBytes = 512;
@@ -37,7 +37,7 @@ export function tarOf(entries: readonly TarEntry[]): Uint8Array {
 }
 
 /** Builds an extra entry to put before `content`. Containers never see it. */
-export function entryBeside(name: string, text: string): Uint8Array {
+export function extraEntry(name: string, text: string): Uint8Array {
   const bytes = new TextEncoder().encode(text);
   const pieces = [
     ...headers(name, { type: '0', sizeBytes: bytes.length, rights: {} }),
@@ -47,13 +47,13 @@ export function entryBeside(name: string, text: string): Uint8Array {
 }
 
 /** The size of an extra entry whose text fits in one block. */
-export const besideBytes = 2 * blockBytes;
+export const extraEntryBytes = 2 * blockBytes;
 
 /**
- * Reads an extra entry's text from the first `besideBytes` of an archive, or returns null if it has a different name.
+ * Reads an extra entry's text from the first `extraEntryBytes` of an archive, or returns null if it has a different name.
  */
-export function textBeside(name: string, head: Uint8Array): string | null {
-  if (head.length < besideBytes) return null;
+export function extraEntryText(name: string, head: Uint8Array): string | null {
+  if (head.length < extraEntryBytes) return null;
   const textAt = (at: number, bytes: number): string =>
     new TextDecoder().decode(head.subarray(at, at + bytes)).replace(/\0.*$/s, '');
   if (textAt(0, nameBytesMax) !== name) return null;
@@ -64,7 +64,7 @@ export function textBeside(name: string, head: Uint8Array): string | null {
 interface Kind {
   readonly type: '0' | '5' | 'L';
   readonly sizeBytes: number;
-  readonly rights: Rights;
+  readonly rights: FilePermissions;
 }
 
 /** Builds an entry's header blocks. A name that is too long goes in a separate GNU long name entry first. */

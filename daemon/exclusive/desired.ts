@@ -14,7 +14,7 @@ import type { GuardDesired, GuardPeer, LeaseDesired } from '../lease/guard-api.t
 import { leasePortDefault } from '../lease/guard-start.ts';
 import { leaseLimits } from '../lease/model.ts';
 import type { ChosenConfig, LeaseName } from '../lease/model.ts';
-import { fitnessOf, newestChosen, readChosen } from './facts.ts';
+import { eligibilityFromFacts, newestChosen, readChosen } from './facts.ts';
 import type { HostLeaseFact } from './facts.ts';
 import { filesNow, newestFirst } from './files.ts';
 import type { FilesInput } from './files.ts';
@@ -23,7 +23,7 @@ import type { Candidates } from '../plan/candidates.ts';
 import type { CandidateDynamics } from '../plan/candidate-dynamics.ts';
 import { gateOf, leaseSubjects, plannerLeaseOf } from '../plan/leases.ts';
 import type { Holder, LeaseSubject } from '../plan/leases.ts';
-import { addressPort } from '../net/written-address.ts';
+import { addressPort } from '../net/format-address.ts';
 
 export interface LeaseDesiredInput extends FilesInput {
   readonly clusterId: ClusterId;
@@ -70,12 +70,12 @@ export interface LeaseDesiredInput extends FilesInput {
 }
 
 /** A lease with its evaluated candidates. Also used to decide whether to move the lease to a better host. */
-export interface LeaseOutlook {
+export interface LeaseEvaluation {
   readonly subject: LeaseSubject;
   readonly candidates: Candidates;
 }
 
-export function leaseOutlooks(input: LeaseDesiredInput): readonly LeaseOutlook[] {
+export function evaluateLeases(input: LeaseDesiredInput): readonly LeaseEvaluation[] {
   const { inputs } = input;
   if (inputs === null) return [];
   return [...leaseSubjects(inputs).values()].slice(0, leaseLimits.leasesMax - 1).map((subject) => ({
@@ -86,10 +86,10 @@ export function leaseOutlooks(input: LeaseDesiredInput): readonly LeaseOutlook[]
 
 export function guardDesired(
   input: LeaseDesiredInput,
-  outlooks: readonly LeaseOutlook[] = leaseOutlooks(input),
+  outlooks: readonly LeaseEvaluation[] = evaluateLeases(input),
 ): GuardDesired {
   const { clusterId, env, self, view, votersWanted } = input;
-  const said = input.leaseFacts.map(({ fact }) => readChosen(fact.chosen));
+  const reported = input.leaseFacts.map(({ fact }) => readChosen(fact.chosen));
   return {
     v: 1,
     clusterId,
@@ -102,7 +102,7 @@ export function guardDesired(
       ...outlooks.map((outlook) => leaseDesired(outlook, input)),
       ...removedLeases(outlooks, input),
     ],
-    chosen: newestChosen(input.ownChosen, said, env),
+    chosen: newestChosen(input.ownChosen, reported, env),
     isFounder: input.isFounder,
     votersWanted: input.ownHeld.has(plannerLeaseOf(env)) ? votersWanted : null,
     isFrozen: view.isFrozen || view.hosts.get(self)?.isFrozen === true,
@@ -111,10 +111,10 @@ export function guardDesired(
   };
 }
 
-function leaseDesired(outlook: LeaseOutlook, input: LeaseDesiredInput): LeaseDesired {
+function leaseDesired(outlook: LeaseEvaluation, input: LeaseDesiredInput): LeaseDesired {
   const { subject, candidates } = outlook;
   const { lease, title, settings } = subject;
-  const why = refusalOf(outlook, input);
+  const why = ineligibleReason(outlook, input);
   // A host that neither holds the lease nor could acquire it needs no gate, because none of its containers are created
   // there.
   const forceable = forceableOf(outlook, input);
@@ -125,7 +125,7 @@ function leaseDesired(outlook: LeaseOutlook, input: LeaseDesiredInput): LeaseDes
     title,
     profile: settings.profile,
     onLoss: settings.onLoss,
-    candidates: inOrder(outlook, input).slice(0, leaseLimits.candidatesMax),
+    candidates: failoverOrder(outlook, input).slice(0, leaseLimits.candidatesMax),
     ...(forceable.length === 0 ? {} : { forceable }),
     mayAcquire: why === '',
     why,
@@ -151,8 +151,8 @@ function leaseDesired(outlook: LeaseOutlook, input: LeaseDesiredInput): LeaseDes
  * Orders the candidates for failover, with the newest data first. A graceful handover transfers all writes anyway, so
  * it goes to the host that the placement policy prefers.
  */
-function inOrder(
-  { subject, candidates: { hosts, leaving } }: LeaseOutlook,
+function failoverOrder(
+  { subject, candidates: { hosts, leaving } }: LeaseEvaluation,
   input: LeaseDesiredInput,
 ): readonly HostId[] {
   if (input.inputs === null) return hosts;
@@ -165,7 +165,7 @@ function inOrder(
  * Returns the hosts that would be eligible except for a stale replica. An operator may prefer stale data to an outage.
  */
 function forceableOf(
-  { subject, candidates }: LeaseOutlook,
+  { subject, candidates }: LeaseEvaluation,
   input: LeaseDesiredInput,
 ): readonly HostId[] {
   const dynamics = dynamicsOf(subject, input);
@@ -180,7 +180,7 @@ function forceableOf(
  * otherwise let them expire, and the workload would be killed instead of stopped gracefully.
  */
 function removedLeases(
-  outlooks: readonly LeaseOutlook[],
+  outlooks: readonly LeaseEvaluation[],
   input: LeaseDesiredInput,
 ): readonly LeaseDesired[] {
   const wanted = new Set(outlooks.map(({ subject }) => subject.lease));
@@ -219,7 +219,7 @@ function plannerLease({ env, self, hosts, view, isLeaving }: LeaseDesiredInput):
   const isFrozen = view.hosts.get(self)?.isFrozen === true;
   const isOld = (view.needs ?? firstLevel) > knownLevel;
   const passing = isDrained ? 'it is drained' : isFrozen ? 'it is frozen' : '';
-  const why = isLeaving ? leavingWhy : isOld ? 'it needs a newer version of Trellis' : passing;
+  const why = isLeaving ? leavingReason : isOld ? 'it needs a newer version of Trellis' : passing;
   return {
     ...bareLease(plannerLeaseOf(env), `planner ${env}`),
     candidates: hosts
@@ -232,7 +232,7 @@ function plannerLease({ env, self, hosts, view, isLeaving }: LeaseDesiredInput):
   };
 }
 
-const leavingWhy = 'it is leaving the cluster';
+const leavingReason = 'it is leaving the cluster';
 
 function bareLease(name: LeaseName, title: string): LeaseDesired {
   const { profile, onLoss, fence, fenceCommand, lockDelayMs, onDaemonDown } = leaseDefaults;
@@ -255,12 +255,12 @@ function bareLease(name: LeaseName, title: string): LeaseDesired {
 }
 
 /** Returns the reason why this host will not acquire the lease now, or '' if it will. */
-function refusalOf(
-  { subject, candidates: { hosts, passedOver, leaving } }: LeaseOutlook,
+function ineligibleReason(
+  { subject, candidates: { hosts, passedOver, leaving } }: LeaseEvaluation,
   input: LeaseDesiredInput,
 ): string {
   const { self, engine, gateFault, startFailures } = input;
-  if (input.isLeaving) return `this host: ${leavingWhy}`;
+  if (input.isLeaving) return `this host: ${leavingReason}`;
   const passed = [...passedOver, ...(leaving === null ? [] : [leaving])];
   const reason = passed.find(({ host }) => host === self)?.reason;
   if (reason !== undefined) return `this host ${reason}`;
@@ -271,12 +271,12 @@ function refusalOf(
   if (gateFault !== null) return `exclusive workloads cannot be fenced on this host: ${gateFault}`;
   if (services.length > 0 && engine !== 'ok') return `the container engine is ${engine}`;
   const failure = startFailures.get(subject.lease);
-  if (failure !== undefined && isForOthers(subject.lease, hosts, input))
+  if (failure !== undefined && hasOtherEligibleHost(subject.lease, hosts, input))
     return `it did not start here: ${failure}`;
   const unready = input.ownHeld.has(subject.lease) ? undefined : input.unready.get(subject.lease);
   // One service whose container cannot be created must not prevent the rest of its project from running anywhere.
   const isEnough = (): boolean =>
-    !isForOthers(subject.lease, hosts, input) &&
+    !hasOtherEligibleHost(subject.lease, hosts, input) &&
     input.isNearlyReady(
       subject.lease,
       hosts.filter((host) => host !== self),
@@ -292,12 +292,12 @@ function refusalOf(
  * Whether another host holds the lease or could acquire it. If none can, this host retries the workload even though it
  * failed here before.
  */
-function isForOthers(
+function hasOtherEligibleHost(
   lease: LeaseName,
   candidates: readonly HostId[],
   input: LeaseDesiredInput,
 ): boolean {
-  const isFit = fitnessOf(input);
+  const isFit = eligibilityFromFacts(input);
   const holder = input.holders.get(lease)?.host;
   const isAlive = (id: HostId): boolean =>
     input.hosts.some((host) => host.id === id && host.liveness === 'alive');

@@ -14,7 +14,7 @@ const finishedFields = [0, 4];
 export function diskProgress(directory: string): () => number | null {
   const file = statFileOf(directory);
   return () => {
-    const text = file === null ? null : textOf(file);
+    const text = file === null ? null : readFileOrNull(file);
     if (text === null) return null;
     const fields = text.trim().split(/\s+/).map(Number);
     const sum = finishedFields.reduce((total, field) => total + (fields[field] ?? Number.NaN), 0);
@@ -38,7 +38,7 @@ function statFileOf(directory: string): string | null {
   }
 }
 
-function textOf(file: string): string | null {
+function readFileOrNull(file: string): string | null {
   try {
     return readFileSync(file, 'latin1');
   } catch {

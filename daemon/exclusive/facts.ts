@@ -7,9 +7,9 @@ import type { HostView } from '../../crdt/model.ts';
 import type { LeaseFact } from '../../crdt/facts/lease-fact.ts';
 import { chosenConfig, Malformed } from '../lease/wire/fields.ts';
 import type { GuardStatus, LeaseStatus } from '../lease/guard-api.ts';
-import { isOfObject, leaseLimits } from '../lease/model.ts';
+import { isServiceOrStorageLease, leaseLimits } from '../lease/model.ts';
 import type { ChosenConfig, Epoch, LeaseName } from '../lease/model.ts';
-import { goesOnUnheld, isHeld } from '../plan/holders.ts';
+import { runsWithoutLease, isHeld } from '../plan/holders.ts';
 
 export const leaseTopic = 'lease';
 
@@ -34,12 +34,12 @@ export function leaseFactOf(
   return {
     v: 1,
     leasePort,
-    chosen: chosenToSay(status?.chosen ?? null, self, known),
+    chosen: configToPublish(status?.chosen ?? null, self, known),
     hasQuorum: status?.hasQuorum ?? false,
     ...(status?.hasForgotten === true && { hasForgotten: true }),
     gateFault: status === null ? 'the guard process is not running' : status.gateFault,
     held: leases
-      .filter((lease) => isHeld(lease) || goesOnUnheld(lease))
+      .filter((lease) => isHeld(lease) || runsWithoutLease(lease))
       .map((lease) => ({
         name: lease.name,
         epoch: lease.epoch,
@@ -58,7 +58,7 @@ function grantedBy(status: GuardStatus | null, self: HostId): Pick<LeaseFact, 'g
   const isVoter = status?.chosen?.config.voters.includes(self) === true && !status.hasForgotten;
   if (!isVoter) return {};
   const granted = status.leases.flatMap(({ name, granted: last }) =>
-    last !== undefined && isOfObject(name) ? [{ name, ...last }] : [],
+    last !== undefined && isServiceOrStorageLease(name) ? [{ name, ...last }] : [],
   );
   return { granted: granted.slice(0, grantedMax) };
 }
@@ -69,22 +69,22 @@ function grantedBy(status: GuardStatus | null, self: HostId): Pick<LeaseFact, 'g
  * may be down). A single-voter configuration is always published. If that voter lost its state, nothing else could tell
  * it that voters already exist, and a founder would create them again.
  */
-function chosenToSay(
+function configToPublish(
   own: ChosenConfig | null,
   self: HostId,
   known: readonly HostLeaseFact[],
 ): ChosenConfig | null {
   if (own === null || own.config.voters.includes(self) || own.config.voters.length === 1)
     return own;
-  const isSaid = known.some(({ host, fact }) => {
-    const said = host === self ? null : readChosen(fact.chosen);
+  const isPublishedByVoter = known.some(({ host, fact }) => {
+    const reported = host === self ? null : readChosen(fact.chosen);
     return (
-      said?.config.env === own.config.env &&
-      said.config.voters.includes(host) &&
-      !isNewer(own, said)
+      reported?.config.env === own.config.env &&
+      reported.config.voters.includes(host) &&
+      !isNewer(own, reported)
     );
   });
-  return isSaid ? null : own;
+  return isPublishedByVoter ? null : own;
 }
 
 const whyCharsMax = 120;
@@ -93,15 +93,15 @@ const unfitMax = 512;
 const grantedMax = 1024;
 
 /** Caches parsed facts, because they are read again on every change in the cluster. */
-const readBefore = new WeakMap<object, LeaseFact | null>();
+const parsedFacts = new WeakMap<object, LeaseFact | null>();
 
 /** Parses the value of a lease fact, or returns null if it is invalid. */
 export function readLeaseFact(value: unknown): LeaseFact | null {
   if (typeof value !== 'object' || value === null) return null;
-  const before = readBefore.get(value);
+  const before = parsedFacts.get(value);
   if (before !== undefined) return before;
   const fact = read(value);
-  readBefore.set(value, fact);
+  parsedFacts.set(value, fact);
   return fact;
 }
 
@@ -134,7 +134,7 @@ function read(value: object): LeaseFact | null {
  * Returns a function that tells whether a candidate host would acquire a lease, according to the host's own status
  * fact.
  */
-export function fitnessOf({
+export function eligibilityFromFacts({
   hosts,
   leaseFacts,
 }: {
@@ -157,12 +157,12 @@ export function fitnessOf({
  */
 export function newestChosen(
   own: ChosenConfig | null,
-  said: readonly (ChosenConfig | null)[],
+  reported: readonly (ChosenConfig | null)[],
   env: string,
 ): ChosenConfig | null {
   let newest = own?.config.env === env ? own : null;
   let fork: ChosenConfig | null = null;
-  for (const chosen of said) {
+  for (const chosen of reported) {
     if (chosen === null || chosen.config.env !== env) continue;
     if (newest === null || isNewer(chosen, newest)) newest = chosen;
     else if (newest === own && isFork(chosen, newest)) fork = chosen;

@@ -9,11 +9,11 @@ import type { PlanInputs } from '../../crdt/plan.ts';
 import type { StorageFiles } from '../../crdt/facts/storage-files.ts';
 import { mightHold } from '../plan/candidates.ts';
 import type { FilesNow } from '../plan/candidate-dynamics.ts';
-import { mayKeepData } from '../plan/kept-data.ts';
-import type { KeptData } from '../plan/kept-data.ts';
+import { mayKeepData } from '../plan/volume-data.ts';
+import type { VolumeData } from '../plan/volume-data.ts';
 import { storageOf } from '../plan/leases.ts';
 import type { LeaseSubject } from '../plan/leases.ts';
-import { filesOf, isOfOneHost, keepersOf } from '../plan/storage-files.ts';
+import { filesOf, isHostLocal, fileOwnersOf } from '../plan/storage-files.ts';
 
 export interface FilesInput {
   readonly storageFacts: ReadonlyMap<HostId, StorageFact>;
@@ -24,10 +24,10 @@ export interface FilesInput {
   /** The number of the newest use of each storage, preserved in the same way. */
   readonly storageUses: ReadonlyMap<string, number>;
   /** Tracks the data that services without storage have written to their images' volumes. Omitted if there is none. */
-  readonly kept?: Pick<KeptData, 'hostsOf'>;
+  readonly kept?: Pick<VolumeData, 'hostsOf'>;
 }
 
-type Copy = StorageFact['storage'][number];
+type Replica = StorageFact['storage'][number];
 
 /**
  * Returns the hosts that have the data that the workload needs, or null if every candidate does. `lastHolder` is the
@@ -41,13 +41,13 @@ export function filesNow(
 ): FilesNow | null {
   const storage = storageUnder(subject, inputs);
   if (storage === null) return dataNow(subject, inputs, { ...input, lastHolder });
-  if (!(storage.driver === 'sync' || isOfOneHost(storage))) return null;
+  if (!(storage.driver === 'sync' || isHostLocal(storage))) return null;
   const isPassing = storage.driver === 'sync';
   const inSync = isPassing ? inSyncOf(storage.id, input) : null;
   if (inSync !== null)
     return { hosts: inSync, why: `has no in-sync replica of ${storage.name}`, isPassing };
   const [files] = filesOf([storage], input.storageFacts, input.storageUses);
-  const { hosts, ...more } = keepersOf({
+  const { hosts, ...more } = fileOwnersOf({
     storage,
     files,
     hosts: inputs.hosts,
@@ -67,8 +67,8 @@ function emptyOf(
   files: StorageFiles | undefined,
   chosen: ReadonlySet<HostId>,
 ): ReadonlySet<HostId> | null {
-  const said = files?.hosts ?? [];
-  const empty = new Set(said.flatMap(({ host, hasFiles }) => (hasFiles ? [] : [host])));
+  const reported = files?.hosts ?? [];
+  const empty = new Set(reported.flatMap(({ host, hasFiles }) => (hasFiles ? [] : [host])));
   return chosen.size > 0 && [...chosen].every((host) => empty.has(host)) ? empty : null;
 }
 
@@ -107,7 +107,7 @@ function inSyncOf(
   storage: string,
   { storageFacts, storageEpochs }: FilesInput,
 ): ReadonlySet<HostId> | null {
-  const copies = copiesOf(storage, storageFacts);
+  const copies = replicasOf(storage, storageFacts);
   // A host that was offline may still report being in sync with an earlier epoch, so compare against the newest one.
   const newest = Math.max(
     storageEpochs.get(storage) ?? 0,
@@ -129,7 +129,7 @@ export function newestFirst(
   { storageFacts }: Pick<FilesInput, 'storageFacts'>,
 ): readonly HostId[] {
   if (storage?.driver !== 'sync') return hosts;
-  const copies = copiesOf(storage.id, storageFacts);
+  const copies = replicasOf(storage.id, storageFacts);
   const alive = new Set(inputs.hosts.filter(({ isAlive }) => isAlive).map(({ id }) => id));
   const rank = (host: HostId): readonly [number, number, number] => {
     const { epoch = 0, version = 0 } = copies.get(host) ?? {};
@@ -142,11 +142,11 @@ export function newestFirst(
   });
 }
 
-export function copiesOf(
+export function replicasOf(
   storage: string,
   facts: FilesInput['storageFacts'],
-): ReadonlyMap<HostId, Copy> {
-  const found = new Map<HostId, Copy>();
+): ReadonlyMap<HostId, Replica> {
+  const found = new Map<HostId, Replica>();
   for (const [host, fact] of facts) {
     const copy = fact.storage.find(({ id }) => id === storage);
     if (copy !== undefined) found.set(host, copy);

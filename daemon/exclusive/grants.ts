@@ -26,26 +26,26 @@ export function grantsOf(
   voters: readonly HostId[],
   facts: readonly HostLeaseFact[],
 ): Grants | null {
-  const most = majorityOf(voters.length);
-  const speakers = facts.filter(
+  const majority = majorityOf(voters.length);
+  const reporters = facts.filter(
     ({ host, fact }) => voters.includes(host) && fact.granted !== undefined,
   );
-  if (voters.length === 0 || speakers.length < most) return null;
-  const said = new Map<LeaseName, Holder[]>();
-  for (const { fact } of speakers) {
+  if (voters.length === 0 || reporters.length < majority) return null;
+  const reported = new Map<LeaseName, Holder[]>();
+  for (const { fact } of reporters) {
     for (const { name, epoch, host } of fact.granted ?? []) {
-      const words = said.get(name) ?? [];
-      words.push({ epoch, host: host as HostId });
-      said.set(name, words);
+      const reports = reported.get(name) ?? [];
+      reports.push({ epoch, host: host as HostId });
+      reported.set(name, reports);
     }
   }
   const grants = new Map<LeaseName, Grant>();
-  for (const [name, words] of said) {
+  for (const [name, reports] of reported) {
     // Find the highest epoch that a majority may have granted, given how many voters report only lower ones.
-    const epoch = words.map((word) => word.epoch).toSorted((a, b) => a - b)[most - 1];
+    const epoch = reports.map((report) => report.epoch).toSorted((a, b) => a - b)[majority - 1];
     if (epoch === undefined) continue;
-    const named = words.filter((word) => word.epoch === epoch).map(({ host }) => host);
-    const host = named.find((one) => named.filter((other) => other === one).length >= most);
+    const named = reports.filter((report) => report.epoch === epoch).map(({ host }) => host);
+    const host = named.find((one) => named.filter((other) => other === one).length >= majority);
     grants.set(name, { epoch, host: host ?? null });
   }
   return grants;
@@ -58,19 +58,19 @@ function isDenied(grant: Grant, { host, epoch }: Holder): boolean {
 }
 
 /** Returns a host's lease fact without the claims that cannot be trusted. */
-export function believedFact(
-  said: HostLeaseFact,
+export function trustedLeaseFact(
+  reported: HostLeaseFact,
   { grants, inputs }: { readonly grants: Grants | null; readonly inputs: PlanInputs | null },
 ): HostLeaseFact {
-  const { host, fact } = said;
-  if (grants === null || fact.held.length === 0) return said;
+  const { host, fact } = reported;
+  if (grants === null || fact.held.length === 0) return reported;
   const held = fact.held.filter(({ name, epoch }) => {
     const grant = grants.get(name);
     if (grant !== undefined && isDenied(grant, { host, epoch })) return false;
     // A host that has lost its role keeps the lease until another host takes over.
     return grant?.host === host || inputs === null || mayCarry(name, inputs, host);
   });
-  return held.length === fact.held.length ? said : { host, fact: { ...fact, held } };
+  return held.length === fact.held.length ? reported : { host, fact: { ...fact, held } };
 }
 
 /**
@@ -92,7 +92,7 @@ function mayCarry(lease: LeaseName, inputs: PlanInputs, id: HostId): boolean {
  * Returns a host's storage fact without untrusted claims: epochs that were never granted, or being the primary in
  * another host's epoch.
  */
-export function believedStorage(
+export function trustedStorageFact(
   host: HostId,
   fact: StorageFact,
   { env, grants }: { readonly env: string; readonly grants: Grants | null },
@@ -109,17 +109,17 @@ export function believedStorage(
   return { ...fact, storage };
 }
 
-interface Voices {
+interface FactSource {
   hosts(): readonly Pick<HostView, 'id' | 'node' | 'liveness'>[];
   fact(topic: string, owner: HostView['node']): { readonly value: unknown } | null;
 }
 
 /** Caches the voters' grants and recomputes them only when a voter's fact changes, because they are read very often. */
-export class VotersWord {
+export class GrantCache {
   #key: readonly unknown[] = [];
   #grants: Grants | null = null;
 
-  look(node: Voices, voters: readonly HostId[]): Grants | null {
+  look(node: FactSource, voters: readonly HostId[]): Grants | null {
     const heard = node
       .hosts()
       .filter(({ id, liveness }) => liveness === 'alive' && voters.includes(id))

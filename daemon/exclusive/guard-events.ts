@@ -11,7 +11,7 @@ export function emitGuardEvent(
 ): void {
   const { event, severity, name } = notice;
   // Skip routine events of short-lived leases. One for every job run would crowd out all other events.
-  if (severity === 'info' && name !== null && isPassing(name)) return;
+  if (severity === 'info' && name !== null && isShortLived(name)) return;
   const title = status?.leases.find((lease) => lease.name === name)?.title ?? name;
   const text = `${title === null ? '' : `${title}: `}${notice.text}`;
   node.emit({
@@ -23,6 +23,6 @@ export function emitGuardEvent(
 }
 
 /** Whether the lease is of a kind that is acquired briefly and repeatedly. */
-function isPassing(name: LeaseName): boolean {
+function isShortLived(name: LeaseName): boolean {
   return /^(?:job|invite|rollout)\//.test(name);
 }

@@ -16,7 +16,7 @@ import {
   guardRunFiles,
 } from '../lease/guard-start.ts';
 import type { GuardStart } from '../lease/guard-start.ts';
-import { keeperCommand } from '../guard/keeper.ts';
+import { supervisorCommand } from '../guard/supervisor.ts';
 import type { Log } from '../ports.ts';
 import { privateDirMode, privateFileMode } from '../store/durable.ts';
 
@@ -51,7 +51,7 @@ export function startGuard(
   const output = openSync(join(start.runDir, guardRunFiles.log), 'a', privateFileMode);
   try {
     const guard = [process.execPath, ...guardNodeFlags, guardProgram(), ...guardArguments(start)];
-    const { program, args } = keeperCommand(start.runDir, guard);
+    const { program, args } = supervisorCommand(start.runDir, guard);
     const child = spawn(program, args, {
       // Use a separate session, so that neither Ctrl-C nor the end of the daemon's session reaches the guard.
       detached: true,
@@ -69,7 +69,7 @@ export function startGuard(
       onEnd();
     });
     child.unref();
-    hurry(child.pid, log);
+    raisePriority(child.pid, log);
   } finally {
     closeSync(output);
   }
@@ -112,7 +112,7 @@ function removeTree(dir: string): void {
  * Raises the supervisor's priority, which the guard inherits until it sets its own. Startup takes five times as long on
  * a busy host, and a restarted guard has only a second.
  */
-function hurry(pid: number | undefined, log: Log): void {
+function raisePriority(pid: number | undefined, log: Log): void {
   if (pid === undefined) return;
   try {
     setPriority(pid, -20);

@@ -104,7 +104,7 @@ export class LeaseHolds {
     this.#tails.set(name, tail);
     this.#count += 1;
     try {
-      if (before !== undefined) await this.#turn(name, before, dueMs, signal);
+      if (before !== undefined) await this.#waitForPrevious(name, before, dueMs, signal);
       const epoch = await this.#acquire(name, options, dueMs, signal);
       return await this.#run(name, epoch, options, signal, work);
     } finally {
@@ -114,7 +114,7 @@ export class LeaseHolds {
   };
 
   /** Waits for the previous local task with the same lease. Rejects with LEASE_BUSY if it does not finish in time. */
-  async #turn(
+  async #waitForPrevious(
     name: LeaseName,
     before: Promise<void>,
     dueMs: number,
@@ -159,7 +159,7 @@ export class LeaseHolds {
       }
       if (reply.isOk) return reply.epoch ?? 0;
       const { askAgainMs } = holdLimits;
-      if (reply.code !== 'LEASE_BUSY' || waitMs <= askAgainMs) throw this.#refusal(name, reply);
+      if (reply.code !== 'LEASE_BUSY' || waitMs <= askAgainMs) throw this.#toError(name, reply);
       await this.#pause(askAgainMs, signal);
     }
   }
@@ -172,20 +172,20 @@ export class LeaseHolds {
     work: (hold: Hold) => Promise<T>,
   ): Promise<T> {
     const { profile = 'wan' } = options;
-    const keeper = new Keeper({ ...this.#options, name, epoch, profile });
-    const onAbort = (): void => keeper.abort(signal.reason);
+    const monitor = new LeaseMonitor({ ...this.#options, name, epoch, profile });
+    const onAbort = (): void => monitor.abort(signal.reason);
     signal.addEventListener('abort', onAbort, { once: true });
     try {
       if (signal.aborted) onAbort();
-      await keeper.start();
-      const result = await work(keeper.hold);
-      keeper.hold.assertHeld();
+      await monitor.start();
+      const result = await work(monitor.hold);
+      monitor.hold.assertHeld();
       return result;
     } catch (error) {
-      throw keeper.lost === null || error === keeper.lost ? error : keeper.lostBecause(error);
+      throw monitor.lost === null || error === monitor.lost ? error : monitor.lostBecause(error);
     } finally {
       signal.removeEventListener('abort', onAbort);
-      keeper.stop();
+      monitor.stop();
       await this.#release(name, 'the task has finished');
     }
   }
@@ -211,7 +211,7 @@ export class LeaseHolds {
     return leaseByCommand({ name, title, profile, self, hosts: this.#options.hosts() });
   }
 
-  #refusal(name: LeaseName, reply: GuardReply & { readonly isOk: false }): ClusterError {
+  #toError(name: LeaseName, reply: GuardReply & { readonly isOk: false }): ClusterError {
     const { env } = this.#options;
     const { code, details } = reply;
     // A timeout means that too few voters responded. If another host held the lease, the error would be LEASE_BUSY.
@@ -235,26 +235,26 @@ export class LeaseHolds {
   }
 }
 
-interface KeeperOptions extends LeaseHoldsOptions {
+interface LeaseMonitorOptions extends LeaseHoldsOptions {
   readonly name: LeaseName;
   readonly epoch: Epoch;
   readonly profile: ProfileName;
 }
 
 /** Monitors a held lease and tracks the time until which it is certainly valid. */
-class Keeper {
+class LeaseMonitor {
   readonly hold: Hold;
   lost: ClusterError | null = null;
-  readonly #options: KeeperOptions;
+  readonly #options: LeaseMonitorOptions;
   readonly #controller = new AbortController();
   /** The lease's deadline on the daemon's clock, minus the safety margin. */
   #untilMs = Number.NEGATIVE_INFINITY;
   #endTimer: Timer | null = null;
-  #lookTimer: Timer | null = null;
+  #pollTimer: Timer | null = null;
   #unsubscribe: () => void = () => {};
   #isStopped = false;
 
-  constructor(options: KeeperOptions) {
+  constructor(options: LeaseMonitorOptions) {
     this.#options = options;
     const { name, epoch } = options;
     const { signal } = this.#controller;
@@ -263,20 +263,20 @@ class Keeper {
 
   /** Starts monitoring. Rejects with LEASE_LOST if the lease was lost right after it was acquired. */
   async start(): Promise<void> {
-    await this.#look();
+    await this.#poll();
     this.#assertHeld();
     // Subscribe only now, because an earlier status update could predate the guard's reply.
     this.#unsubscribe = this.#options.guard.onChange(() =>
-      this.#judge(this.#options.guard.status()),
+      this.#checkStatus(this.#options.guard.status()),
     );
-    this.#lookSoon();
+    this.#schedulePoll();
   }
 
   stop(): void {
     this.#isStopped = true;
     this.#unsubscribe();
     this.#endTimer?.cancel();
-    this.#lookTimer?.cancel();
+    this.#pollTimer?.cancel();
   }
 
   /** Aborts the task because it was canceled, not because the lease was lost. */
@@ -290,11 +290,11 @@ class Keeper {
     return new ClusterError('LEASE_LOST', { name, reason }, cause);
   }
 
-  #lookSoon(): void {
+  #schedulePoll(): void {
     const { clock, profile } = this.#options;
-    this.#lookTimer = clock.setTimer(profiles[profile].renewMs / 2, () => {
-      void this.#look().then(() => {
-        if (!this.#isStopped && this.lost === null) this.#lookSoon();
+    this.#pollTimer = clock.setTimer(profiles[profile].renewMs / 2, () => {
+      void this.#poll().then(() => {
+        if (!this.#isStopped && this.lost === null) this.#schedulePoll();
       });
     });
   }
@@ -303,12 +303,12 @@ class Keeper {
    * Asks the guard for the lease's remaining time. Never rejects; if the guard does not respond, the last known
    * deadline applies.
    */
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     const { clock, guard, log, name } = this.#options;
     const askedMs = clock.monotonicMs();
     try {
       const status = await guard.look(this.#controller.signal);
-      const lease = this.#judge(status);
+      const lease = this.#checkStatus(status);
       if (lease !== null) this.#extend(askedMs + (lease.remainMs ?? 0));
     } catch (error) {
       log.debug('lease.not-confirmed', { name, error: reasonOf(error) });
@@ -328,7 +328,7 @@ class Keeper {
    * Returns the lease's status. If the guard no longer holds it in this task's epoch, marks it as lost and returns
    * null.
    */
-  #judge(status: GuardStatus | null): LeaseStatus | null {
+  #checkStatus(status: GuardStatus | null): LeaseStatus | null {
     const { name, epoch } = this.#options;
     if (status === null) {
       this.#lose('the connection to the guard process was lost');

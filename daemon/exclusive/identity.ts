@@ -10,7 +10,7 @@ import { keyPairFromSeed, systemCrypto } from '../crypto.ts';
 import { certifyLeaseKey, readLeaseCertificate } from '../lease/wire/certificate.ts';
 import { guardStateFiles } from '../lease/guard-start.ts';
 import type { KeyPair, Random } from '../ports.ts';
-import { isAbsent, privateDirMode, writeFileDurablySync } from '../store/durable.ts';
+import { isNotFound, privateDirMode, writeFileDurablySync } from '../store/durable.ts';
 
 /**
  * Creates the key and certificate in `<state>/lease` if they are missing or belong to another member. Losing the key
@@ -59,7 +59,7 @@ function readText(path: string): string | null {
   try {
     return readFileSync(path, 'utf8');
   } catch (error) {
-    if (isAbsent(error)) return null;
+    if (isNotFound(error)) return null;
     throw error;
   }
 }

@@ -6,12 +6,12 @@ import { compareText } from '../../crdt/codec.ts';
 import { storageFactsOf } from './storage-facts.ts';
 import type { GuardStatus } from '../lease/guard-api.ts';
 import type { LeaseName } from '../lease/model.ts';
-import type { FirstTurnsInput } from './first-turns.ts';
-import type { LeaseDesiredInput, LeaseOutlook } from './desired.ts';
+import type { FirstPlacementInput } from './first-placement.ts';
+import type { LeaseDesiredInput, LeaseEvaluation } from './desired.ts';
 import type { LeaseApi } from './api.ts';
 import { leaseTopic, readLeaseFact } from './facts.ts';
 import type { HostLeaseFact } from './facts.ts';
-import { believedFact } from './grants.ts';
+import { trustedLeaseFact } from './grants.ts';
 import type { TrellisNode } from '../node.ts';
 import type { FactEntry } from '../node-api.ts';
 import type { StandbyInput } from './standbys.ts';
@@ -97,8 +97,8 @@ export function leaseFactsOf(node: TrellisNode): readonly HostLeaseFact[] {
     const host = hosts.get(owner);
     const fact = host?.env === node.env ? readLeaseFact(value) : null;
     if (host === undefined || fact === null) return [];
-    const said = { host: host.id, fact };
-    return [host.id === node.self.host ? said : believedFact(said, known)];
+    const reported = { host: host.id, fact };
+    return [host.id === node.self.host ? reported : trustedLeaseFact(reported, known)];
   });
 }
 
@@ -114,7 +114,7 @@ export function leaseFactsByOwner(node: TrellisNode): ReturnType<LeaseApi['facts
 }
 
 /** Returns a function that looks up hosts that, according to their status facts, could start a workload now. */
-export function rivalsOf(node: TrellisNode): FirstTurnsInput['rival'] {
+export function rivalsOf(node: TrellisNode): FirstPlacementInput['rival'] {
   const hosts = new Map(node.hosts().map((host) => [host.id, host]));
   const facts = new Map(leaseFactsOf(node).map(({ host, fact }) => [host, fact]));
   return (id) => {
@@ -127,8 +127,8 @@ export function rivalsOf(node: TrellisNode): FirstTurnsInput['rival'] {
 /** Builds the input for `standbys.ts`, which documents the fields. */
 export function standbyInput(
   node: TrellisNode,
-  outlooks: readonly LeaseOutlook[],
-  rest: Pick<StandbyInput, 'nowMs' | 'turnsOfOthers'>,
+  outlooks: readonly LeaseEvaluation[],
+  rest: Pick<StandbyInput, 'nowMs' | 'deferredToOthers'>,
 ): StandbyInput {
   const rival = rivalsOf(node);
   const plan = node.committedPlan()?.pointerHash;
@@ -151,7 +151,10 @@ export function standbyInput(
  * Whether the host reports a failed container for the lease. Also true for null, which stands for a host that cannot
  * start anything.
  */
-export function failsWith(lease: LeaseName, rival: ReturnType<FirstTurnsInput['rival']>): boolean {
+export function failsWith(
+  lease: LeaseName,
+  rival: ReturnType<FirstPlacementInput['rival']>,
+): boolean {
   const ofLease = reportedInstances(rival?.docker).filter((one) => one.lease === lease);
   return rival === null || ofLease.some(({ state }) => state === 'failed');
 }
@@ -181,8 +184,8 @@ function isFounder(node: TrellisNode, facts: readonly HostLeaseFact[]): boolean 
       rank(a) - rank(b) || a.record.admittedAt - b.record.admittedAt || compareText(a.hash, b.hash),
   );
   if (first?.host !== node.self.host) return false;
-  const told = new Set(facts.map(({ host }) => host));
-  return first.record.invite === undefined || others.every(({ host }) => told.has(host));
+  const reporters = new Set(facts.map(({ host }) => host));
+  return first.record.invite === undefined || others.every(({ host }) => reporters.has(host));
 }
 
 function addressesOf(value: unknown): readonly string[] | null {

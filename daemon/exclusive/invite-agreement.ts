@@ -3,7 +3,7 @@
  * members are contacted.
  */
 import type { NodeId } from '../../crdt/ids.ts';
-import type { OwnMember } from '../member/own-member.ts';
+import type { LocalMember } from '../member/local-member.ts';
 import type { Clock, Log } from '../ports.ts';
 import { InviteVoters } from '../trust/invite-uses.ts';
 import type { LeaseApi } from './api.ts';
@@ -14,7 +14,7 @@ export function agreeOnInvites({
   link,
   ...parts
 }: {
-  readonly member: OwnMember;
+  readonly member: LocalMember;
   readonly link: Pick<LeaseApi, 'status'>;
   readonly withLease: WithLease;
   readonly clock: Clock;

@@ -141,21 +141,21 @@ export class JobScheduler {
   look(): void {
     if (this.#entries.length === 0) return;
     const known = knownRuns(this.#options.node);
-    for (const entry of this.#entries) this.#lookAt(entry, known);
+    for (const entry of this.#entries) this.#checkJob(entry, known);
   }
 
-  #lookAt(entry: Entry, known: readonly KnownRun[]): void {
+  #checkJob(entry: Entry, known: readonly KnownRun[]): void {
     const { clock } = this.#options;
     const nowMs = clock.monotonicMs();
     // Ignore ticks far in the future unless the lease confirms them, because a status fact can contain anything.
-    const heedMax = Math.max(this.#wallTick(entry.job), entry.begun) + 1;
+    const trustedTickMax = Math.max(this.#wallTick(entry.job), entry.begun) + 1;
     for (const { id, tick } of known)
-      if (id === entry.job.id && tick <= heedMax) this.#begun(entry, tick);
+      if (id === entry.job.id && tick <= trustedTickMax) this.#begun(entry, tick);
     if (entry.isRunning || nowMs < entry.retryAtMs) return;
     const tick = this.#dueTick(entry, nowMs);
     if (tick === null) return;
     if (entry.due?.tick !== tick) entry.due = { tick, sinceMs: nowMs };
-    if (nowMs - entry.due.sinceMs < this.#turnMs(entry.job)) return;
+    if (nowMs - entry.due.sinceMs < this.#rankDelayMs(entry.job)) return;
     void this.#try(entry, tick);
   }
 
@@ -173,14 +173,14 @@ export class JobScheduler {
     return Math.floor(this.#options.clock.wallMs() / everyMs);
   }
 
-  #turnMs({ id, everyMs }: Job): number {
+  #rankDelayMs({ id, everyMs }: Job): number {
     const { node } = this.#options;
     const { env, self } = node;
     const order = node
       .hosts()
       .filter((host) => host.env === env && host.liveness === 'alive')
       .map((host) => host.id)
-      .toSorted((a, b) => placeOf(id, a) - placeOf(id, b) || compareText(a, b));
+      .toSorted((a, b) => hostOrderKey(id, a) - hostOrderKey(id, b) || compareText(a, b));
     const rank = Math.max(0, order.indexOf(self.host));
     return Math.min(rank * jobLimits.rankStepMs, everyMs * jobLimits.rankShareMax);
   }
@@ -226,7 +226,7 @@ export class JobScheduler {
     }
     this.#record({ id, tick, epoch: hold.epoch, state: 'started' });
     this.#options.log.info('job.begun', { id, tick, epoch: hold.epoch });
-    if (before !== null && before.tick < tick) this.#tellSkipped(before, tick);
+    if (before !== null && before.tick < tick) this.#reportSkipped(before, tick);
     const limit = this.#limit(entry.job);
     const signal = AbortSignal.any([hold.signal, limit.signal]);
     const { epoch } = hold;
@@ -266,7 +266,7 @@ export class JobScheduler {
     this.#options.node.publishFact(jobsTopic, fact);
   }
 
-  #tellSkipped(before: KnownRun, tick: number): void {
+  #reportSkipped(before: KnownRun, tick: number): void {
     const { node } = this.#options;
     const { id } = before;
     const host = node.hosts().find((one) => one.node === before.owner);
@@ -292,7 +292,7 @@ export function jobLeaseOf(env: string, id: string): LeaseName {
   return `job/${env}/${id}`;
 }
 
-function placeOf(id: string, host: HostId): number {
+function hostOrderKey(id: string, host: HostId): number {
   return hash32(`${id}/${host}`);
 }
 

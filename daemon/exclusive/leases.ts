@@ -9,14 +9,14 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { HostView } from '../../crdt/model.ts';
 import type { HostId, ObjectId } from '../../crdt/ids.ts';
-import type { ContainerRuntime, JobTurn, ReconcileOutcome } from '../../plugins/api.ts';
+import type { ContainerRuntime, DesiredJobRun, ReconcileOutcome } from '../../plugins/api.ts';
 import type { ExclusiveControl } from '../../plugins/docker/exclusive.ts';
 import type { GuardNotice } from '../lease/guard-api.ts';
 import { guardRunFiles } from '../lease/guard-start.ts';
 import type { GuardStart } from '../lease/guard-start.ts';
 import type { Epoch, LeaseName } from '../lease/model.ts';
-import type { OwnMember } from '../member/own-member.ts';
-import { isHurried } from '../plan/held-moves.ts';
+import type { LocalMember } from '../member/local-member.ts';
+import { isImmediateDrain } from '../plan/deferred-moves.ts';
 import { holdersOf, isHeld } from '../plan/holders.ts';
 import { plannerLeaseOf } from '../plan/leases.ts';
 import type { Grants, Holder } from '../plan/leases.ts';
@@ -24,10 +24,10 @@ import type { PlanningLeases } from '../plan/planning-leases.ts';
 import type { Clock, KeyPair, Log, Random, Timer } from '../ports.ts';
 import { diskProgress } from './disk-progress.ts';
 import { Founding } from './founding.ts';
-import { VotersWord } from './grants.ts';
+import { GrantCache } from './grants.ts';
 import { emitGuardEvent } from './guard-events.ts';
 import { isGuardOfServiceManager, removeGates } from './guard-process.ts';
-import { GuardWish } from './guard-wish.ts';
+import { DesiredStateBuilder } from './desired-state-builder.ts';
 import { LeaseHolds } from './hold.ts';
 import { ensureLeaseIdentity } from './identity.ts';
 import { envHosts, leaseFactsByOwner, leaseFactsOf } from './input.ts';
@@ -37,7 +37,7 @@ import { JobRunner } from '../jobs/job-runner.ts';
 import { exitGuard, giveUpLeases } from './leave.ts';
 import { LeaseLink } from './link.ts';
 import { MoveCommands } from './move-commands.ts';
-import { OwnLeaseFact } from './own-fact.ts';
+import { LocalLeaseFact } from './local-fact.ts';
 import { LeaseProbes } from './probes.ts';
 import { StartWatch } from './start-watch.ts';
 import { StorageEpochs } from './storage-epochs.ts';
@@ -53,7 +53,7 @@ export interface GuardOptions {
 }
 
 export interface LeasesOptions {
-  readonly member: OwnMember;
+  readonly member: LocalMember;
   readonly stateDir: string;
   readonly runDir: string;
   readonly hostKeys: KeyPair;
@@ -85,11 +85,11 @@ export class Leases implements PlanningLeases {
   readonly #start: GuardStart;
   readonly #probes: LeaseProbes;
   readonly #founding: Founding;
-  readonly #ownFact: OwnLeaseFact;
+  readonly #ownFact: LocalLeaseFact;
   readonly #starts: StartWatch;
-  readonly #wish: GuardWish;
+  readonly #desiredState: DesiredStateBuilder;
   readonly #moves: MoveCommands;
-  readonly #votersWord = new VotersWord();
+  readonly #grantCache = new GrantCache();
   #requestReconcile: () => void = () => {};
   #runtime: ContainerRuntime | null = null;
   #refreshTimer: Timer | null = null;
@@ -141,14 +141,14 @@ export class Leases implements PlanningLeases {
       onGates: () => this.#gatesChanged(),
       onStop: (lease, purpose) => this.runner.endRuns(lease, this.#whyStopped(purpose)),
       requestReconcile: () => this.#requestReconcile(),
-      later: (leases) => this.#wish.later(leases),
+      later: (leases) => this.#desiredState.later(leases),
     });
     this.#probes = this.#makeProbes();
     this.#founding = new Founding(stateDir, log);
-    this.#ownFact = new OwnLeaseFact({ member, link, clock });
+    this.#ownFact = new LocalLeaseFact({ member, link, clock });
     this.#starts = new StartWatch({ member, clock, log });
     this.#moves = new MoveCommands({ link, clock, log });
-    this.#wish = new GuardWish({
+    this.#desiredState = new DesiredStateBuilder({
       member,
       clock,
       link,
@@ -197,7 +197,7 @@ export class Leases implements PlanningLeases {
     const { member, hostKeys, random } = this.#options;
     const { clusterId, self } = member.node;
     ensureLeaseIdentity(this.#start.stateDir, { clusterId, host: self.host, hostKeys }, random);
-    this.#wish.start();
+    this.#desiredState.start();
     const unsubscribe = [
       member.node.onChange(() => this.refresh()),
       this.link.onChange(() => this.#onStatus()),
@@ -233,14 +233,14 @@ export class Leases implements PlanningLeases {
   }
 
   grants(): Grants | null {
-    return this.#votersWord.look(this.#options.member.node, this.voters());
+    return this.#grantCache.look(this.#options.member.node, this.voters());
   }
 
   voters(): readonly HostId[] {
     return this.link.status()?.chosen?.config.voters ?? [];
   }
 
-  jobTurns(): ReadonlyMap<ObjectId, JobTurn> {
+  jobTurns(): ReadonlyMap<ObjectId, DesiredJobRun> {
     return this.runner.turns();
   }
 
@@ -257,7 +257,7 @@ export class Leases implements PlanningLeases {
    * their lease.
    */
   onDockerOutcome(outcome: ReconcileOutcome): void {
-    this.#wish.onLooked();
+    this.#desiredState.onScanned();
     this.#starts.look(outcome);
     this.refresh();
   }
@@ -279,8 +279,8 @@ export class Leases implements PlanningLeases {
     if (this.#isStopped) return;
     this.link.dropSuperseded();
     this.#ownFact.publish();
-    const pushed = this.#wish.push();
-    if (pushed !== null && !this.#wish.isLeaving)
+    const pushed = this.#desiredState.push();
+    if (pushed !== null && !this.#desiredState.isLeaving)
       this.#moves.look(pushed.input, pushed.outlooks, {
         failing: this.#starts.failing,
         isBusy: (lease) => this.runner.isBusy(lease),
@@ -290,7 +290,7 @@ export class Leases implements PlanningLeases {
   #tick(): void {
     this.#tickTimer = this.#options.clock.setTimer(tickMs, () => {
       const isHolding = (this.link.status()?.leases ?? []).some(isHeld);
-      const parts = [this.#ownFact, this.#starts, this.#wish];
+      const parts = [this.#ownFact, this.#starts, this.#desiredState];
       if (isHolding || parts.some(({ isWaiting }) => isWaiting)) this.refresh();
       this.#tick();
     });
@@ -317,14 +317,14 @@ export class Leases implements PlanningLeases {
   #whyStopped(purpose: 'leave' | 'restart'): string {
     const { node } = this.#options.member;
     if (purpose === 'restart') return 'all services on its storage were restarted';
-    if (this.#wish.isLeaving) return 'its host left the cluster';
-    return isHurried(node.envView(), node.self.host)
+    if (this.#desiredState.isLeaving) return 'its host left the cluster';
+    return isImmediateDrain(node.envView(), node.self.host)
       ? 'its host was drained with --now'
       : 'its host gave up the lease';
   }
 
   #onNotice(notice: GuardNotice): void {
-    if (notice.kind === 'prepare') this.#wish.hurry(notice.name);
+    if (notice.kind === 'prepare') this.#desiredState.hurry(notice.name);
     if (notice.kind === 'event')
       emitGuardEvent(this.#options.member.node, this.link.status(), notice);
     else this.workload.onNotice(notice);
@@ -356,7 +356,7 @@ export class Leases implements PlanningLeases {
 
   /** Publishes whether this host is leaving, so that other hosts exclude it when choosing voters. */
   #setLeaving(isLeaving: boolean): void {
-    this.#wish.isLeaving = isLeaving;
+    this.#desiredState.isLeaving = isLeaving;
     this.#options.member.ownFact.publish({ isLeaving });
     this.#refresh();
   }
@@ -378,7 +378,7 @@ export class Leases implements PlanningLeases {
   async stop(): Promise<void> {
     if (this.#isStopped) return;
     // The exit must be forced, because the guard holds the planner lease and is its own voter.
-    if (this.#isNeedless()) await exitGuard(this.link, this.#options.log);
+    if (this.#isGuardUnneeded()) await exitGuard(this.link, this.#options.log);
     this.#end();
     await this.link.stop();
   }
@@ -404,7 +404,7 @@ export class Leases implements PlanningLeases {
   }
 
   /** Whether the guard can be stopped: no lease has a gate, and there is no other member that could need its vote. */
-  #isNeedless(): boolean {
+  #isGuardUnneeded(): boolean {
     const leases = this.link.status()?.leases ?? [];
     return (
       this.#options.guard.maySpawn &&

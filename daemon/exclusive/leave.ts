@@ -5,7 +5,7 @@
  */
 import type { LeaseApi } from './api.ts';
 import type { LeaseStatus } from '../lease/guard-api.ts';
-import { isOfObject } from '../lease/model.ts';
+import { isServiceOrStorageLease } from '../lease/model.ts';
 import type { LeaseName } from '../lease/model.ts';
 import type { HostId } from '../../crdt/ids.ts';
 import { isHeld } from '../plan/holders.ts';
@@ -41,7 +41,7 @@ export interface LeaveOptions extends Omit<YieldOptions, 'reason'> {
  * changes.
  */
 const voteMsMax = 60_000;
-const lookMs = 100;
+const pollMs = 100;
 const reason = 'this host is leaving the cluster';
 
 /** Hands over or releases all leases except the planner lease. Returns messages about anything that failed. */
@@ -62,7 +62,7 @@ export async function giveUpLeases(leave: LeaveOptions): Promise<readonly string
   const left = await yieldWork(options);
   if (isVoter(options) && hasOthers) {
     progress("handing this host's vote over to another host");
-    if (!(await voteIsGone(options)))
+    if (!(await waitForVoteHandover(options)))
       left.push(
         "this host's vote could not be handed over; run `trellis env show` to check the quorum",
       );
@@ -73,13 +73,13 @@ export async function giveUpLeases(leave: LeaveOptions): Promise<readonly string
 }
 
 /** Whether an operator parked the lease, so that its workload is still there when the host returns. */
-export function isParkedForLong({ state, isForMoment }: LeaseStatus): boolean {
+export function isParkedByOperator({ state, isForMoment }: LeaseStatus): boolean {
   return state === 'parked' && isForMoment !== true;
 }
 
 function heldBy({ link, keepsParked }: Pick<YieldOptions, 'link' | 'keepsParked'>): LeaseName[] {
   return (link.status()?.leases ?? [])
-    .filter((lease) => isHeld(lease) && !(keepsParked === true && isParkedForLong(lease)))
+    .filter((lease) => isHeld(lease) && !(keepsParked === true && isParkedByOperator(lease)))
     .map(({ name }) => name);
 }
 
@@ -90,7 +90,7 @@ function heldBy({ link, keepsParked }: Pick<YieldOptions, 'link' | 'keepsParked'
 async function giveAway(name: LeaseName, options: YieldOptions): Promise<string | null> {
   const { link, signal, reason, isShutdown = false } = options;
   // A lease acquired by command cannot be handed over.
-  if (!isOfObject(name)) return await release(name, options);
+  if (!isServiceOrStorageLease(name)) return await release(name, options);
   const what = { kind: 'switch', name, to: null, reason } as const;
   try {
     const lease = link.status()?.leases.find((one) => one.name === name);
@@ -123,12 +123,12 @@ function isVoter({ link, self }: Pick<LeaveOptions, 'link' | 'self'>): boolean {
   return link.status()?.chosen?.config.voters.includes(self) === true;
 }
 
-async function voteIsGone(options: LeaveOptions): Promise<boolean> {
+async function waitForVoteHandover(options: LeaveOptions): Promise<boolean> {
   const { clock, signal } = options;
   const dueMs = clock.monotonicMs() + voteMsMax;
   while (isVoter(options)) {
     if (signal.aborted || clock.monotonicMs() >= dueMs) return false;
-    await new Promise<void>((resolve) => clock.setTimer(lookMs, resolve));
+    await new Promise<void>((resolve) => clock.setTimer(pollMs, resolve));
   }
   return true;
 }

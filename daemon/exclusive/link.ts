@@ -27,7 +27,7 @@ import type {
 } from '../lease/guard-api.ts';
 import { guardRunFiles } from '../lease/guard-start.ts';
 import type { GuardStart } from '../lease/guard-start.ts';
-import { isKept } from '../guard/keeper.ts';
+import { isSupervised } from '../guard/supervisor.ts';
 import { LineSplitter } from '../guard/lines.ts';
 import type { Epoch, LeaseName } from '../lease/model.ts';
 import { isOpenHere } from '../plan/holders.ts';
@@ -87,7 +87,7 @@ export class LeaseLink implements LeaseApi {
   /** Leases that were parked with an open gate in the last status of a running guard. */
   #parked: readonly LeaseStatus[] = [];
   #isShutdown = false;
-  #wish: GuardDesired | null = null;
+  #latestDesired: GuardDesired | null = null;
   #abstainUntilMs = Number.NEGATIVE_INFINITY;
   /** The desired state in serialized form, ready to send. */
   #desired = '';
@@ -125,7 +125,7 @@ export class LeaseLink implements LeaseApi {
       );
     this.#isStopped = true;
     for (const timer of [this.#pushTimer, this.#retryTimer, this.#helloTimer]) timer?.cancel();
-    this.#lose('the daemon is stopping');
+    this.#disconnect('the daemon is stopping');
   }
 
   // ---- LeaseApi ---------------------------------------------------------------------------------------------------
@@ -135,11 +135,11 @@ export class LeaseLink implements LeaseApi {
   }
 
   look(signal: AbortSignal): Promise<GuardStatus> {
-    return this.#ask<GuardStatus>((id) => ({ kind: 'status', id }), replyLimitMs, signal);
+    return this.#request<GuardStatus>((id) => ({ kind: 'status', id }), replyLimitMs, signal);
   }
 
   command(command: GuardCommand, signal: AbortSignal): Promise<GuardReply> {
-    return this.#ask<GuardReply>(
+    return this.#request<GuardReply>(
       (id) => ({ kind: 'command', id, command }),
       limitOf(command),
       signal,
@@ -147,7 +147,7 @@ export class LeaseLink implements LeaseApi {
   }
 
   testGate(signal: AbortSignal): Promise<GuardReply> {
-    return this.#ask<GuardReply>((id) => ({ kind: 'test-gate', id }), replyLimitMs, signal);
+    return this.#request<GuardReply>((id) => ({ kind: 'test-gate', id }), replyLimitMs, signal);
   }
 
   facts(): ReturnType<LeaseApi['facts']> {
@@ -202,7 +202,7 @@ export class LeaseLink implements LeaseApi {
 
   /** Sends the desired state if it has changed. Several changes in one event loop tick are sent together. */
   push(desired: GuardDesired): void {
-    this.#wish = desired;
+    this.#latestDesired = desired;
     const isAbstaining = this.#options.clock.monotonicMs() < this.#abstainUntilMs;
     this.#desired = JSON.stringify(isAbstaining ? abstaining(desired) : desired);
     this.#pushTimer ??= this.#options.clock.setTimer(0, () => {
@@ -214,7 +214,7 @@ export class LeaseLink implements LeaseApi {
   abstain(forMs: number, isShutdown = false): void {
     this.#isShutdown = isShutdown;
     this.#abstainUntilMs = this.#options.clock.monotonicMs() + forMs;
-    if (this.#wish !== null) this.push(this.#wish);
+    if (this.#latestDesired !== null) this.push(this.#latestDesired);
   }
 
   // ---- Connection -------------------------------------------------------------------------------------------------
@@ -227,23 +227,23 @@ export class LeaseLink implements LeaseApi {
     socket.on('connect', () => {
       this.#write({ kind: 'hello', v: guardApiVersion, version: this.#options.version });
       this.#helloTimer = this.#options.clock.setTimer(helloLimitMs, () =>
-        this.#lose('it did not respond to the handshake'),
+        this.#disconnect('it did not respond to the handshake'),
       );
     });
     socket.on('data', (chunk) => {
       const lines = splitter.push(chunk);
-      if (lines === null) return this.#lose('it sent a message that is too long');
+      if (lines === null) return this.#disconnect('it sent a message that is too long');
       for (const line of lines) if (this.#socket === socket) this.#take(line);
     });
     socket.on('error', (error: NodeJS.ErrnoException) => {
       if (this.#socket !== socket) return;
-      this.#lose(error.code ?? error.message);
+      this.#disconnect(error.code ?? error.message);
       if (error.code === 'ENOENT' || error.code === 'ECONNREFUSED') this.#spawn();
     });
     socket.on('close', () => {
       if (this.#socket !== socket) return;
       const pid = this.#guard?.pid;
-      this.#lose('it closed the connection');
+      this.#disconnect('it closed the connection');
       // Restart the guard immediately, because its leases are expiring. This does nothing if its supervisor is still
       // running, and a lock makes a duplicate start harmless.
       if (pid !== undefined && !isAlive(pid)) this.#spawn();
@@ -255,7 +255,7 @@ export class LeaseLink implements LeaseApi {
     const { start, maySpawn, clock, log } = this.#options;
     const nowMs = clock.monotonicMs();
     if (this.#isStopping || !maySpawn || this.#isSpawned || nowMs < this.#spawnDueMs) return;
-    if (isGuardOfServiceManager(start) || isKept(start.runDir) || !hasGuardProgram()) return;
+    if (isGuardOfServiceManager(start) || isSupervised(start.runDir) || !hasGuardProgram()) return;
     this.#spawnDueMs = nowMs + this.#spawnPauseMs;
     this.#spawnPauseMs = Math.min(spawnPauseMsMax, this.#spawnPauseMs * 2);
     this.#retryMs = retryMsMin;
@@ -268,7 +268,7 @@ export class LeaseLink implements LeaseApi {
     });
   }
 
-  #lose(reason: string): void {
+  #disconnect(reason: string): void {
     const wasThere = this.#guard !== null;
     this.#reason = reason;
     this.#helloTimer?.cancel();
@@ -298,9 +298,9 @@ export class LeaseLink implements LeaseApi {
       message = JSON.parse(line) as FromGuard;
     } catch {
       // The process that listens on the socket is not a Trellis guard.
-      return this.#lose('it sent invalid JSON');
+      return this.#disconnect('it sent invalid JSON');
     }
-    if (message.kind === 'hello') return this.#greet(message);
+    if (message.kind === 'hello') return this.#onHello(message);
     if (this.#guard === null) return;
     if (message.kind === 'notice') return this.#takeNotice(message.notice);
     if (message.kind === 'status') this.#takeStatus(message.status);
@@ -310,12 +310,12 @@ export class LeaseLink implements LeaseApi {
     waiting?.settle(message.kind === 'status' ? message.status : message.reply);
   }
 
-  #greet({ v, version, pid, leasePort }: FromGuard & { kind: 'hello' }): void {
+  #onHello({ v, version, pid, leasePort }: FromGuard & { kind: 'hello' }): void {
     const { log } = this.#options;
     // Adjacent protocol versions are compatible, because restarting the daemon does not replace the guard; an operator
     // does that.
     if (Math.abs(v - guardApiVersion) > 1)
-      return this.#lose(
+      return this.#disconnect(
         `it uses protocol version ${v}, but the daemon uses version ${guardApiVersion}`,
       );
     this.#helloTimer?.cancel();
@@ -374,7 +374,7 @@ export class LeaseLink implements LeaseApi {
   }
 
   /** Sends a request and waits for the reply, which is assumed to have the type that matches the request. */
-  async #ask<Answer extends GuardReply | GuardStatus>(
+  async #request<Answer extends GuardReply | GuardStatus>(
     make: (id: number) => ToGuard,
     limitMs: number,
     signal: AbortSignal,

@@ -4,15 +4,15 @@
  */
 import type { Service } from '../../crdt/objects.ts';
 import type { GuardCommand, GuardStatus } from '../lease/guard-api.ts';
-import { isOfObject } from '../lease/model.ts';
+import { isServiceOrStorageLease } from '../lease/model.ts';
 import type { LeaseName } from '../lease/model.ts';
-import { isHurried } from '../plan/held-moves.ts';
+import { isImmediateDrain } from '../plan/deferred-moves.ts';
 import { waitTogetherUntilMs } from '../plan/windows.ts';
 import type { Clock, Log } from '../ports.ts';
 import { zoneOffset } from '../time-zones.ts';
 import type { LeaseApi } from './api.ts';
-import type { LeaseDesiredInput, LeaseOutlook } from './desired.ts';
-import { fitnessOf } from './facts.ts';
+import type { LeaseDesiredInput, LeaseEvaluation } from './desired.ts';
+import { eligibilityFromFacts } from './facts.ts';
 import { LeaseMoves, movesWithinHour } from './moves.ts';
 import type { MoveInput } from './moves.ts';
 
@@ -40,7 +40,7 @@ export class MoveCommands {
   /** Requests any moves that are due. Called on every refresh, so that failed moves are retried after a delay. */
   look(
     input: LeaseDesiredInput,
-    outlooks: readonly LeaseOutlook[],
+    outlooks: readonly LeaseEvaluation[],
     {
       failing,
       isBusy,
@@ -56,31 +56,31 @@ export class MoveCommands {
       self: input.self,
       outlooks,
       active,
-      isFit: fitnessOf(input),
+      isFit: eligibilityFromFacts(input),
       failing,
       movesOf: (lease) => this.#movesOf(status, lease),
       isWaiting: ({ services }) => this.#isWaiting(services, input),
-      isBusy: (lease) => !isHurried(input.view, input.self) && isBusy(lease),
+      isBusy: (lease) => !isImmediateDrain(input.view, input.self) && isBusy(lease),
       isFrozen: input.view.isFrozen || input.view.hosts.get(input.self)?.isFrozen === true,
     });
     for (const move of moves) {
       const { lease: name, reason } = move;
       this.#log.info('lease.moving', { name, kind: move.kind, reason });
-      if (move.kind === 'release') this.#tell({ kind: 'release', name, reason });
-      else this.#tell({ kind: 'switch', name, to: move.to, reason });
+      if (move.kind === 'release') this.#sendCommand({ kind: 'release', name, reason });
+      else this.#sendCommand({ kind: 'switch', name, to: move.to, reason });
     }
     if (input.inputs === null) return;
     const wanted = new Set(outlooks.map(({ subject }) => subject.lease));
     // Repeat the release on every refresh until the lease is gone. The guard performs it only once.
     for (const name of active) {
-      if (isOfObject(name) && !wanted.has(name))
-        this.#tell({ kind: 'release', name, reason: 'its service or storage was removed' });
+      if (isServiceOrStorageLease(name) && !wanted.has(name))
+        this.#sendCommand({ kind: 'release', name, reason: 'its service or storage was removed' });
     }
   }
 
   #isWaiting(services: readonly Service[], { self, view }: LeaseDesiredInput): boolean {
     const time = { wallMs: this.#clock.wallMs(), offsetOf: zoneOffset };
-    return !isHurried(view, self) && waitTogetherUntilMs(services, view, time) !== null;
+    return !isImmediateDrain(view, self) && waitTogetherUntilMs(services, view, time) !== null;
   }
 
   #movesOf({ leases }: GuardStatus, lease: string): number {
@@ -88,7 +88,7 @@ export class MoveCommands {
     return movesWithinHour(history, this.#clock.wallMs());
   }
 
-  #tell(command: GuardCommand): void {
+  #sendCommand(command: GuardCommand): void {
     this.#link.command(command, new AbortController().signal).then(
       (reply) => {
         if (!reply.isOk)

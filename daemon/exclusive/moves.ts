@@ -5,16 +5,16 @@
  * and may refuse.
  */
 import type { HostId } from '../../crdt/ids.ts';
-import type { LeaseOutlook } from './desired.ts';
+import type { LeaseEvaluation } from './desired.ts';
 import type { LeaseHistory } from '../lease/guard-api.ts';
 import type { LeaseName } from '../lease/model.ts';
-import { ownMoves, ownReasons } from '../lease/holder/own-moves.ts';
+import { automaticMoves, automaticMoveReasons } from '../lease/holder/move-reasons.ts';
 import type { LeaseSubject } from '../plan/leases.ts';
 
 export interface MoveInput {
   readonly nowMs: number;
   readonly self: HostId;
-  readonly outlooks: readonly LeaseOutlook[];
+  readonly outlooks: readonly LeaseEvaluation[];
   /** The leases that are active on this host, with an open gate. */
   readonly active: ReadonlySet<LeaseName>;
   /** Whether the host would accept the lease, according to its status fact. */
@@ -75,11 +75,11 @@ export class LeaseMoves {
         return [];
       }
       const move = this.#moveOf(outlook, input);
-      if (move === null || this.#isAsked(lease, whatOf(move), input)) return [];
+      if (move === null || this.#isAsked(lease, moveKey(move), input)) return [];
       const askedMs = this.#asked.get(lease)?.atMs ?? Number.NEGATIVE_INFINITY;
       const isAgain = this.#leavingMs.has(lease) && input.nowMs - askedMs < 2 * moveRetryMs;
       if (move.kind === 'switch' && !isAgain) this.#leavingMs.set(lease, input.nowMs);
-      this.#asked.set(lease, { what: whatOf(move), atMs: input.nowMs });
+      this.#asked.set(lease, { what: moveKey(move), atMs: input.nowMs });
       return [move];
     });
     return moves;
@@ -91,7 +91,7 @@ export class LeaseMoves {
     return asked?.what === what && nowMs < asked.atMs + moveRetryMs;
   }
 
-  #moveOf(outlook: LeaseOutlook, input: MoveInput): Move | null {
+  #moveOf(outlook: LeaseEvaluation, input: MoveInput): Move | null {
     const { subject, candidates } = outlook;
     const { lease, services, storage } = subject;
     if (storage === null && services.length > 0 && services.every(({ isEnabled }) => !isEnabled))
@@ -126,7 +126,7 @@ export class LeaseMoves {
     return isWaiting ? null : this.#preemption(outlook, to, input);
   }
 
-  #preemption({ subject, candidates }: LeaseOutlook, to: HostId, input: MoveInput): Move | null {
+  #preemption({ subject, candidates }: LeaseEvaluation, to: HostId, input: MoveInput): Move | null {
     const { lease, settings } = subject;
     const { nowMs, self } = input;
     const isBetter = candidates.hosts.indexOf(to) < candidates.hosts.indexOf(self);
@@ -137,9 +137,9 @@ export class LeaseMoves {
     const known = this.#better.get(lease);
     const better = known?.to === to ? known : { to, sinceMs: nowMs };
     this.#better.set(lease, better);
-    const move: Move = { kind: 'switch', lease, to, reason: ownReasons.better };
+    const move: Move = { kind: 'switch', lease, to, reason: automaticMoveReasons.better };
     if (nowMs - better.sinceMs < settings.preemptAfterMs) return null;
-    if (this.#isAsked(lease, whatOf(move), input)) return null;
+    if (this.#isAsked(lease, moveKey(move), input)) return null;
     const recent = (this.#moves.get(lease) ?? []).filter((atMs) => nowMs - atMs < hourMs);
     // Check the shared history too. If each host counted only its own attempts, two hosts could pass the lease back and
     // forth twice as often.
@@ -149,11 +149,11 @@ export class LeaseMoves {
   }
 }
 
-function whatOf({ kind, reason }: Move): string {
+function moveKey({ kind, reason }: Move): string {
   return `${kind}: ${reason}`;
 }
 
 /** Counts the lease's automatic moves between hosts in the last hour. */
 export function movesWithinHour(history: readonly LeaseHistory[], wallMs: number): number {
-  return ownMoves(history).filter(({ atWallMs }) => atWallMs >= wallMs - hourMs).length;
+  return automaticMoves(history).filter(({ atWallMs }) => atWallMs >= wallMs - hourMs).length;
 }

@@ -8,8 +8,8 @@
 import type { HostId } from '../../crdt/ids.ts';
 import type { LeaseName } from '../lease/model.ts';
 import { mightHold } from '../plan/candidates.ts';
-import type { LeaseDesiredInput, LeaseOutlook } from './desired.ts';
-import { copiesOf } from './files.ts';
+import type { LeaseDesiredInput, LeaseEvaluation } from './desired.ts';
+import { replicasOf } from './files.ts';
 
 /** How long to wait for a host that is alive but has not claimed the storage or reported its data yet. */
 export const liveHostWaitMs = 60_000;
@@ -37,10 +37,10 @@ export class PrimaryWait {
 
   /**
    * Returns the leases that this host must not acquire yet, with the reason. `hasHeard` means that it has caught up
-   * after regaining quorum (see `Hearing`).
+   * after regaining quorum (see `CatchUp`).
    */
   refusals(
-    outlooks: readonly LeaseOutlook[],
+    outlooks: readonly LeaseEvaluation[],
     input: Input,
     { hasHeard, nowMs }: { readonly hasHeard: boolean; readonly nowMs: number },
   ): ReadonlyMap<LeaseName, string> {
@@ -61,14 +61,14 @@ export class PrimaryWait {
 }
 
 function reasonToWait(
-  { subject, candidates }: LeaseOutlook,
+  { subject, candidates }: LeaseEvaluation,
   { self, hosts, inputs, storageFacts, storageEpochs, reachable }: Input,
   waitedMs: number,
 ): string | null {
   if (subject.storage?.driver !== 'sync' || inputs === null) return null;
   const epoch = storageEpochs.get(subject.storage.id) ?? 0;
   if (epoch === 0) return null;
-  const copies = copiesOf(subject.storage.id, storageFacts);
+  const copies = replicasOf(subject.storage.id, storageFacts);
   const isPrimary = (host: HostId): boolean => {
     const copy = copies.get(host);
     return copy?.state === 'active' && copy.epoch >= epoch;

@@ -7,7 +7,7 @@
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Clock, Log, Timer } from '../ports.ts';
-import { isAbsent } from '../store/durable.ts';
+import { isNotFound } from '../store/durable.ts';
 
 const probeEveryMs = 1_000;
 /** The disk counts as failing if the probe's write is pending and no other I/O completes for this long. */
@@ -18,7 +18,7 @@ const busyDiskLimitMs = 60_000;
  * The most time counted between two probes. Any more means that this process was not scheduled, which is not the disk's
  * fault.
  */
-const lookMsMax = 2 * probeEveryMs;
+const countedGapMsMax = 2 * probeEveryMs;
 /**
  * How long the container engine may be hung or absent. An absent one gets more time, because it is usually just
  * restarting.
@@ -47,7 +47,7 @@ export class LeaseProbes {
   #waitedMs = 0;
   #idleMs = 0;
   #progress: number | null = null;
-  #lookedMs: number | null = null;
+  #lastProbeMs: number | null = null;
   #lastWriteFailed = false;
   #lastRunWriteFailed = false;
   #engineBadSinceMs: number | null = null;
@@ -62,7 +62,7 @@ export class LeaseProbes {
 
   start(): void {
     this.#timer = this.#options.clock.setTimer(probeEveryMs, () => {
-      this.#look();
+      this.#probe();
       if (!this.#isStopped) this.start();
     });
   }
@@ -77,7 +77,7 @@ export class LeaseProbes {
     return this.#failing;
   }
 
-  #look(): void {
+  #probe(): void {
     // Keep probing after the last lease has left: otherwise this host looks healthy and gets the lease back.
     const isNeeded = this.#options.isNeeded() || this.#failing.length > 0;
     const nowMs = this.#options.clock.monotonicMs();
@@ -109,8 +109,8 @@ export class LeaseProbes {
    * disk failure, and moving the load would not help.
    */
   #wait(nowMs: number): void {
-    const passedMs = Math.min(nowMs - (this.#lookedMs ?? nowMs), lookMsMax);
-    this.#lookedMs = nowMs;
+    const passedMs = Math.min(nowMs - (this.#lastProbeMs ?? nowMs), countedGapMsMax);
+    this.#lastProbeMs = nowMs;
     if (!this.#isWriting) return;
     const progress = this.#options.diskProgress();
     const hasMoved = progress !== null && this.#progress !== null && progress > this.#progress;
@@ -143,7 +143,7 @@ export class LeaseProbes {
       return true;
     } catch (error) {
       // The run directory was deleted, and the guard will recreate it.
-      if (isAbsent(error) && dir === this.#options.runDir) return true;
+      if (isNotFound(error) && dir === this.#options.runDir) return true;
       if (!isKnown)
         this.#options.log.warn('lease.disk-probe-failed', { dir, error: String(error) });
       return false;

@@ -16,7 +16,7 @@ export interface StandbyInput {
   readonly subjects: readonly Pick<LeaseSubject, 'lease' | 'services'>[];
   readonly holders: ReadonlyMap<LeaseName, Pick<Holder, 'host'>>;
   /** The leases that have never been held and that another host should start first, each with a reason for display. */
-  readonly turnsOfOthers: ReadonlyMap<LeaseName, string>;
+  readonly deferredToOthers: ReadonlyMap<LeaseName, string>;
   /** Returns the status of a host that is alive and able to hold leases, and otherwise null. */
   readonly rival: (host: HostId) => Rival | null;
 }
@@ -33,7 +33,7 @@ export interface Rival {
 const unheldMsMax = 10_000;
 const heldMsMax = 60_000;
 /** After this many restarts on the holder, this host prepares, because the workload may run better here. */
-const endsMax = 3;
+const restartsMax = 3;
 
 export class Standbys {
   /** The start of the wait for each lease. An entry is kept after the timeout, until the workload is up. */
@@ -55,7 +55,7 @@ export class Standbys {
     const found = new Map<LeaseName, string>();
     for (const lease of leases) {
       const subject = subjects.get(lease);
-      const why = subject === undefined ? null : whyLater(subject, input);
+      const why = subject === undefined ? null : deferralReason(subject, input);
       if (why === null) {
         this.#sinceMs.delete(lease);
         continue;
@@ -81,12 +81,12 @@ export class Standbys {
   }
 }
 
-function whyLater(
+function deferralReason(
   { lease, services }: StandbyInput['subjects'][number],
-  { self, holders, turnsOfOthers, rival }: StandbyInput,
+  { self, holders, deferredToOthers: deferredToOthers, rival }: StandbyInput,
 ): string | null {
   const holder = holders.get(lease)?.host;
-  if (holder === undefined) return turnsOfOthers.get(lease) ?? null;
+  if (holder === undefined) return deferredToOthers.get(lease) ?? null;
   const host = holder === self ? null : rival(holder);
   if (host === null) return null;
   const all = reportedInstances(host.docker).filter((one) => one.lease === lease);
@@ -96,7 +96,7 @@ function whyLater(
       ({ id, isEnabled }) =>
         !isEnabled || all.some((one) => one.serviceId === id && hasComeUp(one)),
     );
-  return isUp || all.some(isInTrouble)
+  return isUp || all.some(isFailing)
     ? null
     : `${host.name} is starting it; this host will prepare as a standby afterward`;
 }
@@ -107,6 +107,8 @@ function hasComeUp({ state, health, isDue, isDone }: InstanceFact): boolean {
   return isDue !== true && (state === 'running' ? health !== 'starting' : state === 'exited');
 }
 
-function isInTrouble({ state, health, restarts }: InstanceFact): boolean {
-  return state === 'failed' || state === 'unknown' || health === 'unhealthy' || restarts >= endsMax;
+function isFailing({ state, health, restarts }: InstanceFact): boolean {
+  return (
+    state === 'failed' || state === 'unknown' || health === 'unhealthy' || restarts >= restartsMax
+  );
 }

@@ -23,7 +23,7 @@ export interface StartFailure {
   readonly spec: string;
 }
 
-interface Kept extends StartFailure {
+interface Backoff extends StartFailure {
   readonly forMs: number;
   readonly untilMs: number;
 }
@@ -47,9 +47,9 @@ export function startFailuresIn({
 }
 
 export class StartFailures {
-  readonly #failures = new Map<LeaseName, Kept>();
+  readonly #failures = new Map<LeaseName, Backoff>();
   /** The last failure of each lease, kept even after its backoff has ended. */
-  readonly #last = new Map<LeaseName, Kept>();
+  readonly #last = new Map<LeaseName, Backoff>();
 
   get isEmpty(): boolean {
     return this.#failures.size === 0;
@@ -64,9 +64,9 @@ export class StartFailures {
       this.#last.clear();
     }
     const forMs = nextMs(failure, this.#last.get(lease), nowMs);
-    const kept = { ...failure, forMs, untilMs: nowMs + forMs };
-    this.#failures.set(lease, kept);
-    this.#last.set(lease, kept);
+    const backoff = { ...failure, forMs, untilMs: nowMs + forMs };
+    this.#failures.set(lease, backoff);
+    this.#last.set(lease, backoff);
     return true;
   }
 
@@ -92,7 +92,7 @@ export class StartFailures {
  * Returns the next backoff. It resets to the minimum if the spec has changed or there has been no failure for a long
  * time.
  */
-function nextMs({ item, spec }: StartFailure, last: Kept | undefined, nowMs: number): number {
+function nextMs({ item, spec }: StartFailure, last: Backoff | undefined, nowMs: number): number {
   if (last === undefined || nowMs >= last.untilMs + startFailureMsMax) return startFailureMsMin;
   if (last.item === item && last.spec !== spec) return startFailureMsMin;
   return Math.min(startFailureMsMax, 2 * last.forMs);

@@ -1,20 +1,20 @@
 /** Reports each failure to start a workload under its lease as a single event, and delays the retry on this host. */
 import type { ReconcileOutcome } from '../../plugins/api.ts';
 import type { LeaseName } from '../lease/model.ts';
-import type { OwnMember } from '../member/own-member.ts';
+import type { LocalMember } from '../member/local-member.ts';
 import { runsUnder } from '../plan/leases.ts';
 import type { Clock, Log } from '../ports.ts';
 import { StartFailures, startFailuresIn } from './start-failures.ts';
 import type { StartFailure } from './start-failures.ts';
 
 export class StartWatch {
-  readonly #member: OwnMember;
+  readonly #member: LocalMember;
   readonly #clock: Clock;
   readonly #log: Log;
   readonly #failures = new StartFailures();
   #failing: ReadonlyMap<LeaseName, string> = new Map();
 
-  constructor(parts: { readonly member: OwnMember; readonly clock: Clock; readonly log: Log }) {
+  constructor(parts: { readonly member: LocalMember; readonly clock: Clock; readonly log: Log }) {
     this.#member = parts.member;
     this.#clock = parts.clock;
     this.#log = parts.log;

@@ -12,14 +12,14 @@ import type { LeaseApi } from './api.ts';
 import type { StorageControl } from './workload.ts';
 import { pauseEveryMs } from '../lease/holder/gate.ts';
 import type { LeaseName } from '../lease/model.ts';
-import type { OwnMember } from '../member/own-member.ts';
-import { profileSaid } from '../lease/profiles.ts';
+import type { LocalMember } from '../member/local-member.ts';
+import { resolveProfile } from '../lease/profiles.ts';
 import { leaseNameOf } from '../plan/leases.ts';
 import type { Clock, Log } from '../ports.ts';
-import { believer, rememberedNumbers, storageTopic } from './storage-facts.ts';
+import { storageFactFilter, rememberedNumbers, storageTopic } from './storage-facts.ts';
 
 export function storagePorts(
-  member: OwnMember,
+  member: LocalMember,
   parts: Pick<StoragePorts, 'reserved' | 'pause' | 'heldAgoMs' | 'restart' | 'whileStopped'>,
 ): StoragePorts {
   const { node, network } = member;
@@ -56,7 +56,7 @@ export function storagePorts(
       );
     },
     facts: () => {
-      const believe = believer(node);
+      const filter = storageFactFilter(node);
       const seen = new Map(node.members().map((member) => [member.node, member.lastSeenMs]));
       return node.facts(storageTopic).flatMap(({ owner, ageMs, value }) => {
         const host = hostOf(owner);
@@ -64,7 +64,7 @@ export function storagePorts(
         if (host === undefined || fact === null) return [];
         // Facts are sent only when they change, so a fact is as fresh as the last contact with its host.
         const heardMs = Math.min(ageMs, seen.get(owner) ?? Infinity);
-        return [{ host, ageMs: heardMs, fact: believe(host, fact) }];
+        return [{ host, ageMs: heardMs, fact: filter(host, fact) }];
       });
     },
   };
@@ -87,7 +87,7 @@ export function heldAgoBy(
     const { state, remainMs } = lease.holder;
     // A workload with a parked lease keeps running, however long its host is unreachable.
     if (state === 'parked') return 0;
-    return remainMs > 0 ? Math.max(0, profileSaid(lease.profile).exclusionMs - remainMs) : null;
+    return remainMs > 0 ? Math.max(0, resolveProfile(lease.profile).exclusionMs - remainMs) : null;
   };
 }
 

@@ -26,13 +26,13 @@ export class StorageEpochs {
   readonly #file: LatestFile;
   readonly #epochs = new Highest();
   readonly #uses = new Highest();
-  #isSaid: boolean;
+  #isPublished: boolean;
 
   constructor(options: StorageEpochsOptions) {
     this.#options = options;
     this.#file = new LatestFile(join(options.dir, 'storage-epochs.json'));
-    this.#hear(parsed(this.#file.read()));
-    this.#isSaid = this.#epochs.byId.size + this.#uses.byId.size === 0;
+    this.#merge(parsed(this.#file.read()));
+    this.#isPublished = this.#epochs.byId.size + this.#uses.byId.size === 0;
   }
 
   /**
@@ -53,9 +53,9 @@ export class StorageEpochs {
         this.#raise(this.#uses, id, use);
       }
     }
-    for (const { value } of node.facts(storageEpochsTopic)) this.#hear(value, highest);
-    if (this.#isSaid) {
-      this.#file.keepAgain(log);
+    for (const { value } of node.facts(storageEpochsTopic)) this.#merge(value, highest);
+    if (this.#isPublished) {
+      this.#file.retrySave(log);
       return this.#epochs.byId;
     }
     for (const numbers of [this.#epochs, this.#uses]) numbers.forget(live);
@@ -67,7 +67,7 @@ export class StorageEpochs {
     };
     this.#file.keep(JSON.stringify(fact), log);
     node.publishFact(storageEpochsTopic, fact);
-    this.#isSaid = true;
+    this.#isPublished = true;
     return this.#epochs.byId;
   }
 
@@ -77,19 +77,19 @@ export class StorageEpochs {
   }
 
   /** Merges the numbers from another host's fact or from disk. Unknown storages are added only up to the limit. */
-  #hear(value: unknown, highest: (id: string) => number = () => Infinity): void {
+  #merge(value: unknown, highest: (id: string) => number = () => Infinity): void {
     const epochs = readStorageNumbers(value, 'epochs', storageMax);
-    for (const [numbers, said] of [
+    for (const [numbers, reported] of [
       [this.#epochs, epochs.filter(([id, epoch]) => epoch <= highest(id))],
       [this.#uses, readStorageNumbers(value, 'uses', storageMax)],
     ] as const)
-      for (const [id, number] of said)
+      for (const [id, number] of reported)
         if (numbers.byId.has(id) || numbers.byId.size < storageMax)
           this.#raise(numbers, id, number);
   }
 
   #raise(numbers: Highest, id: string, number: number): void {
-    if (numbers.raise(id, number)) this.#isSaid = false;
+    if (numbers.raise(id, number)) this.#isPublished = false;
   }
 }
 

@@ -9,7 +9,7 @@ import type { HostView } from '../../crdt/model.ts';
 import type { Storage } from '../../crdt/objects.ts';
 import type { StorageFiles } from '../../crdt/facts/storage-files.ts';
 import { readStorageFact, readStorageNumbers } from '../../crdt/facts/storage-fact.ts';
-import { believedStorage } from './grants.ts';
+import { trustedStorageFact } from './grants.ts';
 import type { NodeApi } from '../node-api.ts';
 import { leaseNameOf } from '../plan/leases.ts';
 import { filesOf } from '../plan/storage-files.ts';
@@ -32,13 +32,13 @@ export function storageFactsOf(
       .filter(({ env, liveness }) => env === node.env && liveness !== 'left')
       .map((host) => [host.node as string, host.id]),
   );
-  const believe = believer(node);
+  const filter = storageFactFilter(node);
   return new Map(
     node.facts(storageTopic).flatMap(({ owner, value }) => {
       const host = hosts.get(owner);
       const fact = readStorageFact(value);
       if (host === undefined || fact === null) return [];
-      return [[host, believe(host, fact)] as const];
+      return [[host, filter(host, fact)] as const];
     }),
   );
 }
@@ -47,11 +47,11 @@ export function storageFactsOf(
  * Returns a function that removes untrusted claims from a storage fact. The local host's fact is exempt, because it may
  * be ahead of the voters' reports.
  */
-export function believer(
+export function storageFactFilter(
   node: Pick<NodeApi, 'env' | 'self' | 'leaseGrants'>,
 ): (host: HostId, fact: StorageFact) => StorageFact {
   const known = { env: node.env, grants: node.leaseGrants() };
-  return (host, fact) => (host === node.self.host ? fact : believedStorage(host, fact, known));
+  return (host, fact) => (host === node.self.host ? fact : trustedStorageFact(host, fact, known));
 }
 
 /** Returns the storage status fact that a host has published, or null if there is none. */

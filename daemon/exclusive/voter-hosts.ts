@@ -24,7 +24,7 @@ export class VoterHosts {
     const guarded = new Set(
       facts.flatMap(({ host, fact }) => (fact.leasePort === 0 ? [] : [host])),
     );
-    const forgetful = new Set(
+    const lostState = new Set(
       facts.flatMap(({ host, fact }) => (fact.hasForgotten === true ? [host] : [])),
     );
     const members = node
@@ -48,7 +48,7 @@ export class VoterHosts {
         isWitness: meta['witness'] === 'true',
         isNever: meta['voter'] === 'never',
         isMute: !isSelf && !guarded.has(id) && !now.current.includes(id),
-        hasForgotten: forgetful.has(id),
+        hasForgotten: lostState.has(id),
         isLeaving: isSelf ? now.isLeaving : fact?.isLeaving === true,
       };
     });

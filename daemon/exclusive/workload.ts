@@ -6,7 +6,7 @@ import type { ExclusiveControl } from '../../plugins/docker/exclusive.ts';
 import type { LeaseApi } from './api.ts';
 import type { HeldGate } from './link.ts';
 import type { GuardCommand, GuardNotice } from '../lease/guard-api.ts';
-import { isOfObject } from '../lease/model.ts';
+import { isServiceOrStorageLease } from '../lease/model.ts';
 import type { Epoch, LeaseName } from '../lease/model.ts';
 import type { Clock, Log } from '../ports.ts';
 
@@ -43,7 +43,7 @@ export interface LeaseWorkloadOptions {
 const stopLimitMs = 900_000;
 /** A handover target that is not ready after this long reports the reason. */
 const prepareLimitMs = 20_000;
-const prepareLookMs = 50;
+const preparePollMs = 50;
 
 export class LeaseWorkload {
   readonly #options: LeaseWorkloadOptions;
@@ -152,11 +152,11 @@ export class LeaseWorkload {
       return await work();
     } finally {
       this.#restarting.delete(name);
-      this.#goOn(name);
+      this.#resume(name);
     }
   }
 
-  #goOn(name: LeaseName): void {
+  #resume(name: LeaseName): void {
     this.gatesChanged();
     this.#control?.startNow(name);
     this.#options.onGates();
@@ -178,7 +178,7 @@ export class LeaseWorkload {
         return;
       case 'resume':
         this.#stopping.delete(notice.name);
-        this.#goOn(notice.name);
+        this.#resume(notice.name);
         return;
       case 'prepare':
         this.#once(notice, () => this.#prepare(notice.name, notice.id));
@@ -241,7 +241,7 @@ export class LeaseWorkload {
   #startFailed(name: LeaseName, epoch: Epoch, why: string): void {
     if (this.#ending.signal.aborted) return;
     this.#options.log.warn('lease.not-activated', { name, epoch, why });
-    this.#tell({ kind: 'start-failed', name, epoch, why });
+    this.#sendCommand({ kind: 'start-failed', name, epoch, why });
   }
 
   async #prepare(name: LeaseName, id: string): Promise<void> {
@@ -249,13 +249,13 @@ export class LeaseWorkload {
     const dueMs = clock.monotonicMs() + prepareLimitMs;
     this.#options.requestReconcile();
     // Check the replica too, because the holder stops its workload as soon as this host reports that it is ready.
-    const look = (): string | null => this.unpreparedReason(name) ?? this.#behind(name);
-    let why = look();
+    const check = (): string | null => this.unpreparedReason(name) ?? this.#behind(name);
+    let why = check();
     while (why !== null && clock.monotonicMs() < dueMs && !this.#ending.signal.aborted) {
-      await new Promise<void>((resolve) => clock.setTimer(prepareLookMs, resolve));
-      why = look();
+      await new Promise<void>((resolve) => clock.setTimer(preparePollMs, resolve));
+      why = check();
     }
-    this.#tell({ kind: 'prepared', name, id, isReady: why === null, why: why ?? '' });
+    this.#sendCommand({ kind: 'prepared', name, id, isReady: why === null, why: why ?? '' });
   }
 
   async #stop(name: LeaseName, id: string): Promise<void> {
@@ -264,7 +264,7 @@ export class LeaseWorkload {
     let why = '';
     try {
       // Locks and job leases have no containers, so a hung container engine must not delay their release.
-      if (isOfObject(name)) {
+      if (isServiceOrStorageLease(name)) {
         if (this.#control === null) throw new Error('the container engine is not connected yet');
         await this.#control.stopAll(name, signal);
       }
@@ -274,7 +274,7 @@ export class LeaseWorkload {
     }
     // If the daemon is stopping, leave the request for the next daemon to answer.
     if (!this.#ending.signal.aborted)
-      this.#tell({ kind: 'stopped', name, id, isStopped: why === '', why });
+      this.#sendCommand({ kind: 'stopped', name, id, isStopped: why === '', why });
   }
 
   async #settle(name: LeaseName, id: string, from: string): Promise<void> {
@@ -285,11 +285,11 @@ export class LeaseWorkload {
       why = reasonOf(error);
     }
     if (!this.#ending.signal.aborted)
-      this.#tell({ kind: 'settled', name, id, isSettled: why === '', why });
+      this.#sendCommand({ kind: 'settled', name, id, isSettled: why === '', why });
   }
 
   /** Sends a response to the guard. If it is lost, the guard repeats its request or aborts the handover. */
-  #tell(command: GuardCommand): void {
+  #sendCommand(command: GuardCommand): void {
     this.#options.guard.command(command, this.#ending.signal).then(
       (reply) => {
         if (!reply.isOk)

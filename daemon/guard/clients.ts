@@ -19,7 +19,7 @@ import type {
 import { guardApiVersion } from '../lease/guard-api.ts';
 import type { LeaseName } from '../lease/model.ts';
 import type { Log } from '../ports.ts';
-import { commandFaultOf } from './desired-fault.ts';
+import { validateCommand } from './validation.ts';
 import { GuardSocket, type Connection } from './socket.ts';
 
 const statusMs = 50;
@@ -183,7 +183,7 @@ export class Clients {
   }
 
   #onCommand(connection: Connection, id: number, command: GuardCommand): void {
-    const fault = commandFaultOf(command);
+    const fault = validateCommand(command);
     if (fault !== null) {
       const details = { reason: `the guard process received an invalid command: ${fault}` };
       connection.send({ kind: 'reply', id, reply: { isOk: false, code: 'INVALID', details } });
@@ -194,7 +194,11 @@ export class Clients {
       connection.send({ kind: 'reply', id, reply: { isOk: false, code: 'BUSY', details } });
       return;
     }
-    if (command.kind === 'acquire' && !connection.isDaemon && this.#areToolsMany(connection)) {
+    if (
+      command.kind === 'acquire' &&
+      !connection.isDaemon &&
+      this.#isToolLimitReached(connection)
+    ) {
       const details = {
         max: toolsMax,
         what: 'commands that hold or wait for a lease on this host',
@@ -222,7 +226,7 @@ export class Clients {
    * Whether this connection would exceed the limit for tools. The limit ensures that a restarting daemon can always
    * connect.
    */
-  #areToolsMany(one: Connection): boolean {
+  #isToolLimitReached(one: Connection): boolean {
     const tools = new Set<Connection | null>();
     for (const connection of this.#socket.connections())
       if (connection.acquired.size > 0 && !connection.isDaemon) tools.add(connection);

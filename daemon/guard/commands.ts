@@ -6,18 +6,18 @@ import type { GuardCommand, GuardNotice, GuardReply, LeaseStatus } from '../leas
 import type { LeaseName } from '../lease/model.ts';
 import type { Log } from '../ports.ts';
 import type { Clients } from './clients.ts';
-import type { CoreRun } from './core-run.ts';
+import type { CoreRunner } from './core-runner.ts';
 import type { Fencing } from './fencing.ts';
 import { isGateName, type LeaseTable } from './lease-table.ts';
-import type { StoppedWork } from './stopped-work.ts';
+import type { AutoPark } from './auto-park.ts';
 
 export interface CommandParts {
   readonly log: Log;
   readonly clients: Clients;
   readonly table: LeaseTable;
   readonly fencing: Fencing;
-  readonly run: CoreRun;
-  readonly stoppedWork: StoppedWork;
+  readonly run: CoreRunner;
+  readonly stoppedWork: AutoPark;
   readonly leases: () => readonly LeaseStatus[];
   /** Shuts down the guard process. */
   readonly end: () => void;
@@ -63,7 +63,7 @@ export class Commands {
   /** Releases the leases of clients that have disconnected. */
   abandon(names: readonly LeaseName[]): void {
     for (const name of names)
-      this.#tell({ kind: 'release', name, reason: 'the client that held it disconnected' });
+      this.#sendInternal({ kind: 'release', name, reason: 'the client that held it disconnected' });
   }
 
   /** Forwards a reply from the lease core to the client. */
@@ -73,7 +73,7 @@ export class Commands {
     if (command?.kind === 'acquire') {
       const { name } = command.lease;
       if (!reply.isOk) table.dropAcquired(name);
-      clients.reply(id, reply.isOk ? { ...reply, ...this.#wayIn(name) } : reply);
+      clients.reply(id, reply.isOk ? { ...reply, ...this.#gatePaths(name) } : reply);
       return;
     }
     const isOver = reply.isOk || releasedCodes.has(reply.code);
@@ -96,7 +96,7 @@ export class Commands {
     if (notice.kind !== 'stop' || !table.isAcquired(notice.name)) return;
     // No daemon manages a tool's processes, so empty the gate immediately instead of waiting for a graceful stop.
     const { name, id } = notice;
-    this.#tell({ kind: 'stopped', name, id, isStopped: true, why: '' });
+    this.#sendInternal({ kind: 'stopped', name, id, isStopped: true, why: '' });
   }
 
   #mayAcquire(id: number, command: Extract<GuardCommand, { kind: 'acquire' }>): boolean {
@@ -133,14 +133,14 @@ export class Commands {
     return clients.isAskedFor(name, id) || leases().some((lease) => lease.name === name);
   }
 
-  #wayIn(name: LeaseName): { gateProcs?: readonly string[]; leaseDir?: string } {
+  #gatePaths(name: LeaseName): { gateProcs?: readonly string[]; leaseDir?: string } {
     const { gates, dirs } = this.#parts.fencing;
     const gate = this.#parts.table.get(name)?.gate ?? null;
     if (gate === null || gates === null) return {};
     return { gateProcs: gates.procsFiles(gate), leaseDir: dirs.dirOf(gate) };
   }
 
-  #tell(command: GuardCommand): void {
+  #sendInternal(command: GuardCommand): void {
     const { clients, run } = this.#parts;
     run.enqueue({ kind: 'command', id: clients.ask(command), command });
   }

@@ -60,7 +60,7 @@ interface Authority {
  * The effects that peers or the kernel act on. The core must remember them after `kill -9`, so its state is saved
  * first.
  */
-const keptBefore: ReadonlySet<CoreEffect['kind']> = new Set([
+const effectsNeedingSavedState: ReadonlySet<CoreEffect['kind']> = new Set([
   'send',
   'persist',
   'gate',
@@ -68,12 +68,12 @@ const keptBefore: ReadonlySet<CoreEffect['kind']> = new Set([
 ]);
 
 /** Maximum number of closed gates checked for tampering each second. A full batch takes about 5 ms. */
-const shutLooksMax = 256;
+const closedChecksMax = 256;
 /**
  * Maximum number of closed gates checked for stray processes each second. This check takes three times as long as the
  * one for tampering.
  */
-const vacantLooksMax = 64;
+const vacantChecksMax = 64;
 
 export class Effects {
   readonly #parts: EffectParts;
@@ -91,8 +91,8 @@ export class Effects {
   readonly #acting = new Map<string, number>();
   /** The newest operation token for each gate. Results of older operations are discarded. */
   readonly #tokens = new Map<string, number>();
-  readonly #shutLooks = new Rotation(shutLooksMax);
-  readonly #vacantLooks = new Rotation(vacantLooksMax);
+  readonly #closedChecks = new Rotation(closedChecksMax);
+  readonly #vacantChecks = new Rotation(vacantChecksMax);
   /**
    * For each lease whose supposedly empty gate contains processes, the number of consecutive checks that found them.
    */
@@ -105,11 +105,11 @@ export class Effects {
 
   run(effects: readonly CoreEffect[]): void {
     if (effects.length === 0) return;
-    const maySend = this.#keep(effects);
+    const maySend = this.#saveState(effects);
     const outgoing = new Map<HostId, Message[]>();
     this.#noteDeadlines(effects);
     for (const effect of effects) {
-      if (effect.kind !== 'send') this.#one(effect);
+      if (effect.kind !== 'send') this.#execute(effect);
       else if (maySend) {
         const messages = outgoing.get(effect.to);
         if (messages === undefined) outgoing.set(effect.to, [effect.message]);
@@ -124,8 +124,8 @@ export class Effects {
    * Saves the core's state if the effects require it. Returns false on failure, in which case no messages may be sent,
    * but fencing and other effects continue.
    */
-  #keep(effects: readonly CoreEffect[]): boolean {
-    if (!effects.some(({ kind }) => keptBefore.has(kind))) return true;
+  #saveState(effects: readonly CoreEffect[]): boolean {
+    if (!effects.some(({ kind }) => effectsNeedingSavedState.has(kind))) return true;
     try {
       this.#parts.keep();
       return true;
@@ -136,7 +136,7 @@ export class Effects {
     }
   }
 
-  #one(effect: Exclude<CoreEffect, { kind: 'send' }>): void {
+  #execute(effect: Exclude<CoreEffect, { kind: 'send' }>): void {
     switch (effect.kind) {
       case 'persist': {
         const { token, then } = effect;
@@ -245,9 +245,9 @@ export class Effects {
     const shut = table
       .all()
       .filter(({ gate, onLoss }) => gate !== null && onLoss !== 'keep' && !busy.has(gate));
-    for (const { name, gate } of this.#shutLooks.next(shut))
+    for (const { name, gate } of this.#closedChecks.next(shut))
       if (gate !== null && !this.#acting.has(gate)) this.#keepShut(gates, name, gate);
-    for (const { name, gate } of this.#vacantLooks.next(shut))
+    for (const { name, gate } of this.#vacantChecks.next(shut))
       if (gate !== null && !this.#acting.has(gate)) this.#keepVacant(gates, name, gate);
   }
 
@@ -274,14 +274,14 @@ export class Effects {
   #keepVacant(gates: Gates, name: string, gate: string): void {
     const { isVacant, notice } = this.#parts;
     const isIntruded = isVacant(name) && gates.look(gate) === 'populated';
-    const looks = this.#intruded.get(name) ?? 0;
-    if (isIntruded) this.#intruded.set(name, looks + 1);
+    const checks = this.#intruded.get(name) ?? 0;
+    if (isIntruded) this.#intruded.set(name, checks + 1);
     else this.#intruded.delete(name);
-    if (!isIntruded || looks === 0) return;
+    if (!isIntruded || checks === 0) return;
     const text =
       'a process was started while this host does not hold the lease; it was kept frozen and is being killed';
     // Report each occurrence once, so that an unkillable process does not cause repeated events.
-    if (looks === 1)
+    if (checks === 1)
       notice({ kind: 'event', event: 'lease.intruder', severity: 'warn', name, text });
     void gates.expel(gate);
   }

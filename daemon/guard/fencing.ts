@@ -12,15 +12,15 @@ import type { LeaseName } from '../lease/model.ts';
 import type { Log, Random } from '../ports.ts';
 import type { Clocks } from './clocks.ts';
 import { Deadman } from './gates/deadman.ts';
-import { GateProof } from './gates/gate-proof.ts';
+import { GateHealth } from './gates/gate-health.ts';
 import type { Gates } from './gates/gates.ts';
-import { LastResorts } from './gates/last-resorts.ts';
-import { TrafficLine } from './gates/traffic-line.ts';
+import { FenceSupport } from './gates/fence-support.ts';
+import { TrafficFilter } from './gates/traffic-filter.ts';
 import { Watchdog } from './gates/watchdog.ts';
 import { LeaseDirs } from './lease-dir.ts';
 import type { LeaseTable } from './lease-table.ts';
 import type { Settings } from './settings.ts';
-import type { Core } from './turn-loop.ts';
+import type { Core } from './event-loop.ts';
 
 export interface FencingParts {
   readonly settings: Settings;
@@ -40,11 +40,11 @@ export class Fencing {
   readonly gates: Gates | null;
   readonly dirs: LeaseDirs;
   readonly deadman: Deadman;
-  readonly traffic: TrafficLine | null;
+  readonly traffic: TrafficFilter | null;
   readonly #parts: FencingParts;
   readonly #watchdog: Watchdog | null;
-  readonly #resorts: LastResorts;
-  readonly #proof: GateProof;
+  readonly #fenceSupport: FenceSupport;
+  readonly #gateHealth: GateHealth;
 
   constructor(parts: FencingParts) {
     this.#parts = parts;
@@ -58,7 +58,7 @@ export class Fencing {
       tree: this.gates?.tree ?? null,
       log,
     });
-    this.traffic = settings.hasTraffic ? new TrafficLine(clocks, log) : null;
+    this.traffic = settings.hasTraffic ? new TrafficFilter(clocks, log) : null;
     this.#watchdog =
       watchdogPath === null
         ? null
@@ -68,13 +68,13 @@ export class Fencing {
             log,
             openUntilMs,
           });
-    this.#resorts = new LastResorts(this.#watchdog, settings);
-    this.#proof = new GateProof({ gates, runDir, bootId, log });
+    this.#fenceSupport = new FenceSupport(this.#watchdog, settings);
+    this.#gateHealth = new GateHealth({ gates, runDir, bootId, log });
   }
 
   /** The reason why exclusive workloads cannot be fenced on this host, or null if they can. */
   get fault(): string | null {
-    return this.#proof.fault;
+    return this.#gateHealth.fault;
   }
 
   /** Returns the state of the hardware watchdog, or null if no lease needs it. */
@@ -84,7 +84,7 @@ export class Fencing {
 
   counters(): Record<string, number> {
     return {
-      ...this.#proof.times(),
+      ...this.#gateHealth.times(),
       trafficFault: (this.traffic?.fault ?? null) === null ? 0 : 1,
       watchdogPets: this.#watchdog?.pets ?? 0,
     };
@@ -112,18 +112,18 @@ export class Fencing {
 
   /** Returns the desired state with acquisition disabled for leases that this host cannot fence. */
   mask(desired: GuardDesired): GuardDesired {
-    return this.#resorts.mask(this.#proof.mask(desired));
+    return this.#fenceSupport.mask(this.#gateHealth.mask(desired));
   }
 
   /** Runs the gate self-test unless it has already passed since boot. Must finish before any gate is opened. */
   ensureTried(desired: GuardDesired): Promise<void> {
-    return this.#proof.ensure(desired);
+    return this.#gateHealth.ensure(desired);
   }
 
   /** Runs the gate self-test now, at a client's request. */
   async test(desired: GuardDesired | null): Promise<GuardReply> {
-    await this.#proof.run(desired);
-    const reason = this.#proof.fault;
+    await this.#gateHealth.run(desired);
+    const reason = this.#gateHealth.fault;
     const host = desired?.self ?? '';
     return reason === null
       ? { isOk: true }
@@ -132,9 +132,9 @@ export class Fencing {
 
   /** Retries failed self-tests, and should be called periodically. Returns true if the result of `mask` has changed. */
   async again(desired: GuardDesired | null): Promise<boolean> {
-    const isTimerNews = this.#watchdog?.again() === true;
+    const hasWatchdogChanged = this.#watchdog?.again() === true;
     const { monoMs } = this.#parts.clocks.now();
-    return (await this.#proof.again(desired, monoMs)) || isTimerNews;
+    return (await this.#gateHealth.again(desired, monoMs)) || hasWatchdogChanged;
   }
 
   /** Feeds the hardware watchdog. This is cheap and should be called often. */

@@ -20,13 +20,13 @@ import { version } from '../version.ts';
 import { Clients } from './clients.ts';
 import type { Clocks } from './clocks.ts';
 import { Commands } from './commands.ts';
-import { CoreRun } from './core-run.ts';
-import { faultOf } from './desired-fault.ts';
+import { CoreRunner } from './core-runner.ts';
+import { validateDesired } from './validation.ts';
 import { Effects } from './effects.ts';
 import { Fencing } from './fencing.ts';
 import type { Gates } from './gates/gates.ts';
 import { isHostStopping } from './host-stopping.ts';
-import { withKnownProfiles } from './known-words.ts';
+import { withKnownProfiles } from './known-profiles.ts';
 import { keepGates, LeaseTable } from './lease-table.ts';
 import { Continuity } from './memory/continuity.ts';
 import { DesiredFile, DurableLog, isFirstOfBoot } from './memory/durable-state.ts';
@@ -34,8 +34,8 @@ import { VolatileStore } from './memory/volatile-store.ts';
 import { Mesh } from './mesh/mesh.ts';
 import { isEndless } from './open-leases.ts';
 import type { Settings } from './settings.ts';
-import { StoppedWork } from './stopped-work.ts';
-import type { Core } from './turn-loop.ts';
+import { AutoPark } from './auto-park.ts';
+import type { Core } from './event-loop.ts';
 
 export interface GuardParts {
   readonly settings: Settings;
@@ -63,9 +63,9 @@ export class Guard {
   readonly #continuity: Continuity;
   readonly #fencing: Fencing;
   readonly #effects: Effects;
-  readonly #run: CoreRun;
+  readonly #run: CoreRunner;
   readonly #mesh: Mesh;
-  readonly #stoppedWork: StoppedWork;
+  readonly #autoPark: AutoPark;
   readonly #clients: Clients;
   readonly #commands: Commands;
   #isStopped = false;
@@ -88,7 +88,7 @@ export class Guard {
     const store = new VolatileStore(runDir);
     this.#continuity = new Continuity({ store, bootId, clocks, log, table: this.#table, gates });
     this.#effects = this.#makeEffects();
-    this.#run = new CoreRun({
+    this.#run = new CoreRunner({
       ...parts,
       stateDir,
       isFreshBoot,
@@ -97,12 +97,12 @@ export class Guard {
       continuity: this.#continuity,
       fencing: this.#fencing,
       effects: this.#effects,
-      afterTurn: (events, effects) => this.#afterTurn(events, effects),
+      afterTick: (events, effects) => this.#afterTurn(events, effects),
       onStarted: () => this.#onStarted(),
       leases: () => this.#status().leases,
     });
     this.#mesh = this.#makeMesh();
-    this.#stoppedWork = new StoppedWork({
+    this.#autoPark = new AutoPark({
       runDir,
       log,
       nowMs: () => clocks.monoMs(),
@@ -110,7 +110,7 @@ export class Guard {
       status: () => this.#status(),
       isReplicated: (name) =>
         this.#run.desired?.leases.find((lease) => lease.name === name)?.isReplicated === true,
-      say: () => this.#sayStopping(),
+      say: () => this.#announceStopping(),
     });
     this.#clients = this.#makeClients();
     this.#commands = new Commands({
@@ -119,7 +119,7 @@ export class Guard {
       table: this.#table,
       fencing: this.#fencing,
       run: this.#run,
-      stoppedWork: this.#stoppedWork,
+      stoppedWork: this.#autoPark,
       leases: () => this.#status().leases,
       end: () => this.#end(),
     });
@@ -134,10 +134,10 @@ export class Guard {
     this.#housekeeping = setInterval(() => this.#housekeep(), housekeepingMs);
   }
 
-  /** Handles SIGTERM: parks or releases the held leases (see `StoppedWork`) and stops the guard. */
-  async standDown(): Promise<void> {
+  /** Handles SIGTERM: parks or releases the held leases (see `AutoPark`) and stops the guard. */
+  async shutDownGracefully(): Promise<void> {
     const isShutdown = isHostStopping();
-    if (this.#run.isRunning) await this.#stoppedWork.end(() => isShutdown);
+    if (this.#run.isRunning) await this.#autoPark.end(() => isShutdown);
     await this.stop();
     if (await isShutdown) await this.#killFrozen();
   }
@@ -191,15 +191,15 @@ export class Guard {
 
   // ---- Desired state ----------------------------------------------------------------------------------------------
 
-  #onDesired(said: GuardDesired): void {
+  #onDesired(received: GuardDesired): void {
     const before = this.#run.desired;
-    const fault = faultOf(withKnownProfiles(said, before));
+    const fault = validateDesired(withKnownProfiles(received, before));
     if (fault !== null) return this.#log.error('guard.desired-refused', { fault });
     const { gates } = this.#fencing;
-    const wish = keepGates(said, this.#table, (gate) => gates?.look(gate) === 'populated');
+    const withGates = keepGates(received, this.#table, (gate) => gates?.look(gate) === 'populated');
     // Save the state with any unknown profiles intact, because a newer guard may support them.
-    this.#desiredFile.keep(wish, this.#log);
-    this.#apply(withKnownProfiles(wish, before) as GuardDesired);
+    this.#desiredFile.keep(withGates, this.#log);
+    this.#apply(withKnownProfiles(withGates, before) as GuardDesired);
   }
 
   #apply(desired: GuardDesired): void {
@@ -219,15 +219,15 @@ export class Guard {
   #onStarted(): void {
     // Release leases acquired by command, because their clients were connected to the previous guard.
     this.#commands.abandon(this.#table.acquired().map(({ name }) => name));
-    void this.#stoppedWork.takeUp();
+    void this.#autoPark.takeUp();
   }
 
   #afterTurn(events: readonly CoreEvent[], effects: readonly CoreEffect[]): void {
     this.#fencing.pet();
-    const isNews =
+    const hasChanged =
       events.some(({ kind }) => kind !== 'message' && kind !== 'tick') ||
       effects.some(({ kind }) => kind === 'notice' || kind === 'gate' || kind === 'persist');
-    if (isNews) this.#clients.statusChanged();
+    if (hasChanged) this.#clients.statusChanged();
   }
 
   // ---- Wiring -------------------------------------------------------------------------------------------------------
@@ -263,23 +263,23 @@ export class Guard {
       nowMs: () => clocks.monoMs(),
       onMessage: (from, message) => this.#onMessage(from, message),
       onPeer: (host) => {
-        if (!this.#mesh.isReachable(host)) this.#stoppedWork.onDisconnected(host);
+        if (!this.#mesh.isReachable(host)) this.#autoPark.onDisconnected(host);
         this.#clients.statusChanged();
       },
     });
   }
 
   #onMessage(from: HostId, message: Message): void {
-    if (message.kind === 'accepted') this.#stoppedWork.onAccepted(from);
+    if (message.kind === 'accepted') this.#autoPark.onAccepted(from);
     if (message.kind !== 'stopping') this.#run.enqueue({ kind: 'message', from, message });
-    else if (message.env === this.#run.desired?.env) this.#stoppedWork.onStopping(from);
+    else if (message.env === this.#run.desired?.env) this.#autoPark.onStopping(from);
   }
 
   /**
    * Announces this guard's shutdown to all peers. Non-voters need it too, because they may hold leases that depend on
    * this vote.
    */
-  #sayStopping(): boolean {
+  #announceStopping(): boolean {
     const { env = '', peers = [], self } = this.#run.desired ?? {};
     const others = peers.filter(({ host }) => host !== self);
     for (const { host } of others) this.#mesh.send(host, [{ kind: 'stopping', env }]);
@@ -319,7 +319,7 @@ export class Guard {
     const timer = this.#fencing.timer();
     return {
       ...core,
-      leases: this.#stoppedWork.mark(core.leases),
+      leases: this.#autoPark.mark(core.leases),
       pid: process.pid,
       version,
       leasePort: this.#mesh.port,
@@ -340,21 +340,21 @@ export class Guard {
 
   #housekeep(): void {
     this.#fencing.pet();
-    void this.#mendRunDir();
-    void this.#fenceAgain();
-    this.#desiredFile.keepAgain(this.#log);
+    void this.#repairRunDir();
+    void this.#retryFencingTests();
+    this.#desiredFile.retrySave(this.#log);
     if (this.#run.core === null) return;
-    if (!this.#isStopped) void this.#stoppedWork.takeUp();
+    if (!this.#isStopped) void this.#autoPark.takeUp();
     if (this.#table.all().length > 0) this.#clients.pushStatus();
-    const news = this.#fencing.traffic?.news() ?? null;
-    if (news !== null) this.#commands.notice(news);
-    this.#removeFormerGates();
+    const trafficEvent = this.#fencing.traffic?.news() ?? null;
+    if (trafficEvent !== null) this.#commands.notice(trafficEvent);
+    this.#removeUnusedGates();
     this.#run.keepHistory();
     void this.#effects.repair(() => this.#parts.clocks.now().authorityMs);
     this.#effects.keepShut();
   }
 
-  async #fenceAgain(): Promise<void> {
+  async #retryFencingTests(): Promise<void> {
     if (!(await this.#fencing.again(this.#run.desired))) return;
     this.#run.follow();
     this.#clients.statusChanged();
@@ -364,7 +364,7 @@ export class Guard {
    * Recreates the run directory and socket if they were deleted. Otherwise the daemon could neither connect nor start a
    * replacement guard, and a restarted guard would find no saved state.
    */
-  async #mendRunDir(): Promise<void> {
+  async #repairRunDir(): Promise<void> {
     const { runDir } = this.#parts.settings;
     const path = join(runDir, guardRunFiles.socket);
     if (this.#isStopped || existsSync(path)) return;
@@ -383,9 +383,9 @@ export class Guard {
     }
   }
 
-  #removeFormerGates(): void {
+  #removeUnusedGates(): void {
     if (this.#run.desired === null) return;
-    const former = this.#continuity.removeFormer(this.#run.desired, this.#effects.open);
+    const former = this.#continuity.removeUnused(this.#run.desired, this.#effects.open);
     for (const gate of former) this.#fencing.dirs.remove(gate);
   }
 }

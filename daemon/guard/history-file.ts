@@ -17,7 +17,7 @@ import {
   Malformed,
   text,
 } from '../lease/wire/fields.ts';
-import { historyWords } from '../lease/guard-api.ts';
+import { historyKinds } from '../lease/guard-api.ts';
 import type { GuardDesired, LeaseHistory, LeaseStatus } from '../lease/guard-api.ts';
 import { leaseLimits } from '../lease/model.ts';
 import type { Instant, LeaseName } from '../lease/model.ts';
@@ -33,7 +33,7 @@ const retryMs = 60_000;
 type LeaseOwnHistory = Pick<LeaseStatus, 'name' | 'history'>;
 
 /** Identifies whose history a file contains. Another environment may have unrelated leases with the same names. */
-type Life = Pick<GuardDesired, 'clusterId' | 'env' | 'self'>;
+type HistoryOwner = Pick<GuardDesired, 'clusterId' | 'env' | 'self'>;
 
 export interface HistorySource {
   /** A counter that changes whenever there is new history to save. */
@@ -57,10 +57,14 @@ export class HistoryFile {
    * Reads the saved history of each lease. Times are converted to this process's authority clock, so most predate its
    * start.
    */
-  read(life: Life, now: Instant, wallMs: number): ReadonlyMap<LeaseName, readonly HistoryEntry[]> {
+  read(
+    owner: HistoryOwner,
+    now: Instant,
+    wallMs: number,
+  ): ReadonlyMap<LeaseName, readonly HistoryEntry[]> {
     try {
       if (!existsSync(this.#path)) return new Map();
-      const kept = parse(JSON.parse(readFileSync(this.#path, 'utf8')), life);
+      const kept = parse(JSON.parse(readFileSync(this.#path, 'utf8')), owner);
       const entries = kept.map(({ name, history }) => {
         const onAuthority = history.map(({ atWallMs, ...entry }) => ({
           ...entry,
@@ -77,26 +81,26 @@ export class HistoryFile {
   }
 
   /** Saves the history if it has changed, unless a write is already in progress. */
-  async keep(life: Life, source: HistorySource, nowMs: number): Promise<void> {
+  async keep(owner: HistoryOwner, source: HistorySource, nowMs: number): Promise<void> {
     if (this.#writing !== null || nowMs < this.#retryAtMs) return;
-    await this.#write(life, source, nowMs);
+    await this.#write(owner, source, nowMs);
   }
 
   /**
    * Saves the history before the process exits. Waits for any write in progress, which would otherwise overwrite it
    * with older data.
    */
-  async settle(life: Life, source: HistorySource, nowMs: number): Promise<void> {
+  async settle(owner: HistoryOwner, source: HistorySource, nowMs: number): Promise<void> {
     await this.#writing;
-    await this.#write(life, source, nowMs);
+    await this.#write(owner, source, nowMs);
   }
 
-  async #write(life: Life, source: HistorySource, nowMs: number): Promise<void> {
+  async #write(owner: HistoryOwner, source: HistorySource, nowMs: number): Promise<void> {
     const { changes } = source;
     if (changes === this.#writtenChanges) return;
     const write = async (): Promise<void> => {
       try {
-        await writeFileDurably(this.#path, [bytesOf(life, source)]);
+        await writeFileDurably(this.#path, [encodeHistory(owner, source)]);
         this.#writtenChanges = changes;
       } catch (error) {
         this.#failed(error);
@@ -113,7 +117,7 @@ export class HistoryFile {
   }
 }
 
-function bytesOf({ clusterId, env, self }: Life, source: HistorySource): Uint8Array {
+function encodeHistory({ clusterId, env, self }: HistoryOwner, source: HistorySource): Uint8Array {
   const all = source.leases();
   const each = Math.min(keptMax, Math.max(1, Math.floor(entriesMax / all.length)));
   const leases = all.flatMap(({ name, history }) => {
@@ -130,11 +134,11 @@ function bytesOf({ clusterId, env, self }: Life, source: HistorySource): Uint8Ar
  * Parses the history file, or throws `Malformed`. Returns no entries if it belongs to another cluster, environment or
  * host, or to a newer version.
  */
-function parse(value: unknown, life: Life): readonly LeaseOwnHistory[] {
+function parse(value: unknown, owner: HistoryOwner): readonly LeaseOwnHistory[] {
   const kept = fields(value);
   if (kept['v'] !== 1) return [];
-  if (kept['clusterId'] !== life.clusterId) return [];
-  if (kept['env'] !== life.env || kept['self'] !== life.self) return [];
+  if (kept['clusterId'] !== owner.clusterId) return [];
+  if (kept['env'] !== owner.env || kept['self'] !== owner.self) return [];
   return list(kept['leases'], leaseLimits.leasesMax, (lease) => {
     const { name, history } = fields(lease);
     return { name: leaseName(name), history: list(history, keptMax, parseEntry) };
@@ -143,12 +147,12 @@ function parse(value: unknown, life: Life): readonly LeaseOwnHistory[] {
 
 function parseEntry(value: unknown): LeaseHistory {
   const { epoch, host, what, why, atWallMs } = fields(value);
-  const word = historyWords.find((one) => one === what);
-  if (word === undefined) throw new Malformed('unknown kind of history entry');
+  const kind = historyKinds.find((one) => one === what);
+  if (kind === undefined) throw new Malformed('unknown kind of history entry');
   return {
     epoch: counter(epoch),
     host: hostId(host),
-    what: word,
+    what: kind,
     why: text(why, whyCharsMax),
     atWallMs: integer(atWallMs, 0, Number.MAX_SAFE_INTEGER),
   };

@@ -8,7 +8,7 @@
  */
 import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { isAbsent } from '../store/durable.ts';
+import { isNotFound } from '../store/durable.ts';
 
 // World-readable, because containers may run as any user. The parent directories keep other users on the host out.
 const dirMode = 0o755;
@@ -71,7 +71,7 @@ export class LeaseDirs {
       this.#epochs.set(gate, text);
       return text;
     } catch (error) {
-      if (isAbsent(error)) return null;
+      if (isNotFound(error)) return null;
       throw error;
     }
   }

@@ -18,13 +18,13 @@ export interface LeaseEntry {
 /**
  * Maximum number of removed leases that are remembered so that they can still be fenced. The oldest are dropped first.
  */
-const formerMax = 256;
+const removedMax = 256;
 
 export class LeaseTable {
   #wanted = new Map<LeaseName, LeaseEntry>();
   /** The leases acquired by tools, by name. */
   readonly #acquired = new Map<LeaseName, LeaseEntry>();
-  readonly #former = new Map<LeaseName, LeaseEntry>();
+  readonly #removed = new Map<LeaseName, LeaseEntry>();
 
   setDesired(desired: GuardDesired): void {
     const before = this.#wanted;
@@ -44,7 +44,7 @@ export class LeaseTable {
   }
 
   get(name: LeaseName): LeaseEntry | null {
-    return this.#wanted.get(name) ?? this.#acquired.get(name) ?? this.#former.get(name) ?? null;
+    return this.#wanted.get(name) ?? this.#acquired.get(name) ?? this.#removed.get(name) ?? null;
   }
 
   /** Whether the lease is in the daemon's desired state. Such a lease cannot be acquired by command. */
@@ -72,11 +72,11 @@ export class LeaseTable {
   }
 
   #retire(entry: LeaseEntry): void {
-    if (this.get(entry.name) !== null && !this.#former.has(entry.name)) return;
-    this.#former.set(entry.name, entry);
-    if (this.#former.size <= formerMax) return;
-    const [oldest] = this.#former.keys();
-    if (oldest !== undefined) this.#former.delete(oldest);
+    if (this.get(entry.name) !== null && !this.#removed.has(entry.name)) return;
+    this.#removed.set(entry.name, entry);
+    if (this.#removed.size <= removedMax) return;
+    const [oldest] = this.#removed.keys();
+    if (oldest !== undefined) this.#removed.delete(oldest);
   }
 }
 

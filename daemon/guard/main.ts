@@ -18,7 +18,7 @@ import { guardRunFiles, lockedStatus } from '../lease/guard-start.ts';
 import { Clocks, readBootId } from './clocks.ts';
 import { findCgroupTree, Gates } from './gates/gates.ts';
 import { Guard } from './guard.ts';
-import { restartVariable } from './keeper.ts';
+import { restartVariable } from './supervisor.ts';
 import { createGuardLog } from './log.ts';
 import { readSettings, usage, type Settings } from './settings.ts';
 
@@ -108,7 +108,7 @@ function endOnSignals(guard: Guard, log: Log): void {
       if (isStopping) return;
       isStopping = true;
       log.info('guard.stopping', { signal });
-      guard.standDown().then(
+      guard.shutDownGracefully().then(
         () => process.exit(0),
         (error: unknown) => {
           log.error('guard.stop-failed', { error: reasonOf(error) });

@@ -6,7 +6,7 @@ import { chmodSync, rmSync } from 'node:fs';
 import { createServer, type Server, type Socket } from 'node:net';
 import type { FromGuard, ToGuard } from '../lease/guard-api.ts';
 import type { Log } from '../ports.ts';
-import { isLineId } from './desired-fault.ts';
+import { isLineId } from './validation.ts';
 import { LineSplitter } from './lines.ts';
 
 /** Maximum length of a line. A desired state with 4096 leases takes 3 MB. */
@@ -183,7 +183,7 @@ export class GuardSocket {
 
 const kinds = new Set(['hello', 'desired', 'command', 'status', 'test-gate']);
 /** The message kinds that need a request id, because they get a reply. */
-const questions = new Set(['command', 'status', 'test-gate']);
+const requestKinds = new Set(['command', 'status', 'test-gate']);
 
 interface UnknownLine {
   readonly unknown: string;
@@ -201,7 +201,7 @@ function parseLine(text: string): ToGuard | UnknownLine | null {
     const { kind, id } = value as { readonly kind: unknown; readonly id?: unknown };
     if (typeof kind !== 'string') return null;
     if (!kinds.has(kind)) return { unknown: kind, id: isLineId(id) ? (id as number) : null };
-    return questions.has(kind) && !isLineId(id) ? null : (value as ToGuard);
+    return requestKinds.has(kind) && !isLineId(id) ? null : (value as ToGuard);
   } catch {
     // The line is not JSON, so the caller disconnects the client.
     return null;

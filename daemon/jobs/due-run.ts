@@ -9,7 +9,7 @@ import type { Service } from '../../crdt/objects.ts';
 import { readSchedule } from '../../crdt/schedule/schedule.ts';
 import type { ZoneOffset } from '../plan/local-time.ts';
 import { nextTime } from '../plan/schedule-times.ts';
-import { isAsked, runNumber, tickOf } from './runs.ts';
+import { isManual, runNumber, tickOf } from './runs.ts';
 import type { RunRecord } from './runs.ts';
 
 export const lateMsMax = 3_600_000;
@@ -81,7 +81,7 @@ export function countSkipped(
   wallMs: number,
   offsetOf: ZoneOffset,
 ): { readonly run: RunRecord; readonly nextMs: number } {
-  const beganMs = isAsked(run.number) ? run.startedMs : tickOf(run.number) * secondMs;
+  const beganMs = isManual(run.number) ? run.startedMs : tickOf(run.number) * secondMs;
   const afterMs = Math.max(run.lastSkippedMs ?? beganMs, (job.runSince ?? 0) * secondMs);
   let counted = run;
   let dueMs = nextRunMs(job, afterMs, offsetOf);
@@ -105,6 +105,6 @@ export function nextRunMs(job: Job, afterMs: number, offsetOf: ZoneOffset): numb
 }
 
 function lastOf(runs: readonly RunRecord[], isOfOperator: boolean): number {
-  const own = runs.filter(({ number }) => isAsked(number) === isOfOperator);
+  const own = runs.filter(({ number }) => isManual(number) === isOfOperator);
   return Math.max(0, ...own.map(({ number }) => tickOf(number)));
 }

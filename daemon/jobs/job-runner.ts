@@ -18,26 +18,26 @@ import { epochsPerTick, jobLeaseOf } from '../exclusive/jobs.ts';
 import type { Epoch, LeaseName } from '../lease/model.ts';
 import type { NodeApi } from '../node-api.ts';
 import { leaseNameOfService } from '../plan/leases.ts';
-import type { ContainerRuntime, JobTurn } from '../../plugins/api.ts';
-import { exactMomentOf } from '../../plugins/shared/moments.ts';
+import type { ContainerRuntime, DesiredJobRun } from '../../plugins/api.ts';
+import { timestampFromMs } from '../../plugins/shared/timestamps.ts';
 import { reportedInstances } from '../plan/reported.ts';
 import type { Clock, Log, Timer } from '../ports.ts';
 import { LatestFile } from '../store/latest-file.ts';
 import { zoneOffset } from '../time-zones.ts';
 import { countSkipped, dueRun, lateMsMax } from './due-run.ts';
 import type { Due } from './due-run.ts';
-import { keptLinesMax, readKeptLines } from './kept-lines.ts';
+import { outputTailLinesMax, readOutputTail } from './output-tail.ts';
 import { outcomeOf } from './run-outcome.ts';
 import type { RunSituation } from './run-outcome.ts';
 import {
   hasFailed,
-  isAsked,
+  isManual,
   knownRuns,
   merged,
   readRuns,
   runsFact,
   runsTopic,
-  runUnderWay,
+  runInProgress,
   tickOf,
 } from './runs.ts';
 import type { RunRecord } from './runs.ts';
@@ -62,20 +62,20 @@ export interface JobRunnerOptions {
   readonly log: Log;
 }
 
-const lookMs = 1_000;
+const pollMs = 1_000;
 /** The retry delay when there is no quorum or another host is competing for the same run. */
 const retryMs = 5_000;
 /**
  * How long to wait after an orderly handover, because the previous holder's result for its run may arrive slightly
  * after the lease.
  */
-const lastWordMs = 3_000;
+const resultGraceMs = 3_000;
 
 export class JobRunner {
   readonly #options: JobRunnerOptions;
   readonly #file: LatestFile;
   /** The run history of each job that this host has run, including runs reported by other hosts. */
-  readonly #book: Map<ObjectId, readonly RunRecord[]>;
+  readonly #history: Map<ObjectId, readonly RunRecord[]>;
   /** The cached next run of each job. */
   readonly #next = new Map<ObjectId, Due & { readonly key: string }>();
   /** When to next count the skipped runs of each job. */
@@ -94,11 +94,11 @@ export class JobRunner {
   constructor(options: JobRunnerOptions) {
     this.#options = options;
     this.#file = new LatestFile(join(options.stateDir, 'job-runs.json'));
-    this.#book = new Map(readRuns(parsed(this.#file.read())));
+    this.#history = new Map(readRuns(parsed(this.#file.read())));
   }
 
   start(): void {
-    if (this.#book.size > 0) this.#publish();
+    if (this.#history.size > 0) this.#publish();
     this.#tick();
   }
 
@@ -109,10 +109,10 @@ export class JobRunner {
   }
 
   /** Returns the run that each job's container belongs to, for the node's view of this host. */
-  turns(): ReadonlyMap<ObjectId, JobTurn> {
+  turns(): ReadonlyMap<ObjectId, DesiredJobRun> {
     const { host } = this.#options.node.self;
     return new Map(
-      [...this.#book].flatMap(([service, runs]) => {
+      [...this.#history].flatMap(([service, runs]) => {
         const own = runs.find((run) => run.host === host && run.state !== 'lost') ?? null;
         return own === null
           ? []
@@ -146,7 +146,7 @@ export class JobRunner {
   }
 
   #tick(): void {
-    this.#timer = this.#options.clock.setTimer(lookMs, () => {
+    this.#timer = this.#options.clock.setTimer(pollMs, () => {
       if (this.#ending.signal.aborted) return;
       this.look();
       this.#tick();
@@ -162,19 +162,19 @@ export class JobRunner {
     this.#forgetAllBut(jobs);
     if (jobs.length === 0) return;
     const leases = held();
-    const heard = knownRuns(node);
+    const reported = knownRuns(node);
     for (const job of jobs) {
       const lease = leaseNameOfService(job.id, inputs);
       const isHeld = lease !== null && leases.has(lease);
       const running = this.#running(job);
-      const runs = heard.get(job.id) ?? [];
+      const runs = reported.get(job.id) ?? [];
       if (running !== null) {
         this.#follow(job, running, { isHeld });
         this.#acceptLoss(job, runs);
         if (isHeld) this.#countSkipped(job);
       } else if (isHeld) {
         this.#closeOrphan(job, runs);
-        if (job.isEnabled && !isLeaving(lease)) this.#lookAt(job, runs);
+        if (job.isEnabled && !isLeaving(lease)) this.#startIfDue(job, runs);
       } else this.#orphanedMs.delete(job.id);
     }
   }
@@ -187,35 +187,37 @@ export class JobRunner {
 
   #forgetAllBut(jobs: readonly Service[]): void {
     const ids = new Set(jobs.map(({ id }) => id));
-    const gone = [...this.#book.keys()].filter((id) => !ids.has(id));
-    for (const id of gone) this.#book.delete(id);
+    const gone = [...this.#history.keys()].filter((id) => !ids.has(id));
+    for (const id of gone) this.#history.delete(id);
     if (gone.length > 0) this.#publish();
   }
 
   #running({ id }: Service): RunRecord | null {
     const { host } = this.#options.node.self;
-    const runs = this.#book.get(id) ?? [];
+    const runs = this.#history.get(id) ?? [];
     return runs.find((run) => run.state === 'running' && run.host === host) ?? null;
   }
 
   // ---- Starting runs ----
 
-  #lookAt(job: Service, heard: readonly RunRecord[]): void {
+  #startIfDue(job: Service, reported: readonly RunRecord[]): void {
     const { clock } = this.#options;
     const { id } = job;
     if (this.#trying.has(id) || clock.monotonicMs() < (this.#retryAtMs.get(id) ?? 0)) return;
-    const runs = merged(this.#book.get(id) ?? [], heard).map((run) => this.#asEnded(run));
+    const runs = merged(this.#history.get(id) ?? [], reported).map((run) =>
+      this.#markLostIfRemote(run),
+    );
     const due = this.#due(job, runs);
     if (due.number === null) return;
     this.#trying.add(id);
-    void this.#try(job, due.number, runs).finally(() => this.#trying.delete(id));
+    void this.#claimRun(job, due.number, runs).finally(() => this.#trying.delete(id));
   }
 
   /**
    * Marks another host's unfinished run as lost. This host holds the lease now, so the previous holder cannot still be
    * running the job.
    */
-  #asEnded(run: RunRecord): RunRecord {
+  #markLostIfRemote(run: RunRecord): RunRecord {
     if (run.state !== 'running' || run.host === this.#options.node.self.host) return run;
     const why = 'its host lost the lease and never reported a result';
     return { ...run, state: 'lost', endedMs: this.#options.clock.wallMs(), why };
@@ -233,11 +235,11 @@ export class JobRunner {
   }
 
   /** Tries to claim and start a run. Never throws. */
-  async #try(job: Service, number: number, runs: readonly RunRecord[]): Promise<void> {
+  async #claimRun(job: Service, number: number, runs: readonly RunRecord[]): Promise<void> {
     const { node, withLease, clock, log } = this.#options;
     const { id, name } = job;
     const epochMin = tickOf(number) * epochsPerTick;
-    const lease = jobLeaseOf(node.env, isAsked(number) ? `${id}-asked` : id);
+    const lease = jobLeaseOf(node.env, isManual(number) ? `${id}-asked` : id);
     const { signal } = this.#ending;
     try {
       const epoch = await withLease(lease, { title: `job ${name}`, epochMin, signal }, (hold) =>
@@ -247,8 +249,8 @@ export class JobRunner {
       log.info(isOurs ? 'job-run.begun' : 'job-run.begun-elsewhere', { name, number, epoch });
       const startedMs = clock.wallMs();
       const run = { number, host: node.self.host, startedMs };
-      const why = begunElsewhere(name, epoch, startedMs);
-      this.#keep(
+      const why = describeClaimedRun(name, epoch, startedMs);
+      this.#record(
         id,
         isOurs ? { ...run, state: 'running' } : { ...run, state: 'lost', endedMs: startedMs, why },
         runs,
@@ -270,7 +272,7 @@ export class JobRunner {
     this.#nextSkip.set(job.id, { key, nextMs });
     if (run === running) return;
     this.#options.log.warn('job-run.skipped', { name: job.name, skipped: run.skipped });
-    this.#keep(job.id, run, []);
+    this.#record(job.id, run, []);
   }
 
   // ---- Finishing runs ----
@@ -280,9 +282,9 @@ export class JobRunner {
     const wallMs = this.#options.clock.wallMs();
     const end = outcomeOf(run, instance, { ...lease, isEnabled: job.isEnabled, wallMs });
     if (end === null) return;
-    this.#keep(job.id, end, []);
+    this.#record(job.id, end, []);
     if (!hasFailed(end)) return;
-    this.#tellFailure(job, end);
+    this.#reportFailure(job, end);
     if (instance?.run === run.number) void this.#keepOutput(job, end, instance);
   }
 
@@ -290,50 +292,55 @@ export class JobRunner {
    * Closes a run that another host left unfinished. This host holds the lease, so that run is over even if no new one
    * is due.
    */
-  #closeOrphan(job: Service, heard: readonly RunRecord[]): void {
-    const orphan = runUnderWay(merged(this.#book.get(job.id) ?? [], heard));
+  #closeOrphan(job: Service, reported: readonly RunRecord[]): void {
+    const orphan = runInProgress(merged(this.#history.get(job.id) ?? [], reported));
     const nowMs = this.#options.clock.monotonicMs();
     const sinceMs = this.#orphanedMs.get(job.id) ?? nowMs;
     this.#orphanedMs.delete(job.id);
     if (orphan === null || orphan.host === this.#options.node.self.host) return;
-    if (nowMs - sinceMs < lastWordMs) {
+    if (nowMs - sinceMs < resultGraceMs) {
       this.#orphanedMs.set(job.id, sinceMs);
       return;
     }
-    const end = this.#asEnded(orphan);
-    this.#keep(job.id, end, heard);
-    this.#tellFailure(job, end);
+    const end = this.#markLostIfRemote(orphan);
+    this.#record(job.id, end, reported);
+    this.#reportFailure(job, end);
   }
 
   /**
    * Accepts that another lease holder marked this host's run as lost. If the run stayed open here, its container would
    * start again when the lease returns.
    */
-  #acceptLoss(job: Service, heard: readonly RunRecord[]): void {
+  #acceptLoss(job: Service, reported: readonly RunRecord[]): void {
     const own = this.#running(job);
-    const lost = heard.find(
+    const lost = reported.find(
       ({ number, host, state }) => number === own?.number && host === own.host && state === 'lost',
     );
     if (lost === undefined) return;
     const instance = this.#instanceOf(job);
     const mayTell = instance?.run === lost.number && ['running', 'exited'].includes(instance.state);
-    if (!mayTell) this.#keep(job.id, lost, []);
+    if (!mayTell) this.#record(job.id, lost, []);
   }
 
   /** Adds the last output lines to a failed run's record. Never throws, because the record is useful without them. */
   async #keepOutput(job: Service, end: RunRecord, instance: InstanceFact): Promise<void> {
     const { runtime, log } = this.#options;
     const { signal } = this.#ending;
-    const span = { after: exactMomentOf(end.startedMs), before: null, tail: keptLinesMax, signal };
+    const span = {
+      after: timestampFromMs(end.startedMs),
+      before: null,
+      tail: outputTailLinesMax,
+      signal,
+    };
     try {
-      const output = readKeptLines((await runtime()?.pastLines(instance, span)) ?? []);
-      if (output.length > 0 && !signal.aborted) this.#keep(job.id, { ...end, output }, []);
+      const output = readOutputTail((await runtime()?.pastLines(instance, span)) ?? []);
+      if (output.length > 0 && !signal.aborted) this.#record(job.id, { ...end, output }, []);
     } catch (error) {
       log.debug('job-run.no-output', { name: job.name, code: asClusterError(error).code });
     }
   }
 
-  #tellFailure(job: Service, end: RunRecord): void {
+  #reportFailure(job: Service, end: RunRecord): void {
     this.#options.node.emit({
       kind: 'job.failed',
       severity: 'warn',
@@ -348,21 +355,21 @@ export class JobRunner {
     return all.find(({ serviceId }) => serviceId === id) ?? null;
   }
 
-  #keep(id: ObjectId, run: RunRecord, heard: readonly RunRecord[]): void {
-    this.#book.set(id, merged([run], this.#book.get(id) ?? [], heard));
+  #record(id: ObjectId, run: RunRecord, reported: readonly RunRecord[]): void {
+    this.#history.set(id, merged([run], this.#history.get(id) ?? [], reported));
     this.#publish();
     this.#options.node.leasesChanged();
   }
 
   #publish(): void {
     const { node, log } = this.#options;
-    const fact = runsFact(this.#book);
+    const fact = runsFact(this.#history);
     this.#file.keep(JSON.stringify(fact), log);
     node.publishFact(runsTopic, fact);
   }
 }
 
-function begunElsewhere(name: string, epoch: Epoch, wallMs: number): string {
+function describeClaimedRun(name: string, epoch: Epoch, wallMs: number): string {
   const begunMs = Math.floor(epoch / epochsPerTick) * 1_000;
   if (begunMs <= wallMs + lateMsMax)
     return `another host may have started this run without reporting it; to make sure that it runs, use \`trellis job run ${name}\``;

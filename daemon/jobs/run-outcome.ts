@@ -3,7 +3,7 @@ import type { InstanceFact } from '../../crdt/facts/instances-fact.ts';
 import type { RunRecord } from './runs.ts';
 
 /** The time allowed for pulling the image and creating the container. */
-const beginMsMax = 15 * 60_000;
+const startMsMax = 15 * 60_000;
 /** How long to wait for the exit status, which becomes known slightly after the container stops. */
 const endKnownMs = 5_000;
 
@@ -32,18 +32,18 @@ export function outcomeOf(
     why,
     ...more,
   });
-  const isMade = instance?.run === run.number;
+  const isCreated = instance?.run === run.number;
   // Decide this before the process exits, because a process that is told to stop may exit with 0 without having
   // finished its work.
-  if (!isMade || instance.state !== 'exited' || instance.lastEnd === undefined) {
+  if (!isCreated || instance.state !== 'exited' || instance.lastEnd === undefined) {
     if (!isEnabled) return failed('an operator stopped it', { state: 'stopped' });
     if (endedBy !== undefined) return failed(`Trellis stopped the run: ${endedBy}`);
   }
   const reason = instance?.reason?.replace(/^[A-Z][A-Z_]+: /, '');
-  if (!isMade || instance.state !== 'exited') {
-    if (isMade && instance.state === 'running') return null;
-    const isRefused = isMade && instance.reason?.startsWith('START_FAILED') === true;
-    const isLate = wallMs - run.startedMs > beginMsMax;
+  if (!isCreated || instance.state !== 'exited') {
+    if (isCreated && instance.state === 'running') return null;
+    const isRefused = isCreated && instance.reason?.startsWith('START_FAILED') === true;
+    const isLate = wallMs - run.startedMs > startMsMax;
     if (isRefused || isLate)
       return failed(
         reason ?? (isHeld ? 'its container could not be created' : 'its host lost the lease'),

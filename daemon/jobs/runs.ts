@@ -2,11 +2,11 @@
  * The job run history that hosts share with each other. A host that takes over a job also adopts its known history, so
  * the history survives the loss of the host that recorded it.
  */
-import { fieldsOf, numberOr, textOr, wordOr } from '../../crdt/facts/fact-fields.ts';
+import { fieldsOf, numberOr, textOr, enumOr } from '../../crdt/facts/fact-fields.ts';
 import type { HostId, ObjectId } from '../../crdt/ids.ts';
 import type { OutputLine } from '../../plugins/api.ts';
 import type { NodeApi } from '../node-api.ts';
-import { keptCharsMax, readKeptLines } from './kept-lines.ts';
+import { outputTailCharsMax, readOutputTail } from './output-tail.ts';
 
 /** The topic of the status fact that every host publishes once it has run a job. */
 export const runsTopic = 'runs';
@@ -56,15 +56,15 @@ const allOutputCharsMax = 60_000;
  * Builds a run number from the second at which the run is due and whether it was requested manually. A scheduled and a
  * manual run may fall on the same second.
  */
-export function runNumber(tick: number, isAsked: boolean): number {
-  return tick * 2 + (isAsked ? 1 : 0);
+export function runNumber(tick: number, isManual: boolean): number {
+  return tick * 2 + (isManual ? 1 : 0);
 }
 
 export function tickOf(number: number): number {
   return Math.floor(number / 2);
 }
 
-export function isAsked(number: number): boolean {
+export function isManual(number: number): boolean {
   return number % 2 === 1;
 }
 
@@ -99,7 +99,7 @@ export function failuresIn(runs: readonly RunRecord[]): readonly RunRecord[] {
   return (success < 0 ? runs : runs.slice(0, success)).filter(hasFailed);
 }
 
-export function runUnderWay(runs: readonly RunRecord[] = []): RunRecord | null {
+export function runInProgress(runs: readonly RunRecord[] = []): RunRecord | null {
   return runs.find(({ state }) => state === 'running') ?? null;
 }
 
@@ -132,12 +132,12 @@ function readRun(value: unknown): readonly RunRecord[] {
     {
       number: number as number,
       host: host as HostId,
-      state: wordOr(state, states, 'lost'),
+      state: enumOr(state, states, 'lost'),
       startedMs: numberOr(startedMs),
       ...(typeof endedMs === 'number' ? { endedMs } : {}),
       ...(typeof exitCode === 'number' ? { exitCode } : {}),
       ...(why === undefined ? {} : { why: textOr(why).slice(0, whyCharsMax) }),
-      ...(Array.isArray(output) ? { output: readKeptLines(output) } : {}),
+      ...(Array.isArray(output) ? { output: readOutputTail(output) } : {}),
       ...(typeof skipped === 'number' ? { skipped, lastSkippedMs: numberOr(lastSkippedMs) } : {}),
     },
   ];
@@ -154,12 +154,12 @@ export function runsFact(all: KnownRuns): RunsFact {
     jobs
       .flatMap(([, runs]) => runs.find(({ output }) => output !== undefined) ?? [])
       .toSorted((a, b) => b.startedMs - a.startedMs)
-      .slice(0, Math.floor(allOutputCharsMax / keptCharsMax)),
+      .slice(0, Math.floor(allOutputCharsMax / outputTailCharsMax)),
   );
-  const told = (run: RunRecord): RunRecord => (whole.has(run) ? run : withoutOutput(run));
+  const published = (run: RunRecord): RunRecord => (whole.has(run) ? run : withoutOutput(run));
   return {
     v: 1,
-    jobs: jobs.map(([service, runs]) => ({ service, runs: runs.slice(0, each).map(told) })),
+    jobs: jobs.map(([service, runs]) => ({ service, runs: runs.slice(0, each).map(published) })),
   };
 }
 

@@ -9,7 +9,7 @@ import { leaseLimits } from './model.ts';
 import type { Instant, LeaseName } from './model.ts';
 import { clockMarginMs, clockRateError } from './profiles.ts';
 import type { Shared } from './shared.ts';
-import type { Turn } from './turn.ts';
+import type { EventContext } from './event-context.ts';
 
 export interface CommandParts {
   readonly shared: Shared;
@@ -49,7 +49,7 @@ export class Commands {
     this.#parts = parts;
   }
 
-  run(id: number, command: GuardCommand, turn: Turn, now: Instant): void {
+  run(id: number, command: GuardCommand, turn: EventContext, now: Instant): void {
     turn.onInnerReply ??= (inner, reply) => this.#onInner(inner, reply, turn);
     switch (command.kind) {
       case 'acquire':
@@ -97,7 +97,7 @@ export class Commands {
   }
 
   /** Replies to a `force-voters` command once the new generation is active or the command has timed out. */
-  tick(turn: Turn): void {
+  tick(turn: EventContext): void {
     const forcing = this.#forcing;
     if (!forcing) return;
     if (this.#parts.chain.ref().generation > forcing.generation) {
@@ -109,7 +109,7 @@ export class Commands {
     }
   }
 
-  #one(id: number, name: LeaseName, turn: Turn, act: (agent: LeaseAgent) => void): void {
+  #one(id: number, name: LeaseName, turn: EventContext, act: (agent: LeaseAgent) => void): void {
     const agent = this.#parts.agents.get(name);
     if (!agent) {
       turn.refuse(id, 'LEASE_UNKNOWN', { name });
@@ -135,7 +135,7 @@ export class Commands {
       }
     >,
     agent: LeaseAgent,
-    turn: Turn,
+    turn: EventContext,
   ): void {
     const { lease } = agent;
     switch (command.kind) {
@@ -149,7 +149,7 @@ export class Commands {
         this.#forceActive(id, agent, command.of ?? null, turn);
         return;
       case 'prepared':
-        this.#told(
+        this.#acknowledge(
           id,
           agent,
           turn,
@@ -157,7 +157,7 @@ export class Commands {
         );
         return;
       case 'stopped':
-        this.#told(
+        this.#acknowledge(
           id,
           agent,
           turn,
@@ -165,7 +165,7 @@ export class Commands {
         );
         return;
       case 'settled':
-        this.#told(
+        this.#acknowledge(
           id,
           agent,
           turn,
@@ -181,12 +181,12 @@ export class Commands {
     }
   }
 
-  #told(id: number, agent: LeaseAgent, turn: Turn, isExpected: boolean): void {
+  #acknowledge(id: number, agent: LeaseAgent, turn: EventContext, isExpected: boolean): void {
     if (isExpected) turn.reply(id, { isOk: true });
     else this.#busy(id, agent, 'no handover is waiting for this response', turn);
   }
 
-  #isHeld(id: number, agent: LeaseAgent, turn: Turn): boolean {
+  #isHeld(id: number, agent: LeaseAgent, turn: EventContext): boolean {
     const { lease } = agent;
     const host = this.#parts.shared.self;
     if (lease.isParked) turn.refuse(id, 'LEASE_PARKED', { name: lease.name, host });
@@ -203,7 +203,7 @@ export class Commands {
    * Releases the lease or cancels a pending request for it. Otherwise the lease could be held for a client that has
    * disconnected.
    */
-  #release(id: number, agent: LeaseAgent, why: string, turn: Turn): void {
+  #release(id: number, agent: LeaseAgent, why: string, turn: EventContext): void {
     const { lease } = agent;
     const wasAsked = agent.cancelAcquire(turn);
     if (wasAsked && !lease.isHolding) turn.reply(id, { isOk: true });
@@ -211,7 +211,7 @@ export class Commands {
       lease.handovers.giver.giveUp('release', lease.newId(), why, id, turn);
   }
 
-  #pause(id: number, agent: LeaseAgent, maxMs: number, turn: Turn): void {
+  #pause(id: number, agent: LeaseAgent, maxMs: number, turn: EventContext): void {
     const { lease } = agent;
     if (!(maxMs >= 1 && maxMs <= pauseMsMax)) {
       turn.refuse(id, 'INVALID', {
@@ -226,7 +226,13 @@ export class Commands {
     if (reason !== null) this.#busy(id, agent, reason, turn);
   }
 
-  #switch(id: number, agent: LeaseAgent, to: HostId | null, reason: string, turn: Turn): void {
+  #switch(
+    id: number,
+    agent: LeaseAgent,
+    to: HostId | null,
+    reason: string,
+    turn: EventContext,
+  ): void {
     const { lease } = agent;
     if (!this.#isHeld(id, agent, turn)) return;
     const { name } = lease;
@@ -247,7 +253,11 @@ export class Commands {
     else lease.handovers.giver.give(lease.newId(), to, reason, id, turn);
   }
 
-  #acquire(id: number, command: Extract<GuardCommand, { kind: 'acquire' }>, turn: Turn): void {
+  #acquire(
+    id: number,
+    command: Extract<GuardCommand, { kind: 'acquire' }>,
+    turn: EventContext,
+  ): void {
     const { name } = command.lease;
     if (name === '' || name.length > leaseLimits.nameCharsMax || this.#parts.isListed(name)) {
       turn.refuse(id, 'LEASE_DENIED', {
@@ -277,7 +287,7 @@ export class Commands {
     this.#parts.touch(agent);
   }
 
-  #all(id: number, kind: 'park' | 'unpark', turn: Turn): void {
+  #all(id: number, kind: 'park' | 'unpark', turn: EventContext): void {
     // Locks are never parked, because the client that holds one will be disconnected by the time the guard restarts.
     const affected = [...this.#parts.agents.values()].filter((agent) =>
       kind === 'park' ? agent.lease.isHolding && !isLock(agent) : agent.lease.isParked,
@@ -298,7 +308,7 @@ export class Commands {
     }
   }
 
-  #park(id: number, kind: 'park' | 'unpark', agent: LeaseAgent, turn: Turn): void {
+  #park(id: number, kind: 'park' | 'unpark', agent: LeaseAgent, turn: EventContext): void {
     const { lease } = agent;
     const { name } = lease;
     const host = this.#parts.shared.self;
@@ -318,7 +328,7 @@ export class Commands {
     else turn.refuse(id, 'LEASE_NOT_HELD', { name, host, reason: 'it is not parked by this host' });
   }
 
-  #onInner(inner: number, reply: GuardReply, turn: Turn): void {
+  #onInner(inner: number, reply: GuardReply, turn: EventContext): void {
     const group = this.#groups.get(inner);
     if (!group) return;
     this.#groups.delete(inner);
@@ -326,7 +336,7 @@ export class Commands {
     if (--group.left === 0) turn.reply(group.id, group.fault ?? { isOk: true });
   }
 
-  #forceActive(id: number, agent: LeaseAgent, of: HostId | null, turn: Turn): void {
+  #forceActive(id: number, agent: LeaseAgent, of: HostId | null, turn: EventContext): void {
     const { lease } = agent;
     const { self, electorate } = this.#parts.shared;
     const { name } = lease;
@@ -347,7 +357,7 @@ export class Commands {
     id: number,
     voters: readonly HostId[],
     assertDead: readonly HostId[],
-    turn: Turn,
+    turn: EventContext,
     now: Instant,
   ): void {
     const { chain } = this.#parts;
@@ -369,7 +379,7 @@ export class Commands {
     this.#forcing = { id, generation, untilMs };
   }
 
-  #exit(id: number, isForced: boolean, turn: Turn): void {
+  #exit(id: number, isForced: boolean, turn: EventContext): void {
     const { agents, chain, acceptor, shared } = this.#parts;
     const held = [...agents.values()].find(({ lease }) => lease.isHolding)?.lease;
     const voters = chain.current()?.config.voters.length ?? 0;
@@ -380,11 +390,11 @@ export class Commands {
     else turn.refuse(id, 'LEASE_BUSY', { name: 'voters', reason: 'this host is a voter' });
   }
 
-  #busy(id: number, agent: LeaseAgent, reason: string, turn: Turn): void {
+  #busy(id: number, agent: LeaseAgent, reason: string, turn: EventContext): void {
     turn.refuse(id, 'LEASE_BUSY', { name: agent.lease.name, reason });
   }
 
-  #noQuorum(id: number, reason: string, turn: Turn): void {
+  #noQuorum(id: number, reason: string, turn: EventContext): void {
     turn.refuse(id, 'NO_QUORUM', { env: this.#parts.chain.ref().env, reason });
   }
 }

@@ -3,22 +3,22 @@
  */
 import type { HostId } from '../../crdt/ids.ts';
 import type { GuardStatus, LeaseStatus } from './guard-api.ts';
-import { answerKinds, type Message } from './wire/messages.ts';
+import { responseKinds, type Message } from './wire/messages.ts';
 import { majorityOf } from './model.ts';
 import type { ChosenConfig, Instant } from './model.ts';
 
 /** A voter counts as unreachable after this long without a message from it. */
-const heardMs = 8_000;
+const unreachableAfterMs = 8_000;
 /**
  * A voter counts as abstaining if it sends requests but no responses for this long. Every voter is queried at least
  * every 6 s.
  */
 const answeredMs = 20_000;
 /** Maximum number of hosts whose last contact is tracked. Non-voters are evicted first. */
-const heardMax = 256;
+const trackedHostsMax = 256;
 
 /** The last contact with a host, on the monotonic clock. */
-interface Word {
+interface LastContact {
   readonly atMs: number;
   /**
    * Time of the host's last response. The first message after a gap also counts as a response; later requests do not.
@@ -27,28 +27,28 @@ interface Word {
 }
 
 /** Tracks when each host last sent a message and when it last sent a response. */
-export class Heard {
-  readonly #words = new Map<HostId, Word>();
+export class ContactTracker {
+  readonly #contacts = new Map<HostId, LastContact>();
 
   /**
    * Records a message from a host. The active `voters` are never evicted, however many other hosts there are or have
    * been.
    */
   note(from: HostId, kind: Message['kind'], monoMs: number, voters: readonly HostId[]): void {
-    const before = this.#words.get(from);
-    if (before === undefined && this.#words.size >= heardMax)
-      for (const host of this.#words.keys()) {
+    const before = this.#contacts.get(from);
+    if (before === undefined && this.#contacts.size >= trackedHostsMax)
+      for (const host of this.#contacts.keys()) {
         if (voters.includes(host)) continue;
-        this.#words.delete(host);
+        this.#contacts.delete(host);
         break;
       }
-    const isBack = before === undefined || monoMs - before.atMs >= heardMs;
-    const answeredAtMs = isBack || answerKinds.has(kind) ? monoMs : before.answeredAtMs;
-    this.#words.set(from, { atMs: monoMs, answeredAtMs });
+    const isBack = before === undefined || monoMs - before.atMs >= unreachableAfterMs;
+    const answeredAtMs = isBack || responseKinds.has(kind) ? monoMs : before.answeredAtMs;
+    this.#contacts.set(from, { atMs: monoMs, answeredAtMs });
   }
 
-  of(host: HostId): Word | undefined {
-    return this.#words.get(host);
+  of(host: HostId): LastContact | undefined {
+    return this.#contacts.get(host);
   }
 }
 
@@ -60,7 +60,7 @@ export interface CoreView {
   /** The monotonic time until which the local voter abstains. May be in the past. */
   readonly silentUntilMs: number;
   readonly hasForgotten: boolean;
-  readonly heard: Heard;
+  readonly heard: ContactTracker;
   readonly leases: readonly LeaseStatus[];
   readonly counters: GuardStatus['counters'];
   readonly now: Instant;
@@ -75,11 +75,11 @@ export function coreStatus(view: CoreView): GuardStatus {
       const isSilent = silentMs > 0 || view.hasForgotten;
       return { host, isReachable: true, isSilent, lastHeardMs: 0 };
     }
-    const word = view.heard.of(host);
-    const lastHeardMs = word === undefined ? null : Math.max(0, now.monoMs - word.atMs);
-    const isReachable = lastHeardMs !== null && lastHeardMs < heardMs;
+    const contact = view.heard.of(host);
+    const lastHeardMs = contact === undefined ? null : Math.max(0, now.monoMs - contact.atMs);
+    const isReachable = lastHeardMs !== null && lastHeardMs < unreachableAfterMs;
     const isSilent =
-      word !== undefined && isReachable && now.monoMs - word.answeredAtMs > answeredMs;
+      contact !== undefined && isReachable && now.monoMs - contact.answeredAtMs > answeredMs;
     return { host, isReachable, isSilent, lastHeardMs };
   });
   const reachable = voters.filter((voter) => voter.isReachable && !voter.isSilent).length;

@@ -11,7 +11,7 @@
  * the earliest deadline keeps this cheap.
  *
  * Based on M. Trencseni, "PaxosLease Revisited" (2026). Our changes are described at the top of each component, and
- * with their reasons in `daemon/docs/leases.md`.
+ * with their reasons in `daemon/docs/internals/leases.md`.
  */
 import type { HostId } from '../../crdt/ids.ts';
 import type { Random } from '../ports.ts';
@@ -23,7 +23,7 @@ import { Chain } from './chain/chain.ts';
 import type { Adoption } from './chain/chain-ports.ts';
 import { Commands } from './commands.ts';
 import type { CoreEffect, CoreEvent, CoreStart } from './core-api.ts';
-import { coreStatus, Heard } from './core-status.ts';
+import { coreStatus, ContactTracker } from './core-status.ts';
 import type { GuardDesired, GuardStatus } from './guard-api.ts';
 import type { Accept, ConfigRef, Message, Prepare } from './wire/messages.ts';
 import type { ChosenConfig, Instant } from './model.ts';
@@ -31,9 +31,9 @@ import { silenceMs } from './profiles.ts';
 import { Reminders } from './reminders.ts';
 import { newShared } from './shared.ts';
 import type { Shared } from './shared.ts';
-import { Turn } from './turn.ts';
-import { VoterWish } from './chain/voter-wish.ts';
-import { Wishes } from './wishes.ts';
+import { EventContext } from './event-context.ts';
+import { VoterReconciler } from './chain/voter-reconciler.ts';
+import { DesiredLeases } from './desired-leases.ts';
 
 /** The state that `volatileState()` returns, from which a restarted guard resumes. */
 export interface CoreMemory {
@@ -55,16 +55,16 @@ export interface CoreMemory {
 
 export class GuardCore {
   readonly #self: HostId;
-  readonly #turn: Turn;
+  readonly #turn: EventContext;
   readonly #shared: Shared;
   readonly #acceptor: Acceptor;
   readonly #chain: Chain;
   readonly #commands: Commands;
   readonly #agents: Agents;
-  readonly #wishes: Wishes;
-  readonly #voterWish: VoterWish;
+  readonly #desiredLeases: DesiredLeases;
+  readonly #voterReconciler: VoterReconciler;
   readonly #reminders: Reminders;
-  readonly #heard = new Heard();
+  readonly #contacts = new ContactTracker();
   readonly #counters = { messages: 0, ticks: 0, dropped: 0, turns: 0 };
   #chosen: ChosenConfig | null = null;
   #ref: ConfigRef;
@@ -82,19 +82,19 @@ export class GuardCore {
   constructor(start: CoreStart, random: Random, now: Instant) {
     this.#self = start.self;
     const memory = start.volatile as CoreMemory | null;
-    this.#turn = new Turn(start.self, memory?.token ?? 0);
+    this.#turn = new EventContext(start.self, memory?.token ?? 0);
     this.#turn.begin(now);
     this.#shared = newShared(start, random, now);
     this.#agents = new Agents(this.#shared);
-    this.#wishes = new Wishes(start.self);
+    this.#desiredLeases = new DesiredLeases(start.self);
     this.#reminders = this.#newReminders();
-    this.#voterWish = this.#newVoterWish();
+    this.#voterReconciler = this.#newVoterReconciler();
     this.#acceptor = new Acceptor({
       self: start.self,
-      isEligible: (name, host, isForced) => this.#wishes.isEligible(name, host, isForced),
-      lockDelayMs: (name) => this.#wishes.lockDelayMs(name),
-      isListed: (name) => this.#wishes.isListed(name),
-      isForsaken: (name, host) => this.#wishes.isForsaken(name, host),
+      isEligible: (name, host, isForced) => this.#desiredLeases.isEligible(name, host, isForced),
+      lockDelayMs: (name) => this.#desiredLeases.lockDelayMs(name),
+      isListed: (name) => this.#desiredLeases.isListed(name),
+      isAbandonedBy: (name, host) => this.#desiredLeases.isAbandonedBy(name, host),
       isFull: () => this.#chain.isFull(),
       ttlMsMax: () => this.#chosen?.config.ttlMsMax ?? 0,
       env: () => this.#ref.env,
@@ -132,24 +132,24 @@ export class GuardCore {
     }
     this.#noteVoters();
     if (memory && memory.generation === this.#ref.generation) this.#resume(memory);
-    else this.#startAnew(start, now);
+    else this.#startNewSession(start, now);
     this.#commands = this.#newCommands();
   }
 
   #newReminders(): Reminders {
     return new Reminders({
       leases: () => this.#agents.leases(),
-      firstListed: () => this.#wishes.listed.keys().next().value,
-      isListed: (name) => this.#wishes.isListed(name),
-      peers: () => this.#wishes.peers,
+      firstListed: () => this.#desiredLeases.listed.keys().next().value,
+      isListed: (name) => this.#desiredLeases.isListed(name),
+      peers: () => this.#desiredLeases.peers,
       ref: () => this.#chain.askRef(),
       voters: () => this.#shared.electorate?.voters ?? null,
-      isHeardHere: (name, turn) => this.#isVoter && this.#acceptor.refusesUs(name, turn),
+      isTrackedLocally: (name, turn) => this.#isVoter && this.#acceptor.refusesUs(name, turn),
     });
   }
 
-  #newVoterWish(): VoterWish {
-    return new VoterWish({
+  #newVoterReconciler(): VoterReconciler {
+    return new VoterReconciler({
       isPlanner: (env) => this.#agents.get(`planner/${env}`)?.lease.isHolding ?? true,
       ttlMsMax: () => this.#chosen?.config.ttlMsMax ?? null,
       want: (voters, now) => this.#runChain(this.#chain.want(voters, now)),
@@ -163,7 +163,7 @@ export class GuardCore {
       agents: this.#agents.byName,
       acceptor: this.#acceptor,
       chain: this.#chain,
-      isListed: (name) => this.#wishes.isListed(name),
+      isListed: (name) => this.#desiredLeases.isListed(name),
       agent: (name) => this.#agents.add(name),
       touch: (agent) => this.#agents.touch(agent),
       daemonStopping: () => {
@@ -183,7 +183,7 @@ export class GuardCore {
     if (this.#isDaemonDue) this.#onDaemonMissed();
   }
 
-  #startAnew(start: CoreStart, now: Instant): void {
+  #startNewSession(start: CoreStart, now: Instant): void {
     this.#shared.session = newSession(this.#shared.random);
     // The voters may have been changed or forced while this host was down, so ask peers before voting for ourselves.
     this.#reminders.mustAsk();
@@ -272,7 +272,7 @@ export class GuardCore {
       chosen: this.#chosen,
       silentUntilMs: this.#acceptor.silentUntilMs,
       hasForgotten: this.#chain.hasForgotten,
-      heard: this.#heard,
+      heard: this.#contacts,
       leases,
       counters: this.#counters,
       now,
@@ -293,7 +293,7 @@ export class GuardCore {
     switch (event.kind) {
       case 'message':
         this.#counters.messages++;
-        this.#heardOf(event.from, event.message, turn.monoMs);
+        this.#recordContact(event.from, event.message, turn.monoMs);
         this.#onMessage(event.from, event.message, now);
         return;
       case 'tick':
@@ -329,8 +329,8 @@ export class GuardCore {
     }
   }
 
-  #heardOf(from: HostId, { kind }: Message, monoMs: number): void {
-    this.#heard.note(from, kind, monoMs, this.#shared.electorate?.voters ?? []);
+  #recordContact(from: HostId, { kind }: Message, monoMs: number): void {
+    this.#contacts.note(from, kind, monoMs, this.#shared.electorate?.voters ?? []);
   }
 
   #onMessage(from: HostId, message: Message, now: Instant): void {
@@ -396,17 +396,17 @@ export class GuardCore {
   #onDesired(desired: GuardDesired, now: Instant): void {
     const turn = this.#turn;
     this.#shared.desired = desired;
-    this.#wishes.take(desired);
-    for (const [name, lease] of this.#wishes.listed)
+    this.#desiredLeases.take(desired);
+    for (const [name, lease] of this.#desiredLeases.listed)
       this.#agents.add(name)?.setDesired(lease, turn);
     this.#agents.each((agent) => {
       const { name, isByCommand, desired: before } = agent.lease;
-      if (!this.#wishes.isListed(name) && !isByCommand && before !== null)
+      if (!this.#desiredLeases.isListed(name) && !isByCommand && before !== null)
         agent.setDesired(null, turn);
     });
     if (desired.chosen) this.#runChain(this.#chain.adopt(desired.chosen, now));
     if (desired.isFounder) this.#runChain(this.#chain.found(now));
-    this.#voterWish.drive(desired, now);
+    this.#voterReconciler.drive(desired, now);
     this.#reminders.onDesired(turn);
     this.#dueMs = -Infinity;
   }
@@ -462,7 +462,7 @@ export class GuardCore {
     this.#commands.tick(turn);
     const dueMs = Math.min(this.#reminders.nextMs(), this.#commands.nextMs());
     this.#dueMs = Math.min(dueMs, this.#agents.settleDue(turn));
-    this.#voterWish.drive(this.#shared.desired, now);
+    this.#voterReconciler.drive(this.#shared.desired, now);
   }
 
   /** Delivers messages addressed to this host until none are left and every affected lease has been reevaluated. */
@@ -506,7 +506,7 @@ export class GuardCore {
       : null;
     this.#reminders.onVoters(this.#turn);
     this.#dueMs = -Infinity;
-    this.#voterWish.again();
+    this.#voterReconciler.again();
     this.#agents.each((agent) => agent.onElectorate(this.#turn));
   }
 

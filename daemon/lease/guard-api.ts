@@ -346,7 +346,7 @@ export interface LeaseStatus {
   readonly history: readonly LeaseHistory[];
 }
 
-export const historyWords = [
+export const historyKinds = [
   'acquired',
   'released',
   'expired',
@@ -359,7 +359,7 @@ export const historyWords = [
 export interface LeaseHistory {
   readonly epoch: Epoch;
   readonly host: HostId;
-  readonly what: (typeof historyWords)[number];
+  readonly what: (typeof historyKinds)[number];
   readonly why: string;
   /** The time of the entry on this guard's wall clock. For display only. */
   readonly atWallMs: number;

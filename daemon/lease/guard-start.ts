@@ -61,7 +61,7 @@ export const guardStateFiles = {
 export const guardRunFiles = {
   socket: 'guard.sock',
   pid: 'guard.pid',
-  /** Contains the process id of the supervisor shell that restarts the guard (see `guard/keeper.ts`). May be stale. */
+  /** Contains the process id of the supervisor shell that restarts the guard (see `guard/supervisor.ts`). May be stale. */
   keeper: 'keeper.pid',
   log: 'guard.log',
   /**

@@ -8,11 +8,11 @@ import type { Epoch, LeaseName } from './model.ts';
 import type { Proposer } from './holder/proposer.ts';
 import type { Shared } from './shared.ts';
 import type { Hint } from './status.ts';
-import type { Turn } from './turn.ts';
+import type { EventContext } from './event-context.ts';
 
-const tellIntervalMs = 5_000;
+const hintIntervalMs = 5_000;
 /** How long a hint may be delayed so that it can be sent along with a renewal. */
-const tellLateMs = 1_500;
+const hintDelayMsMax = 1_500;
 
 /** The view of a lease that `Hints` needs. */
 export interface HintedHost {
@@ -51,13 +51,13 @@ export class Hints {
 
   /** The time at which the holder sends its next hint even if there is no renewal to send it with. */
   get tellAtLatestMs(): number {
-    return this.#tellMs + tellLateMs;
+    return this.#tellMs + hintDelayMsMax;
   }
 
   /**
    * Whether to send a hint now. `isRenewing` means that a renewal is being sent, so most peers get both in one frame.
    */
-  isTellDue(isRenewing: boolean, turn: Turn): boolean {
+  isHintDue(isRenewing: boolean, turn: EventContext): boolean {
     return turn.authorityMs >= (isRenewing ? this.#tellMs : this.tellAtLatestMs);
   }
 
@@ -65,7 +65,7 @@ export class Hints {
     this.#last = null;
   }
 
-  onLearn({ owner, epoch, state, remainMs }: Learn, turn: Turn): void {
+  onLearn({ owner, epoch, state, remainMs }: Learn, turn: EventContext): void {
     if (this.#last === null || epoch >= this.#last.epoch)
       this.#last = { owner, epoch, state, untilMs: turn.authorityMs + remainMs };
   }
@@ -80,8 +80,8 @@ export class Hints {
     return this.#last !== null && epoch < this.#last.epoch;
   }
 
-  tell(state: Learn['state'], to: readonly HostId[], turn: Turn): void {
-    this.#tellMs = state === 'active' ? turn.authorityMs + tellIntervalMs : Infinity;
+  tell(state: Learn['state'], to: readonly HostId[], turn: EventContext): void {
+    this.#tellMs = state === 'active' ? turn.authorityMs + hintIntervalMs : Infinity;
     const { name, env, epoch, proposer } = this.#host;
     const remainMs = Math.max(0, proposer.tenure.untilMs - turn.authorityMs);
     const owner = { host: turn.self, session: this.#shared.session };

@@ -46,7 +46,7 @@ export type Epoch = number;
 
 export type ProfileName = 'fast' | 'wan' | 'fenced';
 
-/** What happens to the workload when its lease expires. See `daemon/docs/leases.md`. */
+/** What happens to the workload when its lease expires. See `daemon/docs/internals/leases.md`. */
 export type OnLoss = 'stop' | 'freeze' | 'keep';
 
 /** The fencing method to use as a last resort when freezing and killing cannot empty a gate in time. */
@@ -126,7 +126,7 @@ export const leaseLimits = Object.freeze({
 });
 
 /** Whether the lease belongs to a service or storage, rather than to the planner, a job or a lock. */
-export function isOfObject(name: LeaseName): boolean {
+export function isServiceOrStorageLease(name: LeaseName): boolean {
   return /^(?:service|storage)\//.test(name);
 }
 

@@ -75,7 +75,7 @@ export const profiles: Readonly<Record<ProfileName, Profile>> = Object.freeze({
  * Looks up the profile that a guard reports. A guard newer than its daemon may report an unknown one, in which case the
  * longest is assumed.
  */
-export function profileSaid(name: string): Profile {
+export function resolveProfile(name: string): Profile {
   return Object.hasOwn(profiles, name) ? profiles[name as ProfileName] : profiles.fenced;
 }
 

@@ -5,7 +5,7 @@
 import type { HostId } from '../../crdt/ids.ts';
 import type { ConfigRef, Watch } from './wire/messages.ts';
 import type { LeaseName } from './model.ts';
-import type { Turn } from './turn.ts';
+import type { EventContext } from './event-context.ts';
 
 /** How often candidates repeat their watch requests to the voters. */
 const watchIntervalMs = 3_000;
@@ -23,11 +23,11 @@ const daemonDownMs = 5_000;
 export interface ReminderPorts {
   leases(): Iterable<{
     readonly name: LeaseName;
-    readonly hasToHear: boolean;
+    readonly needsWatch: boolean;
     readonly isHolding: boolean;
     readonly hasGate: boolean;
     /** Whether the lease may be free, because the latest hint reports no holder or there is no recent hint. */
-    isDoubtful(turn: Turn): boolean;
+    isDoubtful(turn: EventContext): boolean;
   }>;
   /**
    * Returns any lease that is configured in the environment. The voters know it too, so they respond to a query about
@@ -43,7 +43,7 @@ export interface ReminderPorts {
    * Whether the local voter currently grants the lease to another host. It then sees every renewal and release, and
    * reports the expiry itself.
    */
-  isHeardHere(name: LeaseName, turn: Turn): boolean;
+  isTrackedLocally(name: LeaseName, turn: EventContext): boolean;
 }
 
 export class Reminders {
@@ -64,7 +64,7 @@ export class Reminders {
     return Math.min(this.#watchMs, this.#askMs, this.#daemonAlarmMs);
   }
 
-  tick(turn: Turn): void {
+  tick(turn: EventContext): void {
     if (turn.authorityMs >= this.#watchMs) this.#watchAll(turn);
     if (turn.authorityMs >= this.#daemonAlarmMs) this.#alarmDaemon(turn);
     if (turn.authorityMs >= this.#askMs) this.#askPeers(turn);
@@ -79,18 +79,18 @@ export class Reminders {
   }
 
   /** Makes watch and configuration requests due, because the peers or leases may have changed. */
-  onDesired(turn: Turn): void {
+  onDesired(turn: EventContext): void {
     this.#watchMs = turn.authorityMs;
     if (this.#asksLeft > 0 || this.#ports.voters() === null)
       this.#askMs = Math.min(this.#askMs, turn.authorityMs);
   }
 
-  onVoters(turn: Turn): void {
+  onVoters(turn: EventContext): void {
     this.#watchMs = turn.authorityMs;
   }
 
   /** Schedules an alarm because the daemon disconnected without announcing a shutdown. */
-  onDaemonGone(turn: Turn): void {
+  onDaemonGone(turn: EventContext): void {
     this.#daemonAlarmMs = turn.authorityMs + daemonDownMs;
   }
 
@@ -98,16 +98,16 @@ export class Reminders {
     this.#daemonAlarmMs = Infinity;
   }
 
-  #watchAll(turn: Turn): void {
+  #watchAll(turn: EventContext): void {
     this.#watchMs = turn.authorityMs + watchIntervalMs;
     const names: LeaseName[] = [];
     let isHolding = false;
     for (const lease of this.#ports.leases()) {
       isHolding ||= lease.isHolding;
-      if (lease.hasToHear) names.push(lease.name);
+      if (lease.needsWatch) names.push(lease.name);
     }
     this.sendWatch(names, turn);
-    if (this.#rounds++ % 2 === 0) this.#greet({ names, isHolding }, turn);
+    if (this.#rounds++ % 2 === 0) this.#probeVoters({ names, isHolding }, turn);
   }
 
   /**
@@ -119,12 +119,15 @@ export class Reminders {
    * A non-voter also queries leases that it is not waiting for, because it is told only who acquired them, not whether
    * they were renewed or ended.
    */
-  #greet(own: { readonly names: readonly LeaseName[]; readonly isHolding: boolean }, turn: Turn) {
+  #probeVoters(
+    own: { readonly names: readonly LeaseName[]; readonly isHolding: boolean },
+    turn: EventContext,
+  ) {
     const voters = this.#ports.voters() ?? [];
     let asked = voters.includes(turn.self) ? [] : this.#someDoubtful(own.names, turn);
     const first = this.#ports.firstListed();
     const hearsNobody =
-      !own.isHolding && own.names.every((one) => this.#ports.isHeardHere(one, turn));
+      !own.isHolding && own.names.every((one) => this.#ports.isTrackedLocally(one, turn));
     if (asked.length === 0 && hearsNobody && first !== undefined) asked = [first];
     if (asked.length === 0) return;
     for (const voter of voters) if (voter !== turn.self) turn.send(voter, this.#watch(asked));
@@ -133,7 +136,7 @@ export class Reminders {
   /**
    * Returns the next round-robin batch of leases whose holder is uncertain, excluding those that are already watched.
    */
-  #someDoubtful(names: readonly LeaseName[], turn: Turn): LeaseName[] {
+  #someDoubtful(names: readonly LeaseName[], turn: EventContext): LeaseName[] {
     const waiting = new Set(names);
     const all: LeaseName[] = [];
     for (const lease of this.#ports.leases()) {
@@ -152,10 +155,10 @@ export class Reminders {
    * lease is lost: losing hundreds at once would cause a hundred thousand responses. Remote voters are not asked about
    * leases that the local voter tracks.
    */
-  sendWatch(names: readonly LeaseName[], turn: Turn): void {
+  sendWatch(names: readonly LeaseName[], turn: EventContext): void {
     const voters = this.#ports.voters();
     if (!voters || names.length === 0) return;
-    const unheard = names.filter((name) => !this.#ports.isHeardHere(name, turn));
+    const unheard = names.filter((name) => !this.#ports.isTrackedLocally(name, turn));
     for (const voter of voters) {
       const wanted = voter === turn.self ? names : unheard;
       if (wanted.length > 0) turn.send(voter, this.#watch(wanted));
@@ -166,7 +169,7 @@ export class Reminders {
     return { kind: 'watch', env: this.#ports.ref().env, names };
   }
 
-  #askPeers(turn: Turn): void {
+  #askPeers(turn: EventContext): void {
     if (this.#asksLeft > 0) this.#asksLeft--;
     // Keep asking while no voters are known, because the guard can do nothing without them.
     const mustAsk = this.#asksLeft > 0 || this.#ports.voters() === null;
@@ -176,7 +179,7 @@ export class Reminders {
       if (peer !== turn.self) turn.send(peer, { kind: 'config-ask', ...ref });
   }
 
-  #alarmDaemon(turn: Turn): void {
+  #alarmDaemon(turn: EventContext): void {
     this.#daemonAlarmMs = Infinity;
     for (const lease of this.#ports.leases()) {
       if (!lease.isHolding || !lease.hasGate) continue;

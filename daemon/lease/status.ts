@@ -20,7 +20,7 @@ export interface Hint {
 }
 
 /** The grant or parked lease stored by the local acceptor. */
-export interface Seen {
+export interface LocalGrant {
   readonly owner: Owner;
   readonly epoch: Epoch;
   readonly remainMs: number;
@@ -44,7 +44,7 @@ export interface StatusView {
   readonly untilMs: number | null;
   readonly gate: Gate;
   readonly hint: Hint | null;
-  readonly seen: Seen | null;
+  readonly seen: LocalGrant | null;
   readonly history: History;
   readonly now: Instant;
   /** The wall-clock time that corresponds to `now`. */
@@ -57,15 +57,15 @@ export function leaseStatus(view: StatusView): LeaseStatus {
   const { gate } = view;
   // A workload that keeps running without its lease reports its old epoch, even if another host has a newer one.
   const runsOn = gate.onLoss === 'keep' && gate.state === 'open' && gate.epoch > 0;
-  const heard = runsOn ? gate.epoch : Math.max(view.hint?.epoch ?? 0, view.seen?.epoch ?? 0);
+  const knownEpoch = runsOn ? gate.epoch : Math.max(view.hint?.epoch ?? 0, view.seen?.epoch ?? 0);
   return {
     name: view.name,
     title: desired?.title ?? view.name,
     state: stateOf(view),
-    epoch: isOurs ? view.epoch : heard,
+    epoch: isOurs ? view.epoch : knownEpoch,
     holder: holderOf(view),
     remainMs: view.untilMs === null ? null : Math.max(0, view.untilMs - now.authorityMs),
-    gate: gateWord(view.gate),
+    gate: gateStatus(view.gate),
     profile: view.isHolding ? view.gate.profile.name : (desired?.profile ?? 'fast'),
     onLoss: desired?.onLoss ?? 'stop',
     candidates: desired?.candidates ?? [],
@@ -104,7 +104,7 @@ function holderOf(view: StatusView): LeaseStatus['holder'] {
   return { owner: hint.owner, state: hint.state, remainMs };
 }
 
-function gateWord(gate: Gate): LeaseStatus['gate'] {
+function gateStatus(gate: Gate): LeaseStatus['gate'] {
   if (!gate.hasGate) return 'none';
   switch (gate.state) {
     case 'open':

@@ -1,10 +1,10 @@
 /** Creates findings for alerts and alarm events that no other finding covers. */
 import { listed } from '../../crdt/listed.ts';
 import type { EventRow, AlertRow } from '../operations/overview/overview-answers.ts';
-import { silentAlertKind } from '../operations/hosts/silence.ts';
+import { daemonDownAlertKind } from '../operations/hosts/unreachable-since.ts';
 import type { Situation } from '../operations/overview/situation.ts';
-import type { Thing } from '../operations/overview/status.ts';
-import { alertThings, instanceName, keyOf, plain, ranks, things } from './findings-draft.ts';
+import type { ObjectRef } from '../operations/overview/status.ts';
+import { alertRefs, instanceName, keyOf, plain, ranks, objectRefs } from './findings-draft.ts';
 import type { Draft } from './findings-draft.ts';
 import { sinceOf } from './findings-services.ts';
 
@@ -35,7 +35,7 @@ export function alertFindings(seen: Situation, told: ReadonlySet<string>): Draft
         kind: 'alert',
         ...(urgencies[kind] ?? otherwise),
         subject,
-        objects: [...objects, ...alertThings([alert])],
+        objects: [...objects, ...alertRefs([alert])],
         // The web UI shows the subject before the text, so remove it from the text.
         text: text.startsWith(`${subject}: `) ? text.slice(subject.length + 2) : text,
         todo,
@@ -62,12 +62,12 @@ const ofHosts: ReadonlySet<string> = new Set([
 function aboutOf(
   { extra }: Situation,
   { kind, subject }: AlertRow,
-): { readonly subject: string; readonly objects: readonly Thing[] } {
-  if (ofHosts.has(kind)) return { subject, objects: things('host', [subject]) };
+): { readonly subject: string; readonly objects: readonly ObjectRef[] } {
+  if (ofHosts.has(kind)) return { subject, objects: objectRefs('host', [subject]) };
   const [, what = subject, host] = /^(.*) on (\S+)$/.exec(subject) ?? [];
-  const places = things('host', host === undefined ? [] : [host]);
+  const places = objectRefs('host', host === undefined ? [] : [host]);
   if (kind === 'host-fault') return { subject: host ?? subject, objects: places };
-  if (kind === 'no-copy') return { subject, objects: things('storage', [subject]) };
+  if (kind === 'no-copy') return { subject, objects: objectRefs('storage', [subject]) };
   const [, object = 'service', name = what] = /^(service|storage) (.+)$/.exec(what) ?? [];
   const known = ['zombie', 'unsafe-keep', 'flapping', 'all-failed', 'service-down'];
   if (!known.includes(kind)) return { subject, objects: [] };
@@ -75,9 +75,9 @@ function aboutOf(
   return {
     subject: name,
     objects: [
-      ...things(object, [name]),
+      ...objectRefs(object, [name]),
       ...places,
-      ...things('instance', instances.map(instanceName)),
+      ...objectRefs('instance', instances.map(instanceName)),
     ],
   };
 }
@@ -100,7 +100,7 @@ export function withEvents(seen: Situation, drafts: readonly Draft[]): Draft[] {
       const events = owned.get(draft) ?? [];
       return events.length === 0
         ? draft
-        : { ...draft, objects: [...draft.objects, ...things('event', events.map(eventName))] };
+        : { ...draft, objects: [...draft.objects, ...objectRefs('event', events.map(eventName))] };
     }),
     ...[...kinds].map(([kind, events]) => eventFinding(kind, events)),
   ];
@@ -113,7 +113,7 @@ function ownerOf(
 ): Draft | undefined {
   // These events follow the loss of other hosts, so attach them to the finding about the unreachable host.
   if (kind === 'failover.brake' || kind === 'failover.isolated')
-    return drafts.find(({ id }) => id.startsWith(`${silentAlertKind}:`));
+    return drafts.find(({ id }) => id.startsWith(`${daemonDownAlertKind}:`));
   const lease = details?.['lease'];
   const title = typeof lease === 'string' ? titles.get(lease) : undefined;
   if (title === undefined) return undefined;
@@ -130,7 +130,7 @@ function eventFinding(kind: string, events: readonly EventRow[]): Draft {
     kind: 'event',
     ...otherwise,
     subject: listed([...new Set(events.map(({ host }) => host))]),
-    objects: things('event', events.map(eventName)),
+    objects: objectRefs('event', events.map(eventName)),
     text: events.at(-1)?.text ?? '',
     todo: 'run `trellis events` for details',
     since: events[0]?.at ?? null,

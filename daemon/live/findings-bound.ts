@@ -2,11 +2,11 @@
  * Findings for running services that cannot fail over, because only their current host has a directory or device that
  * they use.
  */
-import { isOfOneHost } from '../../crdt/compose/host-paths.ts';
-import { onlyThere, partsOf } from '../operations/desired/part-warnings.ts';
+import { isHostSpecific } from '../../crdt/compose/host-paths.ts';
+import { singleHostWarning, requiredHostPaths } from '../operations/desired/host-path-warnings.ts';
 import type { Situation } from '../operations/overview/situation.ts';
-import { lackedPart } from '../operations/services/work-state.ts';
-import { plain, ranks, things } from './findings-draft.ts';
+import { missingHostResource } from '../operations/services/conditions.ts';
+import { plain, ranks, objectRefs } from './findings-draft.ts';
 import type { Draft } from './findings-draft.ts';
 
 export function boundFindings(seen: Situation): Draft[] {
@@ -15,7 +15,7 @@ export function boundFindings(seen: Situation): Draft[] {
   return subjects.flatMap(({ title, role, services: names, storage }) => {
     const holder = holders.get(title) ?? null;
     const services = names.flatMap((name) => view.services.get(name) ?? []);
-    const parts = partsOf(services);
+    const parts = requiredHostPaths(services);
     if (holder === null || parts.length === 0) return [];
     const others = seen.hosts.filter(
       ({ name, roles, state }) =>
@@ -25,13 +25,13 @@ export function boundFindings(seen: Situation): Draft[] {
       view.storage.get(storage ?? '')?.placement ?? services[0]?.placement ?? {};
     const isPinned = policy === 'pinned' && hosts.length === 1 && hosts[0] === holder;
     const lacked = others.map(({ name }) => lackedOn(seen, name, names));
-    const missing = isPinned ? parts.filter(isOfOneHost) : [...new Set(lacked.flat())];
+    const missing = isPinned ? parts.filter(isHostSpecific) : [...new Set(lacked.flat())];
     const isBound = isPinned || lacked.every(({ length }) => length > 0);
     if (others.length === 0 || missing.length === 0 || !isBound) return [];
     const [, subject = title] = title.split(' ');
     const text = isPinned
       ? `is pinned to ${holder} and uses its ${missing.join(' and ')}: it cannot fail over if that host goes down`
-      : onlyThere('it', holder, missing);
+      : singleHostWarning('it', holder, missing);
     return [
       {
         ...plain,
@@ -40,7 +40,7 @@ export function boundFindings(seen: Situation): Draft[] {
         severity: 'warn',
         rank: ranks.warnings,
         subject,
-        objects: things('service', names),
+        objects: objectRefs('service', names),
         text,
         todo: `provide the same on another host, or accept this with \`trellis alert ack 'bound:${title}'\``,
       },
@@ -55,6 +55,8 @@ function lackedOn(
   services: readonly string[],
 ): readonly string[] {
   return everywhere.flatMap((row) =>
-    row.host === host && services.includes(row.service) ? (lackedPart(row.reason) ?? []) : [],
+    row.host === host && services.includes(row.service)
+      ? (missingHostResource(row.reason) ?? [])
+      : [],
   );
 }

@@ -1,15 +1,15 @@
 /**
  * Groups unhealthy services by root cause, so that users see one finding per cause. Each service has exactly one cause.
  */
-import { isWaitingAsMeant } from '../operations/services/service-standing.ts';
+import { isPausedOnPurpose } from '../operations/services/service-status.ts';
 import type { AlertRow } from '../operations/overview/overview-answers.ts';
 import type { ExclusiveRow } from '../operations/leases/lease-answers.ts';
-import type { ServiceStanding } from '../operations/services/service-standing.ts';
-import { serviceAlertKind } from '../operations/services/service-troubles.ts';
+import type { ServiceStatus } from '../operations/services/service-status.ts';
+import { serviceAlertKind } from '../operations/services/service-problems.ts';
 import type { Situation } from '../operations/overview/situation.ts';
-import { isServiceRight } from '../operations/services/work-state.ts';
+import { isServiceHealthy } from '../operations/services/conditions.ts';
 
-export interface Troubled extends ServiceStanding {
+export interface UnhealthyService extends ServiceStatus {
   readonly name: string;
   /** The service's lease, or null if the service is not exclusive. */
   readonly exclusive: ExclusiveRow | null;
@@ -48,46 +48,46 @@ export interface Cause {
 }
 
 export class Causes {
-  readonly #groups = new Map<string, Cause & { readonly services: Troubled[] }>();
+  readonly #groups = new Map<string, Cause & { readonly services: UnhealthyService[] }>();
 
   constructor(seen: Situation) {
     const exclusive = new Map(seen.exclusive.map((row) => [row.service, row]));
     const alerts = new Map(seen.alerts.map((row) => [row.id, row]));
     const lasting = lastingIn(seen);
     const dead = new Set(seen.hosts.flatMap(({ name, state }) => (state === 'dead' ? name : [])));
-    const found = new Map<string, { readonly service: Troubled; readonly cause: Cause }>();
+    const found = new Map<string, { readonly service: UnhealthyService; readonly cause: Cause }>();
     for (const standing of seen.services) {
       const { name } = standing.row;
       const held = exclusive.get(name) ?? null;
-      if (isServiceRight(standing.row) && held?.holder !== null) continue;
+      if (isServiceHealthy(standing.row) && held?.holder !== null) continue;
       const alert = alerts.get(`${serviceAlertKind}:${name}`) ?? null;
       const own = { name, exclusive: held, alert, lasting: lasting.get(name)?.size ?? 0 };
-      const troubled: Troubled = { ...standing, ...own };
-      found.set(name, { service: troubled, cause: causeOf(troubled, seen, dead) });
+      const unhealthy: UnhealthyService = { ...standing, ...own };
+      found.set(name, { service: unhealthy, cause: causeOf(unhealthy, seen, dead) });
     }
     const { services } = seen.world.node.envView();
     const waitsFor = (name: string): readonly string[] =>
       Object.keys(services.get(name)?.waitFor ?? {});
     const isBroken = (name: string): boolean => found.get(name)?.cause.kind === 'itself';
-    for (const { service: troubled, cause: own } of found.values()) {
-      const { name, row } = troubled;
+    for (const { service: unhealthy, cause: own } of found.values()) {
+      const { name, row } = unhealthy;
       const mayWait = own.kind === 'time' && row.condition === 'starting' && row.running === 0;
       const waited = mayWait ? awaited(name, waitsFor).find(isBroken) : undefined;
       const cause: Cause = waited === undefined ? own : { kind: 'service', name: waited };
       const key = `${cause.kind} ${cause.name}`;
       const group = this.#groups.get(key);
-      if (group === undefined) this.#groups.set(key, { ...cause, services: [troubled] });
-      else group.services.push(troubled);
+      if (group === undefined) this.#groups.set(key, { ...cause, services: [unhealthy] });
+      else group.services.push(unhealthy);
     }
   }
 
   /** Returns the services with this kind of cause, grouped by the name of the object that causes the problem. */
-  all(kind: Cause['kind']): ReadonlyMap<string, readonly Troubled[]> {
+  all(kind: Cause['kind']): ReadonlyMap<string, readonly UnhealthyService[]> {
     const own = [...this.#groups.values()].filter((group) => group.kind === kind);
     return new Map(own.map(({ name, services }) => [name, services]));
   }
 
-  of(kind: Cause['kind'], name = ''): readonly Troubled[] {
+  of(kind: Cause['kind'], name = ''): readonly UnhealthyService[] {
     return this.#groups.get(`${kind} ${name}`)?.services ?? [];
   }
 }
@@ -112,7 +112,7 @@ function lastingIn({ instances }: Situation): ReadonlyMap<string, ReadonlySet<st
 }
 
 function causeOf(
-  { name, row, judged, exclusive, alert, change }: Troubled,
+  { name, row, judged, exclusive, alert, change }: UnhealthyService,
   seen: Situation,
   dead: ReadonlySet<string>,
 ): Cause {
@@ -129,7 +129,7 @@ function causeOf(
   // A host reports all of its instances as unknown when its container engine is not responding.
   if (row.condition === 'unknown' && judged.host !== null)
     return { kind: 'engine', name: judged.host };
-  if (isWaitingAsMeant({ row, change })) return { kind: 'time', name: '' };
+  if (isPausedOnPurpose({ row, change })) return { kind: 'time', name: '' };
   // A service that has an alert and is restarting has not recovered yet.
   const isPassing = passing.has(row.condition) && (row.condition !== 'starting' || alert === null);
   return { kind: isPassing ? 'time' : 'itself', name: '' };

@@ -2,7 +2,7 @@
 import { listed } from '../../crdt/listed.ts';
 import type { InstanceRow } from '../operations/services/service-answers.ts';
 import type { AlertRow } from '../operations/overview/overview-answers.ts';
-import type { Thing } from '../operations/overview/status.ts';
+import type { ObjectRef } from '../operations/overview/status.ts';
 import type { Finding } from './topics.ts';
 
 /** The sort order of findings, most urgent first. */
@@ -31,7 +31,7 @@ export interface Draft extends Omit<Finding, 'acknowledged'> {
 /** Defaults for findings without alerts, which must be acknowledged directly. */
 export const plain = { alerts: [], isMore: true, since: null } as const;
 
-export function keyOf({ kind, name }: Thing): string {
+export function keyOf({ kind, name }: ObjectRef): string {
   return `${kind} ${name}`;
 }
 
@@ -40,16 +40,16 @@ export function instanceName({ instance, host }: Pick<InstanceRow, 'instance' | 
 }
 
 /** Describes services whose status is unknown because their host is unreachable. */
-export function whetherRuns(names: readonly string[]): string {
+export function unknownStatusText(names: readonly string[]): string {
   return `the status of ${listed(names)} is unknown`;
 }
 
-export function things(kind: string, names: Iterable<string>): readonly Thing[] {
+export function objectRefs(kind: string, names: Iterable<string>): readonly ObjectRef[] {
   return [...names].map((name) => ({ kind, name }));
 }
 
-export function alertThings(alerts: readonly AlertRow[]): readonly Thing[] {
-  return things(
+export function alertRefs(alerts: readonly AlertRow[]): readonly ObjectRef[] {
+  return objectRefs(
     'alert',
     alerts.map(({ id }) => id),
   );

@@ -2,11 +2,11 @@
 import { listed } from '../../crdt/listed.ts';
 import type { RoleRow } from '../operations/hosts/host-answers.ts';
 import type { AlertRow } from '../operations/overview/overview-answers.ts';
-import { silentAlertKind } from '../operations/hosts/silence.ts';
+import { daemonDownAlertKind } from '../operations/hosts/unreachable-since.ts';
 import type { Situation } from '../operations/overview/situation.ts';
-import type { Causes, Troubled } from './findings-causes.ts';
-import { removalOf } from '../operations/environments/lost-majority.ts';
-import { alertThings, line, ranks, things, whetherRuns } from './findings-draft.ts';
+import type { Causes, UnhealthyService } from './findings-causes.ts';
+import { hostRemovalAdvice } from '../operations/environments/lost-majority.ts';
+import { alertRefs, line, ranks, objectRefs, unknownStatusText } from './findings-draft.ts';
 import type { Draft } from './findings-draft.ts';
 import { leaseAlertKind, sinceOf } from './findings-services.ts';
 
@@ -15,11 +15,11 @@ export function hostFindings(seen: Situation, causes: Causes): Draft[] {
   const dead = seen.hosts.flatMap(({ name, state }) => (state === 'dead' ? [name] : []));
   // The alert can be raised before the host is declared dead. Both cases use the same finding ID.
   const silent = seen.hosts.filter(
-    ({ name, state }) => state === 'dead' || alerts.has(`${silentAlertKind}:${name}`),
+    ({ name, state }) => state === 'dead' || alerts.has(`${daemonDownAlertKind}:${name}`),
   );
   return [
     ...silent.map(({ name }) =>
-      silentFinding(seen, { name, dead, alerts, services: causes.of('host', name) }),
+      unreachableHostFinding(seen, { name, dead, alerts, services: causes.of('host', name) }),
     ),
     ...[...causes.all('engine')].map(([name, services]) =>
       engineFinding(seen, { name, services, alert: alerts.get(`host-fault:engine on ${name}`) }),
@@ -27,21 +27,21 @@ export function hostFindings(seen: Situation, causes: Causes): Draft[] {
   ];
 }
 
-interface Silent {
+interface UnreachableHost {
   readonly name: string;
   /** The names of all dead hosts, which may include this one. */
   readonly dead: readonly string[];
   readonly alerts: ReadonlyMap<string, AlertRow>;
   /** Services that are unhealthy only because this host is unreachable. */
-  readonly services: readonly Troubled[];
+  readonly services: readonly UnhealthyService[];
 }
 
-function silentFinding(seen: Situation, host: Silent): Draft {
+function unreachableHostFinding(seen: Situation, host: UnreachableHost): Draft {
   const { name, services } = host;
-  const id = `${silentAlertKind}:${name}`;
+  const id = `${daemonDownAlertKind}:${name}`;
   const own = host.alerts.get(id);
   // A service that another host takes over in time has no alert.
-  const isTold = ({ alert, exclusive, name: service }: Troubled): boolean =>
+  const isTold = ({ alert, exclusive, name: service }: UnhealthyService): boolean =>
     alert !== null ||
     seen.bound.has(service) ||
     host.alerts.has(`${leaseAlertKind}:${exclusive?.lease ?? ''}`);
@@ -58,7 +58,7 @@ function silentFinding(seen: Situation, host: Silent): Draft {
     still.length === 1 && first?.row.todo != null
       ? first.row.todo
       : (own?.todo ??
-        `check its power and network; its services recover when it is back. If it is permanently lost: ${removalOf(seen.world, name)}`);
+        `check its power and network; its services recover when it is back. If it is permanently lost: ${hostRemovalAdvice(seen.world, name)}`);
   const isExclusive = still.some(({ exclusive }) => exclusive !== null);
   return {
     id,
@@ -67,16 +67,16 @@ function silentFinding(seen: Situation, host: Silent): Draft {
     rank: isExclusive ? ranks.undone : still.length > 0 ? ranks.down : ranks.hosts,
     subject: name,
     objects: [
-      ...things('host', [name]),
-      ...things(
+      ...objectRefs('host', [name]),
+      ...objectRefs(
         'service',
         services.map((one) => one.name),
       ),
-      ...things('role', rolesShortBy(host, seen.roles)),
-      ...things('storage', storage),
-      ...alertThings(alerts),
+      ...objectRefs('role', rolesShortBy(host, seen.roles)),
+      ...objectRefs('storage', storage),
+      ...alertRefs(alerts),
     ],
-    text: line(own?.text ?? 'is unreachable', ...costOf(seen, host, still, isTold)),
+    text: line(own?.text ?? 'is unreachable', ...describeImpact(seen, host, still, isTold)),
     todo:
       own === undefined
         ? `${todo}. If its address has changed: \`trellis host reconnect ${name} ADDRESS\``
@@ -89,38 +89,38 @@ function silentFinding(seen: Situation, host: Silent): Draft {
 
 /** Returns the alerts for the leases of these services. Several services can share a lease. */
 function leaseAlerts(
-  services: readonly Troubled[],
+  services: readonly UnhealthyService[],
   alerts: ReadonlyMap<string, AlertRow>,
 ): readonly AlertRow[] {
   const titles = new Set(services.flatMap(({ exclusive }) => exclusive?.lease ?? []));
   return [...titles].flatMap((title) => alerts.get(`${leaseAlertKind}:${title}`) ?? []);
 }
 
-function costOf(
+function describeImpact(
   seen: Situation,
-  { name, services, alerts }: Silent,
-  still: readonly Troubled[],
-  isTold: (service: Troubled) => boolean,
+  { name, services, alerts }: UnreachableHost,
+  still: readonly UnhealthyService[],
+  isTold: (service: UnhealthyService) => boolean,
 ): readonly string[] {
   const moving = services.filter((one) => !isTold(one));
   const short = services.filter((one) => isTold(one) && !still.includes(one));
-  const said = (found: readonly Troubled[], one: string, more: string): string[] =>
+  const said = (found: readonly UnhealthyService[], one: string, more: string): string[] =>
     found.length === 0
       ? []
       : [`${listed(found.map((service) => service.name))} ${found.length === 1 ? one : more}`];
-  const isUnknown = ({ row }: Troubled): boolean => row.condition === 'unknown';
+  const isUnknown = ({ row }: UnhealthyService): boolean => row.condition === 'unknown';
   const idle = still.filter((one) => !isUnknown(one));
   const unknown = still.filter(isUnknown).map((one) => one.name);
   // This alert means that only the daemon is down: the guard process still holds its leases, and the services keep
   // running.
-  const isKept = alerts.has(`${silentAlertKind}:${name}`);
+  const isKept = alerts.has(`${daemonDownAlertKind}:${name}`);
   if (services.length === 0)
     return seen.homes.has(name) && !isKept && isReplaced(seen, name)
       ? ['its services are running on other hosts']
       : [];
   return [
     ...said(idle, 'is down', 'are down'),
-    ...(unknown.length === 0 ? [] : [whetherRuns(unknown)]),
+    ...(unknown.length === 0 ? [] : [unknownStatusText(unknown)]),
     ...said(moving, 'is failing over', 'are failing over'),
     ...said(short, 'has unreachable instances', 'have unreachable instances'),
   ];
@@ -134,7 +134,10 @@ function isReplaced({ services }: Situation, host: string): boolean {
 }
 
 /** Returns the host's roles that are below their minimum only because of dead hosts. */
-function rolesShortBy({ name, dead }: Silent, roles: readonly RoleRow[]): readonly string[] {
+function rolesShortBy(
+  { name, dead }: UnreachableHost,
+  roles: readonly RoleRow[],
+): readonly string[] {
   return roles
     .filter((role) => role.hosts.includes(name) && isShortByDeath(role, dead))
     .map((role) => role.name);
@@ -151,7 +154,7 @@ function engineFinding(
   seen: Situation,
   engine: {
     readonly name: string;
-    readonly services: readonly Troubled[];
+    readonly services: readonly UnhealthyService[];
     readonly alert: AlertRow | undefined;
   },
 ): Draft {
@@ -165,8 +168,11 @@ function engineFinding(
     severity: 'bad',
     rank: ranks.hosts,
     subject: name,
-    objects: [...things('host', [name]), ...things('service', names), ...alertThings(alerts)],
-    text: line('its container engine is not responding', `${whetherRuns(names)} on that host`),
+    objects: [...objectRefs('host', [name]), ...objectRefs('service', names), ...alertRefs(alerts)],
+    text: line(
+      'its container engine is not responding',
+      `${unknownStatusText(names)} on that host`,
+    ),
     todo: alert?.todo ?? `run \`trellis doctor --host ${name}\``,
     since: sinceOf(seen, alerts),
     alerts: own,

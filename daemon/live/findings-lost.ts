@@ -1,9 +1,9 @@
 /** Findings for replicated storage whose primary data is missing. Each finding lists the affected services. */
-import type { LostOriginal } from '../operations/storage/lost-original.ts';
-import { ageWords } from '../operations/storage/lost-original.ts';
+import type { LostPrimary } from '../operations/storage/lost-primary.ts';
+import { formatReplicaAge } from '../operations/storage/lost-primary.ts';
 import type { Situation } from '../operations/overview/situation.ts';
 import type { Causes } from './findings-causes.ts';
-import { alertThings, line, ranks, things } from './findings-draft.ts';
+import { alertRefs, line, ranks, objectRefs } from './findings-draft.ts';
 import type { Draft } from './findings-draft.ts';
 import { sinceOf } from './findings-services.ts';
 
@@ -25,14 +25,14 @@ export function lostFindings(seen: Situation, causes: Causes): Draft[] {
       rank: ranks.lost,
       subject: storage,
       objects: [
-        ...things('storage', [storage]),
-        ...things(
+        ...objectRefs('storage', [storage]),
+        ...objectRefs(
           'service',
           services.map(({ name }) => name),
         ),
-        ...alertThings(alerts),
+        ...alertRefs(alerts),
       ],
-      text: line(`its directory ${path} on ${host.name} is missing`, copyWords(lost)),
+      text: line(`its directory ${path} on ${host.name} is missing`, describeReplicas(lost)),
       todo: `${copies.length === 0 ? '' : `continue from the most recent replica: \`trellis lease switch ${storage}\`; or `}restore the directory; or start with empty storage: \`mkdir ${path}\` on ${host.name}`,
       since: sinceOf(seen, alerts),
       alerts,
@@ -41,7 +41,7 @@ export function lostFindings(seen: Situation, causes: Causes): Draft[] {
   });
 }
 
-function copyWords({ copies }: LostOriginal): string {
+function describeReplicas({ copies }: LostPrimary): string {
   if (copies.length === 0) return 'no reachable host has a replica';
-  return copies.map((copy) => `the replica on ${copy.name} ${ageWords(copy)}`).join(', ');
+  return copies.map((copy) => `the replica on ${copy.name} ${formatReplicaAge(copy)}`).join(', ');
 }

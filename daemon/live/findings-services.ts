@@ -2,11 +2,11 @@
 import { listed } from '../../crdt/listed.ts';
 import type { ServiceRow } from '../operations/services/service-answers.ts';
 import type { AlertRow } from '../operations/overview/overview-answers.ts';
-import { serviceAlertKind } from '../operations/services/service-troubles.ts';
+import { serviceAlertKind } from '../operations/services/service-problems.ts';
 import type { Situation } from '../operations/overview/situation.ts';
-import { isRemarkable } from '../operations/services/work-state.ts';
-import type { Causes, Troubled } from './findings-causes.ts';
-import { alertThings, line, plain, ranks, things } from './findings-draft.ts';
+import { hasWarning } from '../operations/services/conditions.ts';
+import type { Causes, UnhealthyService } from './findings-causes.ts';
+import { alertRefs, line, plain, ranks, objectRefs } from './findings-draft.ts';
 import type { Draft } from './findings-draft.ts';
 
 export function serviceFindings(seen: Situation, causes: Causes): Draft[] {
@@ -35,7 +35,7 @@ export function serviceFindings(seen: Situation, causes: Causes): Draft[] {
  */
 export function idleFindings(seen: Situation): Draft[] {
   return seen.services
-    .filter(({ row }) => isRemarkable(row))
+    .filter(({ row }) => hasWarning(row))
     .map(({ row: { name, cause, todo } }) => {
       const own = seen.instances.filter((one) => one.service === name && one.state === 'running');
       const isJob = seen.world.node.envView().services.get(name)?.run !== undefined;
@@ -46,7 +46,7 @@ export function idleFindings(seen: Situation): Draft[] {
         severity: 'warn',
         rank: ranks.warnings,
         subject: name,
-        objects: things('service', [name]),
+        objects: objectRefs('service', [name]),
         text: cause ?? '',
         todo: todo ?? '',
         // Date the problem from the start of the oldest running instance.
@@ -58,7 +58,11 @@ export function idleFindings(seen: Situation): Draft[] {
 export const leaseAlertKind = 'all-failed';
 
 /** Creates the finding for a failing service. `waiting` lists the services that depend on it. */
-function serviceFinding(seen: Situation, service: Troubled, waiting: readonly string[]): Draft {
+function serviceFinding(
+  seen: Situation,
+  service: UnhealthyService,
+  waiting: readonly string[],
+): Draft {
   const { name, row, alert } = service;
   const running = Math.min(row.running, service.lasting);
   const healthy = Math.min(row.healthy, running);
@@ -80,7 +84,7 @@ function serviceFinding(seen: Situation, service: Troubled, waiting: readonly st
     severity: rank === ranks.warnings ? 'warn' : 'bad',
     rank,
     subject: name,
-    objects: [...things('service', [name, ...waiting]), ...alertThings(alerts)],
+    objects: [...objectRefs('service', [name, ...waiting]), ...alertRefs(alerts)],
     text: line(
       countsOf({ running, healthy, desired: row.desired }, service.judged.isTrying === true),
       said?.text ?? row.cause,
@@ -123,7 +127,7 @@ function leaseFinding(
   seen: Situation,
   lease: {
     readonly title: string;
-    readonly services: readonly Troubled[];
+    readonly services: readonly UnhealthyService[];
     readonly alert: AlertRow | null;
   },
 ): Draft {
@@ -145,12 +149,12 @@ function leaseFinding(
     rank: ranks.undone,
     subject: lead?.name ?? name,
     objects: [
-      ...things(
+      ...objectRefs(
         'service',
         services.map((one) => one.name),
       ),
-      ...(kind === 'storage' ? things('storage', [name]) : []),
-      ...alertThings(alerts),
+      ...(kind === 'storage' ? objectRefs('storage', [name]) : []),
+      ...alertRefs(alerts),
     ],
     text: isFrozen
       ? 'its lease is frozen and has no holder'

@@ -4,7 +4,7 @@
  */
 import { listed } from '../../crdt/listed.ts';
 import { votersOf } from '../operations/environments/quorum.ts';
-import { holderOf } from '../operations/leases/lease-world.ts';
+import { holderOf } from '../operations/leases/lease-view.ts';
 import { noteKind } from '../operations/overview/finding-kinds.ts';
 import type { Situation } from '../operations/overview/situation.ts';
 import { plain, ranks } from './findings-draft.ts';

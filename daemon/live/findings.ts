@@ -11,27 +11,27 @@ import { hash32 } from '../../crdt/hash32.ts';
 import { listed } from '../../crdt/listed.ts';
 import { storageProgress } from '../alerts/storage.ts';
 import type { ClusterError } from '../errors.ts';
-import { underWayKind } from '../operations/overview/finding-kinds.ts';
+import { inProgressKind } from '../operations/overview/finding-kinds.ts';
 import { moveFindings } from '../operations/overview/move-findings.ts';
 import type { Acknowledgement } from '../operations/overview/alert-rows.ts';
 import type { Situation } from '../operations/overview/situation.ts';
-import type { Thing } from '../operations/overview/status.ts';
+import type { ObjectRef } from '../operations/overview/status.ts';
 import { alertFindings, withEvents } from './findings-alerts.ts';
 import { boundFindings } from './findings-bound.ts';
 import { Causes } from './findings-causes.ts';
-import { instanceName, keyOf, line, plain, ranks, things } from './findings-draft.ts';
+import { instanceName, keyOf, line, plain, ranks, objectRefs } from './findings-draft.ts';
 import type { Draft } from './findings-draft.ts';
 import { hostFindings } from './findings-hosts.ts';
 import { lostFindings } from './findings-lost.ts';
 import {
-  asideFindings,
+  quarantineFindings,
   conflictFindings,
   placeFindings,
   planFindings,
   problemFindings,
   roleFindings,
   voterFindings,
-} from './findings-others.ts';
+} from './findings-environment.ts';
 import { privilegeFindings } from './findings-privileges.ts';
 import { idleFindings, serviceFindings } from './findings-services.ts';
 import { twoHostFindings } from './findings-two-hosts.ts';
@@ -75,14 +75,14 @@ function draftsOf(seen: Situation): readonly Draft[] {
   const told = new Set(named.flatMap(({ objects }) => objects.map(keyOf)));
   const alerts = alertFindings(seen, told);
   for (const { objects } of alerts) for (const one of objects) told.add(keyOf(one));
-  const passing = underWay(seen, causes, told);
+  const passing = inProgressFindings(seen, causes, told);
   for (const { objects } of passing) for (const one of objects) told.add(keyOf(one));
   return [
     ...named,
     ...alerts,
     ...passing,
     ...placeFindings(seen, told),
-    ...asideFindings(seen),
+    ...quarantineFindings(seen),
     ...twoHostFindings(seen),
   ];
 }
@@ -95,7 +95,7 @@ function removedFinding({ self, env }: Situation, { details }: ClusterError): Dr
     severity: 'bad',
     rank: ranks.undone,
     subject: self,
-    objects: things('host', [self]),
+    objects: objectRefs('host', [self]),
     text: `this host was removed from the cluster: ${String(details['reason'])}`,
     todo: 'run `trellis leave` on it, then join with a new invitation',
   };
@@ -104,7 +104,7 @@ function removedFinding({ self, env }: Situation, { details }: ClusterError): Dr
 const heldNamedMax = 3;
 
 /** Creates a single informational finding for all operations in progress. */
-function underWay(seen: Situation, causes: Causes, told: ReadonlySet<string>): Draft[] {
+function inProgressFindings(seen: Situation, causes: Causes, told: ReadonlySet<string>): Draft[] {
   const services = causes.of('time').filter(({ name }) => !told.has(`service ${name}`));
   const stopping = services.filter(({ row }) => row.condition === 'stopping');
   const held = services.filter(({ change }) => change?.isHeld === true);
@@ -119,16 +119,16 @@ function underWay(seen: Situation, causes: Causes, told: ReadonlySet<string>): D
   const said = (names: readonly string[], one: string, more: string): string | null =>
     names.length === 0 ? null : `${listed(names)} ${names.length === 1 ? one : more}`;
   const objects = [
-    ...things(
+    ...objectRefs(
       'service',
       services.map(({ name }) => name),
     ),
-    ...things('instance', extra),
-    ...things(
+    ...objectRefs('instance', extra),
+    ...objectRefs(
       'storage',
       copying.map(({ name }) => name),
     ),
-    ...things(
+    ...objectRefs(
       'host',
       hosts.map(({ name }) => name),
     ),
@@ -137,8 +137,8 @@ function underWay(seen: Situation, causes: Causes, told: ReadonlySet<string>): D
   return [
     {
       ...plain,
-      id: `${underWayKind}:${seen.env}`,
-      kind: underWayKind,
+      id: `${inProgressKind}:${seen.env}`,
+      kind: inProgressKind,
       severity: 'warn',
       rank: ranks.underWay,
       subject: 'in progress',
@@ -179,7 +179,7 @@ function underWay(seen: Situation, causes: Causes, told: ReadonlySet<string>): D
  */
 function withAcknowledgement(seen: Situation, draft: Draft): Finding {
   const { alerts, isMore, ...finding } = draft;
-  const objects: readonly Thing[] = finding.objects.slice(0, objectsMax);
+  const objects: readonly ObjectRef[] = finding.objects.slice(0, objectsMax);
   const text = finding.text.replaceAll(/\s+/g, ' ');
   const shown = {
     ...finding,
@@ -211,7 +211,7 @@ function withAcknowledgement(seen: Situation, draft: Draft): Finding {
 }
 
 /** The hash of a finding's text, which older releases use to match an acknowledgement to the finding. */
-export function wordsOf({ text }: Pick<Finding, 'text'>): number {
+export function textHash({ text }: Pick<Finding, 'text'>): number {
   return hash32(text);
 }
 
@@ -227,5 +227,5 @@ function isSameFinding(
 ): boolean {
   if (fingerprint !== null) return fingerprint === fingerprintOf(finding);
   // Older releases stored only a hash of their own wording. Trust the ID for a warning, but not for a failure.
-  return words === wordsOf(finding) || (words !== null && finding.severity === 'warn');
+  return words === textHash(finding) || (words !== null && finding.severity === 'warn');
 }

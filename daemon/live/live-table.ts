@@ -11,11 +11,11 @@ import type { LiveMessage, Topic } from './topics.ts';
 const gapMsMin = 250;
 const gapMsMax = 800;
 /** Limits polling to 1% of the daemon's time, so that an open web UI is cheap even in a large cluster. */
-const lookShare = 0.01;
+const pollShare = 0.01;
 /** Poll at least this often, because some rows change with time alone. */
-const idleLookMsMin = 1_000;
-const idleLookMsMax = 5_000;
-const idleLookShare = 0.004;
+const idlePollMsMin = 1_000;
+const idlePollMsMax = 5_000;
+const idlePollShare = 0.004;
 /** The number of deleted rows remembered for subscribers that reconnect. Beyond it, they receive a full snapshot. */
 const goneMax = 5_000;
 
@@ -50,11 +50,11 @@ export class LiveTable {
   #unsubscribe: (() => void) | null = null;
   #timer: Timer | null = null;
   #dueMs = 0;
-  #lookedAtMs = Number.NEGATIVE_INFINITY;
+  #polledAtMs = Number.NEGATIVE_INFINITY;
   #tookMs = 0;
   #change = 0;
   /** The error from the last poll, or null if it succeeded. */
-  #fault: ClusterError | null = null;
+  #error: ClusterError | null = null;
   /** The oldest sequence number that a subscriber can resume from. Deletions before it have been forgotten. */
   #floor = 0;
   #gone = 0;
@@ -78,8 +78,8 @@ export class LiveTable {
     const isFirst = this.#followers.size === 0;
     this.#followers.add(tell);
     if (isFirst) {
-      this.#unsubscribe = this.#subscribe(() => this.#lookSoon());
-      this.#look();
+      this.#unsubscribe = this.#subscribe(() => this.#pollSoon());
+      this.#poll();
     }
     return () => {
       if (!this.#followers.delete(tell) || this.#followers.size > 0) return;
@@ -92,7 +92,7 @@ export class LiveTable {
 
   /** Returns the rows that changed after `change`, or all rows if it is null. Throws if the last poll failed. */
   since(change: number | null, topics: readonly SharedTopic[]): Since {
-    if (this.#fault !== null) throw this.#fault;
+    if (this.#error !== null) throw this.#error;
     const isWhole = change === null || change < this.#floor || change > this.#change;
     const set: Record<string, Record<string, unknown>> = {};
     const gone: Record<string, string[]> = {};
@@ -107,36 +107,38 @@ export class LiveTable {
     return { change: this.#change, isWhole, set, gone, isEmpty };
   }
 
-  #lookSoon(): void {
-    const gapMs = Math.min(gapMsMax, Math.max(gapMsMin, this.#tookMs / lookShare));
-    const waitMs = this.#lookedAtMs + gapMs - this.#clock.monotonicMs();
-    this.#lookIn(Math.max(0, waitMs));
+  #pollSoon(): void {
+    const gapMs = Math.min(gapMsMax, Math.max(gapMsMin, this.#tookMs / pollShare));
+    const waitMs = this.#polledAtMs + gapMs - this.#clock.monotonicMs();
+    this.#schedulePoll(Math.max(0, waitMs));
   }
 
-  #lookIn(delayMs: number): void {
+  #schedulePoll(delayMs: number): void {
     const dueMs = this.#clock.monotonicMs() + delayMs;
     if (this.#timer !== null && this.#dueMs <= dueMs) return;
     this.#timer?.cancel();
     this.#dueMs = dueMs;
-    this.#timer = this.#clock.setTimer(delayMs, () => this.#look());
+    this.#timer = this.#clock.setTimer(delayMs, () => this.#poll());
   }
 
-  #look(): void {
+  #poll(): void {
     this.#timer = null;
     const startedMs = this.#clock.monotonicMs();
     const before = this.#change;
-    this.#fault = null;
+    this.#error = null;
     try {
       this.#take(this.#read());
     } catch (error) {
       // Rows are built from data sent by other hosts. If bad data threw from this timer, it would crash this daemon and
       // then every daemon that the web UI fails over to.
-      this.#fault = asClusterError(error);
+      this.#error = asClusterError(error);
     }
-    this.#lookedAtMs = this.#clock.monotonicMs();
-    this.#tookMs = this.#lookedAtMs - startedMs;
-    this.#lookIn(Math.min(idleLookMsMax, Math.max(idleLookMsMin, this.#tookMs / idleLookShare)));
-    if (this.#fault !== null || this.#change !== before) for (const tell of this.#followers) tell();
+    this.#polledAtMs = this.#clock.monotonicMs();
+    this.#tookMs = this.#polledAtMs - startedMs;
+    this.#schedulePoll(
+      Math.min(idlePollMsMax, Math.max(idlePollMsMin, this.#tookMs / idlePollShare)),
+    );
+    if (this.#error !== null || this.#change !== before) for (const tell of this.#followers) tell();
   }
 
   /** Stores the new rows. All differences from one poll share a sequence number. */

@@ -2,20 +2,20 @@
 import type { InventoryFact } from '../../crdt/facts/inventory-fact.ts';
 import type { HostFact } from '../../crdt/facts/host-fact.ts';
 import type { ServiceChange } from '../../crdt/plan.ts';
-import { addressPort } from '../net/written-address.ts';
+import { addressPort } from '../net/format-address.ts';
 import type { NodeApi } from '../node-api.ts';
-import { isWithoutResult } from '../operations/jobs/job-standing.ts';
+import { isWithoutResult } from '../operations/jobs/job-status.ts';
 import type { HostRow } from '../operations/hosts/host-answers.ts';
 import type { InstanceRow } from '../operations/services/service-answers.ts';
 import { hostFactOf, instancesOf } from '../operations/hosts/host-rows.ts';
-import type { DrainedHost } from '../operations/hosts/left-work.ts';
+import type { DrainedHost } from '../operations/hosts/remaining-instances.ts';
 import type { LeaseRow } from '../operations/leases/lease-answers.ts';
 import { leaseRows } from '../operations/leases/lease-rows.ts';
 import { isExclusive } from '../operations/services/service-rows.ts';
-import type { ServiceStanding } from '../operations/services/service-standing.ts';
-import { RowMemory } from '../operations/row-memory.ts';
+import type { ServiceStatus } from '../operations/services/service-status.ts';
+import { RowCache } from '../operations/row-cache.ts';
 import type { Situation } from '../operations/overview/situation.ts';
-import { judgeSlot } from '../operations/services/work-state.ts';
+import { evaluateSlot } from '../operations/services/conditions.ts';
 import { isInformational } from '../operations/overview/finding-kinds.ts';
 import { findingsIn } from './findings.ts';
 import type { LiveCluster, LiveDrain, LiveHost, LiveRows, LiveService, Topic } from './topics.ts';
@@ -30,7 +30,7 @@ export type Snapshot = {
 };
 
 /** Returns the current rows. `memory` caches earlier results, so that unchanged rows keep their object identity. */
-export function snapshotOf(node: NodeApi, seen: Situation, memory = new RowMemory()): Snapshot {
+export function snapshotOf(node: NodeApi, seen: Situation, memory = new RowCache()): Snapshot {
   const { services, storage } = node.envView();
   const changes = new Map(
     node.committedPlan()?.inputs.changes?.map((change) => [change.service, change]),
@@ -133,7 +133,7 @@ function peersOf(node: NodeApi): LiveCluster['peers'] {
 
 function serviceOf(
   node: NodeApi,
-  { row, slots, change }: ServiceStanding,
+  { row, slots, change }: ServiceStatus,
   last: ServiceChange | undefined,
 ): LiveService {
   const service = node.envView().services.get(row.name);
@@ -147,7 +147,7 @@ function serviceOf(
       ? {}
       : { lastChange: { number: last.number, isDone: last.isDone === true } }),
     marks: slots.slice(0, marksMax).map((slot) => {
-      const { state, host } = judgeSlot(slot);
+      const { state, host } = evaluateSlot(slot);
       return { slot: slot.instance, host: host ?? slot.host?.name ?? null, condition: state };
     }),
     exclusive: service !== undefined && isExclusive(node, service),

@@ -5,7 +5,7 @@
 import type { ConflictRow } from '../operations/history/history-answers.ts';
 import type { EventRow } from '../operations/overview/overview-answers.ts';
 import type { HostState, LeftWork } from '../operations/hosts/host-answers.ts';
-import type { ChangeAnswer } from '../operations/services/change-answers.ts';
+import type { ChangeAnswer } from '../operations/services/rollout-answers.ts';
 import type { InstanceRow, ServiceRow } from '../operations/services/service-answers.ts';
 import type { LeaseRow } from '../operations/leases/lease-answers.ts';
 

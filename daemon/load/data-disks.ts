@@ -1,7 +1,7 @@
 /** Monitors the disks that contain this host's storage: their free space, and whether they are writable. */
 import { constants } from 'node:fs';
 import { access, stat, statfs } from 'node:fs/promises';
-import type { WrittenPlace } from '../plan/written-paths.ts';
+import type { WrittenDirectory } from '../plan/written-paths.ts';
 import type { Clock } from '../ports.ts';
 
 export interface DataDisk {
@@ -18,14 +18,14 @@ export interface DataDisk {
   readonly hasState: boolean;
 }
 
-const lookEveryMs = 3_000;
+const scanIntervalMs = 3_000;
 /** The maximum number of directories to check. A typical host has a few dozen. */
 const placesMax = 1_000;
 
 export interface DataDisksOptions {
   readonly stateDir: string;
   readonly clock: Clock;
-  places(): readonly WrittenPlace[];
+  places(): readonly WrittenDirectory[];
 }
 
 export class DataDisks {
@@ -33,7 +33,7 @@ export class DataDisks {
   #known: readonly DataDisk[] = [];
   #lookedMs = Number.NEGATIVE_INFINITY;
   /** The scan in progress. Only one runs at a time, so that scans do not pile up on a hung disk. */
-  #underWay: Promise<readonly DataDisk[]> | null = null;
+  #pendingScan: Promise<readonly DataDisk[]> | null = null;
 
   constructor(options: DataDisksOptions) {
     this.#options = options;
@@ -41,18 +41,18 @@ export class DataDisks {
 
   /** Returns the result of the last scan, and starts a new scan if that is more than a few seconds old. */
   current(): readonly DataDisk[] {
-    const isOld = this.#options.clock.monotonicMs() - this.#lookedMs >= lookEveryMs;
+    const isOld = this.#options.clock.monotonicMs() - this.#lookedMs >= scanIntervalMs;
     if (isOld) void this.look();
     return this.#known;
   }
 
   /** Scans the disks now. The promise never rejects. */
   look(): Promise<readonly DataDisk[]> {
-    this.#underWay ??= this.#look().finally(() => (this.#underWay = null));
-    return this.#underWay;
+    this.#pendingScan ??= this.#scan().finally(() => (this.#pendingScan = null));
+    return this.#pendingScan;
   }
 
-  async #look(): Promise<readonly DataDisk[]> {
+  async #scan(): Promise<readonly DataDisk[]> {
     const { stateDir, clock } = this.#options;
     this.#known = await readDataDisks(this.#options.places(), stateDir);
     this.#lookedMs = clock.monotonicMs();
@@ -65,10 +65,10 @@ export class DataDisks {
  * plugin reports them.
  */
 export async function readDataDisks(
-  places: readonly WrittenPlace[],
+  places: readonly WrittenDirectory[],
   stateDir: string,
 ): Promise<readonly DataDisk[]> {
-  const devices = new Map<number, WrittenPlace[]>();
+  const devices = new Map<number, WrittenDirectory[]>();
   for (const place of places.slice(0, placesMax)) {
     const device = await deviceOf(place.path);
     if (device !== null) devices.set(device, [...(devices.get(device) ?? []), place]);
@@ -90,7 +90,7 @@ async function deviceOf(path: string): Promise<number | null> {
 }
 
 async function readDisk(
-  places: readonly WrittenPlace[],
+  places: readonly WrittenDirectory[],
   hasState: boolean,
 ): Promise<DataDisk | null> {
   const paths = places.map(({ path }) => path).toSorted();

@@ -48,7 +48,7 @@ interface InstanceSeries {
 export class LoadHistory {
   readonly #options: LoadHistoryOptions;
   readonly #containers: Pick<ContainerUsages, 'read'>;
-  readonly #bornMs: number;
+  readonly #createdMs: number;
   readonly #host = { cores: new Samples(), memory: new Samples(), disk: new Samples() };
   readonly #instances = new Map<string, InstanceSeries>();
   #last: HostUsage | null = null;
@@ -58,11 +58,11 @@ export class LoadHistory {
   constructor(options: LoadHistoryOptions) {
     this.#options = options;
     this.#containers = options.containers ?? new ContainerUsages();
-    this.#bornMs = options.clock.monotonicMs();
+    this.#createdMs = options.clock.monotonicMs();
   }
 
   start(): void {
-    void this.#look();
+    void this.#sample();
   }
 
   stop(): void {
@@ -73,7 +73,7 @@ export class LoadHistory {
   /** The wall-clock time of the first sample in each series. */
   startMs(): number {
     const { clock } = this.#options;
-    const sinceStepMs = (clock.monotonicMs() - this.#bornMs) % stepMs;
+    const sinceStepMs = (clock.monotonicMs() - this.#createdMs) % stepMs;
     return Math.round(clock.wallMs() - sinceStepMs - 3_600_000);
   }
 
@@ -100,23 +100,23 @@ export class LoadHistory {
   }
 
   #step(): number {
-    return Math.floor((this.#options.clock.monotonicMs() - this.#bornMs) / stepMs);
+    return Math.floor((this.#options.clock.monotonicMs() - this.#createdMs) / stepMs);
   }
 
-  async #look(): Promise<void> {
+  async #sample(): Promise<void> {
     const { clock, log } = this.#options;
     try {
-      this.#lookAtHost();
-      await this.#lookAtInstances();
+      this.#sampleHost();
+      await this.#sampleInstances();
     } catch (error) {
       log.warn('load.not-measured', { reason: reasonOf(error) });
     }
     if (this.#isStopped) return;
-    const leftMs = stepMs - ((clock.monotonicMs() - this.#bornMs) % stepMs);
-    this.#timer = clock.setTimer(leftMs, () => void this.#look());
+    const leftMs = stepMs - ((clock.monotonicMs() - this.#createdMs) % stepMs);
+    this.#timer = clock.setTimer(leftMs, () => void this.#sample());
   }
 
-  #lookAtHost(): void {
+  #sampleHost(): void {
     const now = (this.#options.readHost ?? (() => readHostUsage(this.#options.stateDir)))();
     const step = this.#step();
     const before = this.#last?.ticks;
@@ -128,18 +128,21 @@ export class LoadHistory {
     this.#host.cores.set(step, Math.max(0, share) * now.cores);
   }
 
-  async #lookAtInstances(): Promise<void> {
+  async #sampleInstances(): Promise<void> {
     const step = this.#step();
     for (const [name, { memory }] of this.#instances)
       if (memory.isOver(step)) this.#instances.delete(name);
     for (const running of this.#options.running()) {
       if (this.#isStopped) return;
-      await this.#lookAt(running, step);
+      await this.#sampleInstance(running, step);
       await breathe();
     }
   }
 
-  async #lookAt({ instance, service, containerId }: RunningInstance, step: number): Promise<void> {
+  async #sampleInstance(
+    { instance, service, containerId }: RunningInstance,
+    step: number,
+  ): Promise<void> {
     const usage = await this.#containers.read(containerId);
     if (usage === null) return;
     const known = this.#instances.get(instance);

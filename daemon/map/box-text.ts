@@ -2,34 +2,34 @@
  * Builds the text of the map's boxes. Each box reserves space for the longest text that the roster and configuration
  * allow, regardless of what is currently online or running, so status changes never shift the layout.
  */
-import type { MapBox, MapPlace } from './answer.ts';
+import type { MapBox, MapBounds } from './response.ts';
 import type { Font, Measure } from './helvetica.ts';
-import { idOf, isHost, isService } from './known.ts';
+import { boxId, isHost, isService } from './input.ts';
 import type {
-  Known,
+  MapInput,
   KnownHost,
   KnownLease,
   KnownService,
   KnownStorage,
-  KnownThing,
-  KnownWork,
-} from './known.ts';
+  MapItem,
+  KnownWorkload,
+} from './input.ts';
 import type { Lane } from './lanes.ts';
 import { compareNames } from './order.ts';
-import { nameFont, signWidth, textFont, textWidth } from './sizes.ts';
+import { nameFont, iconWidth, textFont, textWidth } from './sizes.ts';
 import { listed, visibleText, wrapped } from './text.ts';
 import {
   hostCounts,
-  hostWords,
-  isWrong,
-  serviceWords,
-  storageWords,
+  hostStatusText,
+  needsAttention,
+  serviceStatusText,
+  storageStatusText,
   toneOf,
   workCounts,
   worstOf,
-} from './words.ts';
+} from './status-text.ts';
 
-export interface BoxText extends Omit<MapBox, keyof MapPlace | 'lane'> {
+export interface BoxText extends Omit<MapBox, keyof MapBounds | 'lane'> {
   /** The number of lines reserved for the box's details. */
   readonly linesMax: number;
 }
@@ -44,70 +44,70 @@ const runsLinesMax = 5;
 const namesMax = 64;
 
 /** One detail of a box, with the number of lines reserved for it. */
-interface Said {
+interface Detail {
   readonly lines: readonly string[];
   readonly linesMax: number;
 }
 
 /** A summary of the hosts that have a role. */
-interface Carriers {
+interface RoleHosts {
   readonly count: number;
   /** The host name that is widest when drawn. */
   readonly widest: string;
 }
 
-const nobody: Carriers = { count: 0, widest: '' };
+const noHosts: RoleHosts = { count: 0, widest: '' };
 
 export class BoxTexts {
-  readonly #known: Known;
+  readonly #known: MapInput;
   readonly #measure: Measure;
-  readonly #carriers: ReadonlyMap<string, Carriers>;
+  readonly #roleHosts: ReadonlyMap<string, RoleHosts>;
   /** The service names, indexed by role and by the host that they run on. */
   readonly #ofRole: ReadonlyMap<string, readonly string[]>;
   readonly #onHost: ReadonlyMap<string, readonly string[]>;
-  readonly #roomForRoles = new Map<string, number>();
+  readonly #linesByRoles = new Map<string, number>();
 
   /** Names are listed in the order in which they appear in `known`. */
-  constructor(known: Known, measure: Measure) {
+  constructor(known: MapInput, measure: Measure) {
     this.#known = known;
     this.#measure = measure;
     const own = known.hosts.filter(({ env }) => env === known.env);
     const byRole = [...indexed(own, ({ roles }) => roles)];
-    this.#carriers = new Map(byRole.map(([role, names]) => [role, this.#carriersOf(names)]));
+    this.#roleHosts = new Map(byRole.map(([role, names]) => [role, this.#summarizeHosts(names)]));
     this.#ofRole = indexed(known.services, ({ role }) => [role]);
     this.#onHost = indexed(known.services, ({ on }) => on);
   }
 
-  of(thing: KnownThing): BoxText {
-    const said = isHost(thing)
+  of(thing: MapItem): BoxText {
+    const content = isHost(thing)
       ? this.#host(thing)
       : isService(thing)
         ? this.#service(thing)
         : this.#storage(thing);
     const { name } = thing;
     return {
-      id: idOf(thing, this.#known.env),
+      id: boxId(thing, this.#known.env),
       name,
       tone: toneOf(thing),
       title: this.#lines(name, textWidth, nameFont),
       isAbsent: isHost(thing) && thing.state === 'dead',
-      ...said.head,
-      facts: said.body.map(({ lines }) => lines).filter(({ length }) => length > 0),
-      linesMax: said.body.reduce((sum, { linesMax }) => sum + linesMax, 0),
+      ...content.head,
+      facts: content.body.map(({ lines }) => lines).filter(({ length }) => length > 0),
+      linesMax: content.body.reduce((sum, { linesMax }) => sum + linesMax, 0),
     };
   }
 
   /** Builds the box for a collapsed lane, which shows counts and the names of the members that need attention. */
-  ofLane({ name, members }: Lane<KnownThing>): BoxText {
+  ofLane({ name, members }: Lane<MapItem>): BoxText {
     const hosts = members.filter(isHost);
-    const work = members.filter((member): member is KnownWork => !isHost(member));
+    const work = members.filter((member): member is KnownWorkload => !isHost(member));
     const [kind, state, before] =
       work.length === 0
         ? (['hosts', this.#hostCounts(hosts), 'not ready: '] as const)
         : (['services', this.#workCounts(work), 'failing: '] as const);
     const calm = new Set(['ready', 'drained']);
-    const wrong = members.filter((one) =>
-      isHost(one) ? !calm.has(one.state) : isWrong(toneOf(one)),
+    const failing = members.filter((one) =>
+      isHost(one) ? !calm.has(one.state) : needsAttention(toneOf(one)),
     );
     return {
       id: `lane/${name}`,
@@ -118,7 +118,7 @@ export class BoxTexts {
       tone: worstOf(members.map(toneOf)),
       isAbsent: false,
       title: this.#lines(name, textWidth, nameFont),
-      facts: wrong.length === 0 ? [] : [this.#list(before, namesOf(wrong), listLinesMax)],
+      facts: failing.length === 0 ? [] : [this.#list(before, namesOf(failing), listLinesMax)],
       linesMax: listLinesMax,
     };
   }
@@ -129,7 +129,7 @@ export class BoxTexts {
     const running = this.#onHost.get(name) ?? [];
     const idle = state === 'dead' ? 'services unknown' : 'no services';
     return {
-      head: { kind: 'host', state: hostWords(host, this.#known.at), address, roles } as const,
+      head: { kind: 'host', state: hostStatusText(host, this.#known.at), address, roles } as const,
       body: [
         this.#fixed(address ?? 'address unknown'),
         roles.length === 0
@@ -144,13 +144,13 @@ export class BoxTexts {
 
   #service(service: KnownService) {
     const { on, hostsMax, uses, storage, lease } = service;
-    const carriers = this.#carriers.get(service.role) ?? nobody;
-    const onMax = this.#roomFor('on ', carriers, hostsMax);
+    const roleHosts = this.#roleHosts.get(service.role) ?? noHosts;
+    const onMax = this.#linesForHosts('on ', roleHosts, hostsMax);
     return {
-      head: { kind: 'service', state: serviceWords(service) } as const,
+      head: { kind: 'service', state: serviceStatusText(service) } as const,
       body: [
         this.#changing('on ', on, onMax, 'not on any host'),
-        ...this.#next(lease, carriers),
+        ...this.#next(lease, roleHosts),
         ...(uses.length === 0 ? [] : [this.#fixedList('uses ', uses)]),
         ...(storage === null ? [] : [this.#fixed(`uses storage ${storage}`)]),
       ],
@@ -159,30 +159,35 @@ export class BoxTexts {
 
   #storage(storage: KnownStorage) {
     const { kind, activeOn, others, lease } = storage;
-    const carriers = this.#carriers.get(storage.role) ?? nobody;
+    const roleHosts = this.#roleHosts.get(storage.role) ?? noHosts;
     const isCopied = kind === 'copied';
     const before = isCopied ? 'in sync on ' : 'files also on ';
     const having = others.filter(({ hasFiles, isInSync }) => (isCopied ? isInSync : hasFiles));
     const user = activeOn === null ? [] : [activeOn];
-    const havingMax = this.#roomFor(before, carriers, carriers.count - 1);
+    const havingMax = this.#linesForHosts(before, roleHosts, roleHosts.count - 1);
     return {
-      head: { kind: 'storage', state: storageWords(storage) } as const,
+      head: { kind: 'storage', state: storageStatusText(storage) } as const,
       body: [
-        this.#changing('in use on ', user, this.#roomFor('in use on ', carriers, 1), 'not in use'),
+        this.#changing(
+          'in use on ',
+          user,
+          this.#linesForHosts('in use on ', roleHosts, 1),
+          'not in use',
+        ),
         this.#changing(
           before,
           having.map(({ host }) => host),
           havingMax,
           '',
         ),
-        ...this.#next(lease, carriers),
+        ...this.#next(lease, roleHosts),
       ],
     };
   }
 
-  #next(lease: KnownLease | null, carriers: Carriers): readonly Said[] {
+  #next(lease: KnownLease | null, roleHosts: RoleHosts): readonly Detail[] {
     if (lease === null) return [];
-    const linesMax = this.#roomFor('failover to ', carriers, carriers.count);
+    const linesMax = this.#linesForHosts('failover to ', roleHosts, roleHosts.count);
     const none = lease.holder === null ? 'no eligible host' : 'no failover host';
     return [this.#changing('failover to ', lease.next, linesMax, none)];
   }
@@ -191,29 +196,29 @@ export class BoxTexts {
   #hostCounts(hosts: readonly KnownHost[]): string {
     const counts = hostCounts(hosts);
     const ready = hosts.filter(({ state }) => state === 'ready').length;
-    const isShort = this.#lines(counts, textWidth - signWidth).length === 1;
+    const isShort = this.#lines(counts, textWidth - iconWidth).length === 1;
     return isShort ? counts : `${ready} of ${hosts.length} ready`;
   }
 
-  #workCounts(work: readonly KnownWork[]): string {
+  #workCounts(work: readonly KnownWorkload[]): string {
     const counts = workCounts(work);
-    const wrong = work.filter((one) => isWrong(toneOf(one))).length;
-    const isShort = this.#lines(counts, textWidth - signWidth).length === 1;
-    return isShort ? counts : `${wrong} of ${work.length} failing`;
+    const failing = work.filter((one) => needsAttention(toneOf(one))).length;
+    const isShort = this.#lines(counts, textWidth - iconWidth).length === 1;
+    return isShort ? counts : `${failing} of ${work.length} failing`;
   }
 
-  #fixed(text: string): Said {
+  #fixed(text: string): Detail {
     const lines = this.#lines(text);
     return { lines, linesMax: lines.length };
   }
 
-  #fixedList(before: string, names: readonly string[]): Said {
+  #fixedList(before: string, names: readonly string[]): Detail {
     const lines = this.#list(before, names, listLinesMax);
     return { lines, linesMax: lines.length };
   }
 
   /** Formats a list of names that can change at runtime. `none` is the short text to show when the list is empty. */
-  #changing(before: string, names: readonly string[], linesMax: number, none: string): Said {
+  #changing(before: string, names: readonly string[], linesMax: number, none: string): Detail {
     if (names.length > 0) return { lines: this.#list(before, names, linesMax), linesMax };
     return { lines: none === '' ? [] : [none], linesMax };
   }
@@ -221,17 +226,17 @@ export class BoxTexts {
   /** Returns the number of lines needed to list every service that could run on a host with these roles. */
   #runsMax(roles: readonly string[]): number {
     const key = roles.join(' ');
-    const known = this.#roomForRoles.get(key);
+    const known = this.#linesByRoles.get(key);
     if (known !== undefined) return known;
     const possible = new Set(roles.flatMap((role) => this.#ofRole.get(role) ?? []));
     const names = [...possible].toSorted(compareNames);
     const linesMax = Math.min(runsLinesMax, this.#linesOf('runs ', names));
-    this.#roomForRoles.set(key, linesMax);
+    this.#linesByRoles.set(key, linesMax);
     return linesMax;
   }
 
   /** Returns the number of lines needed to list up to `most` hosts of a role, assuming the widest name for each. */
-  #roomFor(before: string, { widest, count }: Carriers, most: number): number {
+  #linesForHosts(before: string, { widest, count }: RoleHosts, most: number): number {
     const names = Array<string>(Math.min(namesMax, Math.max(0, Math.min(count, most)))).fill(
       widest,
     );
@@ -242,7 +247,7 @@ export class BoxTexts {
     return this.#lines(before + names.slice(0, namesMax).join(', ')).length;
   }
 
-  #carriersOf(names: readonly string[]): Carriers {
+  #summarizeHosts(names: readonly string[]): RoleHosts {
     const widths = names.map((name) => this.#measure(visibleText(name), textFont));
     const widest = names[widths.indexOf(Math.max(...widths))] ?? '';
     return { count: names.length, widest };

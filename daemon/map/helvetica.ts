@@ -85,8 +85,8 @@ const otherWidth = 1_000;
 
 function widthsOf(table: Readonly<Record<number, string>>): ReadonlyMap<string, number> {
   return new Map(
-    Object.entries(table).flatMap(([width, letters]) =>
-      Array.from(letters, (letter) => [letter, Number(width)] as const),
+    Object.entries(table).flatMap(([width, characters]) =>
+      Array.from(characters, (character) => [character, Number(width)] as const),
     ),
   );
 }
@@ -95,22 +95,22 @@ function widthsOf(table: Readonly<Record<number, string>>): ReadonlyMap<string, 
 export const widthOnScreen: Measure = (text, { size, isBold }) => {
   const known = isBold ? widths.bold : widths.regular;
   let width = 0;
-  for (const letter of text) width += known.get(letter) ?? otherWidth;
+  for (const character of text) width += known.get(character) ?? otherWidth;
   return (width * size) / 1_000;
 };
 
-export const widthOnPaper: Measure = (text, font) => widthOnScreen(onPaper(text), font);
+export const widthInPdf: Measure = (text, font) => widthOnScreen(escapeForPdf(text), font);
 
 /** Replaces characters that Helvetica lacks with their code points, so that different names remain distinguishable. */
-export function onPaper(text: string): string {
-  if (isPlain(text)) return text;
-  return Array.from(text, (letter) =>
-    widths.regular.has(letter) ? letter : `\\u{${letter.codePointAt(0)?.toString(16)}}`,
+export function escapeForPdf(text: string): string {
+  if (isPrintableAscii(text)) return text;
+  return Array.from(text, (character) =>
+    widths.regular.has(character) ? character : `\\u{${character.codePointAt(0)?.toString(16)}}`,
   ).join('');
 }
 
 /** Whether the text is printable ASCII, which every font and encoding supports. */
-export function isPlain(text: string): boolean {
+export function isPrintableAscii(text: string): boolean {
   return /^[ -~]*$/.test(text);
 }
 
@@ -119,8 +119,8 @@ export function isPlain(text: string): boolean {
  */
 const upperCodes = '€ ‚ƒ„…†‡ˆ‰Š‹Œ Ž  ‘’“”•–—˜™š›œ žŸ';
 
-/** Returns a character's code in PDF's WinAnsi encoding. Valid only for characters returned by `onPaper`. */
-export function winAnsiCode(letter: string): number {
-  const place = letter === ' ' ? -1 : upperCodes.indexOf(letter);
-  return place < 0 ? (letter.codePointAt(0) ?? 0) : 0x80 + place;
+/** Returns a character's code in PDF's WinAnsi encoding. Valid only for characters returned by `escapeForPdf`. */
+export function winAnsiCode(character: string): number {
+  const place = character === ' ' ? -1 : upperCodes.indexOf(character);
+  return place < 0 ? (character.codePointAt(0) ?? 0) : 0x80 + place;
 }

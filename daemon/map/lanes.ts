@@ -2,7 +2,7 @@
  * Groups the map's boxes into lanes: hosts by network or metadata key, and services and storage by role. Whether a host
  * is online does not affect its lane.
  */
-import type { KnownHost } from './known.ts';
+import type { KnownHost } from './input.ts';
 import { networkOf } from './networks.ts';
 import { compareNames } from './order.ts';
 
@@ -15,7 +15,7 @@ export interface Lane<T> {
  * Metadata keys that describe a host's location. By default, hosts are grouped by the first key that more than half of
  * them have.
  */
-const placeKeys = ['dc', 'site', 'zone', 'rack'];
+const locationKeys = ['dc', 'site', 'zone', 'rack'];
 
 export const byNetwork = 'network';
 
@@ -25,7 +25,7 @@ const lanesMax = 24;
 /** Groups hosts into lanes. `by` is 'network' or a metadata key, and by default is chosen from the hosts' metadata. */
 export function hostLanes(
   hosts: readonly KnownHost[],
-  by: string = usualKey(hosts),
+  by: string = defaultGroupKey(hosts),
 ): Lane<KnownHost>[] {
   const laneOf = ({ address, meta }: KnownHost): string | null => {
     if (by === byNetwork) return address === null ? null : networkOf(address);
@@ -38,10 +38,10 @@ export function hostLanes(
   });
 }
 
-function usualKey(hosts: readonly KnownHost[]): string {
+function defaultGroupKey(hosts: readonly KnownHost[]): string {
   const having = (key: string): number =>
     hosts.filter(({ meta }) => Object.hasOwn(meta, key) && meta[key] !== '').length;
-  return placeKeys.find((key) => having(key) * 2 > hosts.length) ?? byNetwork;
+  return locationKeys.find((key) => having(key) * 2 > hosts.length) ?? byNetwork;
 }
 
 export function roleLanes<T extends { readonly name: string; readonly role: string }>(
@@ -55,7 +55,7 @@ export function roleLanes<T extends { readonly name: string; readonly role: stri
 function lanesOf<T extends { readonly name: string }>(
   members: readonly T[],
   laneOf: (member: T) => string | null,
-  words: { readonly none: string; readonly small: string },
+  labels: { readonly none: string; readonly small: string },
 ): Lane<T>[] {
   const groups = new Map<string | null, T[]>();
   for (const member of members) {
@@ -66,22 +66,22 @@ function lanesOf<T extends { readonly name: string }>(
   }
   const nowhere = groups.get(null) ?? [];
   groups.delete(null);
-  const least = leastOfOwnLane([...groups.values()].map(({ length }) => length));
+  const least = minLaneSize([...groups.values()].map(({ length }) => length));
   const own = [...groups].filter(([, group]) => group.length >= least);
   const small = [...groups.values()].filter((group) => group.length < least).flat();
   return [
     ...own
       .map(([name, group]) => ({ name: name ?? '', members: group }))
       .toSorted((a, b) => compareNames(a.name, b.name)),
-    { name: words.small, members: small },
-    { name: words.none, members: nowhere },
+    { name: labels.small, members: small },
+    { name: labels.none, members: nowhere },
   ]
     .filter((lane) => lane.members.length > 0)
     .map((lane) => ({ ...lane, members: lane.members.toSorted(byName) }));
 }
 
 /** Returns the minimum size at which a group gets its own lane. Groups of equal size are always treated the same. */
-function leastOfOwnLane(sizes: readonly number[]): number {
+function minLaneSize(sizes: readonly number[]): number {
   let least = 0;
   while (sizes.filter((size) => size >= least).length > lanesMax) least++;
   return least;

@@ -1,6 +1,6 @@
 /** Computes the links between the map's boxes. They are drawn only for the selected box. */
-import type { MapAnswer, MapLink, MapRelation } from './answer.ts';
-import type { Known, KnownLease } from './known.ts';
+import type { MapAnswer, MapLink, MapRelation } from './response.ts';
+import type { MapInput, KnownLease } from './input.ts';
 
 const linksMax = 5_000;
 
@@ -9,7 +9,7 @@ const linksMax = 5_000;
  * the box that represents it. Duplicate links to a collapsed lane are merged.
  */
 export function linksOf(
-  known: Known,
+  known: MapInput,
   boxOf: ReadonlyMap<string, string>,
   selected: string | undefined,
 ): Pick<MapAnswer, 'links' | 'moreLinks'> {

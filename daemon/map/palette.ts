@@ -1,6 +1,6 @@
 /** The map's colors, named as in the web UI's style sheet. A test checks that the two match. */
 
-export type Colour =
+export type Color =
   | 'page'
   | 'surface'
   | 'sunken'
@@ -18,7 +18,7 @@ export type Colour =
   | 'unknown'
   | 'unknown-tint';
 
-export type Palette = Readonly<Record<Colour, string>>;
+export type Palette = Readonly<Record<Color, string>>;
 
 export type Theme = 'light' | 'dark';
 

@@ -2,12 +2,12 @@
  * Renders a map as a PDF with searchable text. It uses only paths and the built-in Helvetica font. The output is pure
  * ASCII, so character offsets equal byte offsets.
  */
-import type { MapAnswer } from './answer.ts';
-import { isPlain, onPaper, winAnsiCode } from './helvetica.ts';
-import type { Colour } from './palette.ts';
+import type { MapAnswer } from './response.ts';
+import { isPrintableAscii, escapeForPdf, winAnsiCode } from './helvetica.ts';
+import type { Color } from './palette.ts';
 import { palettes } from './palette.ts';
-import type { Paper } from './places.ts';
-import { boxShapes, headOf, laneShapes } from './scene.ts';
+import type { Paper } from './layout.ts';
+import { boxShapes, headerShapes, laneShapes } from './scene.ts';
 import { decimal } from './shapes.ts';
 import type { PathShape, Shape, TextShape } from './shapes.ts';
 import { widthOf } from './sizes.ts';
@@ -33,22 +33,22 @@ function formatOf(width: number, height: number, columns: number): Format {
   return { width, height, scale, columns, heightMax: (height - 2 * edge) / scale };
 }
 
-export function pdfOf(pages: readonly MapAnswer[], format: Format): string {
+export function renderPdf(pages: readonly MapAnswer[], format: Format): string {
   const { cluster = '', env = '', at = '' } = pages[0] ?? {};
   const contents = pages.map((page, place) =>
-    contentOf(page, `, page ${place + 1} of ${pages.length}`, format),
+    renderPage(page, `, page ${place + 1} of ${pages.length}`, format),
   );
   const first = 6;
   const kids = contents.map((_, place) => `${first + 2 * place} 0 R`).join(' ');
   const font = (name: string): string =>
     `<< /Type /Font /Subtype /Type1 /BaseFont /${name} /Encoding /WinAnsiEncoding >>`;
-  return fileOf([
+  return assemblePdf([
     '<< /Type /Catalog /Pages 2 0 R /Lang (en) /ViewerPreferences << /DisplayDocTitle true >> >>',
     `<< /Type /Pages /Kids [${kids}] /Count ${pages.length} /MediaBox [0 0 ${format.width} ${format.height}]` +
       ' /Resources << /Font << /F0 3 0 R /F1 4 0 R >> >> >>',
     font('Helvetica'),
     font('Helvetica-Bold'),
-    `<< /Title ${wideText(`Map of ${cluster} / ${env}`)} /Producer (Trellis)` +
+    `<< /Title ${utf16String(`Map of ${cluster} / ${env}`)} /Producer (Trellis)` +
       ` /CreationDate (D:${at.replaceAll(/\D/g, '').slice(0, 14)}Z) >>`,
     ...contents.flatMap((content, place) => [
       `<< /Type /Page /Parent 2 0 R /Contents ${first + 2 * place + 1} 0 R >>`,
@@ -61,7 +61,7 @@ export function pdfOf(pages: readonly MapAnswer[], format: Format): string {
  * Assembles the PDF file. Objects are numbered from 1; the first is the catalog and the fifth is the document
  * information.
  */
-function fileOf(objects: readonly string[]): string {
+function assemblePdf(objects: readonly string[]): string {
   let text = '%PDF-1.7\n';
   const places = objects.map((object, i) => {
     const place = text.length;
@@ -75,25 +75,29 @@ function fileOf(objects: readonly string[]): string {
   );
 }
 
-function contentOf(map: MapAnswer, note: string, format: Format): string {
+function renderPage(map: MapAnswer, note: string, format: Format): string {
   // A page needs shrinking only if a name is so long that its box is taller than the page.
   const scale = Math.min(format.scale, (format.height - 2 * edge) / map.height);
   const shapes = [...map.lanes.flatMap(laneShapes), ...map.boxes.flatMap(boxShapes)];
-  const hasNumbers = shapes.some((shape) => shape.kind === 'text' && shape.lines.some(isForeign));
+  const hasNumbers = shapes.some(
+    (shape) => shape.kind === 'text' && shape.lines.some(hasMissingGlyphs),
+  );
   const more = hasNumbers ? '; \\u{…} is the code point of a character missing from this font' : '';
   // Flip the coordinates so that the origin is at the top left, as on a screen.
   const zoom = scale.toFixed(4);
   const turned = `${zoom} 0 0 -${zoom} ${edge} ${format.height - edge}`;
-  return [`${turned} cm`, ...[...headOf(map, note + more), ...shapes].map(drawn)].join('\n');
+  return [`${turned} cm`, ...[...headerShapes(map, note + more), ...shapes].map(renderShape)].join(
+    '\n',
+  );
 }
 
-function drawn(shape: Shape): string {
-  return shape.kind === 'text' ? drawnText(shape) : drawnPath(shape);
+function renderShape(shape: Shape): string {
+  return shape.kind === 'text' ? renderText(shape) : renderPath(shape);
 }
 
 const operators: Readonly<Record<string, string>> = { M: 'm', L: 'l', C: 'c', Z: 'h' };
 
-function drawnPath({ outline, fill, stroke, width = 1, isDashed = false }: PathShape): string {
+function renderPath({ outline, fill, stroke, width = 1, isDashed = false }: PathShape): string {
   const steps = [...outline.matchAll(/([MLCZ])([^MLCZ]*)/g)].map(
     ([, word = '', numbers = '']) => `${numbers} ${operators[word]}`,
   );
@@ -108,7 +112,7 @@ function drawnPath({ outline, fill, stroke, width = 1, isDashed = false }: PathS
   ].join(' ');
 }
 
-function rgb(colour: Colour): string {
+function rgb(colour: Color): string {
   const digits = palettes.light[colour].slice(1).match(/../g) ?? [];
   return digits.map((pair) => decimal(parseInt(pair, 16) / 255)).join(' ');
 }
@@ -117,24 +121,24 @@ function rgb(colour: Colour): string {
  * Draws text. Wrapped text and text with missing characters get an ActualText entry, so that search and copy find the
  * original.
  */
-function drawnText({ x, y, size, isBold, colour, lines, lineHeight }: TextShape): string {
+function renderText({ x, y, size, isBold, colour, lines, lineHeight }: TextShape): string {
   const drawnLines = lines.map(
     (line, place) =>
-      `1 0 0 -1 ${decimal(x)} ${decimal(y + place * lineHeight)} Tm ${narrowText(line)} Tj`,
+      `1 0 0 -1 ${decimal(x)} ${decimal(y + place * lineHeight)} Tm ${winAnsiString(line)} Tj`,
   );
   const text = `BT /F${isBold ? 1 : 0} ${size} Tf ${rgb(colour)} rg ${drawnLines.join(' ')} ET`;
   const isBroken = lines.slice(0, -1).some((line) => !line.endsWith(' '));
-  if (!isBroken && !lines.some(isForeign)) return text;
-  return `/Span << /ActualText ${wideText(lines.join(''))} >> BDC ${text} EMC`;
+  if (!isBroken && !lines.some(hasMissingGlyphs)) return text;
+  return `/Span << /ActualText ${utf16String(lines.join(''))} >> BDC ${text} EMC`;
 }
 
-function isForeign(line: string): boolean {
-  return onPaper(line) !== line;
+function hasMissingGlyphs(line: string): boolean {
+  return escapeForPdf(line) !== line;
 }
 
-function narrowText(text: string): string {
-  if (isPlain(text)) return `(${text.replaceAll(/[()\\]/g, '\\$&')})`;
-  const letters = Array.from(onPaper(text), (letter) => {
+function winAnsiString(text: string): string {
+  if (isPrintableAscii(text)) return `(${text.replaceAll(/[()\\]/g, '\\$&')})`;
+  const letters = Array.from(escapeForPdf(text), (letter) => {
     if (/[()\\]/.test(letter)) return `\\${letter}`;
     const code = winAnsiCode(letter);
     return code < 0x7f ? letter : `\\${code.toString(8)}`;
@@ -142,7 +146,7 @@ function narrowText(text: string): string {
   return `(${letters.join('')})`;
 }
 
-function wideText(text: string): string {
+function utf16String(text: string): string {
   const codes = Array.from({ length: text.length }, (_, i) =>
     text.charCodeAt(i).toString(16).padStart(4, '0'),
   );

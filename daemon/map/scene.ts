@@ -1,10 +1,10 @@
 /** Converts a map into positioned, colored shapes, for both screen and print. */
-import type { MapAnswer, MapBox, MapLane } from './answer.ts';
+import type { MapAnswer, MapBox, MapLane } from './response.ts';
 import type { Font } from './helvetica.ts';
-import type { Colour } from './palette.ts';
+import type { Color } from './palette.ts';
 import { rectangle } from './shapes.ts';
 import type { Shape, TextShape } from './shapes.ts';
-import { signOf, toneColours } from './signs.ts';
+import { statusIcon, toneColors } from './icons.ts';
 import {
   laneEdge,
   laneFont,
@@ -13,7 +13,7 @@ import {
   nameFont,
   nameLine,
   padding,
-  signWidth,
+  iconWidth,
   stateLine,
   textFont,
   textLine,
@@ -21,26 +21,33 @@ import {
 } from './sizes.ts';
 
 /** The distance from the top of a line to its baseline, as a fraction of the line height. */
-const drop = 0.78;
+const baselineRatio = 0.78;
 
-function textOf(
+function textShape(
   lines: readonly string[],
   place: Pick<TextShape, 'x' | 'y' | 'lineHeight' | 'widthMax'>,
   font: Font,
-  colour: Colour,
+  colour: Color,
 ): TextShape {
-  return { kind: 'text', ...place, y: place.y + place.lineHeight * drop, ...font, colour, lines };
+  return {
+    kind: 'text',
+    ...place,
+    y: place.y + place.lineHeight * baselineRatio,
+    ...font,
+    colour,
+    lines,
+  };
 }
 
 /** Builds the map's header. `note` is appended to the last line, for example 'page 2 of 5'. */
-export function headOf(map: MapAnswer, note = ''): readonly Shape[] {
+export function headerShapes(map: MapAnswer, note = ''): readonly Shape[] {
   const { cluster, env, hosts, services, seenBy, at } = map;
   const [day = '', time = ''] = at.split('T');
   const seen = `as seen by ${seenBy} on ${day} at ${time.slice(0, 8)} UTC${note}`;
-  const line = (text: string, y: number, colour: Colour): Shape =>
-    textOf([text], { x: margin, y, lineHeight: textLine }, textFont, colour);
+  const line = (text: string, y: number, colour: Color): Shape =>
+    textShape([text], { x: margin, y, lineHeight: textLine }, textFont, colour);
   return [
-    textOf([`${cluster} / ${env}`], { x: margin, y: 18, lineHeight: 24 }, titleFont, 'text'),
+    textShape([`${cluster} / ${env}`], { x: margin, y: 18, lineHeight: 24 }, titleFont, 'text'),
     line(`${hosts} · ${services}`, 44, 'text'),
     line(seen, 62, 'muted'),
   ];
@@ -49,7 +56,7 @@ export function headOf(map: MapAnswer, note = ''): readonly Shape[] {
 export function laneShapes({ x, y, width, height, title }: MapLane): readonly Shape[] {
   return [
     { kind: 'path', outline: rectangle(x, y, width, height, 8), fill: 'sunken' },
-    textOf(
+    textShape(
       title,
       { x: x + padding, y: y + laneEdge, lineHeight: laneLine, widthMax: width - 2 * padding },
       laneFont,
@@ -58,7 +65,7 @@ export function laneShapes({ x, y, width, height, title }: MapLane): readonly Sh
   ];
 }
 
-const tints: Readonly<Partial<Record<MapBox['tone'], Colour>>> = {
+const tints: Readonly<Partial<Record<MapBox['tone'], Color>>> = {
   warn: 'warn-tint',
   bad: 'bad-tint',
   unknown: 'unknown-tint',
@@ -75,22 +82,22 @@ export function boxShapes(box: MapBox): readonly Shape[] {
       kind: 'path',
       outline: rectangle(x, y, width, height, 6),
       fill: tint ?? 'surface',
-      stroke: tint === undefined ? 'line' : toneColours[tone],
+      stroke: tint === undefined ? 'line' : toneColors[tone],
       width: isAbsent ? 1.5 : 1,
       isDashed: isAbsent,
     },
-    textOf(title, { x: left, y: y + padding, lineHeight: nameLine, widthMax }, nameFont, 'text'),
-    ...signOf(tone, left + 7, stateY + stateLine / 2 + 1),
-    textOf(
+    textShape(title, { x: left, y: y + padding, lineHeight: nameLine, widthMax }, nameFont, 'text'),
+    ...statusIcon(tone, left + 7, stateY + stateLine / 2 + 1),
+    textShape(
       [state],
-      { x: left + signWidth, y: stateY, lineHeight: stateLine, widthMax: widthMax - signWidth },
+      { x: left + iconWidth, y: stateY, lineHeight: stateLine, widthMax: widthMax - iconWidth },
       textFont,
-      toneColours[tone],
+      toneColors[tone],
     ),
     ...facts.map((lines, at) => {
       const above = facts.slice(0, at).flat().length * textLine;
       const place = { x: left, y: stateY + stateLine + above, lineHeight: textLine, widthMax };
-      return textOf(lines, place, textFont, 'muted');
+      return textShape(lines, place, textFont, 'muted');
     }),
   ];
 }

@@ -1,5 +1,5 @@
 /** Draws the links of the selected box: a curve to each related box, and a label that names the relationship. */
-import type { MapAnswer, MapBox, MapPlace, MapRelation } from './answer.ts';
+import type { MapAnswer, MapBox, MapBounds, MapRelation } from './response.ts';
 import { widthOnScreen } from './helvetica.ts';
 import { outlineOf, rectangle } from './shapes.ts';
 import type { Shape } from './shapes.ts';
@@ -8,7 +8,7 @@ import { labelFont } from './sizes.ts';
 /**
  * The label on the related box, for links that start and that end at the selected box. 'It' refers to the selected box.
  */
-const words: Readonly<Record<MapRelation, readonly [from: string, to: string]>> = {
+const relationLabels: Readonly<Record<MapRelation, readonly [from: string, to: string]>> = {
   runs: ['runs it', 'runs on it'],
   holds: ['holds its lease', 'lease held by it'],
   next: ['failover host', 'can fail over to it'],
@@ -30,25 +30,28 @@ export function selectionOf(map: MapAnswer, id: string): Selection | null {
   const boxes = new Map(map.boxes.map((box) => [box.id, box]));
   const selected = boxes.get(id);
   if (selected === undefined) return null;
-  const said = new Map<MapBox, string[]>();
+  const labelsByBox = new Map<MapBox, string[]>();
   for (const { from, to, relation } of map.links) {
     if (from !== id && to !== id) continue;
     const other = boxes.get(from === id ? to : from);
     if (other === undefined) continue;
-    const word = words[relation][from === id ? 0 : 1];
-    said.set(other, [...(said.get(other) ?? []), word]);
+    const word = relationLabels[relation][from === id ? 0 : 1];
+    labelsByBox.set(other, [...(labelsByBox.get(other) ?? []), word]);
   }
   return {
-    curves: [...said.keys()].map((other) => curve(selected, other)),
+    curves: [...labelsByBox.keys()].map((other) => curve(selected, other)),
     labels: [
       frame(selected),
-      ...[...said].flatMap(([other, found]) => [frame(other), ...label(other, found.join(', '))]),
+      ...[...labelsByBox].flatMap(([other, found]) => [
+        frame(other),
+        ...label(other, found.join(', ')),
+      ]),
     ],
-    ids: new Set([id, ...[...said.keys()].map((other) => other.id)]),
+    ids: new Set([id, ...[...labelsByBox.keys()].map((other) => other.id)]),
   };
 }
 
-function frame({ x, y, width, height }: MapPlace): Shape {
+function frame({ x, y, width, height }: MapBounds): Shape {
   return {
     kind: 'path',
     outline: rectangle(x, y, width, height, 6),
@@ -61,7 +64,7 @@ function frame({ x, y, width, height }: MapPlace): Shape {
  * Connects two boxes. The curve joins their facing edges if one is above the other, and passes below both if they are
  * in the same row.
  */
-function curve(from: MapPlace, to: MapPlace): Shape {
+function curve(from: MapBounds, to: MapBounds): Shape {
   const isAbove = to.y + to.height <= from.y;
   const isBelow = to.y >= from.y + from.height;
   const [x1, x2] = [from.x + from.width / 2, to.x + to.width / 2];
@@ -73,7 +76,7 @@ function curve(from: MapPlace, to: MapPlace): Shape {
 }
 
 /** Draws a label on the top right edge of a box. */
-function label({ x, y, width }: MapPlace, text: string): readonly Shape[] {
+function label({ x, y, width }: MapBounds, text: string): readonly Shape[] {
   const wide = widthOnScreen(text, labelFont) + 12;
   const left = x + width - wide - 8;
   return [

@@ -1,6 +1,6 @@
 /** The drawing primitives shared by the SVG and PDF renderers. */
 import { widthOnScreen } from './helvetica.ts';
-import type { Colour } from './palette.ts';
+import type { Color } from './palette.ts';
 
 /** A path made of the commands that SVG and PDF share: M, L, C and Z, each followed by its coordinates. */
 export type Outline = string;
@@ -8,8 +8,8 @@ export type Outline = string;
 export interface PathShape {
   readonly kind: 'path';
   readonly outline: Outline;
-  readonly fill?: Colour;
-  readonly stroke?: Colour;
+  readonly fill?: Color;
+  readonly stroke?: Color;
   /** The stroke width. */
   readonly width?: number;
   readonly isDashed?: boolean;
@@ -22,7 +22,7 @@ export interface TextShape {
   readonly y: number;
   readonly size: number;
   readonly isBold: boolean;
-  readonly colour: Colour;
+  readonly colour: Color;
   /** The lines of text, from top to bottom. Search and copy treat them as one text. */
   readonly lines: readonly string[];
   readonly lineHeight: number;

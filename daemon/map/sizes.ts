@@ -6,7 +6,7 @@ export const padding = 12;
 export const textWidth = boxWidth - 2 * padding;
 
 /** The width of a status icon, including the gap after it. */
-export const signWidth = 20;
+export const iconWidth = 20;
 
 export const nameFont: Font = { size: 14, isBold: true };
 export const laneFont: Font = { size: 12, isBold: true };

@@ -1,8 +1,8 @@
 /** Renders a map as a self-contained SVG. It depends only on the API response, so it also runs in the browser. */
-import type { MapAnswer } from './answer.ts';
+import type { MapAnswer } from './response.ts';
 import { palettes } from './palette.ts';
 import type { Palette, Theme } from './palette.ts';
-import { boxShapes, headOf, laneShapes } from './scene.ts';
+import { boxShapes, headerShapes, laneShapes } from './scene.ts';
 import { selectionOf } from './selection.ts';
 import { decimal, fittedLength } from './shapes.ts';
 import type { Shape, TextShape } from './shapes.ts';
@@ -17,7 +17,7 @@ export interface SvgOptions {
  * Renders the map. Each box is a group with its ID in `data-id`. Colors and sizes are attributes, so the SVG also works
  * on pages that forbid inline styles.
  */
-export function svgOf(map: MapAnswer, { theme = 'light', selected }: SvgOptions = {}): string {
+export function renderSvg(map: MapAnswer, { theme = 'light', selected }: SvgOptions = {}): string {
   const palette = palettes[theme];
   const draw = (shapes: readonly Shape[]): string =>
     shapes.map((shape) => shapeText(shape, palette)).join('');
@@ -31,7 +31,7 @@ export function svgOf(map: MapAnswer, { theme = 'light', selected }: SvgOptions 
       ` font-family="Helvetica, Arial, 'Liberation Sans', sans-serif">`,
     `<title>${escaped(`Map of ${cluster} / ${env}`)}</title>`,
     `<rect width="100%" height="100%" fill="${palette.page}"/>`,
-    draw(headOf(map)),
+    draw(headerShapes(map)),
     ...lanes.map((lane) => draw(laneShapes(lane))),
     draw(selection?.curves ?? []),
     ...boxes.map(

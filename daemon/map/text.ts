@@ -1,27 +1,29 @@
 /** Prepares text for the map's boxes: wraps it to fit instead of clipping it, and escapes invisible characters. */
-import { isPlain } from './helvetica.ts';
+import { isPrintableAscii } from './helvetica.ts';
 import type { Font, Measure } from './helvetica.ts';
 
 /** The maximum text length, which exceeds any name or metadata value that an operator can set. */
-const lettersMax = 400;
+const charactersMax = 400;
 
 /**
  * Matches characters that could disguise a name or disturb adjacent text: control characters, bidirectional marks,
  * unusual or invisible spaces, lone surrogates and stacked accents.
  */
-const unseen =
+const invisible =
   /(?! )[\p{Cc}\p{Cf}\p{Cs}\p{Co}\p{Z}\p{Default_Ignorable_Code_Point}\ufffe\uffff]|(?<=\p{M}\p{M})\p{M}/gu;
 
 export function visibleText(text: string): string {
-  if (text.length <= lettersMax && isPlain(text)) return text;
-  const letters = Array.from(text.length > lettersMax * 2 ? text.slice(0, lettersMax * 2) : text);
-  const shown = letters.slice(0, lettersMax).join('');
+  if (text.length <= charactersMax && isPrintableAscii(text)) return text;
+  const letters = Array.from(
+    text.length > charactersMax * 2 ? text.slice(0, charactersMax * 2) : text,
+  );
+  const shown = letters.slice(0, charactersMax).join('');
   const rest = text.length - shown.length;
-  const seen = shown.replaceAll(unseen, (one) => `\\u{${one.codePointAt(0)?.toString(16)}}`);
+  const seen = shown.replaceAll(invisible, (one) => `\\u{${one.codePointAt(0)?.toString(16)}}`);
   return rest > 0 ? `${seen} (${rest} more characters)` : seen;
 }
 
-export interface Room {
+export interface TextBounds {
   readonly width: number;
   readonly font: Font;
   readonly measure: Measure;
@@ -34,7 +36,7 @@ const breaks = [/[^ ]* +|[^ ]+/g, /[^-.:/_=,]*[-.:/_=,]+|[^-.:/_=,]+/g, /./gsu];
  * Wraps text at word boundaries, splitting a word only if it is too long for a line. Concatenating the lines gives the
  * original text.
  */
-export function wrapped(text: string, { width, font, measure }: Room): string[] {
+export function wrapped(text: string, { width, font, measure }: TextBounds): string[] {
   const lines: string[] = [];
   let line = '';
   let used = 0;
@@ -63,21 +65,21 @@ const namesTriedMax = 64;
 export function listed(
   before: string,
   names: readonly string[],
-  room: Room & { readonly linesMax: number },
+  bounds: TextBounds & { readonly linesMax: number },
 ): string[] {
   const tried = names.slice(0, namesTriedMax).map((name) => visibleText(name));
   const linesWith = (count: number): string[] => {
     const rest = names.length - count;
     const more = rest === 0 ? '' : count === 0 ? `${rest} with long names` : ` and ${rest} more`;
-    return wrapped(`${before}${tried.slice(0, count).join(', ')}${more}`, room);
+    return wrapped(`${before}${tried.slice(0, count).join(', ')}${more}`, bounds);
   };
-  const isRoomFor = (count: number): boolean => linesWith(count).length <= room.linesMax;
-  if (names.length <= namesTriedMax && isRoomFor(names.length)) return linesWith(names.length);
+  const fits = (count: number): boolean => linesWith(count).length <= bounds.linesMax;
+  if (names.length <= namesTriedMax && fits(names.length)) return linesWith(names.length);
   let least = 0;
   let most = Math.min(names.length - 1, namesTriedMax);
   while (least < most) {
     const middle = Math.ceil((least + most) / 2);
-    if (isRoomFor(middle)) least = middle;
+    if (fits(middle)) least = middle;
     else most = middle - 1;
   }
   return linesWith(least);

@@ -19,7 +19,7 @@ export const watchedMax = 8;
  * The maximum number of audit log heads kept per host. Recent ones are close together, and older ones are thinned out.
  */
 const headsMax = 48;
-const lookEveryMs = 60_000;
+const pollIntervalMs = 60_000;
 const apartMs = 3_600_000;
 const fileName = 'audit-heads.json';
 
@@ -52,7 +52,7 @@ export class AuditHeads {
   }
 
   start(): void {
-    this.#timer = this.#options.clock.setTimer(lookEveryMs, () => {
+    this.#timer = this.#options.clock.setTimer(pollIntervalMs, () => {
       this.look();
       this.start();
     });

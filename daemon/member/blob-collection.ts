@@ -3,12 +3,12 @@ import { carriedBlobs } from '../../crdt/containers/carried-blobs.ts';
 import { blobsOf } from '../../crdt/files/model.ts';
 import type { Hash } from '../../crdt/ids.ts';
 import { referencedBlobs } from '../../plugins/docker/manifest.ts';
-import { neededBlobs } from './blob-copies.ts';
+import { neededBlobs } from './blob-replicas.ts';
 import type { BlobTransfer } from '../net/blob-transfer.ts';
 import type { NodeApi } from '../node-api.ts';
 import type { Clock, Log, Timer } from '../ports.ts';
 
-const lookEveryMs = 10 * 60_000;
+const collectIntervalMs = 10 * 60_000;
 /** New blobs are kept for this long, because no service references an image that was only just stored. */
 const graceMs = 60 * 60_000;
 
@@ -28,7 +28,7 @@ export class BlobCollection {
   }
 
   start(): void {
-    this.#timer = this.#options.clock.setTimer(lookEveryMs, () => {
+    this.#timer = this.#options.clock.setTimer(collectIntervalMs, () => {
       const { blobs, log } = this.#options;
       const needed = this.#needed();
       blobs
@@ -57,13 +57,13 @@ export class BlobCollection {
     const committed = node.committedPlan()?.inputs;
     const images = [...view.images.values(), ...(committed?.images ?? [])];
     const services = [...view.services.values(), ...(committed?.services ?? [])];
-    const former = committed === undefined ? [] : neededBlobs(committed);
-    const manifests = [...images.map((image) => image.manifest), ...former];
+    const previous = committed === undefined ? [] : neededBlobs(committed);
+    const manifests = [...images.map((image) => image.manifest), ...previous];
     return new Set([
       ...referencedBlobs(blobs, manifests),
       ...services.flatMap(carriedBlobs),
       ...blobsOf(view.configFiles.values()),
-      ...former,
+      ...previous,
     ]);
   }
 }

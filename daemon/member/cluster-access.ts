@@ -1,16 +1,16 @@
 /** Gives the cluster and operator commands access to this host's cluster. */
 import type { ClusterAccess } from '../operations/cluster/lifecycle.ts';
 import { localAddresses, reachableAt } from '../net/local-addresses.ts';
-import { addressPort } from '../net/written-address.ts';
-import type { OwnMember } from './own-member.ts';
+import { addressPort } from '../net/format-address.ts';
+import type { LocalMember } from './local-member.ts';
 
 /** The address and port of this host's HTTPS API. The port is 0 while the API is not listening. */
-export interface ApiPlace {
+export interface ApiEndpoint {
   readonly address: string;
   port(): number;
 }
 
-export function clusterAccess(member: OwnMember, api: ApiPlace): ClusterAccess {
+export function clusterAccess(member: LocalMember, api: ApiEndpoint): ClusterAccess {
   const { node, roster, logins, sessions, caPem, certificate, ownFact, addresses } = member;
   return {
     node,

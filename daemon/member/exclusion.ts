@@ -22,9 +22,9 @@ export interface ExclusionsOptions {
 
 export class Exclusions {
   readonly #options: ExclusionsOptions;
-  #told: Exclusion['how'] | null = null;
+  #reported: Exclusion['how'] | null = null;
   /** When each removed host last tried to contact this one. */
-  readonly #knockedMs = new Map<NodeId, number>();
+  readonly #lastContactMs = new Map<NodeId, number>();
 
   constructor(options: ExclusionsOptions) {
     this.#options = options;
@@ -52,8 +52,8 @@ export class Exclusions {
     this.#forgetJoined();
     const exclusion = this.ofSelf();
     const how = exclusion?.how ?? null;
-    if (how === this.#told) return;
-    this.#told = how;
+    if (how === this.#reported) return;
+    this.#reported = how;
     if (exclusion === null || how === 'left') return;
     const text =
       how === 'removed'
@@ -68,17 +68,17 @@ export class Exclusions {
    */
   #forgetJoined(): void {
     const { roster } = this.#options;
-    for (const node of this.#knockedMs.keys()) {
-      const former = roster.memberEver(node);
+    for (const node of this.#lastContactMs.keys()) {
+      const previous = roster.memberEver(node);
       const isBack = [...roster.members().values()].some(
-        ({ host, record }) => host === former?.host || record.name === former?.record.name,
+        ({ host, record }) => host === previous?.host || record.name === previous?.record.name,
       );
-      if (isBack) this.#knockedMs.delete(node);
+      if (isBack) this.#lastContactMs.delete(node);
     }
   }
 
-  noteKnock(node: NodeId): void {
-    this.#knockedMs.set(node, this.#options.nowMs());
+  recordContact(node: NodeId): void {
+    this.#lastContactMs.set(node, this.#options.nowMs());
   }
 
   /**
@@ -88,7 +88,7 @@ export class Exclusions {
   returned(): readonly string[] {
     const { roster } = this.#options;
     const sinceMs = this.#options.nowMs() - returnedMs;
-    return [...this.#knockedMs]
+    return [...this.#lastContactMs]
       .filter(([node, atMs]) => atMs >= sinceMs && roster.isRemoved('member', node)?.by !== 'self')
       .flatMap(([node]) => this.#options.roster.memberEver(node)?.record.name ?? []);
   }

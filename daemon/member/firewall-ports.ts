@@ -3,17 +3,17 @@ import { connect } from 'node:net';
 import { fieldsOf, numberOr } from '../../crdt/facts/fact-fields.ts';
 import type { HostFact } from '../../crdt/facts/host-fact.ts';
 import type { HostId, NodeId } from '../../crdt/ids.ts';
-import { instanceOf } from '../../plugins/docker/places.ts';
+import { instanceOf } from '../../plugins/docker/address-keys.ts';
 import type { RunningDocker } from '../../plugins/docker/plugin.ts';
 import { firewallName } from '../../plugins/firewall/plugin.ts';
 import type { FirewallPorts } from '../../plugins/firewall/ports.ts';
 import { leaseTopic } from '../exclusive/facts.ts';
-import type { OwnMember } from './own-member.ts';
+import type { LocalMember } from './local-member.ts';
 
-const knockMsMax = 3_000;
+const connectMsMax = 3_000;
 
 export function firewallPorts(
-  { node, network, ownFact }: OwnMember,
+  { node, network, ownFact }: LocalMember,
   docker: () => Pick<RunningDocker, 'addresses' | 'sharedBridges'> | null,
 ): FirewallPorts {
   const factOf = (owner: NodeId): HostFact | undefined =>
@@ -72,7 +72,7 @@ function knock(host: string, port: number): Promise<boolean> {
       socket.destroy();
       resolve(isReached);
     };
-    socket.setTimeout(knockMsMax, () => done(false));
+    socket.setTimeout(connectMsMax, () => done(false));
     socket.on('connect', () => done(true));
     socket.on('error', () => done(false));
   });

@@ -4,7 +4,7 @@ import { connect } from 'node:net';
 import { join } from 'node:path';
 import { ClusterError, reasonOf } from '../errors.ts';
 import { freeBytes } from '../load/free-bytes.ts';
-import type { MemberLife } from './life.ts';
+import type { MemberLifecycle } from './lifecycle.ts';
 import type { AuditLog } from '../operations/audit/audit-log.ts';
 import type { HostTools } from '../operations/tools.ts';
 import { installCommand } from '../../plugins/shared/packages.ts';
@@ -14,13 +14,13 @@ import { isInContainer } from '../../plugins/shared/container.ts';
 import type { RunningStorage } from '../../plugins/storage/running-storage.ts';
 import { keysFilesIn } from '../trust/recovery.ts';
 
-export function makeHostTools(options: {
+export function createHostTools(options: {
   readonly stateDir: string;
   readonly runDir: string;
-  life(): MemberLife | null;
+  life(): MemberLifecycle | null;
   audit(): AuditLog;
 }): HostTools {
-  const workload = (): MemberLife['workload'] => {
+  const workload = (): MemberLifecycle['workload'] => {
     const life = options.life();
     if (life?.workload.isStarted !== true) throw new ClusterError('DAEMON_STARTING');
     return life.workload;
@@ -75,7 +75,7 @@ export function makeHostTools(options: {
   };
 }
 
-function storageOf({ storage }: MemberLife['workload']): RunningStorage {
+function storageOf({ storage }: MemberLifecycle['workload']): RunningStorage {
   if (storage !== null) return storage;
   throw new ClusterError('PLUGIN_FAILED', { plugin: 'storage', reason: 'it is not running' });
 }

@@ -36,17 +36,17 @@ export class Introductions {
 
   /** Cancels the introductions to connected members, and queues one for each disconnected member. */
   look(members: readonly MemberInfo[]): void {
-    const away = new Set(
+    const disconnected = new Set(
       members.filter((member) => !member.isConnected).map((member) => member.node),
     );
     for (const [node, timer] of this.#waiting) {
-      if (away.has(node)) continue;
+      if (disconnected.has(node)) continue;
       timer.cancel();
       this.#waiting.delete(node);
     }
-    this.#asked = new Set([...this.#asked].filter((node) => away.has(node)));
-    const queued = new Set(this.#queue.filter((node) => away.has(node)));
-    for (const node of away) if (!this.#waiting.has(node)) queued.add(node);
+    this.#asked = new Set([...this.#asked].filter((node) => disconnected.has(node)));
+    const queued = new Set(this.#queue.filter((node) => disconnected.has(node)));
+    for (const node of disconnected) if (!this.#waiting.has(node)) queued.add(node);
     this.#queue = [...queued];
     this.#fill();
   }

@@ -6,10 +6,10 @@ import type { HostId, SessionId } from '../../crdt/ids.ts';
 import type { SignedBytes } from '../../crdt/records.ts';
 import type { Clock, Timer } from '../ports.ts';
 import type { Logins } from '../trust/login.ts';
-import { looseEnds } from '../trust/loose-ends.ts';
+import { pendingRevocations } from '../trust/pending-revocations.ts';
 import type { RosterAccess } from '../trust/roster-access.ts';
 
-const lookMs = 60_000;
+const pollMs = 60_000;
 
 export interface LoginWatchOptions {
   readonly logins: Logins;
@@ -35,22 +35,22 @@ export class LoginWatch {
     // Listing the sessions closes the expired ones as a side effect.
     logins.sessions.list();
     const session = logins.current();
-    if (session !== null && isReady()) this.#tieLooseEnds(session.id);
-    this.#timer = clock.setTimer(lookMs, () => this.start());
+    if (session !== null && isReady()) this.#revokeStaleKeys(session.id);
+    this.#timer = clock.setTimer(pollMs, () => this.start());
   }
 
   stop(): void {
     this.#timer?.cancel();
   }
 
-  #tieLooseEnds(session: SessionId): void {
+  #revokeStaleKeys(session: SessionId): void {
     const { logins, roster, clock, isInStep, add } = this.#options;
-    const ends = looseEnds(roster, {
+    const revocations = pendingRevocations(roster, {
       session,
       sign: (bytes) => logins.sessions.sign(session, bytes),
       nowWallMs: clock.wallMs(),
       isHeard: isInStep,
     });
-    for (const record of ends) add(record);
+    for (const record of revocations) add(record);
   }
 }

@@ -9,7 +9,7 @@ import { hex } from '../../crdt/ids.ts';
 import type { ClusterId } from '../../crdt/ids.ts';
 import { systemCrypto } from '../crypto.ts';
 import { ClusterError } from '../errors.ts';
-import { readTwice, writeTwice } from '../store/kept-twice.ts';
+import { readMirrored, writeMirrored } from '../store/mirrored-file.ts';
 import type { PeerHint } from '../trust/join-wire.ts';
 
 export const membershipFile = 'cluster.json';
@@ -24,10 +24,10 @@ export interface Membership {
  * Reads the membership file. The backup copy is ignored if the main file is missing, because `leave` removes the main
  * file first.
  */
-export function readMembership(stateDir: string, mended: string[]): Membership | null {
+export function readMembership(stateDir: string, repaired: string[]): Membership | null {
   const path = joinPath(stateDir, membershipFile);
   if (!existsSync(path)) return null;
-  const found = readTwice(path, parseMembership, mended);
+  const found = readMirrored(path, parseMembership, repaired);
   if (found.kind === 'found') return found.value;
   throw new ClusterError('STATE_DAMAGED', {
     name: membershipFile,
@@ -37,9 +37,9 @@ export function readMembership(stateDir: string, mended: string[]): Membership |
 }
 
 export function writeMembership(stateDir: string, membership: Membership): void {
-  const check = checkOf(membership);
+  const check = checksumOf(membership);
   const path = joinPath(stateDir, membershipFile);
-  writeTwice(path, Buffer.from(JSON.stringify({ ...membership, check })));
+  writeMirrored(path, Buffer.from(JSON.stringify({ ...membership, check })));
 }
 
 function parseMembership(bytes: Buffer): Membership | null {
@@ -53,10 +53,10 @@ function parseMembership(bytes: Buffer): Membership | null {
   const { v, clusterId, hints, check } = value;
   if (v !== 1 || typeof clusterId !== 'string' || !Array.isArray(hints)) return null;
   const membership: Membership = { v, clusterId, hints };
-  return check === checkOf(membership) ? membership : null;
+  return check === checksumOf(membership) ? membership : null;
 }
 
-function checkOf({ v, clusterId, hints }: Membership): string {
+function checksumOf({ v, clusterId, hints }: Membership): string {
   const text = JSON.stringify([v, clusterId, hints]);
   return hex(systemCrypto.sha256(new TextEncoder().encode(text))).slice(0, 16);
 }

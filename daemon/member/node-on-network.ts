@@ -32,7 +32,7 @@ export interface NodeOnNetworkParts {
 }
 
 /** Creates the node and the network without starting either. */
-export function makeNodeOnNetwork(
+export function createNodeOnNetwork(
   options: NodeOnNetworkOptions,
   parts: NodeOnNetworkParts,
 ): { readonly node: TrellisNode; readonly network: PeerNetwork } {

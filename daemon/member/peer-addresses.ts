@@ -3,7 +3,7 @@
  */
 import type { NodeId } from '../../crdt/ids.ts';
 import type { HostFact } from '../../crdt/facts/host-fact.ts';
-import { addressPort, tcpMultiaddr } from '../net/written-address.ts';
+import { addressPort, tcpMultiaddr } from '../net/format-address.ts';
 import type { PeerHint } from '../trust/join-wire.ts';
 
 const peerPortDefault = 7440;

@@ -13,7 +13,7 @@ import type { Config } from '../config.ts';
 import { systemCrypto } from '../crypto.ts';
 import { ClusterError } from '../errors.ts';
 import { createNetwork } from '../net/create-network.ts';
-import { tcpMultiaddr } from '../net/written-address.ts';
+import { tcpMultiaddr } from '../net/format-address.ts';
 import type { Clock, Log, Random } from '../ports.ts';
 import { Roster } from '../replication/roster.ts';
 import { decodeMessage, encodeMessage } from '../replication/wire.ts';
@@ -32,7 +32,7 @@ export interface RosterRecoveryOptions {
   readonly log: Log;
 }
 
-const answerMsMax = 60_000;
+const responseMsMax = 60_000;
 /** The roster arrives in several frames. After this long without one, the responses so far are considered complete. */
 const quietMs = 300;
 /**
@@ -64,8 +64,8 @@ export async function fetchRoster(options: RosterRecoveryOptions): Promise<reado
   });
   log.warn('roster.lost', { peers: addresses.size });
   const { promise, resolve, reject } = Promise.withResolvers<void>();
-  const limit = clock.setTimer(answerMsMax, () =>
-    reject(new ClusterError('ROSTER_LOST', { seconds: answerMsMax / 1_000 })),
+  const limit = clock.setTimer(responseMsMax, () =>
+    reject(new ClusterError('ROSTER_LOST', { seconds: responseMsMax / 1_000 })),
   );
   let quiet = limit;
   let others = limit;

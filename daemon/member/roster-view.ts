@@ -29,7 +29,7 @@ export function rosterView(
       return signer === null ? null : roster.standing().endOf(signer);
     },
     isLoginOver: (loginKey) => roster.standing().isLoginOver(loginKey),
-    mayEndLoginsOf: (by, operatorKey) => {
+    mayRevokeLoginsOf: (by, operatorKey) => {
       const signer = roster.signer(by);
       if (signer === null) return false;
       const need = { right: 'admin', env: null } as const;

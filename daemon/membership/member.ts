@@ -74,10 +74,10 @@ function isProbeable(member: Member): boolean {
 }
 
 function isQuieter(a: Member, b: Member): boolean {
-  const difference = lastSignMs(a) - lastSignMs(b);
+  const difference = lastContactMs(a) - lastContactMs(b);
   return difference < 0 || (difference === 0 && compareText(a.id, b.id) < 0);
 }
 
-function lastSignMs(member: Member): number {
+function lastContactMs(member: Member): number {
   return Math.max(member.lastProbedMs, member.lastHeardMs ?? Number.NEGATIVE_INFINITY);
 }

@@ -1,6 +1,6 @@
 /**
  * Detects which members are alive, using SWIM with the Lifeguard extensions. The code is synchronous and performs no
- * I/O. `daemon/docs/membership.md` describes how it differs from the papers.
+ * I/O. `daemon/docs/internals/membership.md` describes how it differs from the papers.
  *
  * In each probe interval, every node pings the member that it has not heard from for the longest time. A failed probe
  * makes the member a suspect, and this is gossiped. The suspect either refutes the suspicion with a higher incarnation
@@ -14,25 +14,25 @@
  * 4. Time during which this node was starved of CPU does not count against any member.
  * 5. Nodes that are not in the roster are never listed, answered or gossiped about.
  *
- * This file handles scheduling and messages, `beliefs.ts` the state transitions, and `prober.ts` the probes in flight.
+ * This file handles scheduling and messages, `liveness-table.ts` the state transitions, and `prober.ts` the probes in flight.
  */
 import type { NodeId } from '../../crdt/ids.ts';
 import type { Liveness } from '../../crdt/model.ts';
 import type { Config } from '../config.ts';
 import type { Log, Random } from '../ports.ts';
-import { Beliefs, claimAbout, isUnknown, type StatusChange } from './beliefs.ts';
+import { LivenessTable, claimAbout, isUnknown, type StatusChange } from './liveness-table.ts';
 import { LocalHealth } from './health.ts';
 import { isLive, nextToProbe, sample, type Member } from './member.ts';
 import {
   parseBody,
-  rumoursPerMessageMax,
+  rumorsPerMessageMax,
   toBody,
   type Message,
-  type Rumour,
+  type Rumor,
   type SwimBody,
 } from './messages.ts';
 import { Prober, type ProbeMessage } from './prober.ts';
-import { rumourSendsMax } from './rumours.ts';
+import { rumorSendsMax } from './rumors.ts';
 
 export type { StatusChange };
 
@@ -86,7 +86,7 @@ const starvedHealthMax = 3;
 export class Membership {
   readonly #options: MembershipOptions;
   readonly #health = new LocalHealth();
-  readonly #beliefs: Beliefs;
+  readonly #table: LivenessTable;
   readonly #prober: Prober;
   #hasLeft = false;
   #roundDueMs = Number.POSITIVE_INFINITY;
@@ -98,7 +98,7 @@ export class Membership {
   constructor(options: MembershipOptions) {
     this.#options = options;
     const health = this.#health;
-    this.#beliefs = new Beliefs({
+    this.#table = new LivenessTable({
       ...options,
       incarnation: options.incarnation ?? 0,
       health,
@@ -109,14 +109,14 @@ export class Membership {
       health,
       send: (to, message) => this.#sendProbe(to, message),
       helpers: (target) => this.#helpers(target),
-      isConnected: (target) => this.#beliefs.get(target)?.isConnected ?? false,
+      isConnected: (target) => this.#table.get(target)?.isConnected ?? false,
       onFailed: (target, nowMs) => this.#onProbeFailed(target, nowMs),
     });
   }
 
   /** This node's incarnation number, which increases with each refutation. */
   get incarnation(): number {
-    return this.#beliefs.incarnation;
+    return this.#table.incarnation;
   }
 
   /**
@@ -131,22 +131,22 @@ export class Membership {
   setRoster(roster: Iterable<NodeId>, nowMs: number): void {
     const wanted = new Set(roster);
     wanted.delete(this.#options.self);
-    for (const { id } of this.#beliefs.members()) {
+    for (const { id } of this.#table.members()) {
       if (wanted.has(id)) continue;
-      this.#beliefs.remove(id);
+      this.#table.remove(id);
       this.#prober.forget(id);
     }
-    for (const id of wanted) this.#beliefs.add(id);
+    for (const id of wanted) this.#table.add(id);
     if (this.#roundDueMs === Number.POSITIVE_INFINITY) {
       this.#roundDueMs = nowMs + this.#options.random.next() * this.#options.config.probeIntervalMs;
       this.#syncDueMs = nowMs + this.#options.random.next() * syncIntervalMs;
     }
-    this.#settle(nowMs);
+    this.#updateDeadline(nowMs);
   }
 
   /** Handles the body of an incoming membership frame. The frame also shows that its sender is alive. */
   onFrame(from: NodeId, body: unknown, nowMs: number): void {
-    const sender = this.#beliefs.get(from);
+    const sender = this.#table.get(from);
     if (sender === undefined || this.#hasLeft) return;
     this.#noticeStarvation(nowMs);
     const message = parseBody(body);
@@ -155,18 +155,18 @@ export class Membership {
       return;
     }
     this.#markHeard(sender, nowMs);
-    for (const rumour of message.r) this.#beliefs.onRumour(rumour, from, nowMs);
+    for (const rumor of message.r) this.#table.onRumor(rumor, from, nowMs);
     this.#onMessage(sender, message, nowMs);
-    this.#settle(nowMs);
+    this.#updateDeadline(nowMs);
   }
 
   /** Records that an authenticated frame arrived from `node`, which shows that it was alive when it sent the frame. */
   heard(node: NodeId, nowMs: number): void {
-    const member = this.#beliefs.get(node);
+    const member = this.#table.get(node);
     if (member === undefined || this.#hasLeft) return;
     this.#noticeStarvation(nowMs);
     this.#markHeard(member, nowMs);
-    this.#settle(nowMs);
+    this.#updateDeadline(nowMs);
   }
 
   /**
@@ -174,7 +174,7 @@ export class Membership {
    * an immediate probe.
    */
   onConnection(node: NodeId, isConnected: boolean, nowMs: number): void {
-    const member = this.#beliefs.get(node);
+    const member = this.#table.get(node);
     if (member === undefined) return;
     member.isConnected = isConnected;
     if (this.#hasLeft) return;
@@ -186,7 +186,7 @@ export class Membership {
       this.#prober.hurry(node, nowMs);
       this.#probe(member, nowMs);
     }
-    this.#settle(nowMs);
+    this.#updateDeadline(nowMs);
   }
 
   /**
@@ -197,11 +197,11 @@ export class Membership {
     if (this.#hasLeft) return this.#nextDeadlineMs;
     this.#noticeStarvation(nowMs);
     this.#prober.tick(nowMs);
-    this.#beliefs.judgeSuspects(nowMs);
-    if (nowMs >= this.#roundDueMs) this.#beginRound(nowMs);
+    this.#table.expireSuspects(nowMs);
+    if (nowMs >= this.#roundDueMs) this.#startRound(nowMs);
     if (nowMs >= this.#gossipDueMs) this.#gossip(nowMs);
-    if (nowMs >= this.#syncDueMs) this.#beginSync(nowMs);
-    this.#settle(nowMs);
+    if (nowMs >= this.#syncDueMs) this.#startSync(nowMs);
+    this.#updateDeadline(nowMs);
     return this.#nextDeadlineMs;
   }
 
@@ -213,17 +213,17 @@ export class Membership {
   /** Returns a node's liveness. Unknown nodes and members that have never been heard from are 'dead'. */
   statusOf(node: NodeId): Liveness {
     if (node === this.#options.self) return this.#hasLeft ? 'left' : 'alive';
-    return this.#beliefs.get(node)?.status ?? 'dead';
+    return this.#table.get(node)?.status ?? 'dead';
   }
 
   /** Returns the monotonic time of the member's last frame, or null if none has arrived since the daemon started. */
   lastHeardMs(node: NodeId): number | null {
-    return this.#beliefs.get(node)?.lastHeardMs ?? null;
+    return this.#table.get(node)?.lastHeardMs ?? null;
   }
 
   /** Lists all members except this node, sorted by ID. */
   list(): readonly MemberStatus[] {
-    return this.#beliefs.sorted().map(({ id, status, incarnation, lastHeardMs, isConnected }) => ({
+    return this.#table.sorted().map(({ id, status, incarnation, lastHeardMs, isConnected }) => ({
       node: id,
       status,
       incarnation,
@@ -239,10 +239,10 @@ export class Membership {
   leave(nowMs: number): void {
     if (this.#hasLeft) return;
     this.#noticeStarvation(nowMs);
-    const farewell = this.#beliefs.leave();
+    const farewell = this.#table.leave();
     for (const member of sample(
-      this.#beliefs.reachable(),
-      rumoursPerMessageMax,
+      this.#table.reachable(),
+      rumorsPerMessageMax,
       this.#options.random,
     )) {
       this.#send(member.id, { k: 'gossip', r: [farewell] });
@@ -257,7 +257,7 @@ export class Membership {
   #onMessage(sender: Member, message: Message, nowMs: number): void {
     switch (message.k) {
       case 'ping': {
-        this.#beliefs.onAlive(sender, message.i);
+        this.#table.onAlive(sender, message.i);
         const r = this.#piggyback(sender);
         this.#send(sender.id, { k: 'ack', q: message.q, i: this.incarnation, n: null, r });
         break;
@@ -266,14 +266,13 @@ export class Membership {
         this.#onAck(sender, message);
         break;
       case 'ask':
-        if (this.#beliefs.get(message.n) !== undefined)
-          this.#prober.onAsk(sender.id, message, nowMs);
+        if (this.#table.get(message.n) !== undefined) this.#prober.onAsk(sender.id, message, nowMs);
         break;
       case 'nack':
         this.#prober.onNack(message.q);
         break;
       case 'sync':
-        this.#beliefs.onAlive(sender, message.i);
+        this.#table.onAlive(sender, message.i);
         break;
       case 'gossip':
         break;
@@ -282,13 +281,13 @@ export class Membership {
 
   #onAck(sender: Member, message: Extract<Message, { k: 'ack' }>): void {
     if (message.n === null) {
-      this.#beliefs.onAlive(sender, message.i);
+      this.#table.onAlive(sender, message.i);
       this.#prober.onAck(sender.id, message);
       return;
     }
-    const target = this.#beliefs.get(message.n);
+    const target = this.#table.get(message.n);
     if (target === undefined) return;
-    this.#beliefs.onAlive(target, message.i);
+    this.#table.onAlive(target, message.i);
     this.#prober.onRelayedAck(target.id, message.q);
   }
 
@@ -313,40 +312,40 @@ export class Membership {
     this.#options.log.info('membership.starved', { lateMs: Math.round(lateMs) });
     this.#health.worsen(Math.min(starvedHealthMax, 1 + Math.floor(lateMs / probeIntervalMs)));
     this.#prober.clear();
-    this.#beliefs.extendSuspicions(lateMs, nowMs);
+    this.#table.extendSuspicions(lateMs, nowMs);
     this.#roundDueMs = Math.max(this.#roundDueMs, nowMs);
     this.#gossipDueMs = Math.max(this.#gossipDueMs, nowMs);
     this.#syncDueMs = Math.max(this.#syncDueMs, nowMs);
-    this.#settle(nowMs);
+    this.#updateDeadline(nowMs);
   }
 
   // ---- Probe and gossip rounds ----
 
-  #beginRound(nowMs: number): void {
+  #startRound(nowMs: number): void {
     this.#roundDueMs = nowMs + this.#health.scaled(this.#options.config.probeIntervalMs);
-    const next = nextToProbe(this.#beliefs.members(), (id) => this.#prober.isProbing(id));
+    const next = nextToProbe(this.#table.members(), (id) => this.#prober.isProbing(id));
     if (next !== null) this.#probe(next, nowMs);
   }
 
   #probe(member: Member, nowMs: number): void {
     member.lastProbedMs = nowMs;
-    this.#prober.start(member.id, nowMs, { isJudgingUs: member.status === 'alive' });
+    this.#prober.start(member.id, nowMs, { affectsLocalHealth: member.status === 'alive' });
   }
 
   #onProbeFailed(target: NodeId, nowMs: number): void {
-    const member = this.#beliefs.get(target);
+    const member = this.#table.get(target);
     if (member === undefined || !isLive(member)) return;
     this.#options.log.debug('membership.probe-failed', {
       node: target,
       health: this.#health.score,
     });
-    this.#beliefs.accuse(member, nowMs);
+    this.#table.accuse(member, nowMs);
     // Probe a suspect continuously to give it every chance to respond.
     this.#probe(member, nowMs);
   }
 
   #helpers(target: NodeId): readonly NodeId[] {
-    const candidates = this.#beliefs
+    const candidates = this.#table
       .reachable()
       .filter(({ id, status }) => id !== target && status === 'alive');
     return sample(candidates, this.#options.config.indirectProbes, this.#options.random).map(
@@ -357,34 +356,34 @@ export class Membership {
   #gossip(nowMs: number): void {
     this.#gossipedMs = nowMs;
     this.#gossipDueMs = Number.POSITIVE_INFINITY;
-    for (const member of sample(this.#beliefs.reachable(), gossipFanout, this.#options.random)) {
+    for (const member of sample(this.#table.reachable(), gossipFanout, this.#options.random)) {
       const r = this.#piggyback(member);
       if (r.length > 0) this.#send(member.id, { k: 'gossip', r });
     }
   }
 
-  #beginSync(nowMs: number): void {
+  #startSync(nowMs: number): void {
     this.#syncDueMs = nowMs + syncIntervalMs;
-    for (const member of sample(this.#beliefs.reachable(), 1, this.#options.random))
+    for (const member of sample(this.#table.reachable(), 1, this.#options.random))
       this.#sendSync(member);
   }
 
   // ---- Sending ----
 
   #sendSync(to: Member): void {
-    const known = [...this.#beliefs.members()].filter(
+    const known = [...this.#table.members()].filter(
       (member) => member !== to && !isUnknown(member),
     );
-    const told = sample(known, rumoursPerMessageMax, this.#options.random);
+    const sampled = sample(known, rumorsPerMessageMax, this.#options.random);
     this.#send(to.id, {
       k: 'sync',
       i: this.incarnation,
-      r: told.map((member) => claimAbout(member)),
+      r: sampled.map((member) => claimAbout(member)),
     });
   }
 
   #sendProbe(to: NodeId, message: ProbeMessage): void {
-    const member = this.#beliefs.get(to);
+    const member = this.#table.get(to);
     if (member === undefined) return;
     const r = this.#piggyback(member);
     this.#send(
@@ -397,9 +396,9 @@ export class Membership {
    * Picks the rumors to attach to a message. A message to a suspect always starts with the suspicion, so that it can
    * refute it quickly (Lifeguard's buddy system).
    */
-  #piggyback(to: Member): Rumour[] {
-    const sendsMax = rumourSendsMax(this.#beliefs.size + 1);
-    const rest = this.#beliefs.rumours.take({ max: piggybackMax, except: to.id, sendsMax });
+  #piggyback(to: Member): Rumor[] {
+    const sendsMax = rumorSendsMax(this.#table.size + 1);
+    const rest = this.#table.rumours.take({ max: piggybackMax, except: to.id, sendsMax });
     return to.status === 'alive' || isUnknown(to) ? rest : [claimAbout(to), ...rest];
   }
 
@@ -411,9 +410,9 @@ export class Membership {
    * Recomputes the next deadline. A task that an event has just made due is scheduled for now rather than in the past,
    * which `#noticeStarvation` would mistake for a stall.
    */
-  #settle(nowMs: number): void {
+  #updateDeadline(nowMs: number): void {
     if (this.#hasLeft) return;
-    if (!this.#beliefs.rumours.isEmpty && this.#gossipDueMs === Number.POSITIVE_INFINITY) {
+    if (!this.#table.rumours.isEmpty && this.#gossipDueMs === Number.POSITIVE_INFINITY) {
       this.#gossipDueMs = Math.max(nowMs, this.#gossipedMs + gossipIntervalMs);
     }
     this.#nextDeadlineMs = Math.min(
@@ -421,7 +420,7 @@ export class Membership {
       this.#syncDueMs,
       this.#gossipDueMs,
       this.#prober.nextDeadlineMs(),
-      this.#beliefs.nextDeadlineMs(),
+      this.#table.nextDeadlineMs(),
     );
   }
 }

@@ -8,7 +8,7 @@ import { hex, unhex, type NodeId } from '../../crdt/ids.ts';
 import type { Liveness } from '../../crdt/model.ts';
 
 /** A gossiped claim about one member's liveness. For 'suspect' and 'dead', `from` is the node that made the claim. */
-export interface Rumour {
+export interface Rumor {
   readonly node: NodeId;
   readonly status: Liveness;
   readonly incarnation: number;
@@ -17,28 +17,28 @@ export interface Rumour {
 
 export type Message =
   /** Requests an ack with the sequence number `q`. `i` is the sender's incarnation. */
-  | { readonly k: 'ping'; readonly q: number; readonly i: number; readonly r: readonly Rumour[] }
+  | { readonly k: 'ping'; readonly q: number; readonly i: number; readonly r: readonly Rumor[] }
   /** Responds to a ping. For an indirect probe, `n` is the probed member and `i` is that member's incarnation. */
   | {
       readonly k: 'ack';
       readonly q: number;
       readonly i: number;
       readonly n: NodeId | null;
-      readonly r: readonly Rumour[];
+      readonly r: readonly Rumor[];
     }
   /** Asks the receiver to probe member `n` on the sender's behalf. */
-  | { readonly k: 'ask'; readonly q: number; readonly n: NodeId; readonly r: readonly Rumour[] }
+  | { readonly k: 'ask'; readonly q: number; readonly n: NodeId; readonly r: readonly Rumor[] }
   /** Reports that the target of an indirect probe did not respond to the helper. */
-  | { readonly k: 'nack'; readonly q: number; readonly r: readonly Rumour[] }
-  | { readonly k: 'gossip'; readonly r: readonly Rumour[] }
+  | { readonly k: 'nack'; readonly q: number; readonly r: readonly Rumor[] }
+  | { readonly k: 'gossip'; readonly r: readonly Rumor[] }
   /** The sender's view of all members, or a sample of them. Sent on connect and then periodically. */
-  | { readonly k: 'sync'; readonly i: number; readonly r: readonly Rumour[] };
+  | { readonly k: 'sync'; readonly i: number; readonly r: readonly Rumor[] };
 
 /** A message in the form in which it is encoded as CBOR. */
 export type SwimBody = Readonly<Record<string, unknown>>;
 
 /** A message with more rumors than this is rejected. */
-export const rumoursPerMessageMax = 64;
+export const rumorsPerMessageMax = 64;
 /**
  * Higher incarnation numbers are rejected. No honest node gets this far, and incrementing must still give an exact
  * integer.
@@ -61,7 +61,7 @@ export function toBody(message: Message): SwimBody {
 /** Parses a membership message, or returns null if it is invalid. Never throws on input from a peer. */
 export function parseBody(body: unknown): Message | null {
   if (!isRecord(body)) return null;
-  const r = parseRumours(body['r']);
+  const r = parseRumors(body['r']);
   const q = parseCount(body['q']);
   const i = parseCount(body['i']);
   const n = parseNode(body['n']);
@@ -86,15 +86,15 @@ export function parseBody(body: unknown): Message | null {
   }
 }
 
-function toWire(rumour: Rumour): readonly unknown[] {
-  const claim = [unhex(rumour.node), statusCodes.indexOf(rumour.status), rumour.incarnation];
-  return rumour.from === null ? claim : [...claim, unhex(rumour.from)];
+function toWire(rumor: Rumor): readonly unknown[] {
+  const claim = [unhex(rumor.node), statusCodes.indexOf(rumor.status), rumor.incarnation];
+  return rumor.from === null ? claim : [...claim, unhex(rumor.from)];
 }
 
-function parseRumours(value: unknown): Rumour[] | null {
+function parseRumors(value: unknown): Rumor[] | null {
   if (value === undefined) return [];
-  if (!Array.isArray(value) || value.length > rumoursPerMessageMax) return null;
-  const out: Rumour[] = [];
+  if (!Array.isArray(value) || value.length > rumorsPerMessageMax) return null;
+  const out: Rumor[] = [];
   for (const claim of value as unknown[]) {
     if (!Array.isArray(claim)) return null;
     const [nodeBytes, code, count, fromBytes] = claim as unknown[];

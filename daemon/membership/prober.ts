@@ -39,7 +39,7 @@ interface Probe {
   /**
    * Whether the result affects this node's local health score. It does not if the target was already suspect or dead.
    */
-  readonly isJudgingUs: boolean;
+  readonly affectsLocalHealth: boolean;
 }
 
 interface Relay {
@@ -73,9 +73,9 @@ export class Prober {
     return this.#probes.has(target);
   }
 
-  start(target: NodeId, nowMs: number, options: { isJudgingUs: boolean }): void {
+  start(target: NodeId, nowMs: number, options: { affectsLocalHealth: boolean }): void {
     if (this.#probes.has(target) || this.#probes.size >= probesMax) return;
-    const { isJudgingUs } = options;
+    const { affectsLocalHealth: isJudgingUs } = options;
     const probe: Probe = {
       target,
       q: ++this.#q,
@@ -83,7 +83,7 @@ export class Prober {
       dueMs: 0,
       asked: 0,
       nacks: 0,
-      isJudgingUs,
+      affectsLocalHealth: isJudgingUs,
     };
     this.#probes.set(target, probe);
     if (this.#options.isConnected(target)) this.#ping(probe, nowMs);
@@ -95,7 +95,7 @@ export class Prober {
     const probe = this.#probes.get(target);
     if (probe === undefined) return;
     this.#probes.delete(target);
-    if (probe.isJudgingUs) this.#options.health.improve();
+    if (probe.affectsLocalHealth) this.#options.health.improve();
   }
 
   /**
@@ -184,7 +184,7 @@ export class Prober {
 
   #fail(probe: Probe, nowMs: number): void {
     this.#probes.delete(probe.target);
-    if (probe.isJudgingUs) {
+    if (probe.affectsLocalHealth) {
       const missing = probe.asked === 0 ? 1 : probe.asked - probe.nacks;
       this.#options.health.worsen(Math.max(0, missing));
     }

@@ -15,7 +15,7 @@ import type { Stream } from '@libp2p/interface';
 
 /** The maximum size of a request, and of a response to `have`. */
 const headBytesMax = 256 << 10;
-const answerTimeoutMs = 10_000;
+const responseTimeoutMs = 10_000;
 /** The maximum wait between two chunks. A slower source is abandoned in favor of another one. */
 const chunkTimeoutMs = 15_000;
 
@@ -52,7 +52,7 @@ export class StreamBlobPeers implements BlobPeers {
   ): Promise<ReadonlyMap<Hash, number>> {
     const asked = hashes.slice(0, this.#options.limits.blobHashesMax);
     return this.#request(node, { op: 'have', hashes: asked }, signal, async (framed) => {
-      const answer = await this.#answer(framed, answerTimeoutMs, signal);
+      const answer = await this.#readResponse(framed, responseTimeoutMs, signal);
       const sizes = Array.isArray(answer['sizes']) ? (answer['sizes'] as unknown[]) : [];
       const found = new Map<Hash, number>();
       asked.forEach((hash, i) => {
@@ -73,16 +73,16 @@ export class StreamBlobPeers implements BlobPeers {
     const { bulk } = this.#options;
     const { stream, framed } = await this.#open(node, { op: 'get', hash, offset }, signal);
     try {
-      const { size } = await this.#answer(framed, answerTimeoutMs, signal);
+      const { size } = await this.#readResponse(framed, responseTimeoutMs, signal);
       if (typeof size !== 'number') throw new ClusterError('BLOB_UNAVAILABLE', { hash });
       for (let at = offset; at < size;) {
-        const chunk = await framed.next(within(chunkTimeoutMs, signal));
+        const chunk = await framed.next(withTimeout(chunkTimeoutMs, signal));
         if (chunk === null) throw new Error('the transfer ended early');
         at += chunk.length;
         if (at > size) throw new Error('received more bytes than announced');
         yield chunk;
       }
-      await framed.close(AbortSignal.timeout(answerTimeoutMs));
+      await framed.close(AbortSignal.timeout(responseTimeoutMs));
     } catch (error) {
       if (signal?.aborted === true) throw signal.reason;
       throw bulk.unreachable(node, error);
@@ -96,30 +96,30 @@ export class StreamBlobPeers implements BlobPeers {
   async answer(from: NodeId, stream: Stream): Promise<void> {
     const framed = new FramedStream(stream, headBytesMax);
     try {
-      const frame = await framed.next(AbortSignal.timeout(answerTimeoutMs));
+      const frame = await framed.next(AbortSignal.timeout(responseTimeoutMs));
       const request = (frame === null ? null : decode(frame)) as Record<string, unknown> | null;
       const source = this.#sourceFor(from);
-      if (request?.['op'] === 'have') await this.#answerHave(framed, source, request['hashes']);
-      else if (request?.['op'] === 'get') await this.#answerGet(framed, source, request);
+      if (request?.['op'] === 'have') await this.#handleHave(framed, source, request['hashes']);
+      else if (request?.['op'] === 'get') await this.#handleGet(framed, source, request);
       else throw new Error('unknown request type');
-      await framed.close(AbortSignal.timeout(answerTimeoutMs));
+      await framed.close(AbortSignal.timeout(responseTimeoutMs));
     } catch (error) {
       this.#options.log.debug('net.blob-request-failed', { from, error });
       stream.abort(error instanceof Error ? error : new Error(String(error)));
     }
   }
 
-  async #answerHave(
+  async #handleHave(
     framed: FramedStream,
     source: BlobSource | null,
     hashes: unknown,
   ): Promise<void> {
     const list = Array.isArray(hashes) ? hashes.slice(0, this.#options.limits.blobHashesMax) : [];
     const sizes = list.map((hash) => (isHash(hash) ? (source?.size(hash) ?? null) : null));
-    await framed.send([encode({ sizes })], answerTimeoutMs);
+    await framed.send([encode({ sizes })], responseTimeoutMs);
   }
 
-  async #answerGet(
+  async #handleGet(
     framed: FramedStream,
     source: BlobSource | null,
     request: Record<string, unknown>,
@@ -128,9 +128,9 @@ export class StreamBlobPeers implements BlobPeers {
     const size = isHash(hash) ? (source?.size(hash) ?? null) : null;
     const isRange = typeof offset === 'number' && Number.isSafeInteger(offset) && offset >= 0;
     if (!isHash(hash) || size === null || !isRange || offset > size || source === null) {
-      return framed.send([encode({ error: 'absent' })], answerTimeoutMs);
+      return framed.send([encode({ error: 'absent' })], responseTimeoutMs);
     }
-    await framed.send([encode({ size })], answerTimeoutMs);
+    await framed.send([encode({ size })], responseTimeoutMs);
     for await (const chunk of source.read(hash, offset)) {
       if (framed.ended.aborted) return;
       await this.#options.pacer.take(chunk.length, framed.ended);
@@ -147,7 +147,7 @@ export class StreamBlobPeers implements BlobPeers {
     const { stream, framed } = await this.#open(node, request, signal);
     try {
       const result = await use(framed);
-      await framed.close(AbortSignal.timeout(answerTimeoutMs));
+      await framed.close(AbortSignal.timeout(responseTimeoutMs));
       return result;
     } catch (error) {
       stream.abort(new Error('request aborted'));
@@ -168,7 +168,7 @@ export class StreamBlobPeers implements BlobPeers {
     });
     const framed = new FramedStream(stream, Math.max(headBytesMax, 2 * limits.blobChunkBytes));
     try {
-      await framed.send([encode(request)], answerTimeoutMs);
+      await framed.send([encode(request)], responseTimeoutMs);
     } catch (error) {
       stream.abort(new Error('request aborted'));
       throw bulk.unreachable(node, error);
@@ -176,12 +176,12 @@ export class StreamBlobPeers implements BlobPeers {
     return { stream, framed };
   }
 
-  async #answer(
+  async #readResponse(
     framed: FramedStream,
     timeoutMs: number,
     signal?: AbortSignal,
   ): Promise<Record<string, unknown>> {
-    const frame = await framed.next(within(timeoutMs, signal));
+    const frame = await framed.next(withTimeout(timeoutMs, signal));
     if (frame === null) throw new Error('the peer closed the stream without responding');
     return (decode(frame) ?? {}) as Record<string, unknown>;
   }
@@ -191,7 +191,7 @@ function isHash(value: unknown): value is Hash {
   return typeof value === 'string' && /^[0-9a-f]{64}$/.test(value);
 }
 
-function within(timeoutMs: number, signal?: AbortSignal): AbortSignal {
+function withTimeout(timeoutMs: number, signal?: AbortSignal): AbortSignal {
   const limit = AbortSignal.timeout(timeoutMs);
   return signal === undefined ? limit : AbortSignal.any([limit, signal]);
 }

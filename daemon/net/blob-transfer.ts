@@ -19,7 +19,7 @@ const transfersMax = 3;
 const askedTogetherMax = 8;
 /** A transfer fails after this many rounds over all sources without progress. */
 const fruitlessRoundsMax = 4;
-const roundPauseMs = 1_000;
+const roundDelayMs = 1_000;
 const progressEveryMs = 100;
 /** The maximum number of (blob, source) pairs that are remembered as corrupt. */
 const badPairsMax = 1_000;
@@ -105,7 +105,7 @@ export class BlobTransfer implements Blobs {
     ) {
       await Promise.allSettled([old.done]);
     }
-    const transfer = this.#transfers.get(hash) ?? this.#begin(hash);
+    const transfer = this.#transfers.get(hash) ?? this.#startTransfer(hash);
     transfer.waiters++;
     if (onProgress !== undefined) transfer.listeners.add(onProgress);
     const aborted = Promise.withResolvers<never>();
@@ -121,7 +121,7 @@ export class BlobTransfer implements Blobs {
     }
   }
 
-  #begin(hash: Hash): Transfer {
+  #startTransfer(hash: Hash): Transfer {
     const stop = new AbortController();
     const listeners = new Set<Progress>();
     const done = this.#run(hash, stop.signal, listeners).finally(() => {
@@ -138,7 +138,7 @@ export class BlobTransfer implements Blobs {
   }
 
   async #run(hash: Hash, signal: AbortSignal, listeners: ReadonlySet<Progress>): Promise<string> {
-    await this.#takeTurn(signal);
+    await this.#acquireSlot(signal);
     try {
       const part = await this.#options.store.openPart(hash);
       let isWanted = true;
@@ -161,7 +161,7 @@ export class BlobTransfer implements Blobs {
   async #fill(hash: Hash, part: BlobPart, signal: AbortSignal, progress: Progress): Promise<void> {
     let isOneSourceOnly = false;
     for (let fruitless = 0; fruitless < fruitlessRoundsMax; fruitless++) {
-      if (fruitless > 0) await pause(roundPauseMs, undefined, { signal });
+      if (fruitless > 0) await pause(roundDelayMs, undefined, { signal });
       const contributors = new Set<NodeId | 'earlier run'>(part.size > 0 ? ['earlier run'] : []);
       let tooLarge: unknown = null;
       let hasFit = false;
@@ -180,13 +180,13 @@ export class BlobTransfer implements Blobs {
           tooLarge = error;
           continue;
         }
-        const isWhole = await this.#take(hash, source, part, signal, progress);
+        const isComplete = await this.#download(hash, source, part, signal, progress);
         if (part.size > before) {
           contributors.add(source.node);
           // In single-source mode a partial download is not progress, because the next source starts again from byte 0.
           if (!isOneSourceOnly) fruitless = 0;
         }
-        if (!isWhole) continue;
+        if (!isComplete) continue;
         if (await part.finish()) return;
         isOneSourceOnly = true;
         this.#blame(hash, contributors);
@@ -198,7 +198,7 @@ export class BlobTransfer implements Blobs {
   }
 
   /** Downloads the rest of a blob from one source. Returns true if all bytes have arrived. */
-  async #take(
+  async #download(
     hash: Hash,
     source: Source,
     part: BlobPart,
@@ -270,20 +270,20 @@ export class BlobTransfer implements Blobs {
       .map(({ node }) => node);
   }
 
-  async #takeTurn(signal: AbortSignal): Promise<void> {
+  async #acquireSlot(signal: AbortSignal): Promise<void> {
     while (this.#running >= transfersMax) {
       signal.throwIfAborted();
-      const turn = Promise.withResolvers<void>();
+      const slot = Promise.withResolvers<void>();
       const onAbort = (): void => {
         // Remove the canceled transfer from the queue so that it does not take a waiting transfer's slot.
-        const at = this.#queue.indexOf(turn.resolve);
+        const at = this.#queue.indexOf(slot.resolve);
         if (at !== -1) this.#queue.splice(at, 1);
-        turn.reject(signal.reason as Error);
+        slot.reject(signal.reason as Error);
       };
-      this.#queue.push(turn.resolve);
+      this.#queue.push(slot.resolve);
       signal.addEventListener('abort', onAbort, { once: true });
       try {
-        await turn.promise;
+        await slot.promise;
       } finally {
         signal.removeEventListener('abort', onAbort);
       }

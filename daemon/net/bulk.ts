@@ -7,7 +7,7 @@ import type { Connection, Stream } from '@libp2p/interface';
 import type { NodeId } from '../../crdt/ids.ts';
 import { ClusterError, reasonOf } from '../errors.ts';
 import type { Dialer } from './dialer.ts';
-import { sever } from './sever.ts';
+import { abortConnection } from './abort-connection.ts';
 
 export interface BulkOptions {
   readonly dialer: Dialer;
@@ -63,7 +63,7 @@ export class Bulk {
 
   drop(node: NodeId, reason: string): void {
     const connection = this.#connections.get(node);
-    if (connection !== undefined) sever(connection, reason);
+    if (connection !== undefined) abortConnection(connection, reason);
     this.#connections.delete(node);
   }
 

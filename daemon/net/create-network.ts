@@ -38,8 +38,8 @@ import { Rpc } from './rpc.ts';
 import type { CallHandler, StreamHandler } from './rpc.ts';
 import { acceptSession, HandshakeError, openSession } from './session.ts';
 import type { SessionOptions } from './session.ts';
-import { sever } from './sever.ts';
-import { noiseInWholeWrites } from './whole-writes.ts';
+import { abortConnection } from './abort-connection.ts';
+import { noiseWithCoalescedWrites } from './coalesced-writes.ts';
 
 const bulkOpenTimeoutMs = 10_000;
 /**
@@ -52,7 +52,7 @@ const readBufferBytesMax = 2 * windowBytesMax;
  * A value high enough to disable libp2p's connection limits. Trellis enforces its own, so that rejections can be
  * counted.
  */
-const outOfReach = 1_000_000;
+const effectivelyUnlimited = 1_000_000;
 
 /** Creates the peer network. No sockets are opened until `start` is called. */
 export function createNetwork(options: NetworkOptions): PeerNetwork {
@@ -90,14 +90,14 @@ class Libp2pNetwork implements PeerNetwork {
     this.self = hex(keyPairFromSeed(options.seed).publicKey) as NodeId;
     const { clusterId, random } = options;
     this.#hello = { clusterId, min: protocolMin, max: protocolMax, run: hex(random.bytes(8)) };
-    this.#admission = this.#makeAdmission();
+    this.#admission = this.#createAdmission();
     this.#dialer = new Dialer({
       limits: this.#limits,
       counters: this.#counters,
       addressesOf: (node) => options.addressesOf(node),
       connect: (address, signal) => this.#running().dial(address, { force: true, signal }),
     });
-    this.#redial = this.#makeRedial();
+    this.#redial = this.#createRedial();
     this.#bulk = new Bulk({
       dialer: this.#dialer,
       controlConnection: (node) => this.#links.get(node)?.session?.connection ?? null,
@@ -132,7 +132,7 @@ class Libp2pNetwork implements PeerNetwork {
 
   async start(): Promise<void> {
     invariant(this.#libp2p === null, 'the network must be started only once');
-    const libp2p = await this.#makeLibp2p();
+    const libp2p = await this.#createLibp2p();
     this.#libp2p = libp2p;
     await this.#register(libp2p);
     try {
@@ -161,7 +161,8 @@ class Libp2pNetwork implements PeerNetwork {
     // Flush the queued frames, and then abort the connections, because the library's graceful close takes half a second
     // for each.
     await Promise.allSettled([...this.#links.values()].map((link) => link.finish()));
-    for (const connection of this.#libp2p?.getConnections() ?? []) sever(connection, 'stopping');
+    for (const connection of this.#libp2p?.getConnections() ?? [])
+      abortConnection(connection, 'stopping');
     await this.#libp2p?.stop();
   }
 
@@ -208,13 +209,13 @@ class Libp2pNetwork implements PeerNetwork {
       if (before !== undefined && before !== text) this.#redial.hurry(node);
     }
     this.#admission.setKnownHosts(hosts);
-    this.#closeStrangers();
+    this.#closeNonMembers();
   }
 
   disconnect(node: NodeId, reason: string): void {
     this.#links.get(node)?.drop(reason);
     this.#bulk.drop(node, reason);
-    for (const connection of this.#connectionsOf(node)) sever(connection, reason);
+    for (const connection of this.#connectionsOf(node)) abortConnection(connection, reason);
     this.#redial.hurry(node);
   }
 
@@ -263,7 +264,7 @@ class Libp2pNetwork implements PeerNetwork {
     this.#rpc.onStream(handle, purpose);
   }
 
-  #makeAdmission(): ConnectionAdmission {
+  #createAdmission(): ConnectionAdmission {
     return new ConnectionAdmission({
       limits: this.#limits,
       isMember: (node) => this.#options.isMember(node),
@@ -272,7 +273,7 @@ class Libp2pNetwork implements PeerNetwork {
     });
   }
 
-  #makeRedial(): Redial {
+  #createRedial(): Redial {
     return new Redial({
       self: this.self,
       limits: this.#limits,
@@ -286,7 +287,7 @@ class Libp2pNetwork implements PeerNetwork {
     });
   }
 
-  async #makeLibp2p(): Promise<Libp2p> {
+  async #createLibp2p(): Promise<Libp2p> {
     const { seed, listen } = this.#options;
     const limits = this.#limits;
     return createLibp2p({
@@ -294,7 +295,7 @@ class Libp2pNetwork implements PeerNetwork {
       privateKey: await generateKeyPairFromSeed('Ed25519', seed),
       addresses: { listen: [...listen] },
       transports: [tcp({ maxConnections: limits.connectionsMax + limits.unprovenMax })],
-      connectionEncrypters: [noiseInWholeWrites()],
+      connectionEncrypters: [noiseWithCoalescedWrites()],
       streamMuxers: [
         yamux({
           enableKeepAlive: false,
@@ -308,8 +309,8 @@ class Libp2pNetwork implements PeerNetwork {
       connectionGater: this.#admission.gater,
       connectionManager: {
         maxConnections: limits.connectionsMax,
-        maxIncomingPendingConnections: outOfReach,
-        inboundConnectionThreshold: outOfReach,
+        maxIncomingPendingConnections: effectivelyUnlimited,
+        inboundConnectionThreshold: effectivelyUnlimited,
         inboundUpgradeTimeout: limits.handshakeMsMax,
         maxParallelDials: 2 * limits.dialsParallelMax,
       },
@@ -403,7 +404,7 @@ class Libp2pNetwork implements PeerNetwork {
       this.#link(node).add(await acceptSession(stream, connection, options));
     } catch (error) {
       this.#refused(node, error);
-      sever(connection, 'handshake on the control stream failed');
+      abortConnection(connection, 'handshake on the control stream failed');
     }
   }
 
@@ -446,10 +447,11 @@ class Libp2pNetwork implements PeerNetwork {
     this.#links.delete(node);
   }
 
-  #closeStrangers(): void {
+  #closeNonMembers(): void {
     for (const connection of this.#libp2p?.getConnections() ?? []) {
       const node = nodeIdOf(connection.remotePeer);
-      if (node === null || !this.#options.isMember(node)) sever(connection, 'not a member');
+      if (node === null || !this.#options.isMember(node))
+        abortConnection(connection, 'not a member');
     }
   }
 
@@ -464,10 +466,10 @@ class Libp2pNetwork implements PeerNetwork {
       }
       const since = this.#idleSince.get(connection);
       if (since === undefined) this.#idleSince.set(connection, nowMs);
-      else if (nowMs - since > this.#limits.idleConnectionMs) sever(connection, 'idle');
+      else if (nowMs - since > this.#limits.idleConnectionMs) abortConnection(connection, 'idle');
     }
     for (const link of this.#links.values()) link.tick();
-    this.#closeStrangers();
+    this.#closeNonMembers();
   }
 
   #connectionsOf(node: NodeId): readonly Connection[] {

@@ -8,7 +8,7 @@ import type { NodeId } from '../../crdt/ids.ts';
 import type { MutableCounters } from './counters.ts';
 import { dialAddress } from './peer-ids.ts';
 import type { NetworkLimits } from './peer-network.ts';
-import { sever } from './sever.ts';
+import { abortConnection } from './abort-connection.ts';
 
 /** The maximum number of addresses tried per member. Any others are ignored. */
 const addressesMax = 8;
@@ -24,7 +24,7 @@ export interface DialerOptions {
 export class Dialer {
   readonly #options: DialerOptions;
   readonly #lastGood = new Map<NodeId, string>();
-  readonly #turns = new Map<NodeId, Promise<unknown>>();
+  readonly #pendingDials = new Map<NodeId, Promise<unknown>>();
 
   constructor(options: DialerOptions) {
     this.#options = options;
@@ -39,16 +39,16 @@ export class Dialer {
     use: (connection: Connection, signal: AbortSignal) => Promise<T>,
     isStillWanted: () => boolean = () => true,
   ): Promise<T> {
-    const before = this.#turns.get(node) ?? Promise.resolve();
-    const turn = before.then(
-      () => this.#dialInTurn(node, use, isStillWanted),
-      () => this.#dialInTurn(node, use, isStillWanted),
+    const before = this.#pendingDials.get(node) ?? Promise.resolve();
+    const pending = before.then(
+      () => this.#dialAddresses(node, use, isStillWanted),
+      () => this.#dialAddresses(node, use, isStillWanted),
     );
-    this.#turns.set(node, turn);
+    this.#pendingDials.set(node, pending);
     try {
-      return await turn;
+      return await pending;
     } finally {
-      if (this.#turns.get(node) === turn) this.#turns.delete(node);
+      if (this.#pendingDials.get(node) === pending) this.#pendingDials.delete(node);
     }
   }
 
@@ -56,7 +56,7 @@ export class Dialer {
     this.#lastGood.delete(node);
   }
 
-  async #dialInTurn<T>(
+  async #dialAddresses<T>(
     node: NodeId,
     use: (connection: Connection, signal: AbortSignal) => Promise<T>,
     isStillWanted: () => boolean,
@@ -88,7 +88,7 @@ export class Dialer {
     try {
       return await use(connection, signal);
     } catch (error) {
-      sever(connection, error);
+      abortConnection(connection, error);
       throw error;
     }
   }

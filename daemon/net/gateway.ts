@@ -11,13 +11,13 @@ import { readFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import type { Log } from '../ports.ts';
 
-const askEveryMs = 1_000;
-const answerWithinSeconds = 1;
+const pollIntervalMs = 1_000;
+const timeoutSeconds = 1;
 /**
  * The kernel takes up to 8 seconds to notice that a neighbor is gone, so an entry that survives this many polls has
  * been revalidated.
  */
-const neighbourLooksMin = 10;
+const neighborPollsMin = 10;
 
 export class Gateway {
   readonly #log: Log;
@@ -29,8 +29,8 @@ export class Gateway {
    * The gateways that have responded at least once. If one of them stops responding it is unreachable, whatever its ARP
    * entry says.
    */
-  readonly #talking = new Set<string>();
-  #neighbourLooks = 0;
+  readonly #responded = new Set<string>();
+  #neighborPolls = 0;
 
   constructor(log: Log) {
     this.#log = log;
@@ -42,9 +42,9 @@ export class Gateway {
    */
   answers(): boolean {
     if (this.#timer === null) {
-      this.#timer = setInterval(() => this.#ask(), askEveryMs);
+      this.#timer = setInterval(() => this.#poll(), pollIntervalMs);
       this.#timer.unref();
-      this.#ask();
+      this.#poll();
     }
     return this.#isAnswering;
   }
@@ -54,40 +54,33 @@ export class Gateway {
     this.#timer = null;
   }
 
-  #ask(): void {
+  #poll(): void {
     const address = defaultGateway();
     if (address === null || this.#isAsking) {
       if (address === null) this.#isAnswering = false;
       return;
     }
     this.#isAsking = true;
-    void this.#look(address).then((isAnswering) => {
+    void this.#probe(address).then((isAnswering) => {
       this.#isAsking = false;
-      this.#isAnswering = isAnswering || this.#isNeighbour(address);
-      if (isAnswering) this.#talking.add(address);
+      this.#isAnswering = isAnswering || this.#isNeighbor(address);
+      if (isAnswering) this.#responded.add(address);
     });
   }
 
-  #isNeighbour(address: string): boolean {
-    const isThere = !this.#talking.has(address) && hasNeighbour(address);
-    this.#neighbourLooks = isThere ? this.#neighbourLooks + 1 : 0;
-    return this.#neighbourLooks >= neighbourLooksMin;
+  #isNeighbor(address: string): boolean {
+    const isThere = !this.#responded.has(address) && hasNeighbor(address);
+    this.#neighborPolls = isThere ? this.#neighborPolls + 1 : 0;
+    return this.#neighborPolls >= neighborPollsMin;
   }
 
   /**
    * Probes the gateway with ping, or with a TCP connection if ping is unavailable. A refused connection also counts as
    * a response.
    */
-  async #look(address: string): Promise<boolean> {
+  async #probe(address: string): Promise<boolean> {
     if (this.#hasPing) {
-      const code = await exitCode('ping', [
-        '-n',
-        '-c',
-        '1',
-        '-W',
-        String(answerWithinSeconds),
-        address,
-      ]);
+      const code = await exitCode('ping', ['-n', '-c', '1', '-W', String(timeoutSeconds), address]);
       if (code === 0 || code === noAnswer) return code === 0;
       // ping is missing or not permitted to send packets, so its exit code says nothing about the gateway.
       this.#hasPing = false;
@@ -119,7 +112,7 @@ function isThere(address: string): Promise<boolean> {
       socket.destroy();
       resolve(isAnswering);
     };
-    socket.setTimeout(answerWithinSeconds * 1_000, () => done(false));
+    socket.setTimeout(timeoutSeconds * 1_000, () => done(false));
     socket.on('connect', () => done(true));
     socket.on('error', (error: NodeJS.ErrnoException) => done(error.code === 'ECONNREFUSED'));
   });
@@ -152,7 +145,7 @@ export function defaultGateway(
  * Whether the kernel's ARP table has a MAC address for a neighbor. The entry has none if the neighbor did not respond
  * in time.
  */
-export function hasNeighbour(
+export function hasNeighbor(
   address: string,
   read: () => string = () => readFileSync('/proc/net/arp', 'utf8'),
 ): boolean {

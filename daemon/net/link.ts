@@ -12,7 +12,7 @@ import { Outbox } from './outbox.ts';
 import type { MutableCounters } from './counters.ts';
 import type { NetworkLimits } from './peer-network.ts';
 import type { Session } from './session.ts';
-import { sever } from './sever.ts';
+import { abortConnection } from './abort-connection.ts';
 
 /** Two sessions opened within this interval are treated as a simultaneous dial. */
 const simultaneousMs = 5_000;
@@ -108,14 +108,14 @@ export class Link {
     const heardMs = nowMs - Math.max(session.openedMs, this.lastFrameMs ?? 0);
     const waitingMs = this.#unansweredSinceMs === null ? 0 : nowMs - this.#unansweredSinceMs;
     if ((heardMs > silentMs && !isLate) || waitingMs > unansweredMs) {
-      sever(session.connection, 'silent');
+      abortConnection(session.connection, 'silent');
     } else if (heardMs > quietMs || waitingMs > unansweredMs / 3) {
       this.#queue(kindPing, new Uint8Array(0));
     }
   }
 
   drop(reason: string): void {
-    if (this.#session !== null) sever(this.#session.connection, reason);
+    if (this.#session !== null) abortConnection(this.#session.connection, reason);
   }
 
   /** Flushes the queued frames with a short timeout and closes the stream. Nothing may be sent afterward. */
@@ -138,7 +138,7 @@ export class Link {
     if (this.#session !== session || (this.lastFrameMs ?? 0) >= askedMs) return;
     // This process was stalled, so the response may still be waiting unread in the socket.
     if (performance.now() - askedMs > 2 * this.#options.limits.verifyMs) return this.verify();
-    sever(session.connection, 'no response after a local address change');
+    abortConnection(session.connection, 'no response after a local address change');
   }
 
   #isReplacedBy(current: Session, session: Session): boolean {
@@ -176,7 +176,7 @@ export class Link {
   }
 
   #lost(session: Session): void {
-    sever(session.connection, 'the control stream closed');
+    abortConnection(session.connection, 'the control stream closed');
     if (session.framed.isMalformed) this.#options.counters.protocolErrors++;
     if (this.#session !== session) return;
     this.#session = null;
@@ -193,7 +193,7 @@ export class Link {
     } catch (error) {
       // The peer may have closed the session first, which is harmless.
       this.#options.log.debug('net.retire', { node: this.#options.node, error });
-      sever(session.connection, 'replaced by another connection');
+      abortConnection(session.connection, 'replaced by another connection');
     }
   }
 
@@ -217,7 +217,7 @@ export class Link {
         for (const frame of frames) this.#options.counters.bytesSent += frame.length;
       } catch (error) {
         this.#options.log.debug('net.write-failed', { node: this.#options.node, error });
-        sever(session.connection, 'writing stalled or failed');
+        abortConnection(session.connection, 'writing stalled or failed');
       }
     }
     this.#isPumping = false;

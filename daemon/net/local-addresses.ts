@@ -21,8 +21,8 @@ const virtualInterface =
  * How long the address list is cached. Reading it gets slower with every running container, and it is needed on every
  * state change.
  */
-const keptMs = 500;
-let kept: { readonly list: readonly LocalAddress[]; readonly atMs: number } | null = null;
+const cacheMs = 500;
+let cached: { readonly list: readonly LocalAddress[]; readonly atMs: number } | null = null;
 
 /**
  * Returns the usable addresses, sorted with IPv4 first. Loopback, link-local and container networks are excluded. The
@@ -30,8 +30,9 @@ let kept: { readonly list: readonly LocalAddress[]; readonly atMs: number } | nu
  */
 export function localAddresses(): readonly LocalAddress[] {
   const nowMs = performance.now();
-  if (kept === null || nowMs - kept.atMs >= keptMs) kept = { list: readAddresses(), atMs: nowMs };
-  return kept.list;
+  if (cached === null || nowMs - cached.atMs >= cacheMs)
+    cached = { list: readAddresses(), atMs: nowMs };
+  return cached.list;
 }
 
 function readAddresses(): readonly LocalAddress[] {

@@ -10,7 +10,7 @@ import type { NetworkLimits } from './peer-network.ts';
 /** A session must last at least this long to reset the backoff. */
 const stableMs = 5_000;
 /** The member with the higher ID waits this long, so that the other one dials first. */
-const politeMs = 300;
+const tieBreakDelayMs = 300;
 /** After the network recovers, the dials to all members are spread over this interval. */
 const spreadMs = 500;
 
@@ -49,7 +49,7 @@ export class Redial {
       timer: null,
       isDialing: false,
     });
-    this.#schedule(node, node < this.#options.self ? politeMs : 0);
+    this.#schedule(node, node < this.#options.self ? tieBreakDelayMs : 0);
   }
 
   forget(node: NodeId): void {

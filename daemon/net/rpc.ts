@@ -101,7 +101,7 @@ export class Rpc {
     try {
       const request = await framed.next(AbortSignal.timeout(requestTimeoutMs));
       if (request === null) return stream.abort(new Error('no request'));
-      const reply = await this.#answer(from, request, framed.ended);
+      const reply = await this.#handleCall(from, request, framed.ended);
       await framed.send([reply], sendStallMs);
       await framed.close(AbortSignal.timeout(closeTimeoutMs));
     } catch (error) {
@@ -133,7 +133,7 @@ export class Rpc {
     });
   }
 
-  async #answer(from: NodeId, request: Uint8Array, ended: AbortSignal): Promise<Uint8Array> {
+  async #handleCall(from: NodeId, request: Uint8Array, ended: AbortSignal): Promise<Uint8Array> {
     try {
       if (this.#onCall === null) throw new ClusterError('DAEMON_STARTING');
       return tagged(0, await this.#onCall(from, request, ended));

@@ -37,7 +37,7 @@ export async function openSession(
   const stream = await connection.newStream(protocol, { signal: options.signal });
   const framed = new FramedStream(stream, options.frameBytesMax);
   await framed.send([encodeHello(options.hello)], helloStallMs);
-  return greet(connection, framed, true, options);
+  return receiveHello(connection, framed, true, options);
 }
 
 /** Performs the handshake as the listener. Must be called as soon as the stream arrives, before any `await`. */
@@ -47,14 +47,14 @@ export async function acceptSession(
   options: SessionOptions,
 ): Promise<Session> {
   const framed = new FramedStream(stream, options.frameBytesMax);
-  const session = await greet(connection, framed, false, options);
+  const session = await receiveHello(connection, framed, false, options);
   await framed.send([encodeHello(options.hello)], helloStallMs);
   return session;
 }
 
 const helloStallMs = 2_000;
 
-async function greet(
+async function receiveHello(
   connection: Connection,
   framed: FramedStream,
   isDialedByUs: boolean,

@@ -26,7 +26,7 @@ const networkCodes: ReadonlySet<unknown> = new Set([
 
 export function surviveStrayErrors(log: Pick<Log, 'error'>): void {
   process.on('uncaughtException', (error: Error) => {
-    if (isOfNetwork(error)) {
+    if (isNetworkError(error)) {
       log.error('stray-error', { error: error.message, stack: error.stack });
       return;
     }
@@ -35,7 +35,7 @@ export function surviveStrayErrors(log: Pick<Log, 'error'>): void {
   });
 }
 
-export function isOfNetwork(error: unknown): boolean {
+export function isNetworkError(error: unknown): boolean {
   const code = (error as NodeJS.ErrnoException | null)?.code;
   return networkCodes.has(code) || (typeof code === 'string' && code.startsWith('HPE_'));
 }

@@ -14,7 +14,7 @@ import { doctorOperations } from './doctor/doctor.ts';
 import { envOperations } from './environments/env.ts';
 import { eventsOperations } from './overview/events.ts';
 import { fileOperations } from './desired/file.ts';
-import { removeOperations } from './desired/remove-made.ts';
+import { removeOperations } from './desired/remove-objects.ts';
 import { filesOperations } from './files/files.ts';
 import { firewallOperations } from './firewall/firewall.ts';
 import { findingsOperations } from './overview/findings.ts';
@@ -31,14 +31,14 @@ import { loadOperations } from './hosts/load.ts';
 import { lockOperations } from './leases/lock.ts';
 import { logsOperations } from './logs/logs.ts';
 import { mapOperations } from './overview/map.ts';
-import { momentOperations } from './overview/moment.ts';
+import { momentOperations } from './overview/timeline.ts';
 import { namesOperations } from './services/names.ts';
 import type { Operation } from './operation.ts';
 import { operatorOperations } from './operators/operator.ts';
 import type { OperatorDeps } from './operators/operator-deps.ts';
 import { operatorsOperations } from './operators/operators.ts';
 import { projectListOperations } from './projects/project-list.ts';
-import { projectWorkOperations } from './projects/project-work.ts';
+import { projectLifecycleOperations } from './projects/project-lifecycle.ts';
 import { projectOperations } from './projects/project.ts';
 import { exportOperations } from './desired/export.ts';
 import { progressOperations } from './services/progress.ts';
@@ -72,7 +72,7 @@ export function allOperations(deps: OperationsDeps): readonly Operation[] {
     ...spreadOperations,
     ...projectOperations,
     ...projectListOperations,
-    ...projectWorkOperations,
+    ...projectLifecycleOperations,
     ...fileOperations,
     ...serviceOperations,
     ...rollbackOperations,

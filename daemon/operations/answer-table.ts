@@ -6,7 +6,7 @@
 import type { ProjectSalt } from '../compose/salt.ts';
 import type { SeenHead } from './audit/audit-line.ts';
 import type { Finding, LiveMessage } from '../live/topics.ts';
-import type { MapAnswer, MapFile } from '../map/answer.ts';
+import type { MapAnswer, MapFile } from '../map/response.ts';
 import type { IntroduceAnswer } from '../trust/introduce.ts';
 import type {
   AlertAckAnswer,
@@ -46,7 +46,7 @@ import type {
   VolumeRow,
   VolumesRemovedAnswer,
 } from './images/image-answers.ts';
-import type { ChangeAnswer } from './services/change-answers.ts';
+import type { ChangeAnswer } from './services/rollout-answers.ts';
 import type {
   InstanceRow,
   NameRow,

@@ -2,7 +2,7 @@
 import type { HostView } from '../../crdt/model.ts';
 import { asClusterError, ClusterError } from '../errors.ts';
 import type { ErrorCode } from '../errors.ts';
-import type { UnheardHost } from './unheard-host.ts';
+import type { UnheardHost } from './unreachable-host.ts';
 import type { OperationContext } from './operation.ts';
 
 /** A host that takes longer than `waitMs` counts as unreachable. Without `waitMs`, this function sets no timeout. */
@@ -20,11 +20,14 @@ export async function askHosts(
         return void unheard.push({ host, reason: 'was not asked' });
       if (liveness === 'dead') return void unheard.push({ host, reason: 'is not responding' });
       try {
-        answers.push(await within(context, context.remote(id, call), waitMs));
+        answers.push(await withTimeout(context, context.remote(id, call), waitMs));
       } catch (error) {
         const { code } = asClusterError(error);
         context.log.info('host.not-reached', { host, code });
-        unheard.push({ host, reason: whyUnheard[code] ?? `refused the request with ${code}` });
+        unheard.push({
+          host,
+          reason: reasonsByErrorCode[code] ?? `refused the request with ${code}`,
+        });
       }
     }),
   );
@@ -32,7 +35,7 @@ export async function askHosts(
 }
 
 /** Why a host returned no result, by error code. The text is displayed after the host's name. */
-const whyUnheard: Partial<Readonly<Record<ErrorCode, string>>> = {
+const reasonsByErrorCode: Partial<Readonly<Record<ErrorCode, string>>> = {
   FORBIDDEN: 'is in an environment that you cannot access',
   HOST_UNREACHABLE: 'is not responding',
   NOT_FOUND: 'runs a release that does not support this request',
@@ -40,7 +43,7 @@ const whyUnheard: Partial<Readonly<Record<ErrorCode, string>>> = {
   USAGE: 'runs a release that does not support this request',
 };
 
-async function within<T>(
+async function withTimeout<T>(
   { clock }: OperationContext,
   answer: Promise<T>,
   waitMs: number | undefined,

@@ -17,7 +17,7 @@ import type { EditSession, NodeApi } from '../node-api.ts';
 import type { Clock, Log } from '../ports.ts';
 import { assertEnv, removedError } from './member-access.ts';
 import type { Access, Caller, Operation, OperationContext, StreamIo } from './operation.ts';
-import { valueAt, wordsOf } from './param-words.ts';
+import { valueAt, formatIssue } from './param-errors.ts';
 import type { AuditEntry } from './audit/audit-line.ts';
 
 /** Default timeout for non-streaming operations that do not set their own. */
@@ -112,11 +112,11 @@ export class Bus {
     const startedMs = this.#options.clock.monotonicMs();
     try {
       const data = await this.#runFound(operation, call, caller, control);
-      this.#note(operation, call, caller, { outcome: 'ok', startedMs, answer: data });
+      this.#logAndAudit(operation, call, caller, { outcome: 'ok', startedMs, answer: data });
       return data;
     } catch (error) {
       const fault = asClusterError(error);
-      this.#note(operation, call, caller, { outcome: fault.code, startedMs });
+      this.#logAndAudit(operation, call, caller, { outcome: fault.code, startedMs });
       if (fault.code === 'INTERNAL')
         this.#options.log.error('operation.fault', { operation: nameOf(operation), error });
       throw fault;
@@ -129,10 +129,10 @@ export class Bus {
     caller: Caller,
     control: CallControl,
   ): Promise<unknown> {
-    const isBound = this.#authorise(operation, call, caller);
+    const isBound = this.#authorize(operation, call, caller);
     const params = parseParams(operation, call.params);
     const action = operation.privilege === 'none' ? null : operation.privilege.of(params);
-    if (action !== null && !this.#hasRight(caller, 'admin'))
+    if (action !== null && !this.#hasPermission(caller, 'admin'))
       throw new ClusterError('FORBIDDEN', {
         operator: caller.session?.operator ?? '(none)',
         action,
@@ -149,7 +149,7 @@ export class Bus {
       ...(caller.display === undefined ? [] : [caller.display.gone]),
     ]);
     const timer = this.#startLimit(operation, limit);
-    const stopWatching = operation.isStream === true ? this.#endWhenOut(limit) : null;
+    const stopWatching = operation.isStream === true ? this.#abortOnRemoval(limit) : null;
     this.#running++;
     try {
       signal.throwIfAborted();
@@ -169,7 +169,7 @@ export class Bus {
     }
   }
 
-  #hasRight({ session }: Caller, right: Right): boolean {
+  #hasPermission({ session }: Caller, right: Right): boolean {
     const node = this.#options.host.node();
     return session !== null && node !== null && this.#options.mayAct(session, right, node.env);
   }
@@ -193,7 +193,7 @@ export class Bus {
    * Aborts an open stream when this host is removed or leaves the cluster, because the stream would never receive new
    * data.
    */
-  #endWhenOut(limit: AbortController): () => void {
+  #abortOnRemoval(limit: AbortController): () => void {
     const node = this.#options.host.node();
     // A host that was already out of the cluster still responds, because the caller wants its last known state.
     if (node === null || node.exclusion() !== null) return () => undefined;
@@ -210,7 +210,7 @@ export class Bus {
     return {
       node: host.node(),
       caller,
-      isViewer: caller.via !== 'socket' && !this.#hasRight(caller, 'operator'),
+      isViewer: caller.via !== 'socket' && !this.#hasPermission(caller, 'operator'),
       clock,
       log,
       signal,
@@ -254,7 +254,7 @@ export class Bus {
   }
 
   /** Checks the caller's permissions. Returns true if the session must stay valid for as long as the operation runs. */
-  #authorise(operation: Operation, call: Call, caller: Caller): boolean {
+  #authorize(operation: Operation, call: Call, caller: Caller): boolean {
     const what = `${operation.group} ${operation.command}`;
     if (operation.isSocketOnly === true && caller.via !== 'socket') {
       throw new ClusterError('FORBIDDEN', {
@@ -262,7 +262,7 @@ export class Bus {
         action: `run ${what} from another machine`,
       });
     }
-    const needed = neededRight(operation.access, caller.via);
+    const needed = requiredPermission(operation.access, caller.via);
     if (needed === 'nothing') return false;
     const node = this.#options.host.node();
     if (node === null) throw new ClusterError('NOT_INITIALISED');
@@ -283,7 +283,7 @@ export class Bus {
     return true;
   }
 
-  #note(
+  #logAndAudit(
     operation: Operation,
     call: Call,
     caller: Caller,
@@ -296,15 +296,15 @@ export class Bus {
       via: caller.via,
       ...(caller.address === undefined ? {} : { address: caller.address }),
       ...(operation.access === 'public'
-        ? { operator: operatorMeant(call, caller, answer), session: null }
+        ? { operator: auditedOperator(call, caller, answer), session: null }
         : { operator: caller.session?.operator ?? null, session: caller.session?.id ?? null }),
       outcome,
     };
     const tookMs = Math.round(clock.monotonicMs() - startedMs);
     log[operation.isMutation ? 'info' : 'debug']('operation', { ...entry, tookMs });
     // A successful dry run changes nothing and is not audited. A rejected one is audited as an attempt.
-    const isOnlyTold = outcome === 'ok' && isDryRun(call.params);
-    if ((operation.isMutation && !isOnlyTold) || operation.privilege !== 'none')
+    const isSuccessfulDryRun = outcome === 'ok' && isDryRun(call.params);
+    if ((operation.isMutation && !isSuccessfulDryRun) || operation.privilege !== 'none')
       audit({ ...entry, params: auditedParams(call.params) });
   }
 }
@@ -314,14 +314,14 @@ export class Bus {
  * operator in their response. A failed login uses the requested name, but only on the local socket, because anyone can
  * send any name over the network.
  */
-function operatorMeant(call: Call, caller: Caller, answer: unknown): string | null {
-  const told = answer === undefined && caller.via === 'socket' ? call.params : answer;
-  const { operator } = (told ?? {}) as { operator?: unknown };
+function auditedOperator(call: Call, caller: Caller, answer: unknown): string | null {
+  const payload = answer === undefined && caller.via === 'socket' ? call.params : answer;
+  const { operator } = (payload ?? {}) as { operator?: unknown };
   return nameSchema.safeParse(operator).data ?? null;
 }
 
 /** Returns the permission that a call requires. The rules are documented at `Access` in operation.ts. */
-function neededRight(access: Access, via: Caller['via']): 'nothing' | Right {
+function requiredPermission(access: Access, via: Caller['via']): 'nothing' | Right {
   switch (access) {
     case 'public':
       return 'nothing';
@@ -356,7 +356,7 @@ function paramsError(operation: Operation, error: ZodError, params: unknown): Cl
   const fields = issues.map((issue) => issue.path.join('.'));
   const reason = issues
     .map((issue, i) => {
-      const words = wordsOf(issue, valueAt(params, issue.path));
+      const words = formatIssue(issue, valueAt(params, issue.path));
       return fields[i] === '' ? words : `${fields[i]} ${words}`;
     })
     .join('; ');

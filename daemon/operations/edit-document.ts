@@ -2,9 +2,9 @@
 import type { Edit } from '../../crdt/document/leaves.ts';
 import { ClusterError, reasonOf } from '../errors.ts';
 import type { DocName, EditReceipt } from '../node-api.ts';
-import { piecesOf } from './edit-pieces.ts';
+import { splitIntoParts } from './edit-pieces.ts';
 import type { OperationContext } from './operation.ts';
-import { unheardWords } from './unheard.ts';
+import { unreplicatedWarning } from './unreplicated-warning.ts';
 import { nodeOf, sessionOf, envDoc } from './member-access.ts';
 
 /**
@@ -16,13 +16,13 @@ export async function editDocument(
   edit: Edit,
   doc?: DocName,
 ): Promise<EditReceipt> {
-  const pieces = piecesOf(edit.puts);
+  const pieces = splitIntoParts(edit.puts);
   let done: EditReceipt = { hash: null, changed: 0 };
   for (const [index, puts] of pieces.entries()) {
     const part = pieces.length === 1 ? '' : ` (part ${index + 1} of ${pieces.length})`;
     const piece = { ...edit, message: edit.message + part, puts };
     try {
-      const { hash, changed } = await editAtOnce(context, piece, doc);
+      const { hash, changed } = await writeEdit(context, piece, doc);
       done = { hash: hash ?? done.hash, changed: done.changed + changed };
     } catch (error) {
       if (done.changed === 0) throw error;
@@ -30,7 +30,7 @@ export async function editDocument(
       throw new ClusterError('CONFLICT', { reason, todo: 'run the command again' }, error);
     }
   }
-  const unheard = done.hash === null ? null : unheardWords(nodeOf(context));
+  const unheard = done.hash === null ? null : unreplicatedWarning(nodeOf(context));
   if (unheard !== null) context.progress(unheard);
   return done;
 }
@@ -40,7 +40,7 @@ export function tryDocument(context: OperationContext, edit: Edit, doc?: DocName
   const node = nodeOf(context);
   const session = sessionOf(context, 'changing the configuration');
   let changed = 0;
-  for (const puts of piecesOf(edit.puts)) {
+  for (const puts of splitIntoParts(edit.puts)) {
     const result = node.tryEdit(session, doc ?? envDoc(node), { ...edit, puts });
     if (result instanceof ClusterError) throw result;
     changed += result.changed;
@@ -48,7 +48,7 @@ export function tryDocument(context: OperationContext, edit: Edit, doc?: DocName
   return { hash: null, changed };
 }
 
-function editAtOnce(context: OperationContext, edit: Edit, doc?: DocName): Promise<EditReceipt> {
+function writeEdit(context: OperationContext, edit: Edit, doc?: DocName): Promise<EditReceipt> {
   const node = nodeOf(context);
   const session = sessionOf(context, 'changing the configuration');
   return new Promise((resolve, reject) => {

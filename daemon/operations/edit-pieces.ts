@@ -11,7 +11,7 @@ export const putsPerPiece = 1_000;
 const putsPerPieceMax = 2 * putsPerPiece;
 
 /** Splits writes into ordered parts, never separating an object's fields or its name index entry. */
-export function piecesOf(
+export function splitIntoParts(
   puts: readonly LeafPut[],
   size: number = putsPerPiece,
 ): readonly (readonly LeafPut[])[] {
@@ -34,7 +34,7 @@ function mayEndBefore(next: LeafPut, last: LeafPut | undefined): boolean {
 }
 
 /** Parses the part number from an edit's message. Returns null if the edit was not split into parts. */
-export function partOf(
+export function parsePartMessage(
   message: string,
 ): { readonly text: string; readonly number: number; readonly count: number } | null {
   const found = /^(.*) \(part (\d{1,6}) of (\d{1,6})\)$/s.exec(message);

@@ -6,7 +6,7 @@
 import { appendFileSync, readFileSync } from 'node:fs';
 import { reasonOf } from '../errors.ts';
 import type { Clock, Log } from '../ports.ts';
-import { isAbsent, privateFileMode, writeFileDurablySync } from '../store/durable.ts';
+import { isNotFound, privateFileMode, writeFileDurablySync } from '../store/durable.ts';
 
 export interface PastCallsOptions {
   /** The file that stores the nonces, or null to keep them only in memory. */
@@ -61,7 +61,7 @@ export class PastCalls {
   #read(file: string): void {
     const { clock, keepMs } = this.#options;
     const nowMs = clock.monotonicMs();
-    for (const line of textOf(file).split('\n')) {
+    for (const line of readIfExists(file).split('\n')) {
       const [, nonce, untilWallMs] = /^([0-9a-f]+) (\d+)$/.exec(line) ?? [];
       if (nonce === undefined) continue;
       this.#lines++;
@@ -84,11 +84,11 @@ export class PastCalls {
   }
 }
 
-function textOf(file: string): string {
+function readIfExists(file: string): string {
   try {
     return readFileSync(file, 'utf8');
   } catch (error) {
-    if (isAbsent(error)) return '';
+    if (isNotFound(error)) return '';
     throw error;
   }
 }

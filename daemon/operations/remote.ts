@@ -36,7 +36,7 @@ const firstMessageTimeoutMs = 10_000;
  * Send timeout, which is long because the process at either end may be slow to read. A failed host closes the stream
  * much sooner.
  */
-const readerPatienceMs = 24 * 3_600_000;
+const sendTimeoutMs = 24 * 3_600_000;
 /** After this long, input is forwarded even without a `begun` line, because older releases never send one. */
 const beginMsMax = 1_000;
 
@@ -65,7 +65,7 @@ export function createRemoteCaller(options: RemoteCallerOptions): RemoteCaller {
       const stream = await options.net.openStream(node, signal === undefined ? {} : { signal });
       const abort = (): void => stream.abort('the caller disconnected');
       signal?.addEventListener('abort', abort, { once: true });
-      const begun = new Beginning(options.clock);
+      const begun = new CallStart(options.clock);
       try {
         signal?.throwIfAborted();
         await stream.send(first);
@@ -109,7 +109,7 @@ function callMessage(
 }
 
 /** Tracks whether the target has started the call. */
-class Beginning {
+class CallStart {
   readonly #settled = Promise.withResolvers<boolean>();
   readonly #timer: Timer;
 
@@ -128,10 +128,10 @@ class Beginning {
   }
 }
 
-async function forwardInput(io: StreamIo, stream: MessageStream, begun: Beginning): Promise<void> {
+async function forwardInput(io: StreamIo, stream: MessageStream, begun: CallStart): Promise<void> {
   if (!(await begun.isBegun)) return;
   try {
-    for await (const line of io.input) await stream.send(textBytes(line), readerPatienceMs);
+    for await (const line of io.input) await stream.send(textBytes(line), sendTimeoutMs);
     await stream.close();
   } catch (error) {
     // One side has disconnected. `readReplies` reports the error.
@@ -142,7 +142,7 @@ async function forwardInput(io: StreamIo, stream: MessageStream, begun: Beginnin
 async function readReplies(
   stream: MessageStream,
   control: CallControl,
-  { host, begun }: { host: HostId; begun: Beginning },
+  { host, begun }: { host: HostId; begun: CallStart },
 ): Promise<unknown> {
   for await (const message of stream.messages) {
     const line = parseLine(message) as PeerLine | null;
@@ -201,21 +201,22 @@ export function serveRemoteCalls(options: RemoteServerOptions): void {
     timer.cancel();
     if (first.done === true) return;
     const reply = (line: PeerLine): Promise<void> => stream.send(textBytes(line));
-    const tell = (line: PeerLine): void => void reply(line).catch(() => stream.abort('unreadable'));
+    const notify = (line: PeerLine): void =>
+      void reply(line).catch(() => stream.abort('unreadable'));
     try {
       const { call, caller } = guard.check(first.value);
       const input = inputOf(messages);
       const io: StreamIo = {
-        send: (data) => stream.send(textBytes({ type: 'data', data }), readerPatienceMs),
+        send: (data) => stream.send(textBytes({ type: 'data', data }), sendTimeoutMs),
         get input() {
-          tell({ type: 'begun' });
+          notify({ type: 'begun' });
           return input;
         },
       };
       const control: CallControl = {
         signal: stream.ended,
         io,
-        progress: (text) => tell({ type: 'progress', text }),
+        progress: (text) => notify({ type: 'progress', text }),
       };
       const data = await options.bus.run(call, caller, control);
       await reply({ type: 'result', data });

@@ -8,7 +8,7 @@ import type { DataDisk } from '../load/data-disks.ts';
 import type { LoadHistory } from '../load/load-history.ts';
 import type { EditSession } from '../node-api.ts';
 import type { SeenHead, AuditHead, AuditLine } from './audit/audit-line.ts';
-import type { StrangerLine } from './audit/stranger-log.ts';
+import type { UnauthenticatedLine } from './audit/unauthenticated-log.ts';
 
 export interface HostTools {
   /**
@@ -42,7 +42,7 @@ export interface HostTools {
   removeAside(path: string, name: string): Promise<void>;
   /** Returns this host's audit log lines, newest first. */
   auditLines(max: number): readonly AuditLine[];
-  strangerLines(max: number): readonly StrangerLine[];
+  strangerLines(max: number): readonly UnauthenticatedLine[];
   /**
    * Verifies this host's audit log, including against the heads that other hosts have seen. Returns the problem, or
    * null.

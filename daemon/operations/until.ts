@@ -4,7 +4,7 @@ import { ClusterError } from '../errors.ts';
 import { hostNames } from '../host-names.ts';
 import type { OperationContext } from './operation.ts';
 import { nodeOf, refuseRemoved } from './member-access.ts';
-import { roundedSeconds } from './time-words.ts';
+import { roundedSeconds } from './format-time.ts';
 
 const recheckIntervalMs = 250;
 
@@ -20,8 +20,8 @@ export function until<T>(
   const { clock, signal } = context;
   const deadlineMs = clock.monotonicMs() + options.timeoutMs;
   return new Promise<T>((resolve, reject) => {
-    let timer = clock.setTimer(0, look);
-    const unsubscribe = node.onChange(look);
+    let timer = clock.setTimer(0, poll);
+    const unsubscribe = node.onChange(poll);
     const finish = (act: () => void) => {
       timer.cancel();
       unsubscribe();
@@ -38,7 +38,7 @@ export function until<T>(
         ),
       );
     signal.addEventListener('abort', abort);
-    function look(): void {
+    function poll(): void {
       try {
         refuseRemoved(node);
         const found = options.check();
@@ -49,7 +49,7 @@ export function until<T>(
       }
       timer.cancel();
       const leftMs = deadlineMs - clock.monotonicMs();
-      timer = clock.setTimer(Math.min(recheckIntervalMs, Math.max(1, leftMs)), look);
+      timer = clock.setTimer(Math.min(recheckIntervalMs, Math.max(1, leftMs)), poll);
     }
   });
 }

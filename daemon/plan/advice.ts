@@ -7,8 +7,8 @@ import { inMiB } from '../../crdt/mebibytes.ts';
 import type { HostId } from '../../crdt/ids.ts';
 import type { Placement, Plan, PlanHost, PlanInputs } from '../../crdt/plan.ts';
 import { leaseNameOfService } from './leases.ts';
-import { overbookedHosts } from './overbooked.ts';
-import { promisedBy, usableMemory } from './room.ts';
+import { overcommittedHosts } from './overcommitted.ts';
+import { reservedBy, usableMemory } from './capacity.ts';
 
 export interface Recommendation {
   readonly text: string;
@@ -37,7 +37,7 @@ export function withoutHost(inputs: PlanInputs, host: HostId): PlanInputs {
 
 /** Returns live, undrained hosts that have a role, starting with the smallest share of reserved memory. */
 export function emptiestHosts({ inputs, plan }: Planned): readonly PlanHost[] {
-  const promised = promisedOn(inputs, plan.placements);
+  const promised = reservedMemoryByHost(inputs, plan.placements);
   const shareOf = (host: PlanHost): number => (promised.get(host.id) ?? 0) / usableMemory(host);
   return inputs.hosts
     .filter((host) => host.isAlive && !host.isDrained && host.roles.length > 0)
@@ -47,7 +47,7 @@ export function emptiestHosts({ inputs, plan }: Planned): readonly PlanHost[] {
 }
 
 /** Recommends draining the host if the other hosts can run all its instances and still have spare capacity. */
-export function adviceToSpare(
+export function adviceToRemoveHost(
   now: Planned,
   host: PlanHost,
   makePlan: Planner,
@@ -68,7 +68,7 @@ export function adviceToSpare(
     plan.unplaceable.length > now.plan.unplaceable.length ||
     onSeveralHosts(plan) < onSeveralHosts(now.plan) ||
     plan.warnings.some((warning) => !now.plan.warnings.includes(warning));
-  if (isWorse || !hasRoomToSpare({ inputs, plan }, host)) return null;
+  if (isWorse || !hasSpareCapacity({ inputs, plan }, host)) return null;
   const text = `${host.name} is not needed: the other hosts can run all of its instances and still have 20% of their memory free`;
   return { text, command: `trellis host drain ${host.name}` };
 }
@@ -87,8 +87,8 @@ function countPerHost({ inputs, plan }: Planned, host: HostId): number {
   return plan.placements.filter((one) => one.host === host && own.has(one.service)).length;
 }
 
-function hasRoomToSpare({ inputs, plan }: Planned, gone: PlanHost): boolean {
-  const promised = promisedOn(inputs, plan.placements);
+function hasSpareCapacity({ inputs, plan }: Planned, gone: PlanHost): boolean {
+  const promised = reservedMemoryByHost(inputs, plan.placements);
   return gone.roles.every((role) => {
     const hosts = inputs.hosts.filter(
       ({ roles, isAlive, isDrained }) => isAlive && !isDrained && roles.includes(role),
@@ -111,7 +111,7 @@ export function adviceForSpare(
     const placed = newlyPlaced(now.plan, plan);
     if (placed.length > 0)
       return {
-        text: `add the role ${role} to ${host.name}: it is a spare host and could run ${named(placed)}`,
+        text: `add the role ${role} to ${host.name}: it is a spare host and could run ${formatNames(placed)}`,
         command: `trellis role add ${role} --host ${host.name}`,
       };
   }
@@ -129,7 +129,7 @@ export function adviceToGrow(now: Planned, makePlan: Planner): readonly Recommen
   return rolesInNeed(now).flatMap((role) => {
     const services = new Map(now.inputs.services.map((service) => [service.name, service]));
     const lacking = now.plan.unplaceable.flatMap(({ service }) => services.get(service) ?? []);
-    const need = promisedBy(lacking.filter((service) => service.role === role));
+    const need = reservedBy(lacking.filter((service) => service.role === role));
     const like = now.inputs.hosts.find(({ roles }) => roles.includes(role)) ?? now.inputs.hosts[0];
     if (like === undefined) return [];
     const { cpu, memoryBytes, words } = hostFor(need);
@@ -138,7 +138,7 @@ export function adviceToGrow(now: Planned, makePlan: Planner): readonly Recommen
     const plan = makePlan({ ...now.inputs, hosts: [...now.inputs.hosts, host] });
     const placed = newlyPlaced(now.plan, plan);
     if (placed.length === 0) return [];
-    const text = `an additional host with the role ${role}${words} could run ${named(placed)}`;
+    const text = `an additional host with the role ${role}${words} could run ${formatNames(placed)}`;
     return [{ text, command: `trellis invite --role ${role}` }];
   });
 }
@@ -147,8 +147,8 @@ export function adviceToGrow(now: Planned, makePlan: Planner): readonly Recommen
  * Returns inputs in which instances that are normally only moved on request are moved to free capacity for others or to
  * relieve an overcommitted host. Returns null if moving them does not help.
  */
-export function movedForRoom(now: Planned, makePlan: Planner): PlanInputs | null {
-  if (now.plan.unplaceable.length === 0 && overbookedHosts(now).length === 0) return null;
+export function movedForCapacity(now: Planned, makePlan: Planner): PlanInputs | null {
+  if (now.plan.unplaceable.length === 0 && overcommittedHosts(now).length === 0) return null;
   const services = now.inputs.services.map((service) =>
     service.relocatable === 'no' ? service : { ...service, relocatable: 'yes' as const },
   );
@@ -160,7 +160,7 @@ export function movedForRoom(now: Planned, makePlan: Planner): PlanInputs | null
 }
 
 export function adviceToMove(now: Planned, makePlan: Planner): Recommendation | null {
-  const inputs = movedForRoom(now, makePlan);
+  const inputs = movedForCapacity(now, makePlan);
   if (inputs === null) return null;
   const plan = makePlan(inputs);
   const placed = newlyPlaced(now.plan, plan);
@@ -174,18 +174,18 @@ export function adviceToMove(now: Planned, makePlan: Planner): Recommendation | 
   });
   const relieved = relievedHosts(now, plan);
   const gains = [
-    ...(placed.length === 0 ? [] : [`frees capacity for ${named(placed)}`]),
-    ...(relieved.length === 0 ? [] : [`resolves the overcommitment on ${named(relieved)}`]),
+    ...(placed.length === 0 ? [] : [`frees capacity for ${formatNames(placed)}`]),
+    ...(relieved.length === 0 ? [] : [`resolves the overcommitment on ${formatNames(relieved)}`]),
   ];
   if (gains.length === 0 || moves.length === 0) return null;
-  const text = `move ${named(moves)}: this ${gains.join(', and ')}`;
+  const text = `move ${formatNames(moves)}: this ${gains.join(', and ')}`;
   return { text, command: 'trellis plan make-room' };
 }
 
 /** Returns recommendations for overcommitted hosts that cannot be relieved by moving instances. */
 export function adviceToRelieve(now: Planned, makePlan: Planner): readonly Recommendation[] {
-  const inputs = movedForRoom(now, makePlan);
-  const left = overbookedHosts(inputs === null ? now : { inputs, plan: makePlan(inputs) });
+  const inputs = movedForCapacity(now, makePlan);
+  const left = overcommittedHosts(inputs === null ? now : { inputs, plan: makePlan(inputs) });
   return left.slice(0, hostsTriedMax).map(({ text, largest }) => {
     const { name, role, relocatable, count, id } = largest;
     const less = `${text}. No move was found that resolves this: reduce the reservation of ${name}`;
@@ -194,7 +194,7 @@ export function adviceToRelieve(now: Planned, makePlan: Planner): readonly Recom
       count.perRole !== undefined &&
       leaseNameOfService(id, now.inputs) === null;
     if (!isFree) return { text: less, command: `trellis service show ${name}` };
-    const { words } = hostFor(promisedBy([largest]));
+    const { words } = hostFor(reservedBy([largest]));
     return {
       text: `${less}, or add a host with the role ${role}${words}`,
       command: `trellis invite --role ${role}`,
@@ -207,7 +207,7 @@ export function adviceToRelieve(now: Planned, makePlan: Planner): readonly Recom
  * web' and mentions only the resources that are reserved.
  */
 function hostFor(
-  need: ReturnType<typeof promisedBy>,
+  need: ReturnType<typeof reservedBy>,
 ): Pick<PlanHost, 'cpu' | 'memoryBytes'> & { readonly words: string } {
   const cpu = Math.max(1, Math.ceil(need.cpu));
   // Hosts report their memory in whole MiB, rounded down.
@@ -228,8 +228,8 @@ function hostFor(
 
 /** Returns the names of hosts that are overcommitted now but would not be under the given plan. */
 function relievedHosts(now: Planned, plan: Plan): readonly string[] {
-  const still = new Set(overbookedHosts({ ...now, plan }).map(({ host }) => host.id));
-  return overbookedHosts(now).flatMap(({ host }) => (still.has(host.id) ? [] : host.name));
+  const still = new Set(overcommittedHosts({ ...now, plan }).map(({ host }) => host.id));
+  return overcommittedHosts(now).flatMap(({ host }) => (still.has(host.id) ? [] : host.name));
 }
 
 function rolesInNeed({ inputs, plan }: Planned): readonly string[] {
@@ -244,7 +244,7 @@ function newlyPlaced(before: Plan, after: Plan): readonly string[] {
   return lacking.filter((name) => placed.has(name));
 }
 
-function promisedOn(
+function reservedMemoryByHost(
   { services }: PlanInputs,
   placements: readonly Placement[],
 ): ReadonlyMap<HostId, number> {
@@ -255,7 +255,7 @@ function promisedOn(
   return sums;
 }
 
-function named(names: readonly string[]): string {
+function formatNames(names: readonly string[]): string {
   return names.length > namesMax ? firstOf(names, namesMax) : listed(names, namesMax);
 }
 

@@ -13,10 +13,10 @@ import { firstOf } from '../../crdt/listed.ts';
 import type { Plan, PlanInputs } from '../../crdt/plan.ts';
 import type { CommittedPlan } from '../node-api.ts';
 import { AutomaticRebalancing } from './automatic-rebalancing.ts';
-import { hasJoinedSince, lacksHost } from './host-judgement.ts';
+import { hasJoinedSince, isMissingHost } from './host-validation.ts';
 import type { HostReports } from './host-reports.ts';
 import type { PlanningOptions } from './planning-options.ts';
-import { moveWords } from './rebalancing.ts';
+import { formatMoves } from './rebalancing.ts';
 import { isSameOutcome } from './same-outcome.ts';
 
 /** How long the cluster must be unchanged before a plan is committed automatically. */
@@ -82,14 +82,14 @@ export class AutomaticPlanning {
     }
     this.#isDone = true;
     const decided = isMergePending ? this.#planner.desired() : decidedOf(committed.inputs);
-    const inputs = this.#planner.inputsFor(this.#withoutRivals(decided));
+    const inputs = this.#planner.inputsFor(this.#withoutConflictingRollouts(decided));
     // A change in liveness alone moves nothing: plans keep the placements of dead hosts, and failover works without a
     // new plan.
     const proposal = { inputs, plan: this.#planner.compute(inputs) };
     const isNeeded =
       isMergePending ||
       hasJoinedSince(committed.inputs.hosts, inputs.hosts) ||
-      ('host' in committed.pointer.author && lacksHost(committed.inputs.hosts, inputs.hosts));
+      ('host' in committed.pointer.author && isMissingHost(committed.inputs.hosts, inputs.hosts));
     if (!isNeeded && isSameOutcome(proposal, committed)) return;
     this.#options.emit({
       kind: 'plan.automatic',
@@ -111,7 +111,7 @@ export class AutomaticPlanning {
    * After concurrent commits, hosts disagree about the previous versions of services. Omitting the rollout records
    * produces a plan that every host accepts.
    */
-  #withoutRivals(decided: DecidedInputs): DecidedInputs {
+  #withoutConflictingRollouts(decided: DecidedInputs): DecidedInputs {
     if (!this.#options.isRefusing()) return decided;
     const { changes: _changes, ...rest } = decided;
     return rest;
@@ -130,7 +130,7 @@ export class AutomaticPlanning {
     this.#options.emit({
       kind: 'plan.automatic',
       severity: 'info',
-      text: `moved ${firstOf(moveWords(moves, inputs))}: rebalanced instances across hosts`,
+      text: `moved ${firstOf(formatMoves(moves, inputs))}: rebalanced instances across hosts`,
       details: { planEpoch },
     });
     this.#options.commit({ inputs, plan, planEpoch });

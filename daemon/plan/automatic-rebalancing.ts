@@ -12,9 +12,9 @@ import { rebalanced } from './rebalancing.ts';
 /** How long a host must be online before it receives instances, since a host that just came back may fail again. */
 const steadyMs = 300_000;
 /** Delay before checking again when a rollout or move was still in progress. */
-const againMs = 60_000;
+const recheckMs = 60_000;
 
-interface Look {
+interface RebalanceInput {
   readonly nowMs: number;
   readonly committed: CommittedPlan;
   /** Returns the inputs for a plan computed now. */
@@ -43,7 +43,7 @@ export class AutomaticRebalancing {
   }
 
   /** Returns a plan that moves instances, or null if they are already balanced or rebalancing has to wait. */
-  look({ nowMs, committed, inputs, compute }: Look): ReturnType<typeof rebalanced> {
+  look({ nowMs, committed, inputs, compute }: RebalanceInput): ReturnType<typeof rebalanced> {
     const steady = new Set<HostId>();
     this.dueMs = Number.POSITIVE_INFINITY;
     for (const [id, sinceMs] of this.#aliveSince) {
@@ -73,7 +73,7 @@ export class AutomaticRebalancing {
     );
     // A pending move is normally completed by the next plan. Check again later in case that plan cannot be committed.
     const isOpen = isWaiting || found !== null;
-    this.#last = { key, againAtMs: isOpen ? nowMs + againMs : Number.POSITIVE_INFINITY };
+    this.#last = { key, againAtMs: isOpen ? nowMs + recheckMs : Number.POSITIVE_INFINITY };
     this.dueMs = Math.min(this.dueMs, this.#last.againAtMs);
     return found;
   }

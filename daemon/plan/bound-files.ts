@@ -9,11 +9,11 @@ import type { Placement, PlanInputs } from '../../crdt/plan.ts';
 import type { StorageFiles } from '../../crdt/facts/storage-files.ts';
 import type { FilesNow } from './candidate-dynamics.ts';
 import { eligibilityOf } from './eligibility.ts';
-import { mayKeepData } from './kept-data.ts';
+import { mayKeepData } from './volume-data.ts';
 import { storageOf } from './leases.ts';
 import type { LeaseSubject } from './leases.ts';
-import { isOfOneHost, keepersOf } from './storage-files.ts';
-import type { Keepers } from './storage-files.ts';
+import { isHostLocal, fileOwnersOf } from './storage-files.ts';
+import type { FileOwners } from './storage-files.ts';
 
 export interface Bound {
   /** The ID of the storage, or of the service whose image declares the volume. */
@@ -22,7 +22,7 @@ export interface Bound {
   /** The storage, or null if the files are in an image volume, mounted at `path` inside the container. */
   readonly storage: Storage | null;
   readonly path: string;
-  readonly keepers: Keepers;
+  readonly keepers: FileOwners;
 }
 
 export class BoundFiles {
@@ -39,7 +39,7 @@ export class BoundFiles {
   of(service: Service): Bound | null {
     if (service.follows === undefined) return this.#dataOf(service);
     const storage = storageOf(service, this.#inputs);
-    if (storage === undefined || !isOfOneHost(storage)) return null;
+    if (storage === undefined || !isHostLocal(storage)) return null;
     return this.#bound(storage, service.count.perRole?.min ?? 1);
   }
 
@@ -51,7 +51,7 @@ export class BoundFiles {
     const bound =
       followed === undefined
         ? services.map((one) => this.#dataOf(one)).find((one) => one !== null)
-        : isOfOneHost(followed)
+        : isHostLocal(followed)
           ? this.#bound(followed, 1)
           : undefined;
     if (bound === undefined) return null;
@@ -66,7 +66,7 @@ export class BoundFiles {
     const { hosts } = this.#inputs;
     const files = this.#files.get(storage.id);
     const { id, role, path } = storage;
-    const keepers = keepersOf({ storage, files, hosts, count });
+    const keepers = fileOwnersOf({ storage, files, hosts, count });
     const bound = { id, role, path, storage, keepers };
     this.#known.set(key, bound);
     return bound;
@@ -79,8 +79,10 @@ export class BoundFiles {
     const known = this.#known.get(service.id);
     if (known !== undefined) return known;
     const mayCarry = eligibilityOf(this.#inputs.roles, this.#inputs.images);
-    const said = new Set(files.hosts.flatMap((one) => (one.hasFiles ? [one.host] : [])));
-    const hosts = this.#inputs.hosts.filter((host) => said.has(host.id) && mayCarry(service, host));
+    const reported = new Set(files.hosts.flatMap((one) => (one.hasFiles ? [one.host] : [])));
+    const hosts = this.#inputs.hosts.filter(
+      (host) => reported.has(host.id) && mayCarry(service, host),
+    );
     if (hosts.length === 0) return null;
     const [only] = hosts;
     const isOne = hosts.length === 1 && (service.count.perRole?.min ?? 1) === 1;

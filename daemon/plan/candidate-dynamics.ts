@@ -40,7 +40,7 @@ export interface CandidateDynamics {
 }
 
 /** Empty runtime state, used when computing a plan. */
-export const quietDynamics: CandidateDynamics = Object.freeze({
+export const emptyDynamics: CandidateDynamics = Object.freeze({
   files: null,
   load: new Map<HostId, number>(),
   lastHolder: null,

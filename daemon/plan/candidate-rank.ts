@@ -5,9 +5,9 @@ import { compareText } from '../../crdt/codec.ts';
 import { pairWeight } from '../../crdt/hash32.ts';
 import type { HostId } from '../../crdt/ids.ts';
 import type { PlanHost } from '../../crdt/plan.ts';
-import { isKnown } from './eligibility.ts';
+import { hasInventory } from './eligibility.ts';
 import type { LeaseView } from './lease-view.ts';
-import { promisedBy, usableMemory } from './room.ts';
+import { reservedBy, usableMemory } from './capacity.ts';
 
 export interface Ranked {
   readonly id: HostId;
@@ -64,7 +64,7 @@ function policyKeys(view: LeaseView, host: PlanHost): readonly number[] {
 }
 
 function hasRoom(view: LeaseView, host: PlanHost): boolean {
-  if (!isKnown(host)) return true;
+  if (!hasInventory(host)) return true;
   const others = reservedByOthers(view, host);
   const { cpu, memoryBytes } = view.need;
   if (memoryBytes > 0 && others.memoryBytes + memoryBytes > usableMemory(host)) return false;
@@ -84,7 +84,7 @@ function reservedByOthers(view: LeaseView, host: PlanHost): { cpu: number; memor
   const all = view.board.on(host.id);
   if (all === null) return { cpu: 0, memoryBytes: 0 };
   const own = view.subject.services.filter((service) => view.board.isOn(service.id, host.id));
-  const { cpu, memoryBytes } = promisedBy(own);
+  const { cpu, memoryBytes } = reservedBy(own);
   return { cpu: all.cpu - cpu, memoryBytes: all.memoryBytes - memoryBytes };
 }
 

@@ -16,12 +16,12 @@ import type { HostId } from '../../crdt/ids.ts';
 import type { Service, Storage } from '../../crdt/objects.ts';
 import type { PlanHost, PlanInputs } from '../../crdt/plan.ts';
 import type { LeaseName } from '../lease/model.ts';
-import { quietDynamics } from './candidate-dynamics.ts';
+import { emptyDynamics } from './candidate-dynamics.ts';
 import type { CandidateDynamics } from './candidate-dynamics.ts';
 import { compareRanked, rankOf } from './candidate-rank.ts';
 import type { Ranked } from './candidate-rank.ts';
 import { LeaseView } from './lease-view.ts';
-import { isPlannedToBegin, leaseNameOf, leaseNameOfService, leaseSubjects } from './leases.ts';
+import { plansInitialHost, leaseNameOf, leaseNameOfService, leaseSubjects } from './leases.ts';
 import type { LeaseSubject } from './leases.ts';
 
 export interface Candidates {
@@ -127,9 +127,9 @@ export function mayHold(
   if (refusal === null) return true;
   if (host !== dynamic.lastHolder) return false;
   if (!refusal.isLasting) return true;
-  const awaited = [...fitHosts(laterView(subject, inputs, dynamic), inputs)];
+  const awaited = [...eligibleHosts(laterView(subject, inputs, dynamic), inputs)];
   if (awaited.some(({ isAlive }) => isAlive)) return true;
-  return awaited.length > 0 && fitHosts(view, inputs).next().done === true;
+  return awaited.length > 0 && eligibleHosts(view, inputs).next().done === true;
 }
 
 /**
@@ -138,23 +138,23 @@ export function mayHold(
  * start there.
  */
 export function mightHold(subject: LeaseSubject, inputs: PlanInputs, host: HostId): boolean {
-  const view = new LeaseView(subject, inputs, quietDynamics);
+  const view = new LeaseView(subject, inputs, emptyDynamics);
   const found = view.hostOf(host);
   if (found === null) return false;
-  return isPlannedToBegin(subject, inputs)
+  return plansInitialHost(subject, inputs)
     ? view.isAble(found)
     : view.refusal({ ...found, isDrained: false }) === null;
 }
 
 /** Whether the services under the lease may keep running on this host. */
 export function mayStay(subject: LeaseSubject, inputs: PlanInputs, host: HostId): boolean {
-  const view = new LeaseView(subject, inputs, { ...quietDynamics, lastHolder: host });
+  const view = new LeaseView(subject, inputs, { ...emptyDynamics, lastHolder: host });
   const found = view.hostOf(host);
   return found !== null && view.refusal(found) === null;
 }
 
 /** Returns up to `max` hosts that may acquire the lease, unordered and excluding a holder that has to give it up. */
-export function fitCandidates(
+export function eligibleCandidates(
   subject: LeaseSubject,
   inputs: PlanInputs,
   dynamic: CandidateDynamics,
@@ -162,11 +162,11 @@ export function fitCandidates(
 ): readonly HostId[] {
   const view = new LeaseView(subject, inputs, dynamic);
   const found: HostId[] = [];
-  for (const { id } of fitHosts(view, inputs)) if (found.push(id) >= max) break;
+  for (const { id } of eligibleHosts(view, inputs)) if (found.push(id) >= max) break;
   return found;
 }
 
-function* fitHosts(view: LeaseView, inputs: PlanInputs): Generator<PlanHost> {
+function* eligibleHosts(view: LeaseView, inputs: PlanInputs): Generator<PlanHost> {
   for (const host of inputs.hosts) if (view.refusal(host) === null) yield host;
 }
 

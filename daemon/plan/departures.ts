@@ -6,20 +6,20 @@ import { updateDefaults } from '../../crdt/kinds/update.ts';
 import type { HostId, ObjectId } from '../../crdt/ids.ts';
 import type { InstanceFact } from '../../crdt/facts/instances-fact.ts';
 import type { Placement, PlanInputs } from '../../crdt/plan.ts';
-import type { Leaving } from '../../plugins/api.ts';
-import { servicesOnStorage } from './data-places.ts';
+import type { DrainingInstance } from '../../plugins/api.ts';
+import { servicesOnStorage } from './data-placements.ts';
 import { slotKey } from './failover-input.ts';
 import type { SeenInstance } from './failover-input.ts';
-import { inTheWay } from './in-the-way.ts';
+import { blockingServices } from './blocking-instances.ts';
 import { exclusiveServices } from './leases.ts';
 
 /**
  * How long an instance waits for its replacement if it is blocking other instances or a third host is covering its
  * slot.
  */
-const patienceMs = 120_000;
+const replacementWaitMs = 120_000;
 
-interface Look {
+interface DepartureInput {
   readonly nowMs: number;
   readonly self: HostId;
   readonly inputs: PlanInputs;
@@ -36,14 +36,14 @@ interface Look {
 export interface Departing {
   /** Instances that keep running for now, including those that are draining. */
   readonly keep: readonly string[];
-  readonly leaving: readonly Leaving[];
+  readonly leaving: readonly DrainingInstance[];
 }
 
 export class Departures {
   /** When each instance started waiting for its replacement on another host. */
   #waitsSince: ReadonlyMap<string, number> = new Map();
 
-  look(look: Look): Departing {
+  look(look: DepartureInput): Departing {
     const { nowMs, inputs, mine, own } = look;
     const owned = new Set(own.map(({ service, slot }) => slotKey(service, slot)));
     // Services with local data must not linger, because they would keep writing to files that are being abandoned.
@@ -60,12 +60,12 @@ export class Departures {
     const awaited = awaitedAmong(going, running, look);
     const waitsSince = new Map<string, number>();
     const keep: string[] = [];
-    const leaving: Leaving[] = [];
+    const leaving: DrainingInstance[] = [];
     for (const fact of going) {
       const { instance, serviceId } = fact;
       const isWaiting = waitsForSuccessor(fact, look);
       if (isWaiting) waitsSince.set(instance, this.#waitsSince.get(instance) ?? nowMs);
-      const isOverdue = nowMs - (waitsSince.get(instance) ?? nowMs) >= patienceMs;
+      const isOverdue = nowMs - (waitsSince.get(instance) ?? nowMs) >= replacementWaitMs;
       const mayStay = !isOverdue || !(awaited.has(serviceId) || hasStandIn(fact, look));
       const isLeaving = (!isWaiting || !mayStay) && isServedByOthers(fact, look);
       if (isLeaving || (isWaiting && mayStay)) keep.push(instance);
@@ -82,13 +82,13 @@ export class Departures {
 function awaitedAmong(
   going: readonly InstanceFact[],
   running: ReadonlySet<string>,
-  { self, inputs, places, own, mine }: Look,
+  { self, inputs, places, own, mine }: DepartureInput,
 ): ReadonlySet<ObjectId> {
   if (going.length === 0) return new Set();
   const exclusive = exclusiveServices(inputs);
   const preferred = new Set(places.flatMap(({ host, service }) => (host === self ? service : [])));
   const made = new Set(mine.flatMap((one) => (one.containerId === '' ? [] : keyOf(one))));
-  return inTheWay({
+  return blockingServices({
     inputs,
     host: inputs.hosts.find(({ id }) => id === self),
     own: own.filter(({ service }) => !exclusive.has(service) || preferred.has(service)),
@@ -98,7 +98,7 @@ function awaitedAmong(
   });
 }
 
-function waitsForSuccessor(fact: InstanceFact, { self, places, seen }: Look): boolean {
+function waitsForSuccessor(fact: InstanceFact, { self, places, seen }: DepartureInput): boolean {
   const target = places.find(
     ({ service, slot }) => service === fact.serviceId && slot === fact.slot,
   );
@@ -110,12 +110,15 @@ function waitsForSuccessor(fact: InstanceFact, { self, places, seen }: Look): bo
  * Whether a third host has a ready instance in the same slot. Only hosts with a lower ID count, so that one of the
  * instances always stays.
  */
-function hasStandIn(fact: InstanceFact, { self, seen }: Look): boolean {
+function hasStandIn(fact: InstanceFact, { self, seen }: DepartureInput): boolean {
   return seen.get(keyOf(fact))?.some(({ host, isHealthy }) => isHealthy && host < self) === true;
 }
 
 /** Whether another instance of the service can take over the traffic. */
-function isServedByOthers({ serviceId }: InstanceFact, { self, places, seen }: Look): boolean {
+function isServedByOthers(
+  { serviceId }: InstanceFact,
+  { self, places, seen }: DepartureInput,
+): boolean {
   return places.some(
     ({ service, slot }) =>
       service === serviceId &&

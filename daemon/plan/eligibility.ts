@@ -1,13 +1,13 @@
 /**
  * Decides whether a service or storage may be placed on a host, and explains why not. The reasons, defined here and in
- * `room.ts`, are phrases that follow a host name. Liveness does not affect eligibility: a dead host keeps its
+ * `capacity.ts`, are phrases that follow a host name. Liveness does not affect eligibility: a dead host keeps its
  * placements but gets no new ones.
  */
 import { firstLevel } from '../../crdt/levels.ts';
 import type { ImageEntry } from '../../crdt/model.ts';
 import type { Role, Service } from '../../crdt/objects.ts';
 import type { PlanHost } from '../../crdt/plan.ts';
-import { isFor, processorIn } from '../../crdt/containers/platforms.ts';
+import { matchesPlatform, architectureIn } from '../../crdt/containers/platforms.ts';
 
 /** A service or a storage. Each is assigned to a role. */
 export interface Placeable {
@@ -30,13 +30,15 @@ export function eligibilityOf(
   const platformOf = platformsOf(images);
   return (what, host) =>
     isEligible(what, host) &&
-    runs(host, platformOf(what)) &&
+    supportsPlatform(host, platformOf(what)) &&
     !host.roles.some((role) => role !== what.role && dedicated.has(role));
 }
 
 /** A host that has not reported its CPU architecture is assumed to be compatible. */
-function runs({ processors }: PlanHost, platform: string | undefined): boolean {
-  return platform === undefined || processors === undefined || isFor(platform, processors);
+function supportsPlatform({ processors }: PlanHost, platform: string | undefined): boolean {
+  return (
+    platform === undefined || processors === undefined || matchesPlatform(platform, processors)
+  );
 }
 
 /** Returns a function that looks up the platform required by a service or its image. Undefined means any platform. */
@@ -53,7 +55,7 @@ export function platformsOf(images: Images = []): (what: Placeable) => string | 
 export function isEligible(what: Placeable, host: PlanHost): boolean {
   return (
     host.roles.includes(what.role) &&
-    knowsEnough(what, host) &&
+    hasRequiredLevel(what, host) &&
     Object.entries(what.placement.where).every(([key, value]) => host.meta[key] === value)
   );
 }
@@ -62,7 +64,10 @@ export function isEligible(what: Placeable, host: PlanHost): boolean {
  * A host on an older release would ignore settings that it does not support, and might start the service on an empty
  * directory.
  */
-function knowsEnough({ needs = firstLevel }: Placeable, { level = firstLevel }: PlanHost): boolean {
+function hasRequiredLevel(
+  { needs = firstLevel }: Placeable,
+  { level = firstLevel }: PlanHost,
+): boolean {
   return level >= needs;
 }
 
@@ -77,27 +82,27 @@ export function obstaclesOf(
 }
 
 /** Stored plans contain this text and are compared with it, so it must not change. */
-export function roleless(role: string): string {
+export function missingRoleReason(role: string): string {
   return `has no role ${role}`;
 }
 
 export const isDrainedReason = 'is drained';
-export const isSilentReason = 'is unreachable';
+export const unreachableReason = 'is unreachable';
 
 /** Explains why a host accepts no new placements at all, or returns null if it accepts them. */
 export function idleReason(host: Pick<PlanHost, 'isAlive' | 'isDrained'>): string | null {
-  if (!host.isAlive) return isSilentReason;
+  if (!host.isAlive) return unreachableReason;
   return host.isDrained ? isDrainedReason : null;
 }
 
 function obstacle(what: Placeable, host: PlanHost, platform: string | undefined): string {
-  if (!host.roles.includes(what.role)) return roleless(what.role);
-  if (!knowsEnough(what, host))
+  if (!host.roles.includes(what.role)) return missingRoleReason(what.role);
+  if (!hasRequiredLevel(what, host))
     return 'runs an older release that does not support all required features';
   const obstacles = [
-    ...(platform === undefined || runs(host, platform)
+    ...(platform === undefined || supportsPlatform(host, platform)
       ? []
-      : [`is ${host.processors?.[0]}, not ${processorIn(platform)}`]),
+      : [`is ${host.processors?.[0]}, not ${architectureIn(platform)}`]),
     ...Object.entries(what.placement.where)
       .filter(([key, value]) => host.meta[key] !== value)
       .map(([key, value]) => `${key} is ${host.meta[key] ?? 'not set'}, not ${value}`),
@@ -106,6 +111,6 @@ function obstacle(what: Placeable, host: PlanHost, platform: string | undefined)
 }
 
 /** Whether the host's CPU and memory inventory has been received. */
-export function isKnown(host: PlanHost): boolean {
+export function hasInventory(host: PlanHost): boolean {
   return host.cpu > 0 || host.memoryBytes > 0;
 }

@@ -5,9 +5,9 @@
  */
 import type { InstanceFact } from '../../crdt/facts/instances-fact.ts';
 import { updateDefaults } from '../../crdt/kinds/update.ts';
-import type { Goal } from './goals.ts';
+import type { Goal } from './rollout-goals.ts';
 import type { ReportedInstance } from './host-reports.ts';
-import { isInTurn, isServing } from './slot-states.ts';
+import { goalUsesSteps, isServing } from './slot-states.ts';
 
 export class FailingSlots {
   #sinceMs: ReadonlyMap<string, number> = new Map();
@@ -26,13 +26,13 @@ export class FailingSlots {
     reports: readonly ReportedInstance[],
     nowMs: number,
   ): readonly ReportedInstance[] {
-    const goals = new Map(open.filter(isInTurn).map((goal) => [goal.wanted.service.id, goal]));
+    const goals = new Map(open.filter(goalUsesSteps).map((goal) => [goal.wanted.service.id, goal]));
     const live = reports.filter(({ instance, isDead }) => !isDead && goals.has(instance.serviceId));
     const isNew = ({ serviceId, revision }: InstanceFact): boolean =>
       revision === goals.get(serviceId)?.wanted.revision;
     const excused = new Set(
       live.flatMap(({ instance }) =>
-        !isNew(instance) && hasEndedBadly(instance) ? instance.serviceId : [],
+        !isNew(instance) && hasFailed(instance) ? instance.serviceId : [],
       ),
     );
     const [since, served] = [new Map<string, number>(), new Set<string>()];
@@ -46,7 +46,7 @@ export class FailingSlots {
       const hasTurned = isUnhealthy(instance) && this.#served.has(run);
       if (isServing(instance) || hasTurned) served.add(run);
       if (isServing(instance)) continue;
-      const sinceMs = this.#sinceMs.get(key) ?? (hasEndedBadly(instance) ? nowMs : null);
+      const sinceMs = this.#sinceMs.get(key) ?? (hasFailed(instance) ? nowMs : null);
       if (sinceMs === null) continue;
       since.set(key, sinceMs);
       const { healthTimeoutMs = updateDefaults.healthTimeoutMs } = wanted.service.update ?? {};
@@ -63,7 +63,7 @@ export class FailingSlots {
  * Whether the instance exited or is unhealthy. An instance that is waiting, or that its host cannot start, is no
  * evidence of a bad version.
  */
-function hasEndedBadly(instance: InstanceFact): boolean {
+function hasFailed(instance: InstanceFact): boolean {
   return instance.state === 'exited' || isUnhealthy(instance);
 }
 

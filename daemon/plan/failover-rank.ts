@@ -8,8 +8,8 @@ import type { Service } from '../../crdt/objects.ts';
 import type { Placement, PlanHost } from '../../crdt/plan.ts';
 import { slotKey } from './failover-input.ts';
 import type { FailoverInput } from './failover-input.ts';
-import { asWritten, fitsIn } from './measure.ts';
-import { mostPerHost } from './room.ts';
+import { legacyUnits, fitsIn } from './measure.ts';
+import { maxInstancesPerHost } from './capacity.ts';
 
 export interface Reserved {
   cpu: number;
@@ -80,7 +80,8 @@ export function rankOf(
     )
     .filter(
       (host) =>
-        input.isEligible(service, host) && hasPlace(host, service, reserved.get(host.id), claimsOf),
+        input.isEligible(service, host) &&
+        fitsOnHost(host, service, reserved.get(host.id), claimsOf),
     )
     .map((host) => {
       const instances = reserved.get(host.id)?.byService.get(service.id) ?? 0;
@@ -97,17 +98,17 @@ export function rankOf(
  * Whether the service fits on the host under the planner's rules: reservations within capacity, the per-host instance
  * limit, and no fixed port conflicts.
  */
-export function hasPlace(
+export function fitsOnHost(
   host: PlanHost,
   service: Service,
   reserved: Reserved | undefined,
   claimsOf: ClaimsOf,
 ): boolean {
   // Use the declared reservations, because hosts on older releases make the same choice concurrently and must agree.
-  const { usable } = asWritten.roomOf(host);
+  const { usable } = legacyUnits.roomOf(host);
   const promised = { usable, cpu: reserved?.cpu ?? 0, memory: reserved?.memoryBytes ?? 0 };
-  if (!fitsIn(asWritten.needOf([service]), promised, asWritten)) return false;
-  if ((reserved?.byService.get(service.id) ?? 0) >= mostPerHost(service)) return false;
+  if (!fitsIn(legacyUnits.needOf([service]), promised, legacyUnits)) return false;
+  if ((reserved?.byService.get(service.id) ?? 0) >= maxInstancesPerHost(service)) return false;
   return claimsOf(service).every(
     (claim) =>
       reserved?.ports.get(claim.key)?.every((other) => mayShare({ ...claim, service }, other)) !==

@@ -25,7 +25,7 @@ import type { Placement } from '../../crdt/plan.ts';
 import type { Config } from '../config.ts';
 import { slotKey } from './failover-input.ts';
 import type { FailoverHost, FailoverInput, SeenInstance } from './failover-input.ts';
-import { copyOf, hasPlace, rankOf, reservations, reserve } from './failover-rank.ts';
+import { copyOf, fitsOnHost, rankOf, reservations, reserve } from './failover-rank.ts';
 import type { Reserved } from './failover-rank.ts';
 
 export interface FailoverEvent {
@@ -49,7 +49,7 @@ export interface FailoverOutcome {
   readonly nextDeadlineMs: number;
 }
 
-interface SlotMemory {
+interface SlotState {
   /** When the slot became vacant (owner gone and no instance seen), or null if it is not vacant. */
   vacantSinceMs: number | null;
   /**
@@ -66,28 +66,28 @@ interface SlotMemory {
   wasOwnerAlive: boolean;
   /** Whether the slot's owner has died since the last move. */
   isVacated: boolean;
-  isLimitSaid: boolean;
+  isLimitReported: boolean;
 }
 
 const hourMs = 3_600_000;
 
 /** Whether so many hosts disappeared at once that this host is probably the one that is cut off. */
-export function areTooMany(vanished: number, others: number): boolean {
+export function isMassFailure(vanished: number, others: number): boolean {
   return vanished > Math.max(1, others / 3);
 }
 
 export class Failover {
   readonly #config: Config;
-  readonly #slots = new Map<string, SlotMemory>();
+  readonly #slots = new Map<string, SlotState>();
   readonly #alive = new Set<HostId>();
   /** Hosts that have been seen alive since this process started. */
-  readonly #met = new Set<HostId>();
+  readonly #seenAlive = new Set<HostId>();
   #firstMs: number | null = null;
   /** When other hosts were seen to disappear, oldest first. */
   #vanished: { host: HostId; atMs: number }[] = [];
   #isBraking = false;
   #aloneSinceMs: number | null = null;
-  #isIsolationSaid = false;
+  #isIsolationReported = false;
 
   constructor(config: Config) {
     this.#config = config;
@@ -107,13 +107,13 @@ export class Failover {
     const wake = (atMs: number): void => {
       if (atMs > input.nowMs) nextDeadlineMs = Math.min(nextDeadlineMs, atMs);
     };
-    const look: Look = { input, hosts, reserved, here, claimsOf, events, wake };
+    const evaluation: Evaluation = { input, hosts, reserved, here, claimsOf, events, wake };
     const taken: Placement[] = [];
     for (const placement of input.placements) {
       if (placement.host === input.self || input.exclusive.has(placement.service)) continue;
       const service = input.services.get(placement.service);
       if (service === undefined || !mayFailOver(service) || input.isBound(placement)) continue;
-      if (this.#holds(placement, service, look)) taken.push(placement);
+      if (this.#shouldRun(placement, service, evaluation)) taken.push(placement);
     }
     this.#forget(input);
     const mayRun = (placement: Placement): boolean => this.#mayRun(placement, input, events, wake);
@@ -146,7 +146,7 @@ export class Failover {
       const isAlive = host.liveness === 'alive' || host.liveness === 'suspect';
       if (isAlive) {
         this.#alive.add(host.id);
-        this.#met.add(host.id);
+        this.#seenAlive.add(host.id);
       } else if (this.#alive.delete(host.id) && host.liveness === 'dead')
         this.#vanished.push({ host: host.id, atMs: input.nowMs });
     }
@@ -155,7 +155,7 @@ export class Failover {
       .slice(-1_000);
     // Count a flapping host only once.
     const vanished = new Set(this.#vanished.map(({ host }) => host)).size;
-    const isBraking = areTooMany(vanished, others.length);
+    const isBraking = isMassFailure(vanished, others.length);
     if (isBraking && !this.#isBraking) {
       const text = `${vanished} of ${others.length} other hosts became unreachable at the same time: failover is delayed`;
       events.push({ kind: 'failover.brake', severity: 'alarm', text });
@@ -163,7 +163,7 @@ export class Failover {
     this.#isBraking = isBraking;
     // In a two-host cluster the survivor never has a live peer, so gateway reachability decides which host is isolated.
     const isAlone = others.length > 0 && !mayAct(input);
-    if (!isAlone) this.#isIsolationSaid = false;
+    if (!isAlone) this.#isIsolationReported = false;
     // After isolation, hosts reappear one at a time. Restart the vacancy timers so that hosts not yet heard from are
     // not treated as long dead.
     if (!isAlone && this.#aloneSinceMs !== null && input.hasLivePeer) {
@@ -174,8 +174,8 @@ export class Failover {
   }
 
   /** Whether this host should run a slot that the plan assigns to another host. */
-  #holds(placement: Placement, service: Service, look: Look): boolean {
-    const { input, hosts, here, claimsOf, events, wake } = look;
+  #shouldRun(placement: Placement, service: Service, evaluation: Evaluation): boolean {
+    const { input, hosts, here, claimsOf, events, wake } = evaluation;
     const key = slotKey(placement.service, placement.slot);
     const seen = input.seen.get(key) ?? [];
     const memory = this.#memory(key);
@@ -194,10 +194,10 @@ export class Failover {
     const isEarly = input.nowMs - (this.#firstMs ?? input.nowMs) < earlyMs;
     memory.isBraked =
       this.#isBraking ||
-      (isEarly && !this.#met.has(placement.host)) ||
+      (isEarly && !this.#seenAlive.has(placement.host)) ||
       (memory.isBraked && memory.vacantSinceMs !== null);
     memory.vacantSinceMs ??= input.nowMs;
-    const rank = rankOf(placement, service, look);
+    const rank = rankOf(placement, service, evaluation);
     if (rank === null || !mayAct(input)) return false;
     const holdDownMs =
       this.#config.failoverHoldDownMs * (memory.isBraked ? this.#config.brakeFactor : 1);
@@ -207,7 +207,7 @@ export class Failover {
       return false;
     }
     const self = hosts.get(input.self);
-    if (self === undefined || !hasPlace(self, service, here, claimsOf)) return false;
+    if (self === undefined || !fitsOnHost(self, service, here, claimsOf)) return false;
     if (this.#isLimited(memory, placement, input.nowMs, events, wake)) return false;
     reserve(here, service, claimsOf);
     memory.isTaken = true;
@@ -226,7 +226,7 @@ export class Failover {
    */
   #keeps(
     placement: Placement,
-    memory: SlotMemory,
+    memory: SlotState,
     seen: readonly SeenInstance[],
     isOwnerAlive: boolean,
     input: FailoverInput,
@@ -257,7 +257,7 @@ export class Failover {
     return this.#release(placement, memory, 'it is running on its original host again', events);
   }
 
-  #release(placement: Placement, memory: SlotMemory, why: string, events: FailoverEvent[]): false {
+  #release(placement: Placement, memory: SlotState, why: string, events: FailoverEvent[]): false {
     memory.isTaken = false;
     memory.vacantSinceMs = null;
     memory.ownerHealthySinceMs = null;
@@ -286,8 +286,8 @@ export class Failover {
       wake(dueMs);
       return true;
     }
-    if (!this.#isIsolationSaid) {
-      this.#isIsolationSaid = true;
+    if (!this.#isIsolationReported) {
+      this.#isIsolationReported = true;
       events.push({
         kind: 'failover.isolated',
         severity: 'alarm',
@@ -298,7 +298,7 @@ export class Failover {
   }
 
   #isLimited(
-    memory: SlotMemory,
+    memory: SlotState,
     placement: Placement,
     nowMs: number,
     events: FailoverEvent[],
@@ -307,15 +307,15 @@ export class Failover {
     memory.moves = memory.moves.filter((atMs) => nowMs - atMs < hourMs);
     const oldest = memory.moves[0];
     if (oldest === undefined || memory.moves.length < this.#config.movesPerSlotPerHourMax) {
-      memory.isLimitSaid = false;
+      memory.isLimitReported = false;
       return false;
     }
     wake(oldest + hourMs);
-    if (!memory.isLimitSaid) {
+    if (!memory.isLimitReported) {
       const text = `${placement.serviceName}-${placement.slot} moved ${memory.moves.length} times within an hour, so its failover is paused`;
       events.push({ kind: 'failover.limited', severity: 'alarm', text });
     }
-    memory.isLimitSaid = true;
+    memory.isLimitReported = true;
     return true;
   }
 
@@ -324,7 +324,7 @@ export class Failover {
    * as moves: a return to the owner, a restart on the same host, and an instance that a new plan has yet to remove.
    */
   #noteMove(
-    memory: SlotMemory,
+    memory: SlotState,
     now: {
       readonly placement: Placement;
       readonly seen: readonly SeenInstance[];
@@ -349,7 +349,7 @@ export class Failover {
     memory.moves = memory.moves.slice(-16);
   }
 
-  #memory(key: string): SlotMemory {
+  #memory(key: string): SlotState {
     let memory = this.#slots.get(key);
     if (memory === undefined) {
       memory = {
@@ -361,7 +361,7 @@ export class Failover {
         lastSeenOn: null,
         wasOwnerAlive: true,
         isVacated: false,
-        isLimitSaid: false,
+        isLimitReported: false,
       };
       this.#slots.set(key, memory);
     }
@@ -388,7 +388,7 @@ export function mayFailOver(service: Service): boolean {
 }
 
 /** The state of one evaluation, shared by all slots. */
-interface Look {
+interface Evaluation {
   readonly input: FailoverInput;
   readonly hosts: ReadonlyMap<HostId, FailoverHost>;
   readonly reserved: ReadonlyMap<HostId, Reserved>;

@@ -25,19 +25,19 @@ export function isHeld({ state }: { readonly state: string }): boolean {
  * Whether the service keeps running after losing its lease because of `onLoss: keep`. Clients are routed to it until
  * another host acquires the lease.
  */
-export function goesOnUnheld(lease: Pick<LeaseStatus, 'state' | 'onLoss' | 'gate'>): boolean {
+export function runsWithoutLease(lease: Pick<LeaseStatus, 'state' | 'onLoss' | 'gate'>): boolean {
   return lease.onLoss === 'keep' && lease.gate === 'open' && !isHeld(lease);
 }
 
 /** Whether the services under the lease may currently run on the guard's host. */
 export function isOpenHere(lease: Pick<LeaseStatus, 'state' | 'onLoss' | 'gate'>): boolean {
   if (lease.gate !== 'open' || lease.state === 'frozen') return false;
-  return isHeld(lease) || goesOnUnheld(lease);
+  return isHeld(lease) || runsWithoutLease(lease);
 }
 
 /** Returns the holder of each lease according to the status facts of all hosts. */
 export function holdersOf(
-  said: readonly {
+  reported: readonly {
     readonly host: HostId;
     readonly fact: {
       readonly held: readonly { readonly name: LeaseName; readonly epoch: Epoch }[];
@@ -45,7 +45,7 @@ export function holdersOf(
   }[],
 ): ReadonlyMap<LeaseName, Holder> {
   const holders = new Map<LeaseName, Holder>();
-  for (const { host, fact } of said) {
+  for (const { host, fact } of reported) {
     for (const { name, epoch } of fact.held) {
       const known = holders.get(name);
       if (known === undefined || epoch > known.epoch) holders.set(name, { host, epoch });
@@ -71,10 +71,10 @@ export function holderOf(
   { self, held, holders }: KnownHolders,
 ): (Holder & { readonly isOpenHere: boolean }) | null {
   const own = held.get(lease);
-  const said = holders.get(lease);
-  if (own !== undefined && (said === undefined || own >= said.epoch))
+  const reported = holders.get(lease);
+  if (own !== undefined && (reported === undefined || own >= reported.epoch))
     return { host: self, epoch: own, isOpenHere: true };
-  return said === undefined ? null : { ...said, isOpenHere: false };
+  return reported === undefined ? null : { ...reported, isOpenHere: false };
 }
 
 /**
@@ -82,7 +82,7 @@ export function holderOf(
  * most every 6 s, and its guard forgets the holder after 10 s without one. When the holder's daemon is dead, this is
  * the only information available.
  */
-export function isStillSaid(
+export function isHolderCurrent(
   { owner, state, remainMs }: NonNullable<LeaseStatus['holder']>,
   around: {
     readonly status: Pick<GuardStatus, 'chosen'> | null;

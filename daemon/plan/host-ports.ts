@@ -6,8 +6,8 @@ import { clusterPortClashes } from '../../crdt/addresses/cluster-ports.ts';
 import {
   areNarrowPortsUnknown,
   claimsWith,
-  claimWords,
-  isDoubtful,
+  describeClaimConflict,
+  mightConflict,
   mayShare,
 } from '../../crdt/addresses/host-claims.ts';
 import type { Claimed, ClaimsOf, HostClaim } from '../../crdt/addresses/host-claims.ts';
@@ -15,7 +15,7 @@ import type { Service } from '../../crdt/objects.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
 
 /** The claims on one host, grouped by claim key. */
-export type ClaimedThings = Map<string, readonly Claimed[]>;
+export type HostClaims = Map<string, readonly Claimed[]>;
 
 export class HostPorts {
   readonly #claimsOf: ClaimsOf;
@@ -34,28 +34,28 @@ export class HostPorts {
   }
 
   /** Explains why the service conflicts with a host's existing claims, or returns null if there is no conflict. */
-  clash(service: Service, taken: ClaimedThings): string | null {
+  clash(service: Service, taken: HostClaims): string | null {
     for (const claim of this.#claimsOf(service)) {
       const own = { ...claim, service };
       const holder = taken.get(claim.key)?.find((other) => !mayShare(own, other));
-      if (holder !== undefined) return claimWords(claim, holder.service.name);
+      if (holder !== undefined) return describeClaimConflict(claim, holder.service.name);
       const owner =
         this.#lost.size === 0 ? undefined : this.#lost.get(`${service.id} ${claim.key}`);
-      if (owner !== undefined) return lostWords(claim, owner);
+      if (owner !== undefined) return portOwnedReason(claim, owner);
     }
     return null;
   }
 
   /** Whether another service on the host might use one of the same ports. Other hosts are preferred if so. */
-  isCrowded(service: Service, taken: ClaimedThings): boolean {
+  isCrowded(service: Service, taken: HostClaims): boolean {
     return this.#claimsOf(service).some(
       (claim) =>
-        taken.get(claim.key)?.some((other) => isDoubtful({ ...claim, service }, other)) === true,
+        taken.get(claim.key)?.some((other) => mightConflict({ ...claim, service }, other)) === true,
     );
   }
 
   /** Releases the claims of one instance of the service. */
-  release(service: Service, taken: ClaimedThings): void {
+  release(service: Service, taken: HostClaims): void {
     for (const { key } of this.#claimsOf(service)) {
       const left = [...(taken.get(key) ?? [])];
       left.splice(
@@ -67,12 +67,12 @@ export class HostPorts {
     }
   }
 
-  take(service: Service, taken: ClaimedThings): void {
+  take(service: Service, taken: HostClaims): void {
     for (const claim of this.#claimsOf(service))
       taken.set(claim.key, [...(taken.get(claim.key) ?? []), { ...claim, service }]);
   }
 }
 
-function lostWords({ key }: HostClaim, owner: string): string {
+function portOwnedReason({ key }: HostClaim, owner: string): string {
   return `port ${key.split('/')[0]} belongs to ${owner} on every host`;
 }

@@ -8,13 +8,13 @@ import type { Placement, PlanHost } from '../../crdt/plan.ts';
 import type { CommittedPlan } from '../node-api.ts';
 import { slotKey } from './failover-input.ts';
 import type { FailoverHost, SeenInstance } from './failover-input.ts';
-import { areHostsAsHere } from './host-judgement.ts';
+import { matchesKnownHosts } from './host-validation.ts';
 import { leaseNameOfService } from './leases.ts';
 import { toPlanHost } from './plan-host.ts';
 import type { PlanningOptions } from './planning-options.ts';
 import type { LiveInstance } from './render-input.ts';
 import { reportedInstances } from './reported.ts';
-import { isThere } from './slot-states.ts';
+import { hasContainer } from './slot-states.ts';
 
 export interface ReportedInstance {
   readonly host: HostView;
@@ -86,7 +86,7 @@ export class HostReports {
       const isLooping = instance.reason?.startsWith('CRASH_LOOP') === true;
       if (isDead || (goneStates.has(instance.state) && !isLooping)) continue;
       const key = slotKey(instance.serviceId, instance.slot);
-      const isHealthy = isWell(instance);
+      const isHealthy = isHealthyInstance(instance);
       out.set(key, [...(out.get(key) ?? []), { host: host.id, isHealthy }]);
     }
     return out;
@@ -99,7 +99,7 @@ export class HostReports {
   served(): ReadonlyMap<ObjectId, ReadonlySet<string>> {
     const out = new Map<ObjectId, Set<string>>();
     for (const { instance } of this.instances()) {
-      if (!isWell(instance)) continue;
+      if (!isHealthyInstance(instance)) continue;
       const { serviceId, revision = '' } = instance;
       const known = out.get(serviceId);
       if (known === undefined) out.set(serviceId, new Set([revision]));
@@ -113,7 +113,10 @@ export class HostReports {
     const own = this.instances().flatMap(({ instance }) =>
       instance.serviceId === service && instance.revision === revision ? instance : [],
     );
-    return own.filter(({ health }) => health === 'unhealthy').length > own.filter(isWell).length;
+    return (
+      own.filter(({ health }) => health === 'unhealthy').length >
+      own.filter(isHealthyInstance).length
+    );
   }
 
   /**
@@ -124,7 +127,7 @@ export class HostReports {
     const own = this.instances().flatMap(({ instance }) =>
       instance.serviceId === service ? instance : [],
     );
-    const isOther = (one: InstanceFact): boolean => isThere(one) && one.revision !== revision;
+    const isOther = (one: InstanceFact): boolean => hasContainer(one) && one.revision !== revision;
     return own.some(isStarting) && !own.some(hasFailed) && !own.some(isOther);
   }
 
@@ -168,7 +171,7 @@ export class HostReports {
           hostAddress: host.address,
           address,
           isRunning,
-          isHealthy: isWell(instance),
+          isHealthy: isHealthyInstance(instance),
           isSuspect,
           isDead,
           isPlanned,
@@ -180,17 +183,17 @@ export class HostReports {
   }
 
   /** Whether the host list in another host's plan matches the hosts known locally. */
-  areAsHere(said: readonly PlanHost[]): boolean {
+  areAsHere(declared: readonly PlanHost[]): boolean {
     const env = this.#options.env();
     const here = this.#options.hosts().filter((host) => host.env === env);
-    return areHostsAsHere(
-      said,
+    return matchesKnownHosts(
+      declared,
       here.map((host) => ({ ...this.#toPlanHost(host), liveness: host.liveness })),
     );
   }
 }
 
-function isWell({ state, health }: InstanceFact): boolean {
+function isHealthyInstance({ state, health }: InstanceFact): boolean {
   return state === 'running' && (health === 'none' || health === 'healthy');
 }
 

@@ -2,7 +2,7 @@
 import { compareText } from '../../crdt/codec.ts';
 import { decidedOf } from '../../crdt/decided.ts';
 import type { DecidedInputs } from '../../crdt/decided.ts';
-import { saysMore } from '../../crdt/kinds/lease.ts';
+import { differsFromDefaults } from '../../crdt/kinds/lease.ts';
 import { listedIn, objectKinds, objectsOf, tableOf, listsOf } from '../../crdt/kinds/kinds.ts';
 import type { ConfigObject, ObjectKind, ObjectLists, ObjectOf } from '../../crdt/kinds/kinds.ts';
 import { isKnownField } from '../../crdt/kinds/object.ts';
@@ -10,23 +10,23 @@ import type { EnvView, ImageEntry } from '../../crdt/model.ts';
 import type { Service, Storage } from '../../crdt/objects.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
 import { withPartsOf } from '../../crdt/shared-parts.ts';
-import { withGiven } from './files/given.ts';
+import { withGiven } from './files/resolve-values.ts';
 
 /**
  * Converts the desired state into plan inputs. `committed` contains the inputs of the active plan, or null if there is
  * none.
  */
 export function decidedInputs(view: EnvView, committed: DecidedInputs | null): DecidedInputs {
-  const said = <K extends ObjectKind>(kind: K): readonly ObjectOf<K>[] =>
+  const declared = <K extends ObjectKind>(kind: K): readonly ObjectOf<K>[] =>
     objectsToPlan(objectsOf(view, kind), view.problems, listedIn(committed ?? {}, kind));
-  const held = leasesToPlan(view, said('service'), committed);
+  const held = leasesToPlan(view, declared('service'), committed);
   const numbers = numbersOf(held.services, view, committed?.numbers ?? []);
   const { services, ...lacking } = withGiven(
-    { services: held.services, values: said('value'), configFiles: said('file'), numbers },
+    { services: held.services, values: declared('value'), configFiles: declared('file'), numbers },
     committed?.services ?? [],
   );
   const objects = listsOf((kind) => {
-    const own = kind === 'service' ? services : kind === 'storage' ? held.storage : said(kind);
+    const own = kind === 'service' ? services : kind === 'storage' ? held.storage : declared(kind);
     return withUnknownFields(kind, own, listedIn(committed ?? {}, kind));
   });
   const decided = {
@@ -119,11 +119,11 @@ function leasesToPlan(
   const storage = new Map(view.storage);
   for (const one of before.values())
     if (unreadable.has(one.id) && !storage.has(one.name)) storage.set(one.name, one);
-  const former = new Map((committed?.services ?? []).map((one) => [one.id, one]));
+  const previous = new Map((committed?.services ?? []).map((one) => [one.id, one]));
   const kept = services.flatMap((service): readonly Service[] => {
-    if (isServed(service, storage)) return [service];
-    const was = former.get(service.id);
-    if (was === undefined || !isServed(was, before)) return [];
+    if (hasItsStorage(service, storage)) return [service];
+    const was = previous.get(service.id);
+    if (was === undefined || !hasItsStorage(was, before)) return [];
     const followed = was.follows === undefined ? undefined : before.get(was.follows);
     // The storage with that name now belongs to a different role and may never have been used by this service, so keep
     // the committed storage.
@@ -131,19 +131,21 @@ function leasesToPlan(
     return [was];
   });
   return {
-    services: kept.map(thawed),
-    storage: [...storage.values()].map(thawed).toSorted((a, b) => compareText(a.id, b.id)),
+    services: kept.map(withoutFreeze),
+    storage: [...storage.values()].map(withoutFreeze).toSorted((a, b) => compareText(a.id, b.id)),
   };
 }
 
-function isServed(service: Service, storage: ReadonlyMap<string, Storage>): boolean {
+function hasItsStorage(service: Service, storage: ReadonlyMap<string, Storage>): boolean {
   return service.follows === undefined || storage.get(service.follows)?.role === service.role;
 }
 
-function thawed<T extends Service | Storage>(object: T): T {
+function withoutFreeze<T extends Service | Storage>(object: T): T {
   if (object.lease?.isFrozen !== true) return object;
   const { lease, ...rest } = object;
-  return (saysMore(lease) ? { ...rest, lease: { ...lease, isFrozen: false } } : rest) as T;
+  return (
+    differsFromDefaults(lease) ? { ...rest, lease: { ...lease, isFrozen: false } } : rest
+  ) as T;
 }
 
 function unreadableOf(problems: EnvView['problems']): ReadonlySet<string> {

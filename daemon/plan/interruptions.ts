@@ -1,8 +1,8 @@
 /** Predicts which services are interrupted when a plan is applied. Pure. */
 import { compareText } from '../../crdt/codec.ts';
 import type { Plan } from '../../crdt/plan.ts';
-import { isInTurn, missingMax, orderOf } from './replacement.ts';
-import type { Judged, PlacedInstance, Planned } from './fates.ts';
+import { isRollingUpdate, maxUnavailableOf, orderOf } from './replacement.ts';
+import type { InstanceAction, PlacedInstance, Planned } from './planned-actions.ts';
 
 export interface Interruption {
   readonly service: string;
@@ -29,7 +29,7 @@ export interface RunningInstance extends PlacedInstance {
 
 /** Returns the predicted interruptions, sorted by service name. */
 export function interruptions(
-  judged: ReadonlyMap<string, readonly Judged<RunningInstance>[]>,
+  judged: ReadonlyMap<string, readonly InstanceAction<RunningInstance>[]>,
   after: Planned,
 ): readonly Interruption[] {
   return [...judged]
@@ -39,13 +39,13 @@ export function interruptions(
 
 function interruptionOf(
   service: string,
-  judged: readonly Judged<RunningInstance>[],
+  judged: readonly InstanceAction<RunningInstance>[],
   after: Planned,
 ): Interruption | null {
-  const anew = judged.filter(({ fate }) => fate === 'anew');
+  const recreated = judged.filter(({ fate }) => fate === 'anew');
   const stopping = [
     ...judged.filter(({ fate }) => !['stays', 'moves', 'anew'].includes(fate)),
-    ...anew.slice(0, missingAtOnce(service, anew.length, after)),
+    ...recreated.slice(0, missingAtOnce(service, recreated.length, after)),
   ];
   const back = stopping.filter(({ fate }) => fate !== 'ends');
   const [first] = back.length > 0 ? back : stopping;
@@ -74,11 +74,11 @@ function missingAtOnce(name: string, replaced: number, { inputs, plan }: Planned
   const service = inputs.services.find((one) => one.name === name);
   // A job run that is in progress finishes with the spec that it started with.
   if (service?.run !== undefined) return 0;
-  if (service === undefined || !isInTurn(service, inputs)) return replaced;
+  if (service === undefined || !isRollingUpdate(service, inputs)) return replaced;
   const { placements } = plan;
   if (orderOf(service, inputs, { placements }).order === 'start-first') return 0;
   const all = placements.filter((one) => one.service === service.id).length;
-  return Math.min(replaced, missingMax(service, all));
+  return Math.min(replaced, maxUnavailableOf(service, all));
 }
 
 /** Returns the names of services that had a placement before and have none now. */

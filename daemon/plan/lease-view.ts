@@ -2,7 +2,7 @@
  * Evaluates one lease against every host and explains why a host may not acquire it. Each reason is a phrase that
  * follows the host name.
  */
-import { isDoubtful, mayShare } from '../../crdt/addresses/host-claims.ts';
+import { mightConflict, mayShare } from '../../crdt/addresses/host-claims.ts';
 import type { Claimed } from '../../crdt/addresses/host-claims.ts';
 import { compareText } from '../../crdt/codec.ts';
 import { hash32 } from '../../crdt/hash32.ts';
@@ -10,13 +10,13 @@ import type { HostId, ObjectId } from '../../crdt/ids.ts';
 import type { Service } from '../../crdt/objects.ts';
 import type { PlanHost, PlanInputs } from '../../crdt/plan.ts';
 import type { CandidateDynamics } from './candidate-dynamics.ts';
-import { isDrainedReason, isKnown } from './eligibility.ts';
+import { isDrainedReason, hasInventory } from './eligibility.ts';
 import type { Placeable } from './eligibility.ts';
-import { beginningOf, leaseNameOfService } from './leases.ts';
+import { initialHostOf, leaseNameOfService } from './leases.ts';
 import type { LeaseSubject } from './leases.ts';
 import { reservationsOf } from './reservations.ts';
 import type { Reservations } from './reservations.ts';
-import { promisedBy, usableMemory } from './room.ts';
+import { reservedBy, usableMemory } from './capacity.ts';
 import { soleVoterOf } from './sole-voter.ts';
 
 interface Refusal {
@@ -40,7 +40,7 @@ export class LeaseView {
   /** The host that the services must stay on, or null if they may move. */
   readonly #boundTo: PlanHost | null;
   /**
-   * Whether port conflicts rule out every host that was chosen to start the services. Computed once by `#strangeness`.
+   * Whether port conflicts rule out every host that was chosen to start the services. Computed once by `#missingFilesReason`.
    */
   #isCrowdedOut: boolean | null = null;
 
@@ -52,7 +52,7 @@ export class LeaseView {
     this.board = reservationsOf(inputs);
     this.#members = [...(storage === null ? [] : [storage]), ...services];
     this.#own = new Set(services.map((service) => service.id));
-    this.need = promisedBy(services);
+    this.need = reservedBy(services);
     this.hash = hash32(subject.id);
     this.soleVoter = soleVoterOf(inputs);
     this.#isRelocatable =
@@ -68,18 +68,18 @@ export class LeaseView {
 
   /** Whether the host could acquire the lease if it ran nothing else. */
   isAble(host: PlanHost): boolean {
-    return this.#lastingReason(host) === null && this.#smallness(host) === null;
+    return this.#permanentReason(host) === null && this.#tooSmallReason(host) === null;
   }
 
   /** Returns why the host may not acquire the lease, or null if it may. */
   refusal(host: PlanHost): Refusal | null {
-    const lasting = this.#lastingReason(host);
+    const lasting = this.#permanentReason(host);
     if (lasting !== null) return { reason: lasting, isLasting: true };
-    const passing = this.#passingReason(host);
+    const passing = this.#temporaryReason(host);
     return passing === null ? null : { reason: passing, isLasting: false };
   }
 
-  #lastingReason(host: PlanHost): string | null {
+  #permanentReason(host: PlanHost): string | null {
     for (const member of this.#members) {
       const obstacle = this.board.obstacleTo(member, host);
       if (obstacle !== null) return obstacle;
@@ -93,46 +93,49 @@ export class LeaseView {
   }
 
   /** Explains why the host would be too small even if it were empty. */
-  #smallness(host: PlanHost): string | null {
-    if (!isKnown(host)) return null;
+  #tooSmallReason(host: PlanHost): string | null {
+    if (!hasInventory(host)) return null;
     const { cpu, memoryBytes } = this.need;
     if (memoryBytes > usableMemory(host)) return 'does not have enough memory';
     return cpu > host.cpu + 1e-9 ? 'does not have enough CPUs' : null;
   }
 
-  #passingReason(host: PlanHost): string | null {
+  #temporaryReason(host: PlanHost): string | null {
     if (host.isDrained) return isDrainedReason;
-    const strange = this.#strangeness(host);
-    if (strange !== null && this.dynamic.files?.isNamed === true) return strange;
-    const smallness = this.#smallness(host);
+    const missingFiles = this.#missingFilesReason(host);
+    if (missingFiles !== null && this.dynamic.files?.isNamed === true) return missingFiles;
+    const tooSmall = this.#tooSmallReason(host);
     // A larger reservation or a smaller host never stops running services, and moves only those that are `relocatable:
     // yes`.
     if (host.id === this.dynamic.lastHolder)
-      return this.#intrusion(host) ?? (this.#isRelocatable ? smallness : null);
-    if (smallness !== null) return smallness;
+      return this.#holderConflictReason(host) ?? (this.#isRelocatable ? tooSmall : null);
+    if (tooSmall !== null) return tooSmall;
     if (this.dynamic.frozen.has(host.id)) return 'is frozen';
-    return strange ?? this.#rivalry(host);
+    return missingFiles ?? this.#conflictReason(host);
   }
 
   /** Explains why the services may not start on the host, given the files that it has or is missing. */
-  #strangeness(host: PlanHost): string | null {
+  #missingFilesReason(host: PlanHost): string | null {
     const { files } = this.dynamic;
     if (files === null || files.hosts.has(host.id)) return null;
-    if (files.empty?.has(host.id) !== true || beginningOf(this.subject, this.#inputs) === undefined)
+    if (
+      files.empty?.has(host.id) !== true ||
+      initialHostOf(this.subject, this.#inputs) === undefined
+    )
       return files.why;
     this.#isCrowdedOut ??= [...files.hosts].every((id) => {
       const chosen = this.hostOf(id);
-      return chosen?.isAlive === true && this.#rivalry(chosen) !== null;
+      return chosen?.isAlive === true && this.#conflictReason(chosen) !== null;
     });
     return this.#isCrowdedOut ? null : files.why;
   }
 
   /** Describes a service on the host that already uses a required port or name, or returns null if there is none. */
-  #rivalry(host: PlanHost): string | null {
+  #conflictReason(host: PlanHost): string | null {
     for (const service of this.subject.services)
       for (const claim of this.board.claimsOf(service)) {
         const { key } = claim;
-        const rival = this.#rivalsOn(host.id, { ...claim, service }).next().value;
+        const rival = this.#conflictsOn(host.id, { ...claim, service }).next().value;
         if (rival === undefined) continue;
         if (key.startsWith('host/'))
           return `runs ${rival.name} on the host network with the same image`;
@@ -145,14 +148,14 @@ export class LeaseView {
    * Detects a port conflict between two leases on the same host, caused by simultaneous takeovers or a later port
    * change. One lease moves as soon as another host can take it; until then, the port routes to the other.
    */
-  #intrusion({ id }: PlanHost): string | null {
+  #holderConflictReason({ id }: PlanHost): string | null {
     const { holders } = this.dynamic;
     for (const service of this.subject.services)
       for (const claim of this.board.claimsOf(service))
-        for (const rival of this.#rivalsOn(id, { ...claim, service })) {
+        for (const rival of this.#conflictsOn(id, { ...claim, service })) {
           const lease = leaseNameOfService(rival.id, this.#inputs);
           const isHeld = lease !== null && holders?.get(lease)?.host === id;
-          if (isHeld && this.#givesWay(service, rival, id))
+          if (isHeld && this.#mustYield(service, rival, id))
             return `runs ${rival.name}, which conflicts with ${service.name}`;
         }
     return null;
@@ -162,26 +165,27 @@ export class LeaseView {
    * Whether `service` must move to resolve a conflict. The service that is planned on another host moves. Otherwise the
    * IDs decide, so that all hosts agree.
    */
-  #givesWay(service: Service, rival: Service, host: HostId): boolean {
+  #mustYield(service: Service, rival: Service, host: HostId): boolean {
     const isPlanned = this.board.isOn(service.id, host);
     if (isPlanned !== this.board.isOn(rival.id, host)) return !isPlanned;
     return compareText(rival.id, service.id) < 0;
   }
 
-  /** Whether another service on the host might conflict over a port; see `isDoubtful`. */
+  /** Whether another service on the host might conflict over a port; see `mightConflict`. */
   isCrowded(host: PlanHost): boolean {
     return this.subject.services.some((service) =>
       this.board
         .claimsOf(service)
         .some(
           (claim) =>
-            this.#rivalsOn(host.id, { ...claim, service }, isDoubtful).next().value !== undefined,
+            this.#conflictsOn(host.id, { ...claim, service }, mightConflict).next().value !==
+            undefined,
         ),
     );
   }
 
   /** Yields the services on the host that conflict with this claim to a port or name. */
-  *#rivalsOn(
+  *#conflictsOn(
     host: HostId,
     claim: Claimed,
     isInTheWay: (claim: Claimed, other: Claimed) => boolean = (one, other) => !mayShare(one, other),

@@ -1,8 +1,8 @@
 /** Warns about host failures that exclusive services would not survive. */
 import type { HostId } from '../../crdt/ids.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
-import { quietDynamics } from './candidate-dynamics.ts';
-import { fitCandidates } from './candidates.ts';
+import { emptyDynamics } from './candidate-dynamics.ts';
+import { eligibleCandidates } from './candidates.ts';
 import { leaseSubjects } from './leases.ts';
 import type { LeaseSubject } from './leases.ts';
 
@@ -12,7 +12,7 @@ export function leaseWarnings(inputs: PlanInputs): readonly string[] {
   if (subjects.length === 0) return [];
   const names = new Map(inputs.hosts.map((host) => [host.id, host.name]));
   const warnings = subjects.flatMap((subject) => {
-    const hosts = fitCandidates(subject, inputs, quietDynamics, 2);
+    const hosts = eligibleCandidates(subject, inputs, emptyDynamics, 2);
     if (hosts.length > 0 && pinOf(subject) !== null) return [];
     return candidateWarning(subject, hosts, (host) => names.get(host) ?? host);
   });
@@ -27,8 +27,8 @@ export function pinWarnings(inputs: PlanInputs, before: PlanInputs | null): read
   const known = before === null ? null : leaseSubjects(before);
   return [...leaseSubjects(inputs).values()].flatMap((subject) => {
     const host = pinOf(subject);
-    const former = known?.get(subject.lease);
-    const isNews = host !== null && (former === undefined || pinOf(former) !== host);
+    const previous = known?.get(subject.lease);
+    const isNews = host !== null && (previous === undefined || pinOf(previous) !== host);
     return isNews ? [onlyOn(subject, host)] : [];
   });
 }

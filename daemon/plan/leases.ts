@@ -9,9 +9,9 @@ import { compareText } from '../../crdt/codec.ts';
 import type { HostId, ObjectId } from '../../crdt/ids.ts';
 import type { LeaseSettings, Service, Storage } from '../../crdt/objects.ts';
 import type { Placement, PlanInputs } from '../../crdt/plan.ts';
-import { firstLevel, plannedBeginLevel } from '../../crdt/levels.ts';
-import { leaseDefaults, saysMore } from '../../crdt/kinds/lease.ts';
-import { isPlacementSaid, placementDefault } from '../../crdt/kinds/placement.ts';
+import { firstLevel, plannedInitLevel } from '../../crdt/levels.ts';
+import { leaseDefaults, differsFromDefaults } from '../../crdt/kinds/lease.ts';
+import { hasHostPreference, placementDefault } from '../../crdt/kinds/placement.ts';
 import type { Epoch, LeaseName } from '../lease/model.ts';
 
 /** The service or storage that a lease belongs to. */
@@ -119,24 +119,24 @@ export function committedInputs(inputs: PlanInputs, placements: readonly Placeme
  * are detected before anything runs. Undefined if any host will do, or if a host on an older release, which ignores
  * this, may compute the plan.
  */
-export function beginningOf(
+export function initialHostOf(
   subject: LeaseSubject,
   inputs: Pick<PlanInputs, 'hosts'>,
 ): HostId | undefined {
-  return isPlannedToBegin(subject, inputs) ? subject.storage?.begin?.host : undefined;
+  return plansInitialHost(subject, inputs) ? subject.storage?.begin?.host : undefined;
 }
 
 /**
  * Whether plans honor the initial host of the lease's services. False if a host on an older release, which ignores it,
  * may compute the plan.
  */
-export function isPlannedToBegin(
+export function plansInitialHost(
   { services }: LeaseSubject,
   { hosts }: Pick<PlanInputs, 'hosts'>,
 ): boolean {
   return (
-    services.some(({ needs = firstLevel }) => needs >= plannedBeginLevel) ||
-    hosts.every(({ level = firstLevel }) => level >= plannedBeginLevel)
+    services.some(({ needs = firstLevel }) => needs >= plannedInitLevel) ||
+    hosts.every(({ level = firstLevel }) => level >= plannedInitLevel)
   );
 }
 
@@ -215,8 +215,8 @@ function makeSubject(
   if (object === undefined) return null;
   const kind = storage === null ? 'service' : 'storage';
   const all = [...(storage === null ? [] : [storage]), ...services];
-  const settings = all.flatMap((one) => one.lease ?? []).find(saysMore) ?? leaseDefaults;
-  const placement = all.map((one) => one.placement).find(isPlacementSaid) ?? placementDefault;
+  const settings = all.flatMap((one) => one.lease ?? []).find(differsFromDefaults) ?? leaseDefaults;
+  const placement = all.map((one) => one.placement).find(hasHostPreference) ?? placementDefault;
   return {
     kind,
     id: object.id,

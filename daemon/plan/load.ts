@@ -1,7 +1,7 @@
 /** Tracks the instances and reservations that the planner has assigned to a host so far. */
 import type { Service } from '../../crdt/objects.ts';
 import type { PlanHost, Slot } from '../../crdt/plan.ts';
-import type { ClaimedThings } from './host-ports.ts';
+import type { HostClaims } from './host-ports.ts';
 import type { Amount } from './measure.ts';
 
 /** The load on one host. Amounts use the units of the plan's `Measure`. */
@@ -20,7 +20,7 @@ export interface Load {
   readonly placed: PlacedInstance[];
   readonly byService: Map<string, number>;
   /** Ports and names that only one service per host can use; see `host-claims.ts`. */
-  readonly ports: ClaimedThings;
+  readonly ports: HostClaims;
   /** The sorted host lists that contain this host. Each must be notified before and after its reservations change. */
   readonly lists: SortedLoads[];
 }

@@ -6,20 +6,26 @@ import type { HostId } from '../../crdt/ids.ts';
 import type { Service } from '../../crdt/objects.ts';
 import type { Placement, PlanHost, PlanInputs, Slot } from '../../crdt/plan.ts';
 import { BoundFiles } from './bound-files.ts';
-import { idleReason, isKnown, obstaclesOf, platformsOf, roleless } from './eligibility.ts';
+import {
+  idleReason,
+  hasInventory,
+  obstaclesOf,
+  platformsOf,
+  missingRoleReason,
+} from './eligibility.ts';
 import type { Placeable } from './eligibility.ts';
-import { FormerPlaces } from './former-places.ts';
+import { PreviousPlacements } from './previous-placements.ts';
 import { HostPorts } from './host-ports.ts';
 import { HostList } from './host-list.ts';
 import type { Load, PlacedInstance } from './load.ts';
-import { fitsIn, lackOf, measureFor, shareOf } from './measure.ts';
+import { fitsIn, describeShortfall, measureFor, shareOf } from './measure.ts';
 import type { Amount, Measure, Need } from './measure.ts';
-import { mostPerHost, sharesMore } from './room.ts';
+import { maxInstancesPerHost, sharesNamespace } from './capacity.ts';
 
 /** The maximum number of host lists that are kept sorted. The oldest is evicted and sorted again on demand. */
 const sortedMax = 64;
 
-const nobody = new HostList([]);
+const noHosts = new HostList([]);
 
 /** The reason given when a host breaks no rule but another host was preferred. */
 export const passedOver = 'was not the best candidate';
@@ -29,7 +35,7 @@ export class LoadedHosts {
   /** All hosts, sorted by name. */
   readonly byName: readonly Load[];
   /** The placements of the previous plan, by service. */
-  readonly previous: FormerPlaces;
+  readonly previous: PreviousPlacements;
   readonly files: BoundFiles;
   readonly ports: HostPorts;
   /** Explains why a host is ineligible for the service, or returns null if it is eligible. */
@@ -98,7 +104,7 @@ export class LoadedHosts {
     this.byName = [...this.#loads.values()].toSorted((a, b) =>
       compareText(a.host.name, b.host.name),
     );
-    this.previous = new FormerPlaces(inputs.previous);
+    this.previous = new PreviousPlacements(inputs.previous);
     this.ports = new HostPorts(inputs, ({ id }) => this.previous.has(id));
   }
 
@@ -112,7 +118,7 @@ export class LoadedHosts {
    */
   eligible(service: Service): HostList {
     const { role, needs } = service;
-    const all = this.#byRole.get(role) ?? nobody;
+    const all = this.#byRole.get(role) ?? noHosts;
     const where = Object.entries(service.placement.where);
     const platform = this.#platformOf(service);
     const isPlain = needs === undefined && platform === undefined;
@@ -160,29 +166,31 @@ export class LoadedHosts {
 
   /** Describes the capacity that the host is missing for one more instance, or returns null if it fits. */
   lackOf(service: Service, load: Load): string | null {
-    return lackOf(this.needOf(service), load, this.measure);
+    return describeShortfall(this.needOf(service), load, this.measure);
   }
 
   /** Explains to the user why an unplaceable service cannot run on this host. */
   whyNot(service: Service, load: Load): string {
     const { host } = load;
-    if (!host.roles.includes(service.role)) return roleless(service.role);
+    if (!host.roles.includes(service.role)) return missingRoleReason(service.role);
     const lasting = [this.obstacleTo(service, host), idleReason(host)];
     // If the host has not reported its inventory, mention missing capacity only when there is no other reason.
-    const isSized = isKnown(host) || lasting.every((reason) => reason === null);
+    const isSized = hasInventory(host) || lasting.every((reason) => reason === null);
     const reasons = [
       ...lasting,
       isSized ? this.lackOf(service, load) : null,
       this.clash(service, load),
     ].filter((reason) => reason !== null);
     if (reasons.length > 0) return reasons.join(', and ');
-    return this.strangeness(service, load) ?? passedOver;
+    return this.missingFilesReason(service, load) ?? passedOver;
   }
 
   /** Explains why the host cannot take another instance, or returns null if it can. */
   refusal(service: Service, load: Load): string | null {
     return (
-      this.lackOf(service, load) ?? this.clash(service, load) ?? this.strangeness(service, load)
+      this.lackOf(service, load) ??
+      this.clash(service, load) ??
+      this.missingFilesReason(service, load)
     );
   }
 
@@ -197,7 +205,7 @@ export class LoadedHosts {
     return (load) =>
       fitsIn(need, load, this.measure) &&
       (!isLimited || this.clash(service, load) === null) &&
-      (!hasFiles || this.strangeness(service, load) === null);
+      (!hasFiles || this.missingFilesReason(service, load) === null);
   }
 
   /** Whether the service's placement depends on what else runs on the host, apart from free capacity. */
@@ -205,12 +213,12 @@ export class LoadedHosts {
     return (
       service.count.perHost !== undefined ||
       service.ports.some(({ host }) => host !== undefined) ||
-      sharesMore(service)
+      sharesNamespace(service)
     );
   }
 
   /** Explains why an instance may not start on the host, given the files that it has or is missing. */
-  strangeness(service: Service, load: Load): string | null {
+  missingFilesReason(service: Service, load: Load): string | null {
     const files = service.count.perRole === undefined ? null : this.files.of(service);
     if (files === null) return null;
     const has = (host: HostId): boolean =>
@@ -227,18 +235,18 @@ export class LoadedHosts {
 
   /** Explains why the service conflicts with what is already on the host, regardless of capacity. */
   clash(service: Service, load: Load): string | null {
-    const most = mostPerHost(service);
+    const most = maxInstancesPerHost(service);
     if ((load.byService.get(service.id) ?? 0) >= most)
       return `already runs the maximum number of ${service.name} instances (${most})`;
-    const other = this.#missedThere(service, load);
+    const other = this.#missingSharedService(service, load);
     if (other !== null)
       return `does not run ${other}, with which ${service.name} shares a namespace`;
     return this.ports.clash(service, load.ports);
   }
 
   /** Returns a service whose network or PID namespace this one shares but that is placed on another host. */
-  #missedThere(service: Service, load: Load): string | null {
-    if (!sharesMore(service)) return null;
+  #missingSharedService(service: Service, load: Load): string | null {
+    if (!sharesNamespace(service)) return null;
     const others = joinedServices(service).flatMap(
       (name) => this.inputs.services.find((one) => one.name === name) ?? [],
     );

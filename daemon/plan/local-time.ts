@@ -14,7 +14,7 @@ export function localMsOf(wallMs: number, zone: string, offsetOf: ZoneOffset): n
  * Converts a local time to a timestamp. If the time occurs twice because clocks are set back, the first occurrence is
  * used. If it is skipped because clocks are set forward, the time of the transition is used.
  */
-export function momentOf(localMs: number, zone: string, offsetOf: ZoneOffset): number {
+export function timestampOf(localMs: number, zone: string, offsetOf: ZoneOffset): number {
   const offsetAt = (wallMs: number): number => offsetOf(zone, wallMs) ?? 0;
   const before = offsetAt(localMs - dayMs);
   const after = offsetAt(localMs + dayMs);

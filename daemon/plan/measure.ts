@@ -5,9 +5,9 @@
  */
 import { inMiB } from '../../crdt/mebibytes.ts';
 import type { Service } from '../../crdt/objects.ts';
-import { firstLevel, roomMadeLevel } from '../../crdt/levels.ts';
+import { firstLevel, preemptionLevel } from '../../crdt/levels.ts';
 import type { PlanHost } from '../../crdt/plan.ts';
-import { usableMemory } from './room.ts';
+import { usableMemory } from './capacity.ts';
 
 export interface Amount {
   readonly cpu: number;
@@ -45,7 +45,7 @@ export interface Measure {
 
 const mebibyte = 2 ** 20;
 
-export const asWritten: Measure = {
+export const legacyUnits: Measure = {
   needOf: (services) => sumOf(services, { cpu: (cores) => cores, memory: (bytes) => bytes }),
   roomOf: (host) => {
     const all = { cpu: host.cpu, memory: host.memoryBytes };
@@ -64,7 +64,7 @@ export const asWritten: Measure = {
 };
 
 /** Rounds reservations up and host capacity down, so that rounding never overcommits a host. */
-export const inWholes: Measure = {
+export const integerUnits: Measure = {
   needOf: (services) =>
     sumOf(services, {
       cpu: (cores) => Math.ceil(cores * 1_000 - 1e-6),
@@ -75,7 +75,7 @@ export const inWholes: Measure = {
     const all = { cpu, memory: Math.floor(host.memoryBytes / mebibyte) };
     return { all, usable: { cpu, memory: Math.floor(usableMemory(host) / mebibyte) } };
   },
-  sizeOf: (services, total) => shareOf(inWholes.needOf(services), total),
+  sizeOf: (services, total) => shareOf(integerUnits.needOf(services), total),
   makesRoom: true,
   cpuSlack: 0,
   perCore: 1_000,
@@ -93,7 +93,9 @@ export function shareOf({ cpu = 0, memory = 0 }: Need, total: Amount): number {
 
 /** Selects the units for planning. All hosts must compute the same plan, including those on an older release. */
 export function measureFor(hosts: readonly Pick<PlanHost, 'level'>[]): Measure {
-  return hosts.every(({ level = firstLevel }) => level >= roomMadeLevel) ? inWholes : asWritten;
+  return hosts.every(({ level = firstLevel }) => level >= preemptionLevel)
+    ? integerUnits
+    : legacyUnits;
 }
 
 function sumOf(
@@ -111,7 +113,7 @@ function sumOf(
 }
 
 /** A host's usable capacity and current reservations. */
-export interface Promised {
+export interface ReservedCapacity {
   readonly usable: Amount;
   readonly cpu: number;
   readonly memory: number;
@@ -119,7 +121,7 @@ export interface Promised {
 
 export function fitsIn(
   need: Need,
-  { usable, cpu, memory }: Promised,
+  { usable, cpu, memory }: ReservedCapacity,
   { cpuSlack }: Measure,
 ): boolean {
   return (
@@ -132,7 +134,11 @@ export function fitsIn(
  * Describes the capacity that a host is missing, as a phrase that follows the host name. Returns null if the
  * reservation fits.
  */
-export function lackOf(need: Need, promised: Promised, measure: Measure): string | null {
+export function describeShortfall(
+  need: Need,
+  promised: ReservedCapacity,
+  measure: Measure,
+): string | null {
   if (fitsIn(need, promised, measure)) return null;
   const { cpu = 0, memory = 0 } = need;
   const { usable } = promised;

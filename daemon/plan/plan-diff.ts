@@ -1,16 +1,16 @@
 /** Computes the steps between two plans, each with a reason, for the output of `trellis plan`. Pure. */
 import { compareText } from '../../crdt/codec.ts';
-import { fieldWords } from '../../crdt/kinds/object.ts';
+import { fieldTitles } from '../../crdt/kinds/object.ts';
 import { listed } from '../../crdt/listed.ts';
 import type { Service, Storage } from '../../crdt/objects.ts';
 import type { Placement, PlanInputs, PlanStep } from '../../crdt/plan.ts';
 import { isSameValue } from '../../crdt/same-value.ts';
-import { quietDynamics } from './candidate-dynamics.ts';
+import { emptyDynamics } from './candidate-dynamics.ts';
 import { candidatesOf } from './candidates.ts';
 import { isDrainedReason } from './eligibility.ts';
-import type { Planned } from './fates.ts';
+import type { Planned } from './planned-actions.ts';
 import { compareSlots } from './order.ts';
-import { changedFields } from './version-words.ts';
+import { changedFields } from './version-diff.ts';
 
 /**
  * Returns the steps that lead from one plan to the next. `before` is null if nothing was ever committed. `asked` is the
@@ -28,7 +28,7 @@ export function diffPlans(
   const context = {
     before: new Context(before?.inputs ?? null),
     after: new Context(after.inputs),
-    comers: comersOf(was, is),
+    comers: arrivalsOf(was, is),
     askedFor: askedFor(after.inputs, asked),
   };
   const steps: PlanStep[] = [];
@@ -52,7 +52,7 @@ export function compareSteps(a: PlanStep, b: PlanStep): number {
 interface Contexts {
   readonly before: Context;
   readonly after: Context;
-  readonly comers: Comers;
+  readonly comers: Arrivals;
   /** Returns the reason for a requested move, or null if the planner chose the placement. */
   readonly askedFor: (placement: Placement) => string | null;
 }
@@ -64,9 +64,12 @@ function askedFor({ previous }: PlanInputs, asked: string | undefined): Contexts
 }
 
 /** Maps each host to the names of the services that gain an instance on it. */
-type Comers = ReadonlyMap<string, ReadonlySet<string>>;
+type Arrivals = ReadonlyMap<string, ReadonlySet<string>>;
 
-function comersOf(was: ReadonlyMap<string, Placement>, is: ReadonlyMap<string, Placement>): Comers {
+function arrivalsOf(
+  was: ReadonlyMap<string, Placement>,
+  is: ReadonlyMap<string, Placement>,
+): Arrivals {
   const comers = new Map<string, Set<string>>();
   for (const [key, { host, serviceName }] of is)
     if (was.get(key)?.host !== host)
@@ -139,12 +142,12 @@ function stepFor(was: Placement | null, is: Placement, contexts: Contexts): Plan
     const reason = [startReason(is, service, before), ...atRest].join('; ');
     return { ...base, kind: 'start', effect: 'add', reason };
   }
-  const former = before.service(was);
-  const news = service === null || former === null ? [] : changesOf(service, former, contexts);
+  const old = before.service(was);
+  const news = service === null || old === null ? [] : changesOf(service, old, contexts);
   const from = before.hostName(was.host);
-  if (former?.isEnabled === true && service?.isEnabled === false)
+  if (old?.isEnabled === true && service?.isEnabled === false)
     return { ...base, host: from, kind: 'stop', effect: 'stop', reason: 'the service is stopped' };
-  if (former?.isEnabled === false && service?.isEnabled === true) {
+  if (old?.isEnabled === false && service?.isEnabled === true) {
     const reason = ['the service was previously stopped', ...news].join('; ');
     return { ...base, kind: 'start', effect: 'start', reason };
   }
@@ -156,15 +159,15 @@ function stepFor(was: Placement | null, is: Placement, contexts: Contexts): Plan
   return { ...base, kind: 'update', effect: 'change', reason: [...news, ...atRest].join('; ') };
 }
 
-function changesOf(service: Service, former: Service, contexts: Contexts): readonly string[] {
-  const changed = isSameValue(service, former) ? [] : changedFields(former, service);
+function changesOf(service: Service, old: Service, contexts: Contexts): readonly string[] {
+  const changed = isSameValue(service, old) ? [] : changedFields(old, service);
   // These fields do not affect an instance that stays in place. Their effects are reported separately.
   const apart = ['count', 'placement', 'isEnabled', 'restarts', 'source'];
   const fields = changed.filter((field) => !apart.includes(field));
   return [
     ...(changed.includes('restarts') ? ['a restart was requested'] : []),
-    ...(fields.length === 0 ? [] : [`changed: ${fieldWords('service', fields)}`]),
-    ...imageNews(service, former, contexts),
+    ...(fields.length === 0 ? [] : [`changed: ${fieldTitles('service', fields)}`]),
+    ...imageChanges(service, old, contexts),
   ];
 }
 
@@ -172,9 +175,9 @@ function changesOf(service: Service, former: Service, contexts: Contexts): reado
  * Reports that an image name now refers to a different image. This recreates every instance that uses the image,
  * regardless of which project pushed it.
  */
-function imageNews(service: Service, former: Service, { before, after }: Contexts): string[] {
+function imageChanges(service: Service, old: Service, { before, after }: Contexts): string[] {
   const { image } = service;
-  if (image !== former.image) return [];
+  if (image !== old.image) return [];
   const [was, is] = [before.manifest(image), after.manifest(image)];
   if (was === is || is === null) return [];
   return [was === null ? `${image} was pushed to the cluster` : `${image} was rebuilt`];
@@ -205,7 +208,7 @@ function stopStep(was: Placement, { before, after }: Contexts): PlanStep {
  * show the lease's preferred host.
  */
 function storageSteps(before: Planned | null, after: Planned): PlanStep[] {
-  const former = new Map((before?.inputs.storage ?? []).map((one) => [one.id, one]));
+  const old = new Map((before?.inputs.storage ?? []).map((one) => [one.id, one]));
   const now = new Map((after.inputs.storage ?? []).map((one) => [one.id, one]));
   const effects = { start: 'add', update: 'change', stop: 'remove' } as const;
   const stepOf = (storage: Storage, of: Planned, kind: keyof typeof effects, reason: string) => ({
@@ -217,10 +220,10 @@ function storageSteps(before: Planned | null, after: Planned): PlanStep[] {
     host: preferredHost(storage, of),
     reason,
   });
-  const gone = [...former.values()].filter(({ id }) => !now.has(id));
+  const gone = [...old.values()].filter(({ id }) => !now.has(id));
   return [
     ...[...now.values()].flatMap((storage) => {
-      const was = former.get(storage.id);
+      const was = old.get(storage.id);
       if (was === undefined) return [stepOf(storage, after, 'start', 'the storage is new')];
       const fields = changedFields(was, storage);
       return fields.length === 0
@@ -230,7 +233,7 @@ function storageSteps(before: Planned | null, after: Planned): PlanStep[] {
               storage,
               after,
               'update',
-              `changed: ${fieldWords('storage', fields)}${filesLeft(was, storage)}`,
+              `changed: ${fieldTitles('storage', fields)}${filesLeft(was, storage)}`,
             ),
           ];
     }),
@@ -255,7 +258,7 @@ function preferredHost(storage: Storage, { plan, inputs }: Planned): string {
     inputs.services.filter(({ follows }) => follows === storage.name).map(({ id }) => id),
   );
   const placed = plan.placements.find(({ service }) => followers.has(service))?.host;
-  const host = placed ?? candidatesOf(storage, inputs, quietDynamics).hosts[0];
+  const host = placed ?? candidatesOf(storage, inputs, emptyDynamics).hosts[0];
   return inputs.hosts.find(({ id }) => id === host)?.name ?? 'no host';
 }
 
@@ -280,8 +283,8 @@ function leaveReason(was: Placement, is: Placement, contexts: Contexts): string 
     return `its storage was initialized from the files on ${after.hostName(is.host)}`;
   const asked = contexts.askedFor(is);
   if (asked !== null) return asked;
-  const former = before.host(was.host);
-  const isSmaller = host.cpu < (former?.cpu ?? 0) || host.memoryBytes < (former?.memoryBytes ?? 0);
+  const old = before.host(was.host);
+  const isSmaller = host.cpu < (old?.cpu ?? 0) || host.memoryBytes < (old?.memoryBytes ?? 0);
   const names = [...(comers.get(was.host) ?? [])].filter((name) => name !== was.serviceName);
   const isLarger = !isSameValue(before.service(was)?.resources, service?.resources);
   return isSmaller || isLarger || names.length === 0

@@ -23,19 +23,19 @@ import type { Hash } from '../../crdt/ids.ts';
 import type { Placement, Plan, PlanInputs } from '../../crdt/plan.ts';
 import { boundWarnings } from './bound-files.ts';
 import { canonicalInputs } from './canonical-inputs.ts';
-import { LeasePlaces } from './lease-places.ts';
+import { LeasePlacer } from './lease-placement.ts';
 import { leaseWarnings } from './lease-warnings.ts';
 import { committedInputs, leaseNameOfService, leaseSubjects } from './leases.ts';
 import { LoadedHosts } from './loaded-hosts.ts';
-import { MadeRooms } from './made-rooms.ts';
+import { EvictionPolicy } from './eviction-policy.ts';
 import { comparePlacements, compareSlots } from './order.ts';
 import type { OpenSlot } from './order.ts';
 import type { PlanOutcome } from './plan-outcome.ts';
-import { packSlots } from './packed-places.ts';
+import { packSlots } from './bin-packing.ts';
 import { portWarnings } from './port-warnings.ts';
 import { roleWarnings } from './role-warnings.ts';
-import { byOthers } from './room.ts';
-import { SlotPlaces } from './slot-places.ts';
+import { compareNamespaceJoiners } from './capacity.ts';
+import { SlotPlacer } from './slot-placement.ts';
 
 /** Most plans converge in two passes. A third is needed when instances free capacity for each other. */
 const passesMax = 4;
@@ -88,10 +88,11 @@ interface Filled extends PlanOutcome {
 function fill(inputs: PlanInputs, named: PlanInputs): Filled {
   const hosts = new LoadedHosts(inputs);
   const outcome: PlanOutcome = { unplaceable: [], warnings: [] };
-  const alone = new SlotPlaces(hosts, outcome, new MadeRooms(hosts, named));
-  const together = new LeasePlaces(hosts, outcome);
+  const alone = new SlotPlacer(hosts, outcome, new EvictionPolicy(hosts, named));
+  const together = new LeasePlacer(hosts, outcome);
   const services = inputs.services.toSorted(
-    (a, b) => byOthers(a, b) || compareText(a.name, b.name) || compareText(a.id, b.id),
+    (a, b) =>
+      compareNamespaceJoiners(a, b) || compareText(a.name, b.name) || compareText(a.id, b.id),
   );
   const open: OpenSlot[] = [];
   for (const service of services)
@@ -125,7 +126,7 @@ function largestFirst(
   // Existing instances go before new ones, because they may find no other host and have to stay where they were.
   return open.toSorted(
     (a, b) =>
-      byOthers(a.service, b.service) ||
+      compareNamespaceJoiners(a.service, b.service) ||
       Number(a.from === null) - Number(b.from === null) ||
       sizeOf(b) - sizeOf(a) ||
       compareText(a.service.name, b.service.name) ||

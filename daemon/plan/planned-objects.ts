@@ -3,7 +3,7 @@ import type { PlanInputs } from '../../crdt/plan.ts';
 import { fileWarnings, plannedFiles, unreadableIn } from './files/planned-files.ts';
 import type { PlannedService } from './planned-services.ts';
 import { plannedSites } from './sites/planned-sites.ts';
-import { siteSurprises } from './sites/site-surprises.ts';
+import { siteSideEffects } from './sites/site-side-effects.ts';
 import { siteWarnings } from './sites/site-warnings.ts';
 
 /** Lists the changed values, files and sites. `before` is null if nothing was ever committed. */
@@ -24,6 +24,6 @@ export function objectWarnings(after: PlanInputs, before: PlanInputs | null): re
   return [
     ...fileWarnings(after),
     ...lasting(after).filter((one) => !known.has(one)),
-    ...siteSurprises(before, after),
+    ...siteSideEffects(before, after),
   ];
 }

@@ -5,13 +5,13 @@ import { updateDefaults } from '../../crdt/kinds/update.ts';
 import type { Service } from '../../crdt/objects.ts';
 import type { PlanInputs, PlanStep, StepEffect } from '../../crdt/plan.ts';
 import { isSameValue } from '../../crdt/same-value.ts';
-import type { Planned } from './fates.ts';
-import { givenNews } from './files/given-words.ts';
-import { isInTurn, missingMax, orderOf } from './replacement.ts';
+import type { Planned } from './planned-actions.ts';
+import { describeGivenChanges } from './files/file-diff.ts';
+import { isRollingUpdate, maxUnavailableOf, orderOf } from './replacement.ts';
 import { isJob } from './render-settings.ts';
-import { describedAs } from './revisions.ts';
-import { formerName, versionNews } from './version-words.ts';
-import type { Version } from './version-words.ts';
+import { withContainerSettingsOf } from './revisions.ts';
+import { previousVersionName, describeVersionChanges } from './version-diff.ts';
+import type { Version } from './version-diff.ts';
 
 export interface PlannedService {
   /** The service name. Storage is prefixed with its kind, as in 'storage shop'. */
@@ -61,7 +61,7 @@ export function plannedServices(
       const is = versions.after.get(name) ?? null;
       const was = runningVersion(versions.before.get(name) ?? null, before);
       const change = { steps: own, was, is, after, window, isFrozen };
-      return { name, what: whatOf(change), how: howOf(change) };
+      return { name, what: describeChange(change), how: describeStrategy(change) };
     });
   const nowhere = new Set(after.plan.unplaceable.map(({ service }) => service));
   const unchanged = after.inputs.services.filter(
@@ -92,26 +92,29 @@ function versionsOf(
 }
 
 /** Returns the version that instances actually run, which differs from the declared version after a rollback. */
-function runningVersion(said: Version | null, before: Planned | null): Version | null {
-  const change = before?.inputs.changes?.find(({ service }) => service === said?.service.id);
-  if (said === null || change?.isBack !== true) return said;
-  return { service: describedAs(change.former, said.service), image: change.formerImage };
+function runningVersion(declared: Version | null, before: Planned | null): Version | null {
+  const change = before?.inputs.changes?.find(({ service }) => service === declared?.service.id);
+  if (declared === null || change?.isBack !== true) return declared;
+  return {
+    service: withContainerSettingsOf(change.former, declared.service),
+    image: change.formerImage,
+  };
 }
 
-function whatOf({ steps, was, is }: Change): string {
+function describeChange({ steps, was, is }: Change): string {
   const of = (...effects: readonly StepEffect[]): readonly PlanStep[] =>
     steps.filter(({ effect }) => effect !== undefined && effects.includes(effect));
-  const news = was === null || is === null ? [] : versionNews(was, is);
-  const isMadeAnew = news.length === 0 && of('anew').length > 0;
+  const news = was === null || is === null ? [] : describeVersionChanges(was, is);
+  const isRecreated = news.length === 0 && of('anew').length > 0;
   const [moved] = of('move');
   return [
     ...news,
-    ...(isMadeAnew ? [`recreated on ${placesOf(of('anew'))}`] : []),
+    ...(isRecreated ? [`recreated on ${formatHosts(of('anew'))}`] : []),
     ...(news.length === 0 && of('change').length > 0 ? ['changes'] : []),
-    ...(of('add').length === 0 ? [] : [`starts on ${placesOf(of('add'))}`]),
-    ...(of('start').length === 0 ? [] : [`starts again on ${placesOf(of('start'))}`]),
-    ...(of('stop').length === 0 ? [] : [`stops on ${placesOf(of('stop'))}`]),
-    ...(of('remove').length === 0 ? [] : [`removed from ${placesOf(of('remove'))}`]),
+    ...(of('add').length === 0 ? [] : [`starts on ${formatHosts(of('add'))}`]),
+    ...(of('start').length === 0 ? [] : [`starts again on ${formatHosts(of('start'))}`]),
+    ...(of('stop').length === 0 ? [] : [`stops on ${formatHosts(of('stop'))}`]),
+    ...(of('remove').length === 0 ? [] : [`removed from ${formatHosts(of('remove'))}`]),
     ...(moved === undefined
       ? []
       : of('move').length === 1
@@ -121,19 +124,19 @@ function whatOf({ steps, was, is }: Change): string {
 }
 
 /** Lists the hosts of the steps. An empty host name means that no host has acquired the lease yet. */
-function placesOf(steps: readonly PlanStep[]): string {
+function formatHosts(steps: readonly PlanStep[]): string {
   const hosts = [...new Set(steps.map(({ host }) => host))].filter((host) => host !== '');
   return hosts.length === 0 ? `the host that acquires ${steps[0]?.lease ?? 'it'}` : listed(hosts);
 }
 
-function howOf(change: Change): string {
+function describeStrategy(change: Change): string {
   const { steps, is, after, window, isFrozen } = change;
-  if (is?.service.run !== undefined && steps.every(isOfRuns)) return runWords(is.service, steps);
-  const anew = steps.filter(({ effect }) => effect === 'anew');
+  if (is?.service.run !== undefined && steps.every(isOfRuns)) return describeJob(is.service, steps);
+  const recreated = steps.filter(({ effect }) => effect === 'anew');
   const staying = steps.filter(({ effect }) => effect === 'change').length;
   const stay =
-    anew.length === 0
-      ? (reloadWords(change) ?? 'without a restart')
+    recreated.length === 0
+      ? (describeReload(change) ?? 'without a restart')
       : `${staying} ${staying === 1 ? 'is unchanged' : 'are unchanged'}`;
   const reasons = steps
     .filter(
@@ -141,24 +144,28 @@ function howOf(change: Change): string {
     )
     .map(({ reason }) => reason);
   return [
-    ...(anew.length === 0 || is === null
+    ...(recreated.length === 0 || is === null
       ? []
-      : [replacedWords(anew.length, { is, after, window, isFrozen })]),
+      : [describeRollout(recreated.length, { is, after, window, isFrozen })]),
     ...(staying > 0 && reasons.length === 0 ? [stay] : []),
     ...new Set(reasons),
   ].join('; ');
 }
 
 /** Describes how running containers receive new file content, or returns null if none do. */
-function reloadWords({ was, is, after }: Change): string | null {
-  if (was === null || is === null || givenNews(was.service.given, is.service.given).length === 0)
+function describeReload({ was, is, after }: Change): string | null {
+  if (
+    was === null ||
+    is === null ||
+    describeGivenChanges(was.service.given, is.service.given).length === 0
+  )
     return null;
   const { service } = is;
   const ways = new Set(service.given?.files.map(({ onChange }) => onChange));
   if (!ways.has('reload') && !ways.has('none')) return null;
   const placed = after.plan.placements.filter((one) => one.service === service.id).length;
-  const most = missingMax(service, placed);
-  const turns = isInTurn(service, after.inputs)
+  const most = maxUnavailableOf(service, placed);
+  const turns = isRollingUpdate(service, after.inputs)
     ? `${most === 1 ? 'one' : most} at a time`
     : 'all at once';
   // A changed value may affect any file.
@@ -171,21 +178,22 @@ function reloadWords({ was, is, after }: Change): string | null {
     (file) =>
       file.onChange === 'reload' && !(isSameButFiles && isSameValue(former.get(file.name), file)),
   );
-  const deed = isTold === true ? 'reloaded' : 'files are updated, but the process is not notified';
-  return `without a restart: ${deed}${placed > 1 ? `, ${turns}` : ''}`;
+  const action =
+    isTold === true ? 'reloaded' : 'files are updated, but the process is not notified';
+  return `without a restart: ${action}${placed > 1 ? `, ${turns}` : ''}`;
 }
 
 function isOfRuns({ effect }: PlanStep): boolean {
   return effect === 'add' || effect === 'anew' || effect === 'change';
 }
 
-function runWords({ run, timeZone = 'UTC' }: Service, steps: readonly PlanStep[]): string {
+function describeJob({ run, timeZone = 'UTC' }: Service, steps: readonly PlanStep[]): string {
   if (run === 'once') return 'job: runs once for this rollout';
   const isNew = steps.some(({ effect }) => effect === 'add');
   return `job: runs on the schedule ${run} (${timeZone})${isNew ? '' : '; takes effect on its next run'}`;
 }
 
-function replacedWords(
+function describeRollout(
   count: number,
   {
     is,
@@ -198,7 +206,7 @@ function replacedWords(
   const { inputs, plan } = after;
   const { why } = orderOf(service, inputs, { placements: plan.placements });
   const instances = count === 1 ? '1 instance' : `${count} instances`;
-  if (!isInTurn(service, inputs)) return `${instances}${count === 1 ? '' : ', all at once'}`;
+  if (!isRollingUpdate(service, inputs)) return `${instances}${count === 1 ? '' : ', all at once'}`;
   const { onFailure = updateDefaults.onFailure } = service.update ?? {};
   const mayBeDone = isJob(service) && service.ports.length === 0;
   const failing = `if ${count === 1 ? 'it' : 'the first'} ${mayBeDone ? 'fails' : 'does not become ready'}`;
@@ -206,15 +214,16 @@ function replacedWords(
   const change = inputs.changes?.find((one) => one.service === service.id);
   const { former, formerImage = null } = change ?? {};
   const isFormer =
-    former !== undefined && versionNews({ service: former, image: formerImage }, is).length === 0;
+    former !== undefined &&
+    describeVersionChanges({ service: former, image: formerImage }, is).length === 0;
   const frozen = isFrozen ? 'waits while the environment is frozen; ' : '';
   const way =
     onFailure === 'halt' || former === undefined || isFormer
       ? `the rollout halts ${failing}`
-      : `rolls back to ${formerName(former, service)} ${failing}`;
+      : `rolls back to ${previousVersionName(former, service)} ${failing}`;
   const back = `${frozen}${way}`;
   const placed = plan.placements.filter((one) => one.service === service.id).length;
-  const most = missingMax(service, placed);
+  const most = maxUnavailableOf(service, placed);
   const turns = count === 1 ? '' : most === 1 ? ', one at a time' : `, ${most} at a time`;
   if (why === null) return `${instances}${turns}, start-first; ${back}`;
   const { window: hours = window } = service;

@@ -1,7 +1,7 @@
 /** The interface through which planning reads this host's lease state. */
 import type { Epoch, LeaseName } from '../lease/model.ts';
 import type { HostId, ObjectId } from '../../crdt/ids.ts';
-import type { JobTurn } from '../../plugins/api.ts';
+import type { DesiredJobRun } from '../../plugins/api.ts';
 import type { Grants, Holder } from './leases.ts';
 
 /**
@@ -25,7 +25,7 @@ export interface PlanningLeases {
   /** Returns the epoch of the `planner/<env>` lease if the local guard holds it, and otherwise null. */
   plannerLease(): Epoch | null;
   /** Returns, by service, the job runs for which this host creates containers. Omitted if this host runs no jobs. */
-  jobTurns?(): ReadonlyMap<ObjectId, JobTurn>;
+  jobTurns?(): ReadonlyMap<ObjectId, DesiredJobRun>;
   /** The path `<run>/guard/lease`, which has one directory per gate containing `epoch` and `lease.json`. */
   readonly leaseRoot: string;
 }

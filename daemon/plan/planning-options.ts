@@ -9,7 +9,7 @@ import type { Config } from '../config.ts';
 import type { Epoch } from '../lease/model.ts';
 import type { CommittedPlan, EventEntry, FactEntry } from '../node-api.ts';
 import type { Crypto } from '../ports.ts';
-import type { DataFile, KeptData } from './kept-data.ts';
+import type { DataFile, VolumeData } from './volume-data.ts';
 import type { PlanningLeases } from './planning-leases.ts';
 import type { WallTime } from './windows.ts';
 
@@ -42,7 +42,7 @@ export interface PlanningOptions {
    */
   isDataKnown?(members: readonly HostView[]): boolean;
   /** The instances' volume data. If omitted, it is read from `dataFile`. */
-  readonly kept?: KeptData;
+  readonly kept?: VolumeData;
   hasLivePeer(): boolean;
   hasGateway(): boolean;
   readonly leases: PlanningLeases;

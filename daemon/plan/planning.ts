@@ -1,10 +1,10 @@
 /**
  * Coordinates planning on one node: calls the pure planning functions whenever something changes and stores their
- * decisions. See `host-reports.ts` for what hosts report, `lease-part.ts` for leases, and `automatic-planning.ts` for
+ * decisions. See `host-reports.ts` for what hosts report, `lease-involvement.ts` for leases, and `automatic-planning.ts` for
  * plans that are committed without an operator.
  */
 import { compareText } from '../../crdt/codec.ts';
-import { decidedOf, isSamePlaces } from '../../crdt/decided.ts';
+import { decidedOf, isSamePlacements } from '../../crdt/decided.ts';
 import type { DecidedInputs } from '../../crdt/decided.ts';
 import type { HostId } from '../../crdt/ids.ts';
 import { firstLevel, soleVoterLevel } from '../../crdt/levels.ts';
@@ -13,30 +13,30 @@ import type { Placement, Plan, PlanInputs } from '../../crdt/plan.ts';
 import type { DesiredView } from '../../plugins/api.ts';
 import type { CommittedPlan } from '../node-api.ts';
 import { AutomaticPlanning } from './automatic-planning.ts';
-import { changesAfter, changesLevel } from './changes.ts';
-import { heldOver, withRoom } from './awaited-room.ts';
-import { boundPlaces, filesInVolumes, placesByData } from './data-places.ts';
+import { rolloutsAfter, changesLevel } from './rollout-records.ts';
+import { heldOver, placementsThatFit } from './capacity-wait.ts';
+import { hostBoundPlacements, filesInVolumes, placementsByData } from './data-placements.ts';
 import { Departures } from './departures.ts';
 import type { Departing } from './departures.ts';
 import { eligibilityOf } from './eligibility.ts';
 import { Failover } from './failover.ts';
 import { slotKey } from './failover-input.ts';
 import { renderFirewall } from './firewall/render-firewall.ts';
-import { placesInWindow } from './held-moves.ts';
+import { placementsInWindow } from './deferred-moves.ts';
 import { HostReports } from './host-reports.ts';
-import type { HostSurroundings } from './host-surroundings.ts';
+import type { HostContext } from './host-context.ts';
 import { decidedInputs } from './inputs.ts';
-import { KeptData } from './kept-data.ts';
-import { LeasePart } from './lease-part.ts';
+import { VolumeData } from './volume-data.ts';
+import { LeaseInvolvement } from './lease-involvement.ts';
 import { exclusiveServices, leaseNameOfService } from './leases.ts';
 import { plan } from './plan.ts';
 import type { PlanningOptions } from './planning-options.ts';
 import { emptyView, renderView } from './render.ts';
 import { jobsEndedElsewhere } from './reported.ts';
-import { Rolling } from './rolling.ts';
-import type { Turned } from './rolling.ts';
+import { Rollouts } from './rollouts.ts';
+import type { RolloutResults } from './rollouts.ts';
 import { renderBalancer } from './sites/render-balancer.ts';
-import { isOfOneHost } from './storage-files.ts';
+import { isHostLocal } from './storage-files.ts';
 import { soleVoterOf } from './sole-voter.ts';
 
 export class Planning {
@@ -44,11 +44,11 @@ export class Planning {
   readonly #failover: Failover;
   readonly #automatic: AutomaticPlanning;
   readonly hosts: HostReports;
-  readonly leases: LeasePart;
+  readonly leases: LeaseInvolvement;
   /** Tracks data that instances have written to volumes outside any storage. */
-  readonly kept: KeptData;
-  readonly #rolling: Rolling;
-  readonly #watcher: Rolling;
+  readonly kept: VolumeData;
+  readonly #rolling: Rollouts;
+  readonly #watcher: Rollouts;
   #placements: readonly Placement[] = [];
   /**
    * The placements from which `#placements` was derived. The committed plan can be newer, and mixing the two would drop
@@ -62,20 +62,20 @@ export class Planning {
    * Pass the node's real `watcher` when planning a hypothetical state. A new one has observed no instances and would
    * consider no rollout complete.
    */
-  constructor(options: PlanningOptions, watcher?: Rolling) {
+  constructor(options: PlanningOptions, watcher?: Rollouts) {
     this.#options = options;
     this.hosts = new HostReports(options);
-    this.leases = new LeasePart(options, this.hosts);
+    this.leases = new LeaseInvolvement(options, this.hosts);
     this.#failover = new Failover(options.config);
-    this.#rolling = new Rolling(options, this.hosts);
+    this.#rolling = new Rollouts(options, this.hosts);
     this.#watcher = watcher ?? this.#rolling;
     this.#automatic = new AutomaticPlanning(options, {
       hosts: this.hosts,
       desired: () => this.desired(),
-      inputsFor: (decided) => this.#withFiles({ ...this.#situation(), ...decided }),
+      inputsFor: (decided) => this.#withFiles({ ...this.#observedInputs(), ...decided }),
       compute: (inputs) => this.compute(inputs),
     });
-    this.kept = options.kept ?? new KeptData(options.dataFile);
+    this.kept = options.kept ?? new VolumeData(options.dataFile);
   }
 
   nextDeadlineMs(): number {
@@ -84,7 +84,7 @@ export class Planning {
 
   /** Reevaluates the plan, failover and rollouts. Returns true if what this host must run has changed. */
   evaluate(nowMs: number): boolean {
-    if (this.#options.isOut()) return this.#rest();
+    if (this.#options.isOut()) return this.#stopAll();
     const committed = this.#options.committed();
     this.kept.look(this.hosts.members(), this.#options.facts());
     this.#automatic.evaluate(committed, nowMs);
@@ -98,7 +98,7 @@ export class Planning {
       self: this.#options.self,
       placements: this.#evaluatedPlaces,
       exclusive: exclusiveServices(committed.inputs),
-      isBound: boundPlaces(committed.inputs, this.kept),
+      isBound: hostBoundPlacements(committed.inputs, this.kept),
       services,
       images: committed.inputs.images,
       hosts: this.hosts.forFailover(),
@@ -110,11 +110,11 @@ export class Planning {
     this.#failoverDueMs = outcome.nextDeadlineMs;
     for (const event of outcome.events) this.#options.emit(event);
     const own = [...outcome.own, ...this.leases.standby(committed)];
-    const isSame = isSamePlaces(this.#placements, own);
+    const isSame = isSamePlacements(this.#placements, own);
     this.#placements = own;
     const look = { nowMs, committed, places: () => this.effective() };
     const hasTurned = this.#rolling.evaluate(look);
-    this.#commitTurned(committed, this.#rolling.turned(look));
+    this.#commitRolloutResults(committed, this.#rolling.turned(look));
     return !isSame || hasTurned;
   }
 
@@ -122,7 +122,7 @@ export class Planning {
    * Commits a plan that records completed and rolled-back rollouts, because status facts alone do not survive a power
    * failure.
    */
-  #commitTurned({ inputs }: CommittedPlan, turned: Turned): void {
+  #commitRolloutResults({ inputs }: CommittedPlan, turned: RolloutResults): void {
     if (turned.size === 0) return;
     const changes = (inputs.changes ?? []).map((change) => ({
       ...change,
@@ -137,7 +137,10 @@ export class Planning {
         text: `rolling back ${name} to its previous version because the new version did not become ready`,
       });
     }
-    const next = { ...this.#withFiles({ ...this.#situation(), ...decidedOf(inputs) }), changes };
+    const next = {
+      ...this.#withFiles({ ...this.#observedInputs(), ...decidedOf(inputs) }),
+      changes,
+    };
     const planEpoch = this.#options.leases.plannerLease() ?? 0;
     this.#options.commit({ inputs: next, plan: this.compute(next), planEpoch });
   }
@@ -150,20 +153,20 @@ export class Planning {
     if (time === undefined) return places;
     const { inputs } = committed;
     const view = this.#options.envView();
-    return placesInWindow(places, { inputs, view, time, seen: () => this.hosts.seen() });
+    return placementsInWindow(places, { inputs, view, time, seen: () => this.hosts.seen() });
   }
 
   #placesWithData(committed: CommittedPlan): readonly Placement[] {
     if (this.kept.isEmpty) return committed.plan.placements;
     const seen = this.hosts.seen();
-    return placesByData(committed, this.kept, {
+    return placementsByData(committed, this.kept, {
       hosts: () => this.hosts.forPlan(),
       runs: ({ service, slot }, host) =>
         seen.get(slotKey(service, slot))?.some((one) => one.host === host) === true,
     });
   }
 
-  #rest(): boolean {
+  #stopAll(): boolean {
     this.#failoverDueMs = this.#automatic.dueMs = Number.POSITIVE_INFINITY;
     const had = this.#placements.length > 0;
     this.#placements = [];
@@ -221,7 +224,7 @@ export class Planning {
    * Builds plan inputs from the current desired state and hosts, with the committed placements as the starting point.
    */
   inputs(): PlanInputs {
-    return this.#withFiles({ ...this.desired(), ...this.#situation() });
+    return this.#withFiles({ ...this.desired(), ...this.#observedInputs() });
   }
 
   /** Builds hypothetical plan inputs for the given desired state and members. */
@@ -232,7 +235,7 @@ export class Planning {
   }
 
   #withFiles(inputs: PlanInputs): PlanInputs {
-    const bound = (inputs.storage ?? []).filter(isOfOneHost);
+    const bound = (inputs.storage ?? []).filter(isHostLocal);
     const members = this.#options.hosts();
     const files = [
       ...(bound.length === 0 ? [] : this.#options.filesOf(bound, members)),
@@ -245,7 +248,7 @@ export class Planning {
   }
 
   /** Returns the observed part of the plan inputs: the current hosts and placements. */
-  #situation(): Omit<PlanInputs, keyof DecidedInputs> {
+  #observedInputs(): Omit<PlanInputs, keyof DecidedInputs> {
     const view = this.#options.envView();
     const hosts = this.hosts.forPlan();
     const present =
@@ -263,17 +266,17 @@ export class Planning {
 
   desired(): DecidedInputs {
     const view = this.#options.envView();
-    const inForce = this.#options.committed();
-    const { inputs: committed = null, pointer } = inForce ?? {};
+    const activePlan = this.#options.committed();
+    const { inputs: committed = null, pointer } = activePlan ?? {};
     const { changes: _before, ...decided } = decidedInputs(view, committed);
     if ((view.needs ?? firstLevel) < changesLevel) return decided;
-    const changes = changesAfter(decided, committed, {
+    const changes = rolloutsAfter(decided, committed, {
       sha256: (bytes) => this.#options.crypto.sha256(bytes),
       number: (pointer?.seq ?? 0) + 1,
       isComplete: (service) =>
-        inForce !== null &&
+        activePlan !== null &&
         this.#watcher.isComplete(service, {
-          committed: inForce,
+          committed: activePlan,
           places: () => this.effective(),
         }),
       isMostlyUnhealthy: (service, revision) => this.hosts.isMostlyUnhealthy(service, revision),
@@ -296,7 +299,7 @@ export class Planning {
   }
 
   /** Returns this host's placements, except those that must wait for capacity. */
-  #beginning(committed: CommittedPlan, { keep }: Departing): readonly Placement[] {
+  #startablePlacements(committed: CommittedPlan, { keep }: Departing): readonly Placement[] {
     const { self } = this.#options;
     const { inputs } = committed;
     const planned = this.#placesWithData(committed);
@@ -310,7 +313,7 @@ export class Planning {
         ),
     );
     const exclusive = exclusiveServices(inputs);
-    return withRoom(this.#placements, {
+    return placementsThatFit(this.#placements, {
       inputs,
       host: inputs.hosts.find(({ id }) => id === self),
       hasHeldOver,
@@ -337,7 +340,7 @@ export class Planning {
       clusterId,
       env,
       self: { id: self, name: host.name, meta: host.meta, advertise },
-      placements: this.#beginning(committed, departing),
+      placements: this.#startablePlacements(committed, departing),
       storage: this.leases.storage(committed),
       ...departing,
       level: this.#options.level,
@@ -355,11 +358,11 @@ export class Planning {
       reach: (other) => this.#options.reach(other),
       sha256: (bytes) => crypto.sha256(bytes),
     });
-    return this.#withWaysIn({ self, view: this.leases.withReadyLeases(view), committed, live });
+    return this.#withIngress({ self, view: this.leases.withReadyLeases(view), committed, live });
   }
 
-  #withWaysIn(own: Pick<HostSurroundings, 'self' | 'view' | 'committed' | 'live'>): DesiredView {
-    const around: HostSurroundings = {
+  #withIngress(own: Pick<HostContext, 'self' | 'view' | 'committed' | 'live'>): DesiredView {
+    const around: HostContext = {
       ...own,
       document: this.#options.envView(),
       hosts: this.#options.hosts(),

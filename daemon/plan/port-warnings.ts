@@ -26,9 +26,14 @@ export function portWarnings(
     .filter(({ id }) => placed.has(id))
     .flatMap((service) => {
       const lost = hasImagePorts(service)
-        ? claimsOf(service).flatMap(({ key }) => lostWords(service, key, owners.get(key)) ?? [])
+        ? claimsOf(service).flatMap(
+            ({ key }) => imagePortWarning(service, key, owners.get(key)) ?? [],
+          )
         : [];
-      return [...lost, ...service.ports.flatMap((port) => apartWords(service, port, owners) ?? [])];
+      return [
+        ...lost,
+        ...service.ports.flatMap((port) => splitPortWarning(service, port, owners) ?? []),
+      ];
     });
 }
 
@@ -45,13 +50,17 @@ function ownersOf(services: readonly Service[]): Owners {
 }
 
 /** This is only a warning, because many images declare ports that they never use. */
-function lostWords({ name }: Service, key: string, owner: Service | undefined): string | null {
+function imagePortWarning(
+  { name }: Service,
+  key: string,
+  owner: Service | undefined,
+): string | null {
   if (owner === undefined) return null;
   const [port] = key.split('/');
   return `${name} may be unable to use port ${port}, which its image declares: that port routes to ${owner.name} on every host. Use \`expose\` to list the ports that ${name} needs`;
 }
 
-function apartWords(
+function splitPortWarning(
   { id, name, publish }: Service,
   port: Service['ports'][number],
   owners: Owners,

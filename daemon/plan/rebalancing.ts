@@ -6,7 +6,7 @@
  * Rebalancing always converges: each move reduces the sum of the squared instance counts per service and host, and
  * moves that would cause the planner to relocate anything else are skipped. Pure.
  */
-import { isSamePlaces } from '../../crdt/decided.ts';
+import { isSamePlacements } from '../../crdt/decided.ts';
 import { hash32 } from '../../crdt/hash32.ts';
 import type { HostId, ObjectId } from '../../crdt/ids.ts';
 import type { Service } from '../../crdt/objects.ts';
@@ -54,7 +54,7 @@ export function rebalanced(
   for (let tries = 0; moves.length > 0 && tries < triesMax; tries++) {
     const next = { ...inputs, previous: withMoves(inputs.previous, moves) };
     const plan = compute(next);
-    if (isSamePlaces(plan.placements, next.previous)) return { inputs: next, plan, moves };
+    if (isSamePlacements(plan.placements, next.previous)) return { inputs: next, plan, moves };
     const places = new Map(plan.placements.map((one) => [keyOf(one), one.host]));
     const disturbed = new Set(
       next.previous.flatMap((one) => (places.get(keyOf(one)) === one.host ? [] : [one.service])),
@@ -84,7 +84,7 @@ export function spreadOut(
 }
 
 /** Formats each move as 'site-2 from h1 to h3'. */
-export function moveWords(
+export function formatMoves(
   moves: readonly Rebalancing[],
   { hosts }: Pick<PlanInputs, 'hosts'>,
 ): readonly string[] {

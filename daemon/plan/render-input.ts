@@ -1,11 +1,11 @@
 /** The inputs for generating one host's desired state. */
 import type { ClusterId, HostId, ObjectId } from '../../crdt/ids.ts';
-import type { InstanceEnd } from '../../crdt/facts/instances-fact.ts';
+import type { InstanceExit } from '../../crdt/facts/instances-fact.ts';
 import type { Service, Storage } from '../../crdt/objects.ts';
 import type { Placement, PlanInputs } from '../../crdt/plan.ts';
 import type { Epoch, LeaseName } from '../lease/model.ts';
-import type { Goal } from './goals.ts';
-import type { JobTurn, Leaving } from '../../plugins/api.ts';
+import type { Goal } from './rollout-goals.ts';
+import type { DesiredJobRun, DrainingInstance } from '../../plugins/api.ts';
 import type { Holder } from './leases.ts';
 
 /** An instance that is currently reachable. */
@@ -38,11 +38,11 @@ export interface LiveInstance {
 /** The result of a job that has finished; see `InstanceFact`. */
 export interface EndedJob {
   readonly work: string;
-  readonly end: InstanceEnd;
+  readonly end: InstanceExit;
 }
 
 /** The state that determines which spec a local instance gets during a rollout. */
-export interface Changing {
+export interface InstanceRollout {
   readonly goal: Goal;
   /** The instance's container as last reported by the container engine, or null if there is none. */
   readonly runs: { readonly spec: string; readonly isActive: boolean } | null;
@@ -77,7 +77,7 @@ export interface RenderInput {
   /** Instances to keep running although they are not placed on this host. */
   readonly keep: readonly string[];
   /** The instances that are draining, if any; see `DesiredView`. */
-  readonly leaving?: readonly Leaving[];
+  readonly leaving?: readonly DrainingInstance[];
   /** This host's feature level; see `crdt/levels.ts`. Defaults to the level of this release. */
   readonly level?: number;
   /** The environment's feature level. Defaults to the first level. */
@@ -101,9 +101,9 @@ export interface RenderInput {
    * Returns the rollout state of a placement. If omitted, instances get their service's current spec and are replaced
    * immediately.
    */
-  readonly changing?: (placement: Placement) => Changing | null;
+  readonly changing?: (placement: Placement) => InstanceRollout | null;
   /** The job runs for which this host creates containers; see `PlanningLeases`. */
-  readonly jobTurns?: ReadonlyMap<ObjectId, JobTurn> | undefined;
+  readonly jobTurns?: ReadonlyMap<ObjectId, DesiredJobRun> | undefined;
   /** The directory in which the guard process keeps one lease directory per gate. */
   readonly leaseRoot: string;
   /** Returns the address of another host's daemon, or null if it is unknown. */

@@ -7,7 +7,7 @@ import { imagePortsOf } from '../../crdt/containers/image-ports.ts';
 import type { Service, ServicePort } from '../../crdt/objects.ts';
 import { serviceAddressOf } from '../../crdt/addresses/service-address.ts';
 import { leaseNameOfService } from './leases.ts';
-import { isReached } from './render-settings.ts';
+import { isRoutable } from './render-settings.ts';
 import type { FixedPort, RoutePort, ServiceRoute } from '../../plugins/api.ts';
 
 import type { LiveInstance, RenderInput } from './render-input.ts';
@@ -27,7 +27,7 @@ export function renderRoutes(
   for (const instance of input.live)
     byService.set(instance.service, [...(byService.get(instance.service) ?? []), instance]);
   return input.inputs.services
-    .filter(isReached)
+    .filter(isRoutable)
     .map((service) => ({
       service,
       all: [...service.ports, ...imagePortsOf(service, images.get(service.image))],
@@ -143,10 +143,13 @@ function targetsOf(live: readonly LiveInstance[]): readonly LiveInstance[] {
 }
 
 /** Applies each filter in order, skipping any filter that would leave no items. */
-function narrowed<T>(items: readonly T[], wishes: readonly ((item: T) => boolean)[]): readonly T[] {
+function narrowed<T>(
+  items: readonly T[],
+  filters: readonly ((item: T) => boolean)[],
+): readonly T[] {
   let left = items;
-  for (const wish of wishes) {
-    const meeting = left.filter(wish);
+  for (const preference of filters) {
+    const meeting = left.filter(preference);
     if (meeting.length > 0) left = meeting;
   }
   return left;

@@ -4,7 +4,7 @@ import type { Service, Storage } from '../../crdt/objects.ts';
 import { parseStoragePart } from '../../crdt/containers/mount-text.ts';
 import { joinedServices } from '../../crdt/containers/shared-namespaces.ts';
 import type { ObjectId } from '../../crdt/ids.ts';
-import type { DesiredInstance, DesiredMount, JobTurn } from '../../plugins/api.ts';
+import type { DesiredInstance, DesiredMount, DesiredJobRun } from '../../plugins/api.ts';
 
 /**
  * Returns the mounts for the storage that a service follows: each declared part at its target path, or otherwise the
@@ -58,7 +58,7 @@ export function sharedOrder(service: Service): DesiredInstance['dependsOn'] {
 }
 
 /** Whether the service gets a cluster-wide name and ports. If not, only its own project can reach it. */
-export function isReached({
+export function isRoutable({
   networkMode,
   internal,
 }: Pick<Service, 'networkMode' | 'internal'>): boolean {
@@ -69,7 +69,7 @@ export function isReached({
  * Returns the settings that control when a container is started and restarted. They are not part of the container
  * itself.
  */
-export function turnsOf(service: Service): Pick<DesiredInstance, 'waitFor' | 'whenEnded'> {
+export function startPolicyOf(service: Service): Pick<DesiredInstance, 'waitFor' | 'whenEnded'> {
   const { waitFor, restart, run } = service;
   return {
     ...(waitFor === undefined ? {} : { waitFor }),
@@ -98,7 +98,7 @@ export function engineRestart(service: Service, isExclusive: boolean): DesiredIn
  */
 export function jobTurnOf(
   { id, run }: Service,
-  turns: ReadonlyMap<ObjectId, JobTurn> | undefined,
+  turns: ReadonlyMap<ObjectId, DesiredJobRun> | undefined,
 ): Pick<DesiredInstance, 'run' | 'replacement'> {
   if (run === undefined) return {};
   const turn = turns?.get(id) ?? { number: 0, mayStart: false };
@@ -124,7 +124,7 @@ export function containerOf(service: Service): Pick<DesiredInstance, 'settings'>
  * Returns the mounts without their storage initialization settings. Those apply only once, so changing them later must
  * not recreate the container.
  */
-export function lastingMounts({ mounts }: Pick<DesiredInstance, 'mounts'>): object {
+export function hashedMounts({ mounts }: Pick<DesiredInstance, 'mounts'>): object {
   if (mounts === undefined) return {};
   return {
     mounts: mounts.map(({ part, ...mount }) =>

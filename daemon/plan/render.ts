@@ -14,13 +14,13 @@ import { renderTemplate } from '../../crdt/file/templates.ts';
 import type { TemplateRef } from '../../crdt/file/templates.ts';
 import { virtualAddressOf } from '../../crdt/addresses/virtual-address.ts';
 import type { LeaseName } from '../lease/model.ts';
-import { imageOf } from './changes.ts';
+import { imageOf } from './rollout-records.ts';
 import { containerHash, workHash } from './container-hash.ts';
-import { containerFiles, hostFiles, lastingFiles } from './files/render-files.ts';
+import { containerFiles, hostFiles, immutableFileSettings } from './files/render-files.ts';
 import { holderOf } from './holders.ts';
 import { gateOf, leaseNameOf, leaseNameOfService, leaseSubjects, storageOf } from './leases.ts';
 import { namesInNetworks } from './network-names.ts';
-import { renderChanging } from './render-changing.ts';
+import { renderDuringRollout } from './render-rollout.ts';
 import type { LiveInstance, RenderInput } from './render-input.ts';
 import { renderRoutes, serviceHost } from './render-routes.ts';
 import {
@@ -28,10 +28,10 @@ import {
   engineRestart,
   isJob,
   jobTurnOf,
-  lastingMounts,
+  hashedMounts,
   mountsOf,
   sharedOrder,
-  turnsOf,
+  startPolicyOf,
 } from './render-settings.ts';
 import type {
   DesiredInstance,
@@ -46,7 +46,7 @@ export function renderView(given: RenderInput): DesiredView {
   const services = new Map(input.inputs.services.map((service) => [service.id as string, service]));
   const numbers = new Map(input.inputs.numbers);
   const { level = knownLevel } = input;
-  const beyond: string[] = [];
+  const unsupported: string[] = [];
   const routes = renderRoutes(input, numbers);
   const namesOf = namesInNetworks(input.inputs.services, { placements: input.placements, routes });
   const instances = input.placements.flatMap((placement) => {
@@ -62,7 +62,7 @@ export function renderView(given: RenderInput): DesiredView {
       ];
     // The service requires a newer release. Keep its existing container, because one created here would be missing the
     // settings that this release does not support.
-    beyond.push(instanceOf(service, placement));
+    unsupported.push(instanceOf(service, placement));
     return [];
   });
   return {
@@ -74,7 +74,7 @@ export function renderView(given: RenderInput): DesiredView {
     advertise: input.self.advertise,
     virtualAddress: virtualAddressOf(input.clusterId),
     instances: inStartOrder(instances),
-    keep: [...input.keep, ...beyond],
+    keep: [...input.keep, ...unsupported],
     ...(input.leaving === undefined || input.leaving.length === 0
       ? {}
       : { leaving: input.leaving }),
@@ -149,13 +149,13 @@ function renderStorage(input: RenderInput): readonly DesiredStorage[] {
         .map((host) => host.id)
         .toSorted(compareText);
       const lease = isExclusive ? leaseNameOf(input.env, { kind: 'storage', id }) : null;
-      const said = lease === null ? undefined : input.holders.get(lease);
+      const reported = lease === null ? undefined : input.holders.get(lease);
       const holder = lease === null ? null : placeOf(lease, input);
       const reach = holder === null || holder === input.self.id ? null : input.reach(holder);
       const active =
-        reach === null || said === undefined || said.host !== holder
+        reach === null || reported === undefined || reported.host !== holder
           ? null
-          : { host: said.host, ...reach, epoch: said.epoch };
+          : { host: reported.host, ...reach, epoch: reported.epoch };
       const epoch = lease === null ? null : (input.held.get(lease) ?? null);
       const named = begin === undefined ? {} : { begin };
       return {
@@ -238,7 +238,7 @@ function renderPlaced(
 ): DesiredInstance {
   const changing = input.changing?.(placement) ?? null;
   if (changing === null) return renderInstance(service, placement, numbers, input);
-  return renderChanging(changing, (described) =>
+  return renderDuringRollout(changing, (described) =>
     renderInstance(described.service, placement, numbers, input, described.image),
   );
 }
@@ -282,19 +282,19 @@ function renderInstance(
     dependsOn: _order,
     stopGraceMs: _grace,
     ...shaping
-  } = { ...shape, ...lastingMounts(shape) };
+  } = { ...shape, ...hashedMounts(shape) };
   const sha256 = (bytes: Uint8Array): Uint8Array => input.sha256(bytes);
   const turn = jobTurnOf(service, input.jobTurns);
   const ofRun = turn.run === undefined ? {} : { number: turn.run.number };
   const given = containerFiles(service, input);
-  const made = { ...shaping, ...ofRun, ...lastingFiles(given.files) };
+  const made = { ...shaping, ...ofRun, ...immutableFileSettings(given.files) };
   const spec = containerHash(made, lease, service.restarts, sha256);
   // Port publishing is configured outside the container, so it does not affect the hash.
   const applied = {
     isEnabled: service.isEnabled,
     ...(service.publish === undefined ? {} : { publish: service.publish }),
     ...given,
-    ...turnsOf(service),
+    ...startPolicyOf(service),
     ...turn,
     ...(isJob(service) && turn.run === undefined
       ? jobOf(instance, workHash(shaping, service, sha256), input)

@@ -2,7 +2,7 @@
  * Decides whether a rollout starts the new instance before stopping the old one, and how many instances may be
  * unavailable at once. Used both to replace instances and to describe plans, so that the two agree. Pure.
  */
-import { isOfCompose } from '../../crdt/compose/project-name.ts';
+import { isComposeService } from '../../crdt/compose/project-name.ts';
 import { parseStoragePart } from '../../crdt/containers/mount-text.ts';
 import { joinedServices } from '../../crdt/containers/shared-namespaces.ts';
 import type { HostId } from '../../crdt/ids.ts';
@@ -10,9 +10,9 @@ import { firstLevel } from '../../crdt/levels.ts';
 import { updateDefaults } from '../../crdt/kinds/update.ts';
 import type { Service } from '../../crdt/objects.ts';
 import type { Placement, PlanInputs } from '../../crdt/plan.ts';
-import { changesLevel, takesTurns } from './changes.ts';
+import { changesLevel, usesRolloutSteps } from './rollout-records.ts';
 import { leaseNameOfService, storageOf } from './leases.ts';
-import { promisedBy, usableMemory } from './room.ts';
+import { reservedBy, usableMemory } from './capacity.ts';
 
 interface ReplacementOrder {
   readonly order: 'start-first' | 'stop-first';
@@ -38,7 +38,7 @@ export function orderOf(
   inputs: PlanInputs,
   place: ReplacementPlace = {},
 ): ReplacementOrder {
-  const why = aloneFor(service, inputs) ?? crampedOn(service, inputs, place);
+  const why = stopFirstReason(service, inputs) ?? lowMemoryReason(service, inputs, place);
   return why === null ? newFirst : { order: 'stop-first', why };
 }
 
@@ -46,17 +46,17 @@ export function orderOf(
  * Whether the service's instances are replaced in rollout steps. They are replaced all at once if a live host runs an
  * older release or an operator requested it.
  */
-export function isInTurn(service: Service, { hosts, changes }: PlanInputs): boolean {
+export function isRollingUpdate(service: Service, { hosts, changes }: PlanInputs): boolean {
   const change = changes?.find((one) => one.service === service.id);
   return (
-    takesTurns(service, change) &&
+    usesRolloutSteps(service, change) &&
     hosts.every(({ isAlive, level = firstLevel }) => !isAlive || level >= changesLevel) &&
     change?.isNow !== true
   );
 }
 
 /** Returns how many of the service's instances may be unavailable at the same time during a rollout. */
-export function missingMax({ update }: Pick<Service, 'update'>, instances: number): number {
+export function maxUnavailableOf({ update }: Pick<Service, 'update'>, instances: number): number {
   const { maxUnavailable = updateDefaults.maxUnavailable } = update ?? {};
   const most =
     typeof maxUnavailable === 'number'
@@ -66,9 +66,9 @@ export function missingMax({ update }: Pick<Service, 'update'>, instances: numbe
 }
 
 /** Explains why the old and new instances can never run side by side, or returns null if they can. */
-function aloneFor(service: Service, inputs: PlanInputs): string | null {
+function stopFirstReason(service: Service, inputs: PlanInputs): string | null {
   const storage = storageOf(service, inputs);
-  if (leaseNameOfService(service.id, inputs) !== null) return exclusiveWords(service);
+  if (leaseNameOfService(service.id, inputs) !== null) return exclusiveReason(service);
   if (storage !== undefined && writesToStorage(service)) return `it writes to ${storage.name}`;
   if (inputs.files?.some(({ storage: owner, path }) => owner === service.id && path !== undefined))
     return 'it writes to a volume declared by its image';
@@ -85,8 +85,8 @@ function aloneFor(service: Service, inputs: PlanInputs): string | null {
 }
 
 /** Compose services are exclusive implicitly, so explain the restriction without using that word. */
-function exclusiveWords(service: Service): string {
-  if (!isOfCompose(service)) return 'it is exclusive';
+function exclusiveReason(service: Service): string {
+  if (!isComposeService(service)) return 'it is exclusive';
   return service.mounts === undefined
     ? 'it runs as a single instance with its project (to change this, set `x-trellis: { spread: true }`)'
     : "it runs as a single instance with its project's data";
@@ -109,7 +109,7 @@ function isWritten(hostPath: string): boolean {
  * Explains why a host cannot run the old and new instances together. Only memory is checked, since they can share CPUs
  * briefly.
  */
-function crampedOn(
+function lowMemoryReason(
   service: Service,
   inputs: PlanInputs,
   { placements = inputs.previous, host }: ReplacementPlace,
@@ -117,7 +117,7 @@ function crampedOn(
   const { memoryBytes = 0 } = service.resources;
   if (memoryBytes === 0) return null;
   const homes = new Set(placements.flatMap((one) => (one.service === service.id ? one.host : [])));
-  const promised = promisedOn(inputs, placements);
+  const promised = reservedMemoryByHost(inputs, placements);
   const cramped = inputs.hosts.find(
     (one) =>
       (host === undefined ? homes.has(one.id) : host === one.id) &&
@@ -135,13 +135,13 @@ const sums = new WeakMap<
 >();
 
 /** Returns the reserved memory on each host, in bytes. */
-function promisedOn(
+function reservedMemoryByHost(
   inputs: PlanInputs,
   placements: readonly Placement[],
 ): ReadonlyMap<HostId, number> {
   const known = sums.get(inputs);
   if (known?.placements === placements) return known.sum;
-  const needs = new Map(inputs.services.map((one) => [one.id, promisedBy([one]).memoryBytes]));
+  const needs = new Map(inputs.services.map((one) => [one.id, reservedBy([one]).memoryBytes]));
   const sum = new Map<HostId, number>();
   for (const { service, host } of placements)
     sum.set(host, (sum.get(host) ?? 0) + (needs.get(service) ?? 0));

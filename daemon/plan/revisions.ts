@@ -28,10 +28,10 @@ export function revisionOf(
   const manifest = image?.manifest ?? '';
   const before = known.get(service);
   if (before?.image === manifest) return before.revision;
-  const said = shaping.flatMap((name) =>
+  const declared = shaping.flatMap((name) =>
     service[name] === undefined ? [] : [[name, service[name]]],
   );
-  const revision = hex(sha256(encode([said, manifest]))).slice(0, revisionChars);
+  const revision = hex(sha256(encode([declared, manifest]))).slice(0, revisionChars);
   known.set(service, { image: manifest, revision });
   return revision;
 }
@@ -39,7 +39,7 @@ export function revisionOf(
 /**
  * Combines the container settings of `former` with the service's current instance count, placement and update settings.
  */
-export function describedAs(former: Service, now: Service): Service {
+export function withContainerSettingsOf(former: Service, now: Service): Service {
   const rest: Record<string, unknown> = { ...now };
   for (const name of shaping) {
     if (former[name] === undefined) delete rest[name];

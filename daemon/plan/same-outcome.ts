@@ -1,9 +1,9 @@
 /** Checks whether two plans would run the same instances on the same hosts. */
 import { compareText } from '../../crdt/codec.ts';
-import { isSamePlaces } from '../../crdt/decided.ts';
+import { isSamePlacements } from '../../crdt/decided.ts';
 import type { CommittedPlan } from '../node-api.ts';
-import { quietDynamics } from './candidate-dynamics.ts';
-import { fitCandidates } from './candidates.ts';
+import { emptyDynamics } from './candidate-dynamics.ts';
+import { eligibleCandidates } from './candidates.ts';
 import { committedInputs, leaseSubjects } from './leases.ts';
 
 type Outcome = Pick<CommittedPlan, 'inputs' | 'plan'>;
@@ -13,7 +13,7 @@ type Outcome = Pick<CommittedPlan, 'inputs' | 'plan'>;
  * only one placement.
  */
 export function isSameOutcome(a: Outcome, b: Outcome): boolean {
-  return isSamePlaces(a.plan.placements, b.plan.placements) && mayHoldKey(a) === mayHoldKey(b);
+  return isSamePlacements(a.plan.placements, b.plan.placements) && mayHoldKey(a) === mayHoldKey(b);
 }
 
 /**
@@ -26,7 +26,7 @@ function mayHoldKey({ inputs, plan: { placements } }: Outcome): string {
   return JSON.stringify(
     subjects.map((subject) => [
       subject.lease,
-      fitCandidates(subject, seen, quietDynamics, Infinity).toSorted(compareText),
+      eligibleCandidates(subject, seen, emptyDynamics, Infinity).toSorted(compareText),
     ]),
   );
 }

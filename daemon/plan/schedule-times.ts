@@ -83,7 +83,7 @@ function firstOf(
       const wantedMs = localMs + (hour * 60 + minute) * minuteMs;
       if (wantedMs - behind <= afterMs) continue;
       if (first !== null && wantedMs - ahead >= first) return first;
-      for (const atMs of momentsOf(wantedMs, change, schedule.isEveryHour))
+      for (const atMs of timestampsOf(wantedMs, change, schedule.isEveryHour))
         if (atMs > afterMs && (first === null || atMs < first)) first = atMs;
     }
   return first;
@@ -104,16 +104,16 @@ function changeIn(fromMs: number, toMs: number, offsetAt: Offset): ClockChange {
 }
 
 /** Returns the timestamps at which a job scheduled for the given local time should run. */
-function momentsOf(
+function timestampsOf(
   wantedMs: number,
   { atMs, before, after }: ClockChange,
   isEveryHour: boolean,
 ): readonly number[] {
   if (before === after) return [wantedMs - before];
-  const moments = [
+  const timestamps = [
     ...(wantedMs - before < atMs ? [wantedMs - before] : []),
     ...(wantedMs - after >= atMs ? [wantedMs - after] : []),
   ];
-  if (isEveryHour) return moments;
-  return [moments[0] ?? atMs];
+  if (isEveryHour) return timestamps;
+  return [timestamps[0] ?? atMs];
 }

@@ -1,16 +1,16 @@
 /** Derives a slot's rollout progress from what its host reports about the instance. Pure. */
 import type { InstanceFact } from '../../crdt/facts/instances-fact.ts';
-import { takesTurns } from './changes.ts';
-import { hasRefusedIt } from './goals.ts';
-import type { Goal } from './goals.ts';
-import type { RollingService, RollingSlot } from './turns.ts';
+import { usesRolloutSteps } from './rollout-records.ts';
+import { hasRejectedTarget } from './rollout-goals.ts';
+import type { Goal } from './rollout-goals.ts';
+import type { RollingService, RollingSlot } from './rollout-steps.ts';
 
-export function isInTurn({ wanted, change }: Goal): boolean {
-  return takesTurns(wanted.service, change);
+export function goalUsesSteps({ wanted, change }: Goal): boolean {
+  return usesRolloutSteps(wanted.service, change);
 }
 
 /** Whether the instance has a container. */
-export function isThere({ containerId }: InstanceFact): boolean {
+export function hasContainer({ containerId }: InstanceFact): boolean {
   return containerId !== '';
 }
 
@@ -29,12 +29,12 @@ export function stateOf(
 ): Pick<RollingSlot, 'isServing' | 'fits' | 'isDue' | 'hasRefused'> {
   if (instance === undefined)
     return { isServing: false, fits: false, isDue: false, hasRefused: false };
-  const isFit = isThere(instance) && fits(instance, goal);
+  const isFit = hasContainer(instance) && fits(instance, goal);
   return {
     isServing: isServing(instance),
     fits: isFit,
-    isDue: isThere(instance) && !isFit,
-    hasRefused: hasRefusedIt(instance, goal),
+    isDue: hasContainer(instance) && !isFit,
+    hasRefused: hasRejectedTarget(instance, goal),
   };
 }
 
@@ -49,7 +49,7 @@ export function isServing({ state, health, isLeaving, isDone }: InstanceFact): b
  * also the last.
  */
 export function isComplete({ slots, isProven }: RollingService, goal: Goal): boolean {
-  const isWatched = !isProven && isInTurn(goal);
+  const isWatched = !isProven && goalUsesSteps(goal);
   return slots.every((slot) => slot.isGivenUp || (slot.fits && slot.isServing && !isWatched));
 }
 

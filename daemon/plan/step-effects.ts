@@ -5,15 +5,20 @@
 import type { HostId } from '../../crdt/ids.ts';
 import type { PlanStep } from '../../crdt/plan.ts';
 import type { LeaseName } from '../lease/model.ts';
-import { keyOf } from './fates.ts';
-import type { Judge, Judged, PlacedInstance, Planned } from './fates.ts';
+import { keyOf } from './planned-actions.ts';
+import type {
+  ActionPredictor,
+  InstanceAction,
+  PlacedInstance,
+  Planned,
+} from './planned-actions.ts';
 import { leaseNameOfService, leaseSubjects } from './leases.ts';
 import { compareSteps } from './plan-diff.ts';
 
-interface Around {
+interface StepContext {
   readonly before: Planned | null;
   readonly after: Planned;
-  readonly judge: Judge;
+  readonly judge: ActionPredictor;
   /** Returns the host that holds the lease, or null if no holder is known. */
   readonly holderOf: (lease: LeaseName) => HostId | null;
 }
@@ -27,7 +32,10 @@ interface Placed extends PlacedInstance {
 }
 
 /** Extends `steps`, the differences between the two plans, with their indirect effects. */
-export function completeSteps(steps: readonly PlanStep[], around: Around): readonly PlanStep[] {
+export function completeSteps(
+  steps: readonly PlanStep[],
+  around: StepContext,
+): readonly PlanStep[] {
   const judged = new Map(
     [...around.judge.verdicts(placedBefore(around)).values()]
       .flat()
@@ -47,7 +55,7 @@ export function completeSteps(steps: readonly PlanStep[], around: Around): reado
   return [...noticed, ...others].toSorted(compareSteps);
 }
 
-function placedBefore({ before, holderOf, judge }: Around): readonly Placed[] {
+function placedBefore({ before, holderOf, judge }: StepContext): readonly Placed[] {
   if (before === null) return [];
   const { inputs, plan } = before;
   const enabled = new Set(
@@ -70,7 +78,7 @@ function placedBefore({ before, holderOf, judge }: Around): readonly Placed[] {
     });
 }
 
-function withEffect(step: PlanStep, { fate, instance }: Judged<Placed>): PlanStep {
+function withEffect(step: PlanStep, { fate, instance }: InstanceAction<Placed>): PlanStep {
   if (fate === 'stays') return step;
   if (fate !== 'handed-over' || instance.isNowhere) return { ...step, effect: 'anew' };
   return { ...step, kind: 'move', effect: 'move', from: step.host, host: '' };
@@ -78,7 +86,7 @@ function withEffect(step: PlanStep, { fate, instance }: Judged<Placed>): PlanSte
 
 /** Returns the step to display for an instance, or null if it keeps running unchanged. */
 function stepOf(
-  { fate, why: reason, instance }: Judged<Placed>,
+  { fate, why: reason, instance }: InstanceAction<Placed>,
   names: ReadonlyMap<HostId, string>,
 ): PlanStep | null {
   const { service, slot, lease, isNowhere } = instance;

@@ -12,7 +12,7 @@ import type { Storage } from '../../crdt/objects.ts';
 import type { PlanHost } from '../../crdt/plan.ts';
 import type { StorageFiles } from '../../crdt/facts/storage-files.ts';
 
-export interface Keepers {
+export interface FileOwners {
   /** The hosts that may start the service, or null if no host has files and any may start it. */
   readonly hosts: ReadonlySet<HostId> | null;
   /** Why other hosts may not start the service, as a phrase that follows a host name. */
@@ -24,14 +24,14 @@ export interface Keepers {
   readonly isNamed?: boolean;
 }
 
-const anybody: Keepers = Object.freeze({ hosts: null, why: '' });
+const anyHost: FileOwners = Object.freeze({ hosts: null, why: '' });
 
 /** Whether the storage is local and not shared, so that each host has its own separate files. */
-export function isOfOneHost({ driver, isShared }: Pick<Storage, 'driver' | 'isShared'>): boolean {
+export function isHostLocal({ driver, isShared }: Pick<Storage, 'driver' | 'isShared'>): boolean {
   return driver === 'local' && isShared !== true;
 }
 
-export interface KeepersInput {
+export interface FileOwnersInput {
   readonly storage: Pick<Storage, 'id' | 'name' | 'path' | 'begin'>;
   /** The files that hosts have reported, or undefined if there are no reports. */
   readonly files: StorageFiles | undefined;
@@ -46,15 +46,15 @@ export interface KeepersInput {
   readonly count: number;
 }
 
-type Said = StorageFiles['hosts'][number];
+type FilesReport = StorageFiles['hosts'][number];
 
-export function keepersOf(input: KeepersInput): Keepers {
+export function fileOwnersOf(input: FileOwnersInput): FileOwners {
   const { storage, files } = input;
-  const said = files?.hosts ?? [];
+  const reported = files?.hosts ?? [];
   const { begin } = storage;
-  const newest = Math.max(files?.use ?? 0, begin?.use ?? 0, ...said.map(({ use }) => use));
-  if (newest === 0) return beginnersOf(input, said);
-  const last = said.filter(({ use }) => use === newest).map(({ host }) => host);
+  const newest = Math.max(files?.use ?? 0, begin?.use ?? 0, ...reported.map(({ use }) => use));
+  if (newest === 0) return initialHostsOf(input, reported);
+  const last = reported.filter(({ use }) => use === newest).map(({ host }) => host);
   // The operator's choice applies only until the first run, after which the host itself reports that it used the files.
   if (begin?.use === newest && last.length === 0)
     return { ...chosen([begin.host], input, ''), isNamed: true };
@@ -62,23 +62,23 @@ export function keepersOf(input: KeepersInput): Keepers {
 }
 
 /** Returns the hosts on which a service that has never run may start. */
-function beginnersOf(input: KeepersInput, said: readonly Said[]): Keepers {
+function initialHostsOf(input: FileOwnersInput, reported: readonly FilesReport[]): FileOwners {
   const { storage, awaited = () => [] } = input;
-  const hasSaid = (id: HostId): boolean => said.some(({ host }) => host === id);
-  const silent = awaited().find(({ id, isAlive }) => isAlive && !hasSaid(id));
+  const hasReported = (id: HostId): boolean => reported.some(({ host }) => host === id);
+  const silent = awaited().find(({ id, isAlive }) => isAlive && !hasReported(id));
   if (silent !== undefined) {
     const why = `is waiting for ${silent.name} to report its files in ${storage.path}`;
     return { hosts: new Set(), why };
   }
-  const full = said.filter(({ hasFiles }) => hasFiles).map(({ host }) => host);
-  return full.length === 0 ? anybody : chosen(full, input, 'have files');
+  const full = reported.filter(({ hasFiles }) => hasFiles).map(({ host }) => host);
+  return full.length === 0 ? anyHost : chosen(full, input, 'have files');
 }
 
 function chosen(
   found: readonly HostId[],
-  { storage: { name, path }, files, hosts, count }: KeepersInput,
+  { storage: { name, path }, files, hosts, count }: FileOwnersInput,
   words: string,
-): Keepers {
+): FileOwners {
   const namesOf = (ids: readonly HostId[]): string =>
     ids
       .map(
@@ -116,19 +116,19 @@ export function filesOf(
   facts: Iterable<readonly [HostId, StorageFact]>,
   uses: ReadonlyMap<string, number>,
 ): readonly StorageFiles[] {
-  const said = new Map<string, Said[]>();
+  const reported = new Map<string, FilesReport[]>();
   for (const [host, fact] of facts)
     for (const { id, use, hasFiles } of fact.storage) {
       // Hosts on older releases do not report these fields, and are waited for like hosts that have not reported at
       // all.
       if (use === undefined || hasFiles === undefined) continue;
-      said.set(id, [...(said.get(id) ?? []), { host, use, hasFiles }]);
+      reported.set(id, [...(reported.get(id) ?? []), { host, use, hasFiles }]);
     }
   return storage
     .map(({ id }) => ({
       storage: id,
       use: uses.get(id) ?? 0,
-      hosts: (said.get(id) ?? []).toSorted((a, b) => (a.host < b.host ? -1 : 1)),
+      hosts: (reported.get(id) ?? []).toSorted((a, b) => (a.host < b.host ? -1 : 1)),
     }))
     .toSorted((a, b) => (a.storage < b.storage ? -1 : 1));
 }

@@ -8,7 +8,7 @@
 import { formatDayTime, parseWindows, zonesOf } from '../../crdt/window-text.ts';
 import type { WindowSpan } from '../../crdt/window-text.ts';
 import type { Service } from '../../crdt/objects.ts';
-import { localMsOf, momentOf } from './local-time.ts';
+import { localMsOf, timestampOf } from './local-time.ts';
 import type { ZoneOffset } from './local-time.ts';
 
 /** This host's wall clock time and time zone data. */
@@ -56,7 +56,7 @@ export function waitsUntilMs(
  * Formats when the service's window next opens in the window's time zone, such as 'Sun 02:00 Europe/Berlin'. Returns
  * null if nothing has to wait.
  */
-export function waitWords(
+export function formatNextWindow(
   service: Pick<Service, 'window'>,
   environment: { readonly window?: string },
   now: WallTime,
@@ -116,8 +116,8 @@ function timesOf(
   const times = [];
   for (let day = today - daysBefore; day <= today + daysAfter; day++) {
     if (!days.includes(weekdayOf(day))) continue;
-    const fromMs = momentOf(day * dayMs + from * minuteMs, zone, offsetOf);
-    const endMs = momentOf(day * dayMs + to * minuteMs, zone, offsetOf);
+    const fromMs = timestampOf(day * dayMs + from * minuteMs, zone, offsetOf);
+    const endMs = timestampOf(day * dayMs + to * minuteMs, zone, offsetOf);
     times.push({ fromMs, untilMs: endMs > fromMs ? endMs : fromMs + (to - from) * minuteMs });
   }
   return times;

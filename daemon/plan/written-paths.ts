@@ -26,7 +26,7 @@ export function writtenData(view: EnvView, name: string): readonly string[] {
 }
 
 /** A storage directory on this host that is written to. */
-export interface WrittenPlace {
+export interface WrittenDirectory {
   readonly path: string;
   /** The services that write to the directory, or the storage's name if this host only keeps a replica. */
   readonly writers: readonly string[];
@@ -36,7 +36,10 @@ export interface WrittenPlace {
  * Returns the writable storage directories on this host. Read-only directories are omitted because they need no free
  * space and may be on a read-only disk. `storage` contains the names of this host's storage.
  */
-export function writtenPlaces(view: EnvView, storage: ReadonlySet<string>): WrittenPlace[] {
+export function writtenDirectories(
+  view: EnvView,
+  storage: ReadonlySet<string>,
+): WrittenDirectory[] {
   const writers = new Map<string, Set<string>>();
   const add = (path: string, writer: string): void => {
     const known = writers.get(path);

@@ -41,7 +41,7 @@ export class FirewallFirst {
   /** Wraps a plugin so that it waits for the firewall. `kinds` lists the kinds of ports that the plugin opens. */
   opener(running: RunningPlugin, kinds: readonly DesiredRule['kind'][]): RunningPlugin {
     return withReconcile(running, async (view, signal) => {
-      const isAhead = closedIn(view).some(
+      const isAhead = restrictedRules(view).some(
         (rule) => kinds.includes(rule.kind) && this.#passed?.has(keyOf(rule)) === false,
       );
       if (!isAhead || this.#isOverdue || view.isEarly === true)
@@ -60,7 +60,7 @@ export class FirewallFirst {
   }
 
   #pass(view: DesiredView): void {
-    this.#passed = new Set(closedIn(view).map(keyOf));
+    this.#passed = new Set(restrictedRules(view).map(keyOf));
     this.#isOverdue = false;
     if (this.#limit === null) return;
     this.stop();
@@ -68,7 +68,7 @@ export class FirewallFirst {
   }
 }
 
-function closedIn({ firewall }: DesiredView): readonly DesiredRule[] {
+function restrictedRules({ firewall }: DesiredView): readonly DesiredRule[] {
   if (firewall === undefined || firewall.policy === 'off') return [];
   return firewall.rules.filter(({ from }) => from !== undefined);
 }

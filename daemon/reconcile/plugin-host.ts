@@ -58,13 +58,13 @@ export class PluginHost {
    */
   async start(installed: readonly Installed[]): Promise<readonly Started[]> {
     for (const { plugin, config } of inOrder(installed))
-      await this.#begin(plugin, parse(plugin, config), 0);
+      await this.#startPlugin(plugin, parse(plugin, config), 0);
     this.#isUp = true;
     return [...this.#started];
   }
 
   /** Starts one plugin. Resolves when it has started, failed or timed out, and never rejects. */
-  async #begin(plugin: Plugin, config: unknown, failures: number): Promise<void> {
+  async #startPlugin(plugin: Plugin, config: unknown, failures: number): Promise<void> {
     const { name } = plugin;
     const begin = async (): Promise<void> => {
       let running: RunningPlugin;
@@ -72,21 +72,21 @@ export class PluginHost {
         running = await plugin.start(this.#context(name), config);
       } catch (error) {
         this.#disable(name, reasonOf(error));
-        this.#tryAgain(plugin, config, failures + 1);
+        this.#scheduleRetry(plugin, config, failures + 1);
         return;
       }
-      this.#take({ name, running });
+      this.#register({ name, running });
     };
     const beginning = begin();
     try {
-      await within(this.#options.clock, startLimitMs, beginning);
+      await withTimeout(this.#options.clock, startLimitMs, beginning);
     } catch {
       // Only the timeout can reject here. The plugin keeps starting in the background.
       this.#disable(name, `startup is taking more than ${startLimitMs / 1_000} s`);
     }
   }
 
-  #take(started: Started): void {
+  #register(started: Started): void {
     const { name, running } = started;
     const { log } = this.#options;
     if (this.#isOver) {
@@ -107,27 +107,27 @@ export class PluginHost {
     this.#options.log.error('plugin.disabled', { plugin, reason });
   }
 
-  #tryAgain(plugin: Plugin, config: unknown, failures: number): void {
+  #scheduleRetry(plugin: Plugin, config: unknown, failures: number): void {
     if (this.#isOver) return;
     const pauseMs = Math.min(retryMsMax, retryMsMin * 2 ** Math.min(failures - 1, 10));
     const timer = this.#options.clock.setTimer(pauseMs, () => {
-      void this.#begin(plugin, config, failures);
+      void this.#startPlugin(plugin, config, failures);
     });
     this.#retries.set(plugin.name, timer);
   }
 
   /** Cancels all retries. A plugin that is still starting is stopped as soon as it has started. */
-  #giveUp(): void {
+  #cancelStarts(): void {
     this.#isOver = true;
     for (const timer of this.#retries.values()) timer.cancel();
     this.#retries.clear();
   }
 
   async stop(): Promise<void> {
-    this.#giveUp();
+    this.#cancelStarts();
     for (const { name, running } of this.#started.toReversed()) {
       try {
-        await within(this.#options.clock, stopLimitMs, running.stop());
+        await withTimeout(this.#options.clock, stopLimitMs, running.stop());
       } catch (error) {
         this.#options.log.warn('plugin.stop-failed', { plugin: name, error: String(error) });
       }
@@ -140,7 +140,7 @@ export class PluginHost {
    * whose cleanup failed.
    */
   async purge(signal: AbortSignal): Promise<readonly string[]> {
-    this.#giveUp();
+    this.#cancelStarts();
     const left: string[] = [];
     for (const { name, running } of this.#started.toReversed()) {
       try {
@@ -179,12 +179,12 @@ export class PluginHost {
 /** Sorts plugins so that each comes after those that provide what it requires, and otherwise keeps their order. */
 export function inOrder(installed: readonly Installed[]): readonly Installed[] {
   const waiting = [...installed];
-  const twin = installed.find(({ plugin }, at) =>
+  const duplicate = installed.find(({ plugin }, at) =>
     installed.slice(0, at).some((other) => other.plugin.name === plugin.name),
   );
-  if (twin !== undefined)
+  if (duplicate !== undefined)
     throw new ClusterError('PLUGIN_CONFIG_INVALID', {
-      plugin: twin.plugin.name,
+      plugin: duplicate.plugin.name,
       reason: 'another plugin has the same name',
     });
   const provided = new Set<string>();
@@ -223,7 +223,7 @@ function parse(plugin: Plugin, config: unknown): unknown {
   }
 }
 
-async function within<T>(clock: Clock, limitMs: number, work: Promise<T>): Promise<T> {
+async function withTimeout<T>(clock: Clock, limitMs: number, work: Promise<T>): Promise<T> {
   let cancel = (): void => {};
   const limit = new Promise<never>((_, reject) => {
     const timer = clock.setTimer(limitMs, () => reject(new Error(`timed out after ${limitMs} ms`)));

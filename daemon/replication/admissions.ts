@@ -10,7 +10,7 @@ import { compareText } from '../../crdt/codec.ts';
 import { hex } from '../../crdt/ids.ts';
 import type { Hash, HostId, NodeId, SessionId } from '../../crdt/ids.ts';
 import type { InviteRecord, MemberRecord } from '../../crdt/records.ts';
-import type { Named, Signer, Standing } from './standing.ts';
+import type { HashedRecord, Signer, Authorization } from './authorization.ts';
 
 const namedMax = 8;
 
@@ -24,8 +24,8 @@ export interface MemberEntry {
 export interface AdmissionRecords {
   /** All admissions of each node key. There can be several if a host joined through two members at once. */
   readonly members: ReadonlyMap<NodeId, readonly MemberEntry[]>;
-  readonly invites: ReadonlyMap<string, Named<InviteRecord>>;
-  readonly standing: Standing;
+  readonly invites: ReadonlyMap<string, HashedRecord<InviteRecord>>;
+  readonly standing: Authorization;
   signer(session: SessionId): Signer | null;
 }
 
@@ -37,7 +37,7 @@ export interface Admitted {
 }
 
 export function admitted(records: AdmissionRecords): Admitted {
-  const judge = new Judge(records);
+  const judge = new AdmissionValidator(records);
   const active = new Map<NodeId, MemberEntry>();
   const uses = new Map<string, number>();
   const hosts = new Set<HostId>();
@@ -79,7 +79,7 @@ export function byRank(a: MemberEntry, b: MemberEntry): number {
  * Checks whether an admission was authorized. Results are cached because many hosts are admitted by the same few
  * members.
  */
-class Judge {
+class AdmissionValidator {
   readonly #records: AdmissionRecords;
   readonly #verdicts = new Map<Hash, boolean>();
 
@@ -118,7 +118,7 @@ class Judge {
 }
 
 /** Builds the event text and details that report excluded hosts. */
-export function keptOut(entries: readonly MemberEntry[]): {
+export function describeExcluded(entries: readonly MemberEntry[]): {
   readonly text: string;
   readonly details: Readonly<Record<string, unknown>>;
 } {

@@ -5,7 +5,7 @@ import { entryOf, indexOf } from './chain-entry.ts';
 import type { Entry } from './chain-entry.ts';
 import type { DocState, Ready } from './doc-state.ts';
 
-interface Refusals {
+interface RejectionSink {
   readonly log: Log;
   reject(reason: string): void;
 }
@@ -13,7 +13,7 @@ interface Refusals {
 export function applyEnvelopes(
   state: DocState,
   ready: readonly Ready[],
-  refusals: Refusals,
+  refusals: RejectionSink,
 ): { readonly added: readonly Entry[]; readonly touched: ReadonlySet<Container> } {
   const added: Entry[] = [];
   const touched = new Set<Container>();
@@ -41,7 +41,7 @@ export function applyEnvelopes(
 function* batches(
   state: DocState,
   ready: readonly Ready[],
-  refusals: Refusals,
+  refusals: RejectionSink,
 ): Generator<{ readonly items: readonly Ready[]; readonly outcome: ApplyOutcome | null }> {
   try {
     const outcome = state.document.apply(ready.map((item) => item.opened.record.change));

@@ -26,7 +26,7 @@ export function changesBy(
   return documents.names().flatMap((doc) =>
     leavesOf(documents, doc, isTheirs).flatMap(({ ref, writes }) => {
       const now = documents.document(doc).leaf(ref.container, ref.pointer);
-      const last = inForce(writes, now);
+      const last = winningWrite(writes, now);
       if (last === undefined || !isTheirs(last.entry)) return [];
       const before = valueBefore(writes, last, isTheirs);
       if (JSON.stringify(now) === JSON.stringify(before)) return [];
@@ -59,7 +59,7 @@ function leavesOf(
 }
 
 /** Returns the winning write: among those that were not overwritten, the one whose value the document shows. */
-function inForce(writes: Leaf['writes'], now: LeafValue): Write | undefined {
+function winningWrite(writes: Leaf['writes'], now: LeafValue): Write | undefined {
   const over = new Set([...writes.values()].flatMap(({ op }) => op.pred));
   const last = [...writes.values()].filter(({ op }) => !over.has(op.id));
   return last.find(({ op }) => JSON.stringify(op.value) === JSON.stringify(now)) ?? last[0];

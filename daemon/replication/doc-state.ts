@@ -9,7 +9,7 @@ import type { Hash, SessionId } from '../../crdt/ids.ts';
 import type { Opened } from '../../crdt/records.ts';
 import { invariant } from '../errors.ts';
 import type { ChainHeads, Entry } from './chain-entry.ts';
-import type { EditPlace } from './standing.ts';
+import type { EditPosition } from './authorization.ts';
 
 /**
  * Limits the total size of parked edits across all documents, since they are not yet trusted. Above the limit, the
@@ -36,7 +36,7 @@ export interface Parked {
 }
 
 /** An envelope that is ready to be applied. */
-export interface Ready extends EditPlace {
+export interface Ready extends EditPosition {
   readonly opened: Opened<'envelope'>;
   readonly change: DecodedChange;
   readonly changeHash: Hash;

@@ -1,7 +1,7 @@
 /**
  * Stores this node's configuration documents as chains of signed envelopes.
  *
- * An envelope contains one Automerge change. It is parked in a bounded buffer until `envelope-judge.ts` validates it,
+ * An envelope contains one Automerge change. It is parked in a bounded buffer until `envelope-validator.ts` validates it,
  * and is rechecked whenever something new arrives. Automerge sees only validated changes, because it does not verify a
  * change's checksum and a corrupt copy would permanently block the genuine one.
  *
@@ -25,13 +25,13 @@ import { applyEnvelopes } from './apply-envelopes.ts';
 import { entryOf, indexOf } from './chain-entry.ts';
 import type { ChainHeads, Entry } from './chain-entry.ts';
 import { DocState, ParkedBytes } from './doc-state.ts';
-import { EnvelopeJudge } from './envelope-judge.ts';
-import type { JudgeOptions } from './envelope-judge.ts';
-import { withoutVoid } from './void-edits.ts';
+import { EnvelopeValidator } from './envelope-validator.ts';
+import type { EnvelopeValidatorOptions } from './envelope-validator.ts';
+import { partitionValid } from './revoked-edits.ts';
 
 export type EnvelopeOutcome = 'added' | 'known' | 'parked' | 'rejected';
 
-export interface DocumentsOptions extends JudgeOptions {
+export interface DocumentsOptions extends EnvelopeValidatorOptions {
   readonly clusterId: ClusterId;
   readonly config: Config;
   readonly log: Log;
@@ -64,15 +64,15 @@ export class Documents {
   readonly #docs = new Map<DocName, DocState>();
   readonly #suspended = new Set<SessionId>();
   /** The sequence number of the earliest reverted edit, by document and session. */
-  readonly #setBackTo = new Map<string, number>();
+  readonly #revertedTo = new Map<string, number>();
   readonly #parkedBytes = new ParkedBytes();
-  readonly #judge: EnvelopeJudge;
+  readonly #judge: EnvelopeValidator;
   /** The number of rejected envelopes, for metrics and tests. */
   rejected = 0;
 
   constructor(options: DocumentsOptions) {
     this.#options = options;
-    this.#judge = new EnvelopeJudge(options, {
+    this.#judge = new EnvelopeValidator(options, {
       suspended: this.#suspended,
       cluster: () => this.#state('cluster'),
       reject: (reason) => this.#reject(reason),
@@ -208,16 +208,18 @@ export class Documents {
   }
 
   /** Reverts edits that a newly received revocation has invalidated. Returns the documents that changed. */
-  review(isEnded: (session: SessionId) => boolean): readonly DocName[] {
+  review(isRevoked: (session: SessionId) => boolean): readonly DocName[] {
     return this.names().filter((doc) => {
       const state = this.#state(doc);
       // A revocation keeps a prefix of each chain valid, so checking the last edit shows whether any are affected.
       const isDoubtful = [...state.chains].some(([session, chain]) => {
         const last = chain.at(-1);
-        return last !== undefined && isEnded(session) && !this.#judge.counts(last);
+        return last !== undefined && isRevoked(session) && !this.#judge.counts(last);
       });
       if (!isDoubtful) return false;
-      const { kept, left } = withoutVoid(this.entries(doc), (entry) => this.#judge.counts(entry));
+      const { kept, left } = partitionValid(this.entries(doc), (entry) =>
+        this.#judge.counts(entry),
+      );
       if (left.length === 0) return false;
       const parked = [...state.parked.values()].map(({ opened }) => opened.signed);
       this.#drop(doc);
@@ -338,7 +340,7 @@ export class Documents {
   // ---- Acceptance ---------------------------------------------------------------------------------------------
 
   /**
-   * Checks an envelope's format and cluster ID, and detects duplicates. `EnvelopeJudge` performs the remaining checks
+   * Checks an envelope's format and cluster ID, and detects duplicates. `EnvelopeValidator` performs the remaining checks
    * once it has the data for them.
    */
   #take(signed: SignedBytes): EnvelopeOutcome {
@@ -355,8 +357,8 @@ export class Documents {
     const hash = this.#hashOf(opened.payload);
     if (state.byHash.has(hash)) return 'known';
     if (state.parked.has(hash)) return 'parked';
-    const twin = state.chains.get(record.session as SessionId)?.[record.seq - 1];
-    if (twin !== undefined) return this.#equivocation(opened, twin);
+    const existing = state.chains.get(record.session as SessionId)?.[record.seq - 1];
+    if (existing !== undefined) return this.#equivocation(opened, existing);
     state.park(hash, opened, this.#options.config.parkedMax);
     return 'parked';
   }
@@ -370,11 +372,11 @@ export class Documents {
     const { session, doc, seq } = mine;
     if (this.#judge.isSigned(opened) !== true) return this.#reject('signature');
     const chain = `${doc} ${session}`;
-    const isEarlier = seq < (this.#setBackTo.get(chain) ?? Infinity);
+    const isEarlier = seq < (this.#revertedTo.get(chain) ?? Infinity);
     // This host cannot revert an edit on its own once other hosts' edits depend on it.
     const isAlone = (one: Entry): boolean => this.#options.isOwn(one.session);
     if (isEarlier && this.#state(doc).restingOn(mine).every(isAlone)) {
-      this.#setBackTo.set(chain, seq);
+      this.#revertedTo.set(chain, seq);
       this.#options.onSetBack(this.rollBack(mine));
       return this.#take(opened.signed);
     }

@@ -1,5 +1,5 @@
 /**
- * Queries the edit history for unresolved conflicts and for objects that were created together. See `past.ts` for the
+ * Queries the edit history for unresolved conflicts and for objects that were created together. See `past-edits.ts` for the
  * author of each change.
  */
 import { compareText } from '../../crdt/codec.ts';
@@ -29,7 +29,7 @@ function toConflict(
   hostName: (host: HostId) => string,
 ): ConflictEntry | null {
   const { documents } = replica;
-  const inForce = JSON.stringify(documents.document(doc).leaf(ref.container, ref.pointer));
+  const current = JSON.stringify(documents.document(doc).leaf(ref.container, ref.pointer));
   const values = ops.flatMap((id) => {
     const found = documents.op(doc, id);
     if (found === null) return [];
@@ -48,7 +48,7 @@ function toConflict(
   if (new Set(values.map((value) => JSON.stringify(value.value))).size < 2) return null;
   values.sort(
     (a, b) =>
-      Number(JSON.stringify(b.value) === inForce) - Number(JSON.stringify(a.value) === inForce) ||
+      Number(JSON.stringify(b.value) === current) - Number(JSON.stringify(a.value) === current) ||
       compareText(a.hash, b.hash),
   );
   const subject = subjectOf(replica, doc, ref, hostName);

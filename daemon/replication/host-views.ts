@@ -5,10 +5,10 @@
 import { compareText } from '../../crdt/codec.ts';
 import type { NodeId } from '../../crdt/ids.ts';
 import { readInventoryFact } from '../../crdt/facts/inventory-fact.ts';
-import type { SaidInventory } from '../../crdt/facts/inventory-fact.ts';
+import type { ReportedInventory } from '../../crdt/facts/inventory-fact.ts';
 import type { HostFact } from '../../crdt/facts/host-fact.ts';
 import type { HostSettings, HostView, Liveness } from '../../crdt/model.ts';
-import { processorsOf } from '../../crdt/containers/platforms.ts';
+import { architecturesOf } from '../../crdt/containers/platforms.ts';
 import type { MemberEntry } from './admissions.ts';
 
 export interface HostViewSources {
@@ -32,14 +32,14 @@ export function buildHostViews(sources: HostViewSources): readonly HostView[] {
   return byId
     .map((view) => {
       if (firsts.get(`${view.env}/${view.name}`) === view.id) return view;
-      const name = twinName(view, (candidate) => taken.has(`${view.env}/${candidate}`));
+      const name = disambiguatedName(view, (candidate) => taken.has(`${view.env}/${candidate}`));
       taken.add(`${view.env}/${name}`);
       return { ...view, name };
     })
     .toSorted((a, b) => compareText(a.name, b.name) || compareText(a.id, b.id));
 }
 
-function twinName(view: HostView, isTaken: (name: string) => boolean): string {
+function disambiguatedName(view: HostView, isTaken: (name: string) => boolean): string {
   for (let digits = 4; digits < view.id.length; digits += 4) {
     const name = `${view.name}-${view.id.slice(0, digits)}`;
     if (!isTaken(name)) return name;
@@ -69,7 +69,7 @@ function buildOne(member: MemberEntry, sources: HostViewSources): HostView {
     // Omit the architectures if emulator support is unknown, so that the host is not ruled out by its CPU.
     ...(architecture === null || emulated === null
       ? {}
-      : { processors: processorsOf(architecture, emulated) }),
+      : { processors: architecturesOf(architecture, emulated) }),
   };
 }
 
@@ -100,7 +100,7 @@ export function effectiveRoles(
  * Rounds memory down to a multiple of 64 MiB, because the total that the kernel reports varies slightly with each
  * kernel update.
  */
-function capacityOf({ processors, memoryBytes }: SaidInventory): HostView['capacity'] {
+function capacityOf({ processors, memoryBytes }: ReportedInventory): HostView['capacity'] {
   if (processors === null || memoryBytes === null) return null;
   const step = 64 << 20;
   return { cpu: processors, memoryBytes: Math.floor(memoryBytes / step) * step };

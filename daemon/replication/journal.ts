@@ -19,7 +19,7 @@ import { entryOf } from './chain-entry.ts';
 import type { ChainHeads, Entry } from './chain-entry.ts';
 import { copyNameOf, mergeLogs } from './log-copy.ts';
 import type { StoredPlan } from './plans.ts';
-import { withoutTakenBack } from './twins.ts';
+import { withoutReverted } from './equivocations.ts';
 
 const rosterLog = 'roster';
 const envelopeLog = 'envelopes';
@@ -97,7 +97,7 @@ export class Journal {
     const ends = new Map<string, number>();
     const read = this.#readLog(envelopeLog).map((record) => decodeEntry(record, hashOf));
     const readable = read.filter((entry) => entry !== null);
-    const entries = withoutTakenBack(readable);
+    const entries = withoutReverted(readable);
     let left = entries;
     // One pass is usually enough. More are needed if records were written out of order after a retry.
     for (let before = left.length + 1; left.length < before;) {
@@ -118,7 +118,7 @@ export class Journal {
     }
     const unusable = read.length - readable.length;
     if (left.length + unusable > 0) {
-      const detail = `${left.length} edits depend on earlier edits that were lost${namesOf(left)}, and ${unusable} are unreadable; missing edits will be fetched from peers`;
+      const detail = `${left.length} edits depend on earlier edits that were lost${summarizeEdits(left)}, and ${unusable} are unreadable; missing edits will be fetched from peers`;
       this.#damages.push({ name: envelopeLog, kind: 'corrupt', setAside: null, detail });
     }
     return { byDoc, afterGap: left.map((entry) => entry.signed) };
@@ -164,7 +164,7 @@ export class Journal {
         return;
       }
       this.#waiting.push({ needs, synced });
-      this.#answerWaiting();
+      this.#notifyWaiting();
     });
   }
 
@@ -200,7 +200,7 @@ export class Journal {
         return;
       }
       this.#waiting.push({ needs, synced });
-      this.#answerWaiting();
+      this.#notifyWaiting();
     });
   }
 
@@ -228,11 +228,11 @@ export class Journal {
       }
       if (error === undefined && options.hasCopy !== false) this.#copy(log, record);
       synced(error);
-      this.#answerWaiting();
+      this.#notifyWaiting();
     });
   }
 
-  #answerWaiting(): void {
+  #notifyWaiting(): void {
     const isWhole = (log: string, issued: number): boolean => {
       const { answered, unsaved, retrying } = this.#progressOf(log);
       return answered >= issued && unsaved.length === 0 && retrying === 0;
@@ -290,7 +290,7 @@ function shortened(log: string): Damage {
 }
 
 /** Lists the messages of the first few edits, for a damage report. */
-function namesOf(entries: readonly Entry[]): string {
+function summarizeEdits(entries: readonly Entry[]): string {
   if (entries.length === 0) return '';
   const named = entries.slice(0, namedEditsMax).map((entry) => entry.message);
   return ` (${named.join('; ')}${entries.length > named.length ? '; and more' : ''})`;

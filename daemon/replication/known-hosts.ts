@@ -6,7 +6,7 @@ import type { Container } from '../../crdt/document/document.ts';
 import type { HostId, NodeId } from '../../crdt/ids.ts';
 import type { HostFact } from '../../crdt/facts/host-fact.ts';
 import type { EnvView, HostView, Liveness } from '../../crdt/model.ts';
-import type { DocName, FormerHost, MemberInfo, Supposed } from '../node-api.ts';
+import type { DocName, RemovedHost, MemberInfo, HypotheticalCluster } from '../node-api.ts';
 import { EnvViews } from './env-views.ts';
 import { buildHostViews } from './host-views.ts';
 import type { Replica } from './replica.ts';
@@ -27,7 +27,7 @@ export class KnownHosts {
   readonly #options: KnownHostsOptions;
   readonly #envViews: EnvViews;
   #views: readonly HostView[] | null = null;
-  #former: readonly FormerHost[] | null = null;
+  #former: readonly RemovedHost[] | null = null;
 
   constructor(options: KnownHostsOptions) {
     this.#options = options;
@@ -63,7 +63,7 @@ export class KnownHosts {
     return this.#views;
   }
 
-  viewsIf(supposed?: Supposed): readonly HostView[] {
+  viewsIf(supposed?: HypotheticalCluster): readonly HostView[] {
     const { replica, liveness, nowMs } = this.#options;
     const atMs = nowMs();
     const members = [...replica.roster.members().values()];
@@ -77,7 +77,7 @@ export class KnownHosts {
     });
   }
 
-  former(): readonly FormerHost[] {
+  former(): readonly RemovedHost[] {
     if (this.#former !== null) return this.#former;
     const { roster } = this.#options.replica;
     const present = new Set([...roster.members().values()].map(({ host }) => host));

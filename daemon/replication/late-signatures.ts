@@ -6,7 +6,7 @@ import type { SessionId } from '../../crdt/ids.ts';
 import { open } from '../../crdt/records.ts';
 import type { AnyRecord, SignedBytes } from '../../crdt/records.ts';
 import type { Roster } from './roster.ts';
-import type { EditPlace } from './standing.ts';
+import type { EditPosition } from './authorization.ts';
 
 interface LateSignature {
   readonly text: string;
@@ -15,24 +15,24 @@ interface LateSignature {
 
 export class LateSignatures {
   readonly #roster: Roster;
-  readonly #tell: (late: LateSignature) => void;
+  readonly #report: (late: LateSignature) => void;
   /** The combinations of session and record kind that have already been reported. */
-  readonly #told = new Set<string>();
+  readonly #reported = new Set<string>();
   /** Set while loading records from disk, because they were already reported when they first arrived. */
   isSilent = false;
 
   constructor(roster: Roster, tell: (late: LateSignature) => void) {
     this.#roster = roster;
-    this.#tell = tell;
+    this.#report = tell;
   }
 
-  ofEdits(edits: readonly EditPlace[]): void {
-    this.#tellAll(lateEdits(this.#roster, edits));
+  ofEdits(edits: readonly EditPosition[]): void {
+    this.#reportAll(lateEdits(this.#roster, edits));
   }
 
   /** Checks roster records that have just arrived. */
   ofRecords(records: readonly SignedBytes[]): void {
-    this.#tellAll(lateRecords(this.#roster, records));
+    this.#reportAll(lateRecords(this.#roster, records));
   }
 
   /**
@@ -41,18 +41,18 @@ export class LateSignatures {
    */
   ofOther(session: SessionId, what: string): void {
     const id = `${session} ${what}`;
-    if (this.#told.has(id)) return;
-    this.#told.add(id);
-    this.#tellAll([late(this.#roster, session, what)]);
+    if (this.#reported.has(id)) return;
+    this.#reported.add(id);
+    this.#reportAll([late(this.#roster, session, what)]);
   }
 
-  #tellAll(all: readonly LateSignature[]): void {
-    if (!this.isSilent) for (const one of all) this.#tell(one);
+  #reportAll(all: readonly LateSignature[]): void {
+    if (!this.isSilent) for (const one of all) this.#report(one);
   }
 }
 
 /** Builds one report per session for edits that were signed after revocation. */
-function lateEdits(roster: Roster, edits: readonly EditPlace[]): readonly LateSignature[] {
+function lateEdits(roster: Roster, edits: readonly EditPosition[]): readonly LateSignature[] {
   return [...Map.groupBy(edits, (edit) => edit.session)].map(([session, { length: count }]) =>
     late(
       roster,

@@ -35,7 +35,7 @@ export function mergeLogs(own: readonly Uint8Array[], copy: readonly Uint8Array[
   const missingInCopy = ownRest.filter((record) => !inCopy.has(keyOf(record)));
   if (missing.length === 0) return { all: own, missing, missingInCopy };
   return {
-    all: [...own.slice(0, same), ...woven(ownRest, copyRest, inOwn)],
+    all: [...own.slice(0, same), ...interleave(ownRest, copyRest, inOwn)],
     missing,
     missingInCopy,
   };
@@ -45,7 +45,7 @@ export function mergeLogs(own: readonly Uint8Array[], copy: readonly Uint8Array[
  * Interleaves the two logs in the copy's order. Records found only in the main log are inserted before the next record
  * that both have.
  */
-function woven(
+function interleave(
   own: readonly Uint8Array[],
   copy: readonly Uint8Array[],
   inOwn: ReadonlySet<string>,

@@ -12,7 +12,7 @@ import { grantsOf } from '../../crdt/privileges/objects.ts';
 import { settingPrivilege } from '../../crdt/privileges/settings.ts';
 import type { OperatorPrivilege } from '../node-api.ts';
 import type { Documents } from './documents.ts';
-import { isAdminSession } from './rights.ts';
+import { isAdminSession } from './permissions.ts';
 import type { Roster } from './roster.ts';
 
 interface Parts {

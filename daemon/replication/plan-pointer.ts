@@ -61,7 +61,7 @@ export function isHigher(
  * Whether two plans are concurrent: the higher plan's author did not know the lower one, and they contain different
  * decisions.
  */
-export function isBeside(
+export function isConcurrent(
   lower: Pick<PointedPlan, 'pointer' | 'hash'>,
   higher: PlanPointer,
 ): boolean {
@@ -78,12 +78,12 @@ export function isBeside(
  */
 export function isPlausible(
   pointer: PlanPointer,
-  inForce: Pick<PlanPointer, 'planEpoch' | 'seq'> | null,
+  active: Pick<PlanPointer, 'planEpoch' | 'seq'> | null,
 ): boolean {
   if ('session' in pointer.author) return true;
   return (
-    pointer.planEpoch <= (inForce?.planEpoch ?? 0) + jumpMax &&
-    (inForce === null || pointer.seq <= inForce.seq + jumpMax)
+    pointer.planEpoch <= (active?.planEpoch ?? 0) + jumpMax &&
+    (active === null || pointer.seq <= active.seq + jumpMax)
   );
 }
 

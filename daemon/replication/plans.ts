@@ -2,7 +2,7 @@
  * Tracks each environment's committed plan, which consists of a signed pointer and two immutable blobs: the plan and
  * its inputs.
  *
- * Pointers are totally ordered by (planEpoch, seq, record hash). The highest valid one (`plan-judge.ts`) wins
+ * Pointers are totally ordered by (planEpoch, seq, record hash). The highest valid one (`plan-validator.ts`) wins
  * completely; plans are never merged. The previous plan stays active until the blobs of a higher pointer have arrived.
  *
  * Each plan lists the plans that it supersedes. If two operators commit concurrently, the winner does not list the
@@ -20,15 +20,15 @@ import type { SignedBytes } from '../../crdt/records.ts';
 import { withPartsOf } from '../../crdt/shared-parts.ts';
 import type { CommittedPlan } from '../node-api.ts';
 import { BlobParts, planPartBytes } from './blob-parts.ts';
-import { PlanJudge } from './plan-judge.ts';
-import type { PlanJudgeOptions } from './plan-judge.ts';
+import { PlanValidator } from './plan-validator.ts';
+import type { PlanValidatorOptions } from './plan-validator.ts';
 import { isHigher, isPlausible, pastMax, pointerOf } from './plan-pointer.ts';
 import type { PointedPlan } from './plan-pointer.ts';
 import { RefusedPlans } from './refused-plans.ts';
 import type { Refused, RefusedPlansOptions } from './refused-plans.ts';
-import { RivalPlans } from './rival-plans.ts';
+import { ConcurrentPlans } from './concurrent-plans.ts';
 
-export interface PlansOptions extends PlanJudgeOptions, RefusedPlansOptions {
+export interface PlansOptions extends PlanValidatorOptions, RefusedPlansOptions {
   readonly blobBytesMax: number;
 }
 
@@ -62,13 +62,13 @@ export class Plans {
   readonly #candidates = new Map<Hash, Candidate>();
   readonly #parts = new BlobParts();
   readonly #parked = new Map<Hash, SignedBytes>();
-  readonly #judge: PlanJudge;
+  readonly #validator: PlanValidator;
   readonly #refused: RefusedPlans<Candidate>;
-  readonly #rivals = new RivalPlans();
+  readonly #rivals = new ConcurrentPlans();
 
   constructor(options: PlansOptions) {
     this.#options = options;
-    this.#judge = new PlanJudge(options);
+    this.#validator = new PlanValidator(options);
     this.#refused = new RefusedPlans(options);
   }
 
@@ -199,9 +199,9 @@ export class Plans {
    */
   signedBy(isBySession: (session: string) => boolean): readonly Hash[] {
     return [...this.#current.values()].flatMap(({ signed }) => {
-      const inForce = openAs('plan', signed);
-      const before = openAs('plan', inForce?.record.decidedBy ?? new Uint8Array());
-      return [inForce, before].flatMap((plan) =>
+      const active = openAs('plan', signed);
+      const before = openAs('plan', active?.record.decidedBy ?? new Uint8Array());
+      return [active, before].flatMap((plan) =>
         plan !== null && isBySession(plan.record.session ?? '')
           ? [hex(this.#options.crypto.sha256(plan.payload)) as Hash]
           : [],
@@ -229,7 +229,7 @@ export class Plans {
     const hash = hex(this.#options.crypto.sha256(opened.payload)) as Hash;
     if (this.#current.get(opened.record.env)?.hash === hash || this.#refused.has(hash))
       return 'known';
-    const verdict = this.#judge.isSigned(opened, isFromDisk);
+    const verdict = this.#validator.isSigned(opened, isFromDisk);
     if (verdict === null) {
       if (this.#parked.size < 64) this.#parked.set(hash, signed);
       return 'parked';
@@ -353,8 +353,8 @@ export class Plans {
     const isFollowed =
       candidate.isFromDisk ||
       ('session' in pointer.author
-        ? this.#judge.mayDecide(pointer.author.session, inputs, before?.committed.inputs)
-        : this.#judge.isRightful(candidate, { inputs, plan }, before));
+        ? this.#validator.mayDecide(pointer.author.session, inputs, before?.committed.inputs)
+        : this.#validator.isValidHostPlan(candidate, { inputs, plan }, before));
     if (!isFollowed) return this.#refused.add(candidate, false);
     const committed = { pointer, pointerHash: hash, plan, inputs, isAccepted: true };
     this.#current.set(pointer.env, { signed, hash, pointer, planBytes, inputBytes, committed });

@@ -7,7 +7,7 @@ import type { LeafPut } from '../../crdt/document/leaves.ts';
 import type { Hash, ObjectId } from '../../crdt/ids.ts';
 import { mayGrantPrivilege, privilegesOfPuts } from '../../crdt/privileges/edits.ts';
 import type { DocState, Ready } from './doc-state.ts';
-import { withoutVoid } from './void-edits.ts';
+import { partitionValid } from './revoked-edits.ts';
 
 export interface PrivilegeRules {
   isAdmin(edit: Ready): boolean;
@@ -25,7 +25,7 @@ export function withoutForbidden(
   ready: readonly Ready[],
   rules: PrivilegeRules,
 ): readonly Ready[] {
-  const approved = new Set(withoutVoid(ready, (one) => rules.isAdmin(one)).kept);
+  const approved = new Set(partitionValid(ready, (one) => rules.isAdmin(one)).kept);
   const isAllowed = (edit: Ready): boolean => {
     const parked = state.parked.get(edit.hash);
     if (approved.has(edit) || !edit.change.ops.some(({ key }) => mayGrantPrivilege(key)))

@@ -1,6 +1,6 @@
 /**
  * Verifies that a roster record is authentic, using its issuer's key and the invitation that it names. Whether the
- * signer was authorized is decided separately in `standing.ts`.
+ * signer was authorized is decided separately in `authorization.ts`.
  */
 import { hex } from '../../crdt/ids.ts';
 import type { ClusterId, NodeId, SessionId } from '../../crdt/ids.ts';

@@ -3,37 +3,43 @@
  * It makes no decisions about liveness, placement or hosts.
  *
  * Remote records are applied immediately and written in the background, because the sender already has them on disk.
- * Local edits and plans wait for the disk; see `own-edits.ts` and `kept-plans.ts`.
+ * Local edits and plans wait for the disk; see `local-edits.ts` and `plan-store.ts`.
  */
 import type { Container } from '../../crdt/document/document.ts';
 import type { Hash, NodeId, SessionId } from '../../crdt/ids.ts';
 import type { RemovalRecord, SignedBytes } from '../../crdt/records.ts';
 import type { DocName } from '../node-api.ts';
-import { keptOut } from './admissions.ts';
+import { describeExcluded } from './admissions.ts';
 import type { Entry } from './chain-entry.ts';
 import { Documents } from './documents.ts';
 import { Facts } from './facts.ts';
 import type { StoredFact } from './facts.ts';
 import { Journal } from './journal.ts';
-import { KeptPlans } from './kept-plans.ts';
-import { knownOf } from './known.ts';
-import type { Ended } from './known.ts';
+import { PlanStore } from './plan-store.ts';
+import { knownOf } from './revocation-scope.ts';
+import type { RevocationSubject } from './revocation-scope.ts';
 import { LateSignatures } from './late-signatures.ts';
 import { operatorName } from './operator-privileges.ts';
-import { levelOfEnv } from './level-refusal.ts';
-import { OwnEdits } from './own-edits.ts';
+import { levelOfEnv } from './level-checks.ts';
+import { LocalEdits } from './local-edits.ts';
 import { hasHeads } from './plan-heads.ts';
 import { Plans } from './plans.ts';
-import { readBack } from './read-back.ts';
+import { restoreFromDisk } from './restore.ts';
 import { changeOf } from './replica-options.ts';
 import type { ReplicaOptions } from './replica-options.ts';
-import { countsEdit, countsPlan, isAdminSession, endedBy, mayWrite } from './rights.ts';
+import {
+  isEditAuthorized,
+  isPlanAuthorized,
+  isAdminSession,
+  revokedBy,
+  mayWrite,
+} from './permissions.ts';
 import { Roster } from './roster.ts';
 import type { RosterOutcome } from './roster.ts';
 import { Snapshots } from './snapshots.ts';
 import { Sync } from './sync.ts';
-import type { Rumour } from './sync.ts';
-import { Twins } from './twins.ts';
+import type { Rumor } from './sync.ts';
+import { Equivocations } from './equivocations.ts';
 import type { Message, PushMessage } from './wire.ts';
 
 export class Replica {
@@ -43,12 +49,12 @@ export class Replica {
   readonly plans: Plans;
   readonly sync: Sync;
   readonly journal: Journal;
-  readonly edits: OwnEdits;
-  readonly keptPlans: KeptPlans;
+  readonly edits: LocalEdits;
+  readonly keptPlans: PlanStore;
   readonly late: LateSignatures;
   readonly #options: ReplicaOptions;
   #fresh: Entry[] = [];
-  readonly #twins: Twins;
+  readonly #equivocations: Equivocations;
   readonly #snapshots: Snapshots;
   /** The quarantined hosts for which an alarm has already been raised. */
   #quarantined: ReadonlySet<NodeId> = new Set();
@@ -61,7 +67,7 @@ export class Replica {
     this.late = new LateSignatures(this.roster, ({ text, details }) =>
       options.onEvent('session.late-signature', 'alarm', text, details),
     );
-    this.#twins = new Twins(this.roster, options);
+    this.#equivocations = new Equivocations(this.roster, options);
     this.documents = new Documents({
       clusterId,
       crypto: ports.crypto,
@@ -70,7 +76,7 @@ export class Replica {
       sessionKey: (session) => this.roster.session(session)?.sessionKey ?? null,
       isDocument: (doc) =>
         doc === 'cluster' || this.roster.environments().some((env) => doc === `env/${env}`),
-      counts: (edit) => countsEdit(this.roster, edit),
+      counts: (edit) => isEditAuthorized(this.roster, edit),
       onVoid: (edits) => this.late.ofEdits(edits),
       isAdmin: ({ session, doc }) => isAdminSession(this.roster, session, doc.replace('env/', '')),
       onForbidden: ({ session }, [privilege]) => {
@@ -78,9 +84,9 @@ export class Replica {
         options.onEvent('edit.forbidden', 'alarm', text, { session });
       },
       onAdded: (entries, touched) => this.#onEnvelopes(entries, touched),
-      isOwn: (session) => this.#twins.isOf(session, self),
-      onEquivocation: (mine, isFirst) => this.#twins.note(mine, isFirst),
-      onSetBack: (gone) => this.#twins.setBack(gone),
+      isOwn: (session) => this.#equivocations.isOf(session, self),
+      onEquivocation: (mine, isFirst) => this.#equivocations.note(mine, isFirst),
+      onSetBack: (gone) => this.#equivocations.setBack(gone),
     });
     const { documents, journal } = this;
     this.#snapshots = new Snapshots({ documents, journal, log: ports.log });
@@ -105,15 +111,15 @@ export class Replica {
       sync: this.sync,
       publishSession: (session: SessionId) => this.#publishSession(session),
     };
-    this.edits = new OwnEdits({ ...own, roster: this.roster, snapshots: this.#snapshots });
-    this.keptPlans = new KeptPlans({ ...own, plans: this.plans });
+    this.edits = new LocalEdits({ ...own, roster: this.roster, snapshots: this.#snapshots });
+    this.keptPlans = new PlanStore({ ...own, plans: this.plans });
   }
 
   /** Loads the stored state at startup, without raising alarms for it again. */
   load(): void {
     const { ports, config } = this.#options;
     this.late.isSilent = true;
-    readBack(
+    restoreFromDisk(
       {
         roster: this.roster,
         documents: this.documents,
@@ -146,7 +152,7 @@ export class Replica {
   }
 
   /** Returns the records that a revocation of this session, login or operator must list. */
-  knownOf(ended: Ended): NonNullable<RemovalRecord['knew']> {
+  knownOf(ended: RevocationSubject): NonNullable<RemovalRecord['knew']> {
     return knownOf(this, ended);
   }
 
@@ -161,7 +167,7 @@ export class Replica {
       synced();
       return outcome;
     }
-    const records = this.#keepRoster(outcome.hashes, synced);
+    const records = this.#saveRoster(outcome.hashes, synced);
     this.#reviewEdits(records);
     this.documents.retry();
     this.plans.retry();
@@ -184,7 +190,7 @@ export class Replica {
     }
     this.sync.spread({ f: [fact] }, this.#nowMs(), null);
     this.#options.onChange('facts');
-    if (topic === 'host') this.#keepAddresses();
+    if (topic === 'host') this.#saveAddresses();
   }
 
   saveDocuments(isFinal: boolean): void {
@@ -193,7 +199,7 @@ export class Replica {
 
   // ---- Remote records -----------------------------------------------------------------------------------------
 
-  #take(from: NodeId, push: PushMessage): Rumour {
+  #take(from: NodeId, push: PushMessage): Rumor {
     const nowMs = this.#nowMs();
     const isMember = (node: NodeId): boolean => this.roster.members().has(node);
     const added = (push.r ?? []).flatMap((signed) => {
@@ -205,11 +211,11 @@ export class Replica {
         });
       return outcome.kind === 'added' ? outcome.hashes : [];
     });
-    const records = this.#keepRoster(added);
+    const records = this.#saveRoster(added);
     this.#reviewEdits(records);
     if (push.e !== undefined && push.e.length > 0) this.documents.accept(push.e);
     else if (added.length > 0) this.documents.retry();
-    const twins = this.#twins.of(from);
+    const twins = this.#equivocations.of(from);
     if (twins.length > 0) this.sync.push(from, twins);
     const facts = (push.f ?? []).flatMap(([signed, ageMs]) =>
       this.#takeFact(signed, ageMs, nowMs, isMember),
@@ -234,7 +240,7 @@ export class Replica {
   ): readonly StoredFact[] {
     const fact = this.facts.accept(signed, ageMs, nowMs, isMember);
     if (typeof fact === 'string') return [];
-    if (fact.record.topic === 'host') this.#keepAddresses();
+    if (fact.record.topic === 'host') this.#saveAddresses();
     return [fact];
   }
 
@@ -263,7 +269,7 @@ export class Replica {
       blobBytesMax: config.planBlobBytesMax,
       sessionKey: (session) => this.roster.session(session)?.sessionKey ?? null,
       counts: (session, env, hash) => {
-        const counts = countsPlan(this.roster, session, env, hash);
+        const counts = isPlanAuthorized(this.roster, session, env, hash);
         if (counts === false) this.late.ofOther(session, 'a plan');
         return counts;
       },
@@ -285,14 +291,14 @@ export class Replica {
     const isNews = quarantined.some((node) => !this.#quarantined.has(node));
     this.#quarantined = new Set(quarantined);
     if (!isNews) return;
-    const { text, details } = keptOut(this.roster.quarantined());
+    const { text, details } = describeExcluded(this.roster.quarantined());
     this.#options.onEvent('member.quarantined', 'alarm', text, details);
   }
 
   /** Reverts edits that were signed after a revocation that this host has only now received. */
   #reviewEdits(added: readonly SignedBytes[]): void {
     this.late.ofRecords(added);
-    const isEnded = endedBy(this.roster, added);
+    const isEnded = revokedBy(this.roster, added);
     if (isEnded === null) return;
     for (const doc of this.documents.review(isEnded))
       this.#options.onChange(changeOf(doc), undefined, doc);
@@ -323,7 +329,7 @@ export class Replica {
   }
 
   /** Persists roster records. Logs sync in order, so the callback for the last record covers all of them. */
-  #keepRoster(
+  #saveRoster(
     hashes: readonly Hash[],
     synced: (error?: Error) => void = () => {},
   ): readonly SignedBytes[] {
@@ -340,7 +346,7 @@ export class Replica {
     return records;
   }
 
-  #keepAddresses(): void {
+  #saveAddresses(): void {
     const nowMs = this.#nowMs();
     const owners = this.facts.all('host', nowMs).map((fact) => fact.owner);
     const signed = owners
@@ -360,7 +366,7 @@ export class Replica {
     const quiet = this.roster.quietSession(session);
     if (quiet === null) return [];
     const outcome = this.roster.accept(quiet.signed);
-    return outcome.kind === 'added' ? this.#keepRoster(outcome.hashes) : null;
+    return outcome.kind === 'added' ? this.#saveRoster(outcome.hashes) : null;
   }
 
   #nowMs(): number {

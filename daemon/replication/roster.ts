@@ -10,7 +10,7 @@
  * sign a record.
  *
  * Authorization (permissions, revocations and excess hosts) is evaluated separately over the whole set; see
- * `standing.ts` and `admissions.ts`.
+ * `authorization.ts` and `admissions.ts`.
  */
 import { compareText } from '../../crdt/codec.ts';
 import { hex } from '../../crdt/ids.ts';
@@ -33,8 +33,8 @@ import { QuietSessions } from './quiet-sessions.ts';
 import { RecordVerifier } from './record-verifier.ts';
 import { sessionEntryOf, sessionIdOf } from './session-entry.ts';
 import type { SessionEntry } from './session-entry.ts';
-import { Standing } from './standing.ts';
-import type { Named, Signer } from './standing.ts';
+import { Authorization } from './authorization.ts';
+import type { HashedRecord, Signer } from './authorization.ts';
 
 export type RosterOutcome =
   | { readonly kind: 'added'; readonly hashes: readonly Hash[] }
@@ -59,7 +59,7 @@ export class Roster {
   readonly #parked = new ParkedRecords();
   readonly #verifier: RecordVerifier;
   #authority: AuthorityRecord | null = null;
-  readonly #operators: Named<OperatorRecord>[] = [];
+  readonly #operators: HashedRecord<OperatorRecord>[] = [];
   readonly #operatorKeys = new Set<string>();
   /**
    * The keys that the cluster authority appointed as first operator. Later operator records do not remove that status.
@@ -67,11 +67,11 @@ export class Roster {
   readonly #firstOperators = new Set<string>();
   readonly #sessions = new Map<SessionId, SessionEntry>();
   readonly #quiet = new QuietSessions();
-  readonly #invites = new Map<string, Named<InviteRecord>>();
+  readonly #invites = new Map<string, HashedRecord<InviteRecord>>();
   readonly #members = new Map<NodeId, MemberEntry[]>();
-  readonly #ends: Named<RemovalRecord>[] = [];
+  readonly #revocations: HashedRecord<RemovalRecord>[] = [];
   #digest: Hash | null = null;
-  #standing: Standing | null = null;
+  #authorization: Authorization | null = null;
   #admitted: Admitted | null = null;
 
   readonly #recordsMax: number;
@@ -133,7 +133,7 @@ export class Roster {
       this.#records.set(hash, signed);
       this.#digest = null;
       this.#admitted = null;
-      if (opened.record.kind !== 'session') this.#standing = null;
+      if (opened.record.kind !== 'session') this.#authorization = null;
       return { kind: 'added', hash, key };
     }
     if (verdict.wait === undefined) return { kind: 'rejected', reason: verdict.reason };
@@ -197,9 +197,9 @@ export class Roster {
   }
 
   /** Returns the permissions and revocations that determine which signatures are authorized. */
-  standing(): Standing {
-    this.#standing ??= new Standing({
-      ends: this.#ends,
+  standing(): Authorization {
+    this.#authorization ??= new Authorization({
+      ends: this.#revocations,
       operators: this.#operators,
       firstOperators: this.#firstOperators,
       signer: (session) => this.signer(session),
@@ -208,7 +208,7 @@ export class Roster {
           ? this.#invites.get(id)?.record.env
           : this.#members.get(id as NodeId)?.[0]?.record.env) ?? null,
     });
-    return this.#standing;
+    return this.#authorization;
   }
 
   /** Returns the login and operator behind a session, including a quiet session that other hosts do not know. */
@@ -295,7 +295,7 @@ export class Roster {
     return [
       ...this.#operators.filter(({ record }) => isBySession(record.signedBy ?? '')),
       ...[...this.#invites.values()].filter(({ record }) => isBySession(record.session)),
-      ...this.#ends.filter(({ record }) => isBySession(record.by)),
+      ...this.#revocations.filter(({ record }) => isBySession(record.by)),
       ...members.filter(({ record }) => isAdmission(record)),
     ].map(({ hash }) => hash);
   }
@@ -348,7 +348,7 @@ export class Roster {
         this.#indexMember(record, hash);
         return `member/${hex(record.hostKey)}`;
       case 'removal':
-        this.#ends.push({ record, hash });
+        this.#revocations.push({ record, hash });
         return `removal/${record.id}`;
       case 'login':
       case 'envelope':

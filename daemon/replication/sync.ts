@@ -32,7 +32,7 @@ const askIntervalMs = 100;
  */
 const pushBytesMax = 64 << 10;
 const pushFramesMax = 64;
-const rumourBytesMax = 512 << 10;
+const rumorBytesMax = 512 << 10;
 /** How long a peer's last summary is considered current. */
 const summaryFreshMs = 60_000;
 
@@ -47,11 +47,11 @@ export interface SyncOptions {
   readonly facts: Facts;
   readonly plans: Plans;
   /** Applies the records that a peer pushed, and returns the new ones for forwarding. */
-  take(from: NodeId, push: PushMessage): Rumour;
+  take(from: NodeId, push: PushMessage): Rumor;
 }
 
 /** New records to gossip to peers. */
-export interface Rumour {
+export interface Rumor {
   readonly r?: readonly SignedBytes[];
   readonly e?: readonly Entry[];
   readonly f?: readonly StoredFact[];
@@ -79,7 +79,7 @@ export class Sync {
       const peer = peers[Math.floor(this.#options.random.next() * peers.length)];
       if (peer !== undefined) {
         this.#send(peer, this.summary());
-        this.#tellRivals(peer);
+        this.#sendConcurrentPlans(peer);
       }
       this.#askForPlanBlobs(peers);
       const jitter = 0.75 + 0.5 * this.#options.random.next();
@@ -95,7 +95,7 @@ export class Sync {
   onPeer(peer: NodeId, isConnected: boolean): void {
     if (isConnected) {
       this.#send(peer, this.summary());
-      this.#tellRivals(peer);
+      this.#sendConcurrentPlans(peer);
     } else {
       this.#summaries.delete(peer);
       this.#askedMs.delete(peer);
@@ -103,19 +103,19 @@ export class Sync {
   }
 
   /** Gossips new records to peers other than `except`. */
-  spread(rumour: Rumour, nowMs: number, except: NodeId | null): void {
+  spread(rumor: Rumor, nowMs: number, except: NodeId | null): void {
     const push: PushMessage = {
       t: 'push',
-      ...(rumour.r?.length ? { r: rumour.r } : {}),
-      ...(rumour.e?.length ? { e: rumour.e.map((entry) => entry.signed) } : {}),
-      ...(rumour.f?.length ? { f: rumour.f.map((fact) => aged(fact, nowMs)) } : {}),
-      ...(rumour.p?.length ? { p: rumour.p } : {}),
+      ...(rumor.r?.length ? { r: rumor.r } : {}),
+      ...(rumor.e?.length ? { e: rumor.e.map((entry) => entry.signed) } : {}),
+      ...(rumor.f?.length ? { f: rumor.f.map((fact) => aged(fact, nowMs)) } : {}),
+      ...(rumor.p?.length ? { p: rumor.p } : {}),
     };
     if (Object.keys(push).length === 1) return;
     const frame = encodeMessage(this.#options.clusterId, push);
     // If the records are too large to gossip, send a summary so that anti-entropy transfers them in pieces.
     const targets = this.#targets(except);
-    if (frame.length > rumourBytesMax) for (const peer of targets) this.#send(peer, this.summary());
+    if (frame.length > rumorBytesMax) for (const peer of targets) this.#send(peer, this.summary());
     else for (const peer of targets) this.#options.network.send(peer, frame);
   }
 
@@ -238,14 +238,14 @@ export class Sync {
       }
     }
     packer.flush();
-    if (!theirs.back) this.#answerInKind(from, theirs);
+    if (!theirs.back) this.#sendOwnDetail(from, theirs);
   }
 
   /**
    * Lists this host's records in the categories that the sender reported as different, so that it can push the missing
    * ones.
    */
-  #answerInKind(from: NodeId, theirs: DetailMessage): void {
+  #sendOwnDetail(from: NodeId, theirs: DetailMessage): void {
     const { roster, documents, facts, plans } = this.#options;
     const docs = Object.keys(theirs.d ?? {}).slice(0, 64);
     this.#send(from, {
@@ -280,7 +280,7 @@ export class Sync {
       .toSorted(compareText);
     const isSmall = peers.length <= config.floodPeersMax;
     if (isSmall && except === null) return peers;
-    const count = Math.min(isSmall ? config.relayFanout : config.rumourFanout, peers.length);
+    const count = Math.min(isSmall ? config.relayFanout : config.rumorFanout, peers.length);
     const chosen = new Set<NodeId>();
     const next = peers.find((peer) => peer > this.#options.facts.self) ?? peers[0];
     if (next !== undefined) chosen.add(next);
@@ -292,7 +292,7 @@ export class Sync {
   }
 
   /** Sends the plans that are concurrent with the active plan, because digests do not cover them. */
-  #tellRivals(peer: NodeId): void {
+  #sendConcurrentPlans(peer: NodeId): void {
     const rivals = this.#options.plans.rivals();
     if (rivals.length > 0) this.#send(peer, { t: 'push', p: rivals });
   }
@@ -306,8 +306,8 @@ export class Sync {
   }
 }
 
-function hasNews(rumour: Rumour): boolean {
-  return [rumour.r, rumour.e, rumour.f, rumour.p].some((plane) => (plane?.length ?? 0) > 0);
+function hasNews(rumor: Rumor): boolean {
+  return [rumor.r, rumor.e, rumor.f, rumor.p].some((plane) => (plane?.length ?? 0) > 0);
 }
 
 /** Packs records into push frames up to the size limit. The last frame indicates whether any records were left out. */

@@ -12,7 +12,7 @@ import type { Hash } from '../../crdt/ids.ts';
 import { startSha256 } from '../crypto.ts';
 import { ClusterError, reasonOf } from '../errors.ts';
 import type { Log } from '../ports.ts';
-import { isAbsent, privateDirMode, privateFileMode, syncDirectory } from './durable.ts';
+import { isNotFound, privateDirMode, privateFileMode, syncDirectory } from './durable.ts';
 
 const hashPattern = /^[0-9a-f]{64}$/;
 /** Free disk space is checked again each time this many bytes have been written. */
@@ -84,7 +84,7 @@ export class BlobStore {
       });
       for await (const chunk of stream) yield chunk as Uint8Array;
     } catch (error) {
-      if (!isAbsent(error)) throw error;
+      if (!isNotFound(error)) throw error;
       // The file was deleted externally. Forget it so that it can be fetched again.
       this.#sizes.delete(hash);
       throw new ClusterError('BLOB_UNAVAILABLE', { hash }, error);
@@ -206,7 +206,7 @@ export class BlobStore {
         return;
       } catch (error) {
         // If the existing file was deleted externally, replace it with this copy.
-        if (!isAbsent(error)) throw error;
+        if (!isNotFound(error)) throw error;
       }
     }
     const dir = join(path, '..');
@@ -351,7 +351,7 @@ function isYounger(path: string, ageMs: number): boolean {
   try {
     return Date.now() - statSync(path).mtimeMs < ageMs;
   } catch (error) {
-    if (isAbsent(error)) return false;
+    if (isNotFound(error)) return false;
     throw error;
   }
 }

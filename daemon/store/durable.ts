@@ -96,7 +96,7 @@ export function syncDirectorySync(directory: string): void {
 }
 
 /** Renames a damaged file to `<name>.damaged-<n>` and returns the new path. */
-export function setAside(path: string): string {
+export function quarantineFile(path: string): string {
   const numbers = damagedNumbers(path);
   const next = (numbers.at(-1) ?? 0) + 1;
   const target = `${path}.damaged-${next}`;
@@ -127,7 +127,7 @@ export function diskError(path: string, error: unknown): ClusterError {
   return new ClusterError('DISK_FULL', { dir: dirname(path), reason: reasonOf(error) }, error);
 }
 
-export function isAbsent(error: unknown): boolean {
+export function isNotFound(error: unknown): boolean {
   return error instanceof Error && 'code' in error && error.code === 'ENOENT';
 }
 

@@ -8,9 +8,9 @@ import { startSha256 } from '../crypto.ts';
 import type { Damage, Log, Storage } from '../ports.ts';
 import {
   fileNameOf,
-  isAbsent,
+  isNotFound,
   privateDirMode,
-  setAside,
+  quarantineFile,
   syncDirectorySync,
   writeFileDurably,
 } from './durable.ts';
@@ -55,11 +55,11 @@ export class FileStorage implements Storage {
   }
 
   append(log: string, record: Uint8Array, synced: Synced): void {
-    this.#logFile(log).append(record, this.#remembering(`log ${log}`, synced));
+    this.#logFile(log).append(record, this.#withIndexing(`log ${log}`, synced));
   }
 
   rewriteLog(log: string, records: readonly Uint8Array[], synced: Synced): void {
-    this.#logFile(log).rewrite(records, this.#remembering(`log ${log}`, synced));
+    this.#logFile(log).rewrite(records, this.#withIndexing(`log ${log}`, synced));
   }
 
   readFile(name: string): { bytes: Uint8Array | null; damage: Damage | null } {
@@ -68,12 +68,12 @@ export class FileStorage implements Storage {
     try {
       stored = readFileSync(path);
     } catch (error) {
-      if (!isAbsent(error)) throw error;
+      if (!isNotFound(error)) throw error;
       return { bytes: null, damage: this.#known.has(`file ${name}`) ? missing(name) : null };
     }
     const bytes = openFile(stored);
     if (bytes !== null) return { bytes, damage: null };
-    const aside = basename(setAside(path));
+    const aside = basename(quarantineFile(path));
     const detail = `checksum mismatch (${stored.length} bytes)`;
     return { bytes: null, damage: { name, kind: 'corrupt', setAside: aside, detail } };
   }
@@ -83,7 +83,7 @@ export class FileStorage implements Storage {
     this.#writes.set(name, writes);
     const callbacks = [
       ...(writes.waiting?.callbacks ?? []),
-      this.#remembering(`file ${name}`, synced),
+      this.#withIndexing(`file ${name}`, synced),
     ];
     writes.waiting = { bytes: new Uint8Array(bytes), callbacks };
     writes.running ??= this.#writeWaiting(name, writes);
@@ -129,7 +129,7 @@ export class FileStorage implements Storage {
    * Wraps a callback to add the name to the index after its first durable write. Losing the index entry only means that
    * a missing file would go unreported.
    */
-  #remembering(entry: string, synced: Synced): Synced {
+  #withIndexing(entry: string, synced: Synced): Synced {
     if (this.#known.has(entry)) return synced;
     return (failure) => {
       if (failure === undefined && !this.#known.has(entry)) {

@@ -76,7 +76,7 @@ export function scanLog(file: Uint8Array): Scan {
     goodBytes = end;
   }
   badBytes += bytes.length - offset;
-  isBroken ||= isWholeButWrong(bytes, offset);
+  isBroken ||= isCompleteButCorrupt(bytes, offset);
   const kind = isBroken ? 'corrupt' : badBytes > 0 ? 'torn-tail' : 'clean';
   return { records, kind, goodBytes, badBytes, version: version ?? logVersion };
 }
@@ -111,7 +111,7 @@ function nextFrame(bytes: Buffer, from: number): number | null {
  * Whether the last frame is complete but has a wrong checksum. That indicates later corruption, not a write interrupted
  * by a crash.
  */
-function isWholeButWrong(bytes: Buffer, offset: number): boolean {
+function isCompleteButCorrupt(bytes: Buffer, offset: number): boolean {
   if (offset + frameOverheadBytes > bytes.length) return false;
   if (bytes.compare(marker, 0, 4, offset, offset + 4) !== 0) return false;
   return offset + frameOverheadBytes + bytes.readUInt32LE(offset + 4) === bytes.length;

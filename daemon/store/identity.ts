@@ -10,8 +10,8 @@ import type { HostId, NodeId } from '../../crdt/ids.ts';
 import { keyPairFromSeed, systemCrypto } from '../crypto.ts';
 import { ClusterError } from '../errors.ts';
 import type { Clock, KeyPair, Random } from '../ports.ts';
-import { isAbsent, writeFileDurablySync } from './durable.ts';
-import { readTwice, writeTwice } from './kept-twice.ts';
+import { isNotFound, writeFileDurablySync } from './durable.ts';
+import { readMirrored, writeMirrored } from './mirrored-file.ts';
 
 export interface Identity {
   /** The 32-byte secret seed of the host key. */
@@ -38,8 +38,8 @@ export function openIdentity(
   );
   const mended: string[] = [];
   const make = (length: number) => random.bytes(length);
-  const seed = once(join(stateDir, 'host.key'), 32, { make, mended });
-  const hostId = hex(once(join(stateDir, 'host.id'), 16, { make, mended })) as HostId;
+  const seed = loadOrCreate(join(stateDir, 'host.key'), 32, { make, mended });
+  const hostId = hex(loadOrCreate(join(stateDir, 'host.id'), 16, { make, mended })) as HostId;
   const keyPair = keyPairFromSeed(seed);
   const nodeId = hex(keyPair.publicKey) as NodeId;
   const lostCounter = isFirstRun ? 1 : Math.floor(clock.wallMs() / 1000);
@@ -53,28 +53,28 @@ export function openIdentity(
   };
 }
 
-function once(
+function loadOrCreate(
   path: string,
   length: number,
   { make, mended }: { make: (length: number) => Uint8Array; mended: string[] },
 ): Uint8Array {
-  const found = readTwice(
+  const found = readMirrored(
     path,
     (text) => {
       const [value, check] = text.toString('utf8').trim().split(' ');
       const bytes = unhex(value ?? '');
-      return bytes?.length === length && check === checkWord(bytes) ? bytes : null;
+      return bytes?.length === length && check === checksumOf(bytes) ? bytes : null;
     },
     mended,
   );
   if (found.kind === 'damaged') throw new ClusterError('IDENTITY_DAMAGED', { file: path });
   if (found.kind !== 'absent') return found.value;
   const made = make(length);
-  writeTwice(path, Buffer.from(`${hex(made)} ${checkWord(made)}\n`));
+  writeMirrored(path, Buffer.from(`${hex(made)} ${checksumOf(made)}\n`));
   return made;
 }
 
-function checkWord(bytes: Uint8Array): string {
+function checksumOf(bytes: Uint8Array): string {
   return hex(systemCrypto.sha256(bytes)).slice(0, 8);
 }
 
@@ -89,7 +89,7 @@ function nextIncarnation(stateDir: string, whenLost: number): number {
     const found = /^(\d{1,15})\n$/.exec(readFileSync(path, 'utf8'))?.[1];
     next = found === undefined ? whenLost : Number(found) + 1;
   } catch (error) {
-    if (!isAbsent(error)) throw error;
+    if (!isNotFound(error)) throw error;
     next = whenLost;
   }
   writeFileDurablySync(path, Buffer.from(`${next}\n`));

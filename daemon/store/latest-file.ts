@@ -1,12 +1,12 @@
 /**
  * A file for which only the latest content matters. Writes happen in the background. A failed write is logged once and
- * retried by `keepAgain`, which should be called periodically.
+ * retried by `retrySave`, which should be called periodically.
  */
 import { readFileSync } from 'node:fs';
 import { basename } from 'node:path';
 import { reasonOf } from '../errors.ts';
 import type { Log } from '../ports.ts';
-import { isAbsent, writeFileDurably } from './durable.ts';
+import { isNotFound, writeFileDurably } from './durable.ts';
 
 export class LatestFile {
   readonly #path: string;
@@ -30,10 +30,10 @@ export class LatestFile {
   /** Saves the text in the background if it differs from the file's content. */
   keep(text: string, log: Log): void {
     this.#wanted = text;
-    this.keepAgain(log);
+    this.retrySave(log);
   }
 
-  keepAgain(log: Log): void {
+  retrySave(log: Log): void {
     if (this.#writing === null && this.#isBehind()) this.#writing = this.#write(log);
   }
 
@@ -69,7 +69,7 @@ export function readText(path: string): string | null {
   try {
     return readFileSync(path, 'utf8');
   } catch (error) {
-    if (isAbsent(error)) return null;
+    if (isNotFound(error)) return null;
     throw error;
   }
 }

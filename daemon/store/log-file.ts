@@ -14,7 +14,7 @@ import type { Damage } from '../ports.ts';
 import {
   diskError,
   privateFileMode,
-  setAside,
+  quarantineFile,
   syncDirectory,
   writeFileDurably,
   writeFileDurablySync,
@@ -42,7 +42,7 @@ export class LogFile {
   #file: FileHandle | null = null;
   /** The durable length of the file, or null if this process has not read it yet. */
   #durableBytes: number | null = null;
-  #fault: Error | null = null;
+  #fatalError: Error | null = null;
 
   constructor(path: string, name: string) {
     this.#path = path;
@@ -142,7 +142,7 @@ export class LogFile {
   }
 
   async #write(bytes: Uint8Array): Promise<void> {
-    if (this.#fault !== null) throw this.#fault;
+    if (this.#fatalError !== null) throw this.#fatalError;
     const file = (this.#file ??= await this.#openForAppend());
     const start = this.#durableBytes ?? headerBytes;
     try {
@@ -154,17 +154,17 @@ export class LogFile {
       await file.datasync();
       this.#durableBytes = start + bytes.length;
     } catch (error) {
-      await this.#cutBack(file, start);
+      await this.#truncateTo(file, start);
       throw error;
     }
   }
 
-  async #cutBack(file: FileHandle, durableBytes: number): Promise<void> {
+  async #truncateTo(file: FileHandle, durableBytes: number): Promise<void> {
     try {
       await file.truncate(durableBytes);
       await file.datasync();
     } catch (error) {
-      this.#fault = diskError(this.#path, error);
+      this.#fatalError = diskError(this.#path, error);
     }
   }
 
@@ -173,7 +173,7 @@ export class LogFile {
     await writeFileDurably(this.#path, chunks);
     await this.#file?.close();
     this.#file = null;
-    this.#fault = null;
+    this.#fatalError = null;
     this.#durableBytes = chunks.reduce((sum, chunk) => sum + chunk.length, 0);
   }
 
@@ -206,11 +206,11 @@ export class LogFile {
       this.#durableBytes = fileBytes;
       return null;
     }
-    if (scan.kind === 'torn-tail' && scan.goodBytes >= headerBytes) return this.#cutTail(scan);
+    if (scan.kind === 'torn-tail' && scan.goodBytes >= headerBytes) return this.#truncateTail(scan);
     return this.#rebuild(scan);
   }
 
-  #cutTail(scan: Scan): Damage {
+  #truncateTail(scan: Scan): Damage {
     const fd = openSync(this.#path, 'r+');
     try {
       ftruncateSync(fd, scan.goodBytes);
@@ -226,7 +226,7 @@ export class LogFile {
   /** Copies the intact frames to a new file, after corruption in the middle of the log or an interrupted creation. */
   #rebuild(scan: Scan): Damage | null {
     const isCorrupt = scan.kind === 'corrupt';
-    const aside = isCorrupt ? setAside(this.#path) : null;
+    const aside = isCorrupt ? quarantineFile(this.#path) : null;
     const chunks = [encodeHeader(), ...scan.records.map(encodeFrame)];
     const whole = Buffer.concat(chunks);
     try {

@@ -3,7 +3,7 @@
  *
  * ```
  * lock  format  index.log  incarnation
- * host.key  host.id        each with a `.copy`; see `kept-twice.ts`
+ * host.key  host.id        each with a `.copy`; see `mirrored-file.ts`
  * logs/  files/            data written through the `Storage` port
  * blobs/sha256/ab/<hash>   content-addressed blobs
  * plugins/<name>/          each plugin's private state
@@ -13,7 +13,7 @@ import { chmodSync, mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { ClusterError } from '../errors.ts';
 import type { Clock, Log, Random } from '../ports.ts';
-import { isAbsent, privateDirMode, writeFileDurablySync } from './durable.ts';
+import { isNotFound, privateDirMode, writeFileDurablySync } from './durable.ts';
 import { FileStorage } from './file-storage.ts';
 import { openIdentity } from './identity.ts';
 import type { Identity } from './identity.ts';
@@ -80,7 +80,7 @@ function checkFormat(stateDir: string): void {
   try {
     text = readFileSync(path, 'utf8');
   } catch (error) {
-    if (!isAbsent(error)) throw error;
+    if (!isNotFound(error)) throw error;
     writeFileDurablySync(path, Buffer.from(`trellis-state ${stateFormat}\n`));
     return;
   }

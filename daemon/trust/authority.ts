@@ -9,16 +9,16 @@ import { consentBytes, openAs, seal, signedBytes } from '../../crdt/records.ts';
 import type { Opened, SignedBytes } from '../../crdt/records.ts';
 import { systemCrypto } from '../crypto.ts';
 import { systemRandom } from '../random.ts';
-import { makeCertificateAuthority, pemOf } from './certificates.ts';
+import { createCertificateAuthority, pemOf } from './certificates.ts';
 import type { CertificateAuthority } from './certificates.ts';
 import { clusterIdOf } from './identity.ts';
-import { makeLogin } from './login.ts';
+import { createLogin } from './login.ts';
 import type { Login } from './login-files.ts';
-import { generatePassphrase, makeOperator } from './operators.ts';
+import { generatePassphrase, createOperator } from './operators.ts';
 import { assertStrongPassphrase } from './passphrase.ts';
 import { recoveryText } from './recovery.ts';
 
-export interface Founding {
+export interface NewCluster {
   readonly clusterId: ClusterId;
   /** The authority, operator and member records, in the order in which they must be added to the roster. */
   readonly records: readonly SignedBytes[];
@@ -34,7 +34,7 @@ export interface Founding {
 }
 
 /** Generates the keys and records of a new cluster without writing anything to disk. Throws PASSPHRASE_WEAK. */
-export async function foundCluster(options: {
+export async function bootstrapCluster(options: {
   readonly name: string;
   readonly env: string;
   readonly operator: string;
@@ -46,7 +46,7 @@ export async function foundCluster(options: {
   readonly roles: readonly string[];
   readonly meta: Readonly<Record<string, string>>;
   readonly nowWallMs: number;
-}): Promise<Founding> {
+}): Promise<NewCluster> {
   const { name, nowWallMs } = options;
   const passphrase = options.passphrase ?? generatePassphrase();
   if (options.passphrase !== null) assertStrongPassphrase(passphrase, [options.operator, name]);
@@ -54,20 +54,24 @@ export async function foundCluster(options: {
   const authority = systemCrypto.keyPair(seed);
   const sign = (bytes: Uint8Array): Uint8Array => authority.sign(bytes);
   const clusterId = clusterIdOf(authority.publicKey);
-  const certificates = await makeCertificateAuthority({ clusterName: name, clusterId, nowWallMs });
+  const certificates = await createCertificateAuthority({
+    clusterName: name,
+    clusterId,
+    nowWallMs,
+  });
   const caCertificate = certificates.certificateDer;
   const authorityRecord = seal(
     { kind: 'authority', v: 1, clusterId, publicKey: authority.publicKey, name, caCertificate },
     sign,
   );
-  const operator = await makeOperator({
+  const operator = await createOperator({
     clusterId,
     name: options.operator,
     passphrase,
     isFirst: true,
     sign,
   });
-  const login = makeLogin({
+  const login = createLogin({
     clusterId,
     operator: options.operator,
     operatorKeys: operator.keys,
@@ -75,7 +79,7 @@ export async function foundCluster(options: {
   });
   operator.seed.fill(0);
   const recovery = recoveryText(seed, name);
-  const member = founderRecord(options, clusterId, sign);
+  const member = firstMemberRecord(options, clusterId, sign);
   seed.fill(0);
   return {
     clusterId,
@@ -88,7 +92,7 @@ export async function foundCluster(options: {
   };
 }
 
-function founderRecord(
+function firstMemberRecord(
   options: {
     readonly env: string;
     readonly hostKeySeed: Uint8Array;

@@ -30,8 +30,8 @@ export function unbase32(text: string, length: number): Uint8Array | null {
   let bits = 0;
   let value = 0;
   let at = 0;
-  for (const letter of plain) {
-    value = ((value << 5) | alphabet.indexOf(letter)) & 0xfff;
+  for (const character of plain) {
+    value = ((value << 5) | alphabet.indexOf(character)) & 0xfff;
     bits += 5;
     if (bits >= 8 && at < length) {
       bits -= 8;

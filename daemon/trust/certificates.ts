@@ -51,7 +51,7 @@ export async function loadX509(): Promise<typeof import('@peculiar/x509')> {
  * Creates a CA certificate that is valid for 20 years. Its common name is `clusterName`, from which joining hosts
  * derive the TLS server name.
  */
-export async function makeCertificateAuthority(options: {
+export async function createCertificateAuthority(options: {
   readonly clusterName: string;
   readonly clusterId: string;
   readonly nowWallMs: number;

@@ -18,11 +18,11 @@ const checkBytes = 2;
 /** Input longer than this is rejected without being parsed. */
 const codeCharsMax = 200;
 
-export type CodeFault = 'malformed' | 'mistyped' | 'foreign';
+export type CodeError = 'malformed' | 'mistyped' | 'foreign';
 
 /** Formats a code as eight groups of four characters. */
 export function writeCode(clusterId: ClusterId, code: Uint8Array, isProven = false): string {
-  const body = Buffer.concat([tagOf(clusterId), code]);
+  const body = Buffer.concat([clusterTag(clusterId), code]);
   return base32(Buffer.concat([body, checksum(body, isProven)]));
 }
 
@@ -31,32 +31,32 @@ export function writeCode(clusterId: ClusterId, code: Uint8Array, isProven = fal
  * as it is.
  */
 export function provenKeyOf(text: string): string | null {
-  const bytes = bytesOf(text);
+  const bytes = decodeCode(text);
   if (bytes === null || !isOfKind(bytes, true)) return null;
   const code = bytes.subarray(tagBytes, tagBytes + codeBytes);
-  return hex(keysOfCode(code, 'host').publicKey);
+  return hex(deriveCodeKeys(code, 'host').publicKey);
 }
 
-export function readCode(clusterId: ClusterId, text: string): Uint8Array | CodeFault {
-  const bytes = bytesOf(text);
+export function readCode(clusterId: ClusterId, text: string): Uint8Array | CodeError {
+  const bytes = decodeCode(text);
   if (bytes === null) return 'malformed';
   const body = bytes.subarray(0, tagBytes + codeBytes);
   if (!isOfKind(bytes, false) && !isOfKind(bytes, true)) return 'mistyped';
-  if (!timingSafeEqual(tagOf(clusterId), body.subarray(0, tagBytes))) return 'foreign';
+  if (!timingSafeEqual(clusterTag(clusterId), body.subarray(0, tagBytes))) return 'foreign';
   return body.slice(tagBytes);
 }
 
 /** Derives a key pair from a code. Hosts and operators get different key pairs. */
-export function keysOfCode(code: Uint8Array, use: 'host' | 'operator'): KeyPair {
+export function deriveCodeKeys(code: Uint8Array, use: 'host' | 'operator'): KeyPair {
   const seed = systemCrypto.sha256(Buffer.concat([Buffer.from(`trellis-code ${use}\n`), code]));
   return systemCrypto.keyPair(seed);
 }
 
-function tagOf(clusterId: ClusterId): Buffer {
+function clusterTag(clusterId: ClusterId): Buffer {
   return Buffer.from(clusterId.slice(0, 2 * tagBytes), 'hex');
 }
 
-function bytesOf(text: string): Uint8Array | null {
+function decodeCode(text: string): Uint8Array | null {
   if (text.length > codeCharsMax || canonical(text.trim()) === null) return null;
   return unbase32(text.trim(), tagBytes + codeBytes + checkBytes);
 }

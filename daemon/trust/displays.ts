@@ -28,7 +28,7 @@ const fileSchema = z.object({
   ),
 });
 
-type Kept = z.infer<typeof fileSchema>['displays'][number];
+type StoredDisplay = z.infer<typeof fileSchema>['displays'][number];
 
 export interface Display {
   readonly name: string;
@@ -36,7 +36,7 @@ export interface Display {
   readonly gone: AbortSignal;
 }
 
-interface Known extends Kept {
+interface ActiveDisplay extends StoredDisplay {
   readonly end: AbortController;
 }
 
@@ -44,14 +44,14 @@ export class Displays {
   readonly #path: string;
   readonly #log: Log;
   /** The displays are loaded on first use, because most hosts have none. */
-  #all: Map<string, Known> | null = null;
+  #all: Map<string, ActiveDisplay> | null = null;
 
   constructor(path: string, log: Log) {
     this.#path = path;
     this.#log = log;
   }
 
-  list(): readonly Kept[] {
+  list(): readonly StoredDisplay[] {
     return [...this.#known().values()].toSorted((a, b) => (a.name < b.name ? -1 : 1));
   }
 
@@ -69,8 +69,8 @@ export class Displays {
         todo: 'remove one with `trellis display rm NAME`',
       });
     const token = prefix + Buffer.from(systemRandom.bytes(32)).toString('base64url');
-    const one = { name, hash: hashOf(token), ...made };
-    this.#keep([...known.values(), one]);
+    const one = { name, hash: hashToken(token), ...made };
+    this.#save([...known.values(), one]);
     known.set(name, { ...one, end: new AbortController() });
     return token;
   }
@@ -80,7 +80,7 @@ export class Displays {
     const one = known.get(name);
     if (one === undefined)
       throw new ClusterError('NOT_FOUND', { kind: 'display', name, list: 'trellis display ls' });
-    this.#keep([...known.values()].filter((other) => other !== one));
+    this.#save([...known.values()].filter((other) => other !== one));
     known.delete(name);
     end(one);
   }
@@ -94,19 +94,19 @@ export class Displays {
 
   find(token: string): Display | null {
     if (!token.startsWith(prefix)) return null;
-    const hash = hashOf(token);
+    const hash = hashToken(token);
     const found = [...this.#known().values()].find((one) => one.hash === hash);
     return found === undefined ? null : { name: found.name, gone: found.end.signal };
   }
 
-  #known(): Map<string, Known> {
+  #known(): Map<string, ActiveDisplay> {
     this.#all ??= new Map(
       this.#read().map((one) => [one.name, { ...one, end: new AbortController() }]),
     );
     return this.#all;
   }
 
-  #read(): readonly Kept[] {
+  #read(): readonly StoredDisplay[] {
     const bytes = readSecretFile(this.#path);
     if (bytes === null) return [];
     try {
@@ -118,7 +118,7 @@ export class Displays {
     }
   }
 
-  #keep(displays: readonly Kept[]): void {
+  #save(displays: readonly StoredDisplay[]): void {
     const rows = displays.map(({ name, hash, operator, sinceWallMs }) => ({
       name,
       hash,
@@ -129,10 +129,10 @@ export class Displays {
   }
 }
 
-function end({ name, end: controller }: Known): void {
+function end({ name, end: controller }: ActiveDisplay): void {
   controller.abort(new ClusterError('LOGIN_REQUIRED', { action: `display ${name}` }));
 }
 
-function hashOf(token: string): string {
+function hashToken(token: string): string {
   return hex(systemCrypto.sha256(Buffer.from(token)));
 }

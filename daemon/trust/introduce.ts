@@ -78,7 +78,7 @@ export function acceptIntroduction(roster: RosterAccess, body: unknown): Introdu
   const shown = records
     .map((signed) => openAs('member', signed))
     .filter((opened) => opened !== null);
-  const node = introducing(shown.map(({ record }) => record));
+  const node = lastHostInChain(shown.map(({ record }) => record));
   if (node !== null && roster.isRemoved('member', node) !== null)
     return { added: 0, removed: { node, proof: proofOfRemoval(roster, node) } };
   const chain = node === null ? null : chainTo(roster, node, records);
@@ -104,7 +104,7 @@ function chainTo(
 ): readonly SignedBytes[] | null {
   const shown = new Map<string, SignedBytes>();
   for (const signed of records) {
-    const name = nameOf(signed);
+    const name = recordKey(signed);
     if (name !== null) shown.set(name, signed);
   }
   const chain: SignedBytes[] = [];
@@ -117,7 +117,7 @@ function chainTo(
     const by = member?.record.admittedBy;
     if (member === null || by === undefined || roster.isRemoved('member', at) !== null) return null;
     if (!systemCrypto.verify(by, signedBytes(member.payload), member.signature)) return null;
-    chain.unshift(...vouching(shown, `invite/${member.record.invite}`), member.signed);
+    chain.unshift(...issuerChain(shown, `invite/${member.record.invite}`), member.signed);
     at = hex(by) as NodeId;
   }
   return chain;
@@ -127,7 +127,7 @@ function chainTo(
  * Collects the records behind an invitation: the session that signed it, that session's operator, and whoever added
  * that operator.
  */
-function vouching(shown: Map<string, SignedBytes>, name: string): readonly SignedBytes[] {
+function issuerChain(shown: Map<string, SignedBytes>, name: string): readonly SignedBytes[] {
   const signed = shown.get(name);
   if (signed === undefined) return [];
   shown.delete(name);
@@ -140,10 +140,10 @@ function vouching(shown: Map<string, SignedBytes>, name: string): readonly Signe
         : record?.kind === 'operator'
           ? `session/${record.signedBy}`
           : '';
-  return [...vouching(shown, before), signed];
+  return [...issuerChain(shown, before), signed];
 }
 
-function nameOf(signed: SignedBytes): string | null {
+function recordKey(signed: SignedBytes): string | null {
   const record = open(signed)?.record;
   switch (record?.kind) {
     case 'member':
@@ -167,7 +167,7 @@ function nameOf(signed: SignedBytes): string | null {
 }
 
 /** Finds the host at the end of an admission chain, which is the one that admitted none of the others. */
-function introducing(shown: readonly MemberRecord[]): NodeId | null {
+function lastHostInChain(shown: readonly MemberRecord[]): NodeId | null {
   const admitters = new Set(shown.map(({ admittedBy }) => hex(admittedBy ?? new Uint8Array())));
   const last = shown.find(({ hostKey }) => !admitters.has(hex(hostKey)));
   return last === undefined ? null : (hex(last.hostKey) as NodeId);

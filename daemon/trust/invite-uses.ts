@@ -23,7 +23,7 @@ import type { Clock, Log } from '../ports.ts';
 import type { RosterAccess } from './roster-access.ts';
 
 /** The context for admitting one host. Where possible, no other member uses the same invitation at the same time. */
-export interface AdmissionTurn {
+export interface AdmissionContext {
   /** The hex-encoded keys of hosts that were admitted with this invitation but are not in the local roster. */
   readonly unknown: ReadonlySet<string>;
   /** Whether a majority of voters takes part in the decision. */
@@ -39,15 +39,15 @@ export interface InviteUses {
    * Runs `admit` with exclusive use of the invitation. Throws BUSY if another member holds the invitation for too long,
    * and passes on errors from `admit`.
    */
-  decide<T>(invite: InviteRecord, admit: (turn: AdmissionTurn) => Promise<T>): Promise<T>;
+  decide<T>(invite: InviteRecord, admit: (turn: AdmissionContext) => Promise<T>): Promise<T>;
 }
 
 /** Admits hosts without consulting any voter. */
 export const decideAlone: InviteUses = {
-  decide: (_invite, admit) => admit(aloneTurn),
+  decide: (_invite, admit) => admit(standaloneContext),
 };
 
-const aloneTurn: AdmissionTurn = {
+const standaloneContext: AdmissionContext = {
   unknown: new Set(),
   isAgreed: false,
   assertHeld: () => {},
@@ -75,7 +75,7 @@ export interface InviteVotersOptions {
  * How long an admission waits for another one that uses the same invitation. After that, the joining host tries another
  * member.
  */
-const turnMsMax = 5_000;
+const leaseWaitMsMax = 5_000;
 const callMsMax = 2_000;
 /** The total time and the interval for retrying a voter whose connection is being reestablished. */
 const askMsMax = 3_000;
@@ -85,7 +85,7 @@ const askAgainMs = 200;
  */
 const recordsMax = 1_000;
 
-type Question =
+type VoterRequest =
   | { readonly v: 1; readonly kind: 'invite-members'; readonly invite: string }
   | { readonly v: 1; readonly kind: 'member-record'; readonly record: Uint8Array };
 
@@ -101,22 +101,22 @@ export class InviteVoters implements InviteUses {
     this.#options.net.onCall((_from, request) => this.#answer(request));
   }
 
-  async decide<T>(invite: InviteRecord, admit: (turn: AdmissionTurn) => Promise<T>): Promise<T> {
+  async decide<T>(invite: InviteRecord, admit: (turn: AdmissionContext) => Promise<T>): Promise<T> {
     const { env, withLease, log } = this.#options;
     const voters = this.#options.voters();
-    if (voters === null || invite.env !== env) return admit(aloneTurn);
-    let begun: Promise<T> | null = null;
+    if (voters === null || invite.env !== env) return admit(standaloneContext);
+    let started: Promise<T> | null = null;
     try {
-      const options = { title: `invite ${invite.id.slice(0, 8)}`, waitMs: turnMsMax };
+      const options = { title: `invite ${invite.id.slice(0, 8)}`, waitMs: leaseWaitMsMax };
       return await withLease(inviteLeaseOf(invite.id), options, async (hold) => {
-        const turn = await this.#turn(invite.id, voters, hold);
-        begun = admit(turn);
-        return begun;
+        const turn = await this.#prepareAdmission(invite.id, voters, hold);
+        started = admit(turn);
+        return started;
       });
     } catch (error) {
       // Let an admission that has started finish even if the lease was lost, because the joining host may already have
       // received its response.
-      if (begun !== null) return await ended(begun, error);
+      if (started !== null) return await finishAdmission(started, error);
       const { code, message } = asClusterError(error);
       if (code === 'LEASE_BUSY' || code === 'LEASE_LOST' || code === 'BUSY')
         throw new ClusterError(
@@ -125,18 +125,18 @@ export class InviteVoters implements InviteUses {
           error,
         );
       log.warn('invite.decided-alone', { invite: invite.id, reason: message });
-      return admit(aloneTurn);
+      return admit(standaloneContext);
     }
   }
 
-  async #turn(
+  async #prepareAdmission(
     invite: string,
     voters: readonly (NodeId | null)[],
     hold: Hold,
-  ): Promise<AdmissionTurn> {
+  ): Promise<AdmissionContext> {
     const { roster, env, log } = this.#options;
     const unknown = new Set<string>();
-    const question: Question = { v: 1, kind: 'invite-members', invite };
+    const question: VoterRequest = { v: 1, kind: 'invite-members', invite };
     const isAnswered = await this.#majority(voters, question, (reply) => {
       for (const record of recordsOf(reply)) {
         const member = openAs('member', record)?.record;
@@ -153,8 +153,8 @@ export class InviteVoters implements InviteUses {
       isAgreed: true,
       assertHeld: () => hold.assertHeld(),
       told: async (record) => {
-        const isTold = await this.#majority(voters, { v: 1, kind: 'member-record', record });
-        if (!isTold) log.warn('invite.not-told', { invite });
+        const isReplicated = await this.#majority(voters, { v: 1, kind: 'member-record', record });
+        if (!isReplicated) log.warn('invite.not-told', { invite });
       },
     };
   }
@@ -162,7 +162,7 @@ export class InviteVoters implements InviteUses {
   /** Sends a request to all voters. Returns true as soon as a majority, counting this host, has responded. */
   async #majority(
     voters: readonly (NodeId | null)[],
-    question: Question,
+    question: VoterRequest,
     take: (reply: unknown) => void = () => {},
   ): Promise<boolean> {
     const { self } = this.#options;
@@ -207,7 +207,7 @@ export class InviteVoters implements InviteUses {
 
   async #answer(request: Uint8Array): Promise<Uint8Array> {
     const { roster } = this.#options;
-    const question = decode(request) as Partial<Question> | null;
+    const question = decode(request) as Partial<VoterRequest> | null;
     if (question?.v === 1 && question.kind === 'invite-members') {
       const { invite } = question;
       const records = roster
@@ -242,9 +242,9 @@ function recordsOf(reply: unknown): readonly SignedBytes[] {
     .filter((record): record is SignedBytes => record instanceof Uint8Array);
 }
 
-async function ended<T>(begun: Promise<T>, error: unknown): Promise<T> {
+async function finishAdmission<T>(started: Promise<T>, error: unknown): Promise<T> {
   try {
-    return await begun;
+    return await started;
   } catch (cause) {
     if (asClusterError(cause).code !== 'LEASE_LOST') throw cause;
     throw new ClusterError('BUSY', { max: 1, what: 'join requests with this invitation' }, error);

@@ -13,8 +13,8 @@ import { codeProofBytes, seal } from '../../crdt/records.ts';
 import type { InviteRecord, SignedBytes } from '../../crdt/records.ts';
 import { systemCrypto } from '../crypto.ts';
 import { systemRandom } from '../random.ts';
-import { codeBytes, keysOfCode, readCode, writeCode } from './codes.ts';
-import type { CodeFault } from './codes.ts';
+import { codeBytes, deriveCodeKeys, readCode, writeCode } from './codes.ts';
+import type { CodeError } from './codes.ts';
 import type { RosterAccess } from './roster-access.ts';
 
 /** The output formats of an invitation: a shell command that uses curl or openssl, or cloud-init user data. */
@@ -24,7 +24,7 @@ export type InvitationForm = (typeof invitationForms)[number];
 export const inviteTtlMsMax = 30 * 86_400_000;
 export const inviteUsesMax = 10_000;
 
-export interface MadeInvite {
+export interface CreatedInvite {
   readonly id: string;
   /** The invitation code, as eight groups of four characters. It is shown once and never stored. */
   readonly code: string;
@@ -36,7 +36,7 @@ export interface MadeInvite {
  * Creates an invitation signed by the session's `sign` function. The caller must validate the number of uses and the
  * lifetime.
  */
-export function makeInvite(options: {
+export function createInvite(options: {
   readonly clusterId: ClusterId;
   readonly session: SessionId;
   readonly sign: (bytes: Uint8Array) => Uint8Array;
@@ -49,7 +49,7 @@ export function makeInvite(options: {
   readonly meta?: Readonly<Record<string, string>>;
   /** Whether to require proof of possession of the code. Set this only if every host in the environment supports it. */
   readonly isProven?: boolean;
-}): MadeInvite {
+}): CreatedInvite {
   const code = systemRandom.bytes(codeBytes);
   const id = hex(systemRandom.bytes(16));
   const expiresAt = options.nowWallMs + options.ttlMs;
@@ -67,7 +67,7 @@ export function makeInvite(options: {
       expiresAt,
       ...(options.hostName === undefined ? {} : { hostName: options.hostName }),
       ...(options.meta === undefined ? {} : { meta: { ...options.meta } }),
-      ...(options.isProven === true ? { codeKey: keysOfCode(code, 'host').publicKey } : {}),
+      ...(options.isProven === true ? { codeKey: deriveCodeKeys(code, 'host').publicKey } : {}),
     },
     options.sign,
   );
@@ -80,10 +80,10 @@ export function makeInvite(options: {
 }
 
 /** The reason why a code was rejected. Only `unknown` may differ from one peer to another. */
-export type Refusal = CodeFault | 'unknown' | 'expired' | 'used-up' | 'revoked';
+export type RejectionReason = CodeError | 'unknown' | 'expired' | 'used-up' | 'revoked';
 
 /** The reasons that complete the INVITE_REFUSED error message. */
-export const refusalText: Readonly<Record<Refusal, string>> = {
+export const rejectionMessages: Readonly<Record<RejectionReason, string>> = {
   malformed: 'it is not a valid invitation code (expected eight groups of four letters and digits)',
   mistyped: 'it contains a typo (the checksum does not match)',
   foreign: 'it belongs to another cluster',
@@ -93,12 +93,12 @@ export const refusalText: Readonly<Record<Refusal, string>> = {
   revoked: 'it was revoked',
 };
 
-export type Checked =
+export type CodeCheckResult =
   | { readonly invite: InviteRecord; readonly usesLeft: number }
-  | { readonly refused: Refusal };
+  | { readonly refused: RejectionReason };
 
 /** What a joining host presents: either the invitation code itself or the public key derived from it. */
-export type SaidCode = { readonly code: string } | { readonly codeKey: string };
+export type PresentedCode = { readonly code: string } | { readonly codeKey: string };
 
 /**
  * Validates an invitation code. `pendingUses` counts admissions in progress that are not in the roster yet. The code's
@@ -106,15 +106,16 @@ export type SaidCode = { readonly code: string } | { readonly codeKey: string };
  */
 export function checkCode(
   roster: RosterAccess,
-  said: SaidCode,
+  presented: PresentedCode,
   options: { readonly nowWallMs: number; readonly pendingUses?: (inviteId: string) => number },
-): Checked {
-  const found = inviteOf(roster, said);
+): CodeCheckResult {
+  const found = findInvite(roster, presented);
   if (typeof found === 'string') return { refused: found };
   if (found === null) return { refused: 'unknown' };
   if (roster.isRemoved('invite', found.id) !== null) return { refused: 'revoked' };
   if (found.expiresAt <= options.nowWallMs) return { refused: 'expired' };
-  const usesLeft = found.uses - usesOf(roster, found.id) - (options.pendingUses?.(found.id) ?? 0);
+  const usesLeft =
+    found.uses - countInviteUses(roster, found.id) - (options.pendingUses?.(found.id) ?? 0);
   return usesLeft > 0 ? { invite: found, usesLeft } : { refused: 'used-up' };
 }
 
@@ -122,13 +123,16 @@ export function checkCode(
  * Finds the invitation for a code, even if it is no longer valid. Returns null if the invitation is unknown on this
  * host.
  */
-export function inviteOf(roster: RosterAccess, said: SaidCode): InviteRecord | CodeFault | null {
-  if ('codeKey' in said) {
+export function findInvite(
+  roster: RosterAccess,
+  presented: PresentedCode,
+): InviteRecord | CodeError | null {
+  if ('codeKey' in presented) {
     const isIt = ({ codeKey }: InviteRecord): boolean =>
-      codeKey !== undefined && hex(codeKey) === said.codeKey;
+      codeKey !== undefined && hex(codeKey) === presented.codeKey;
     return roster.invites().find(isIt) ?? null;
   }
-  const code = readCode((roster.authority()?.clusterId ?? '') as ClusterId, said.code);
+  const code = readCode((roster.authority()?.clusterId ?? '') as ClusterId, presented.code);
   if (typeof code === 'string') return code;
   const wanted = Buffer.from(codeHash(code), 'hex');
   let found: InviteRecord | null = null;
@@ -139,7 +143,10 @@ export function inviteOf(roster: RosterAccess, said: SaidCode): InviteRecord | C
 }
 
 /** Counts the hosts that were admitted with an invitation, including those that are no longer members. */
-export function usesOf(roster: Pick<RosterAccess, 'membersEver'>, inviteId: string): number {
+export function countInviteUses(
+  roster: Pick<RosterAccess, 'membersEver'>,
+  inviteId: string,
+): number {
   const keys = new Set<string>();
   for (const { record } of roster.membersEver())
     if (record.invite === inviteId) keys.add(hex(record.hostKey));
@@ -154,7 +161,7 @@ export function inviteState(
   nowWallMs: number,
 ): InviteState {
   if (roster.isRemoved('invite', record.id) !== null) return 'revoked';
-  if (usesOf(roster, record.id) >= record.uses) return 'used-up';
+  if (countInviteUses(roster, record.id) >= record.uses) return 'used-up';
   return record.expiresAt <= nowWallMs ? 'expired' : 'open';
 }
 
@@ -167,7 +174,9 @@ export function proofOfCode(
   proven: Parameters<typeof codeProofBytes>[0],
 ): Uint8Array | null {
   const code = readCode(proven.clusterId as ClusterId, text);
-  return typeof code === 'string' ? null : keysOfCode(code, 'host').sign(codeProofBytes(proven));
+  return typeof code === 'string'
+    ? null
+    : deriveCodeKeys(code, 'host').sign(codeProofBytes(proven));
 }
 
 function codeHash(code: Uint8Array): string {

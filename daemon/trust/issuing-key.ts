@@ -5,29 +5,29 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { join } from 'node:path';
 import { ClusterError } from '../errors.ts';
-import { readTwice, writeTwice } from '../store/kept-twice.ts';
+import { readMirrored, writeMirrored } from '../store/mirrored-file.ts';
 import type { CertificateAuthority } from './certificates.ts';
 
 const fileName = 'issuing.key';
 
 export function writeIssuingKey(stateDir: string, keyPem: string): void {
-  writeTwice(join(stateDir, fileName), Buffer.from(keyPem));
+  writeMirrored(join(stateDir, fileName), Buffer.from(keyPem));
 }
 
 /**
  * Reads the CA key that matches `caCertificate` from the authority record. Throws STATE_DAMAGED if neither copy
- * matches. See `readTwice` for `mended`.
+ * matches. See `readMirrored` for `repaired`.
  */
 export function readIssuingKey(
   stateDir: string,
   caCertificate: Uint8Array,
-  mended: string[] = [],
+  repaired: string[] = [],
 ): CertificateAuthority {
   const path = join(stateDir, fileName);
-  const found = readTwice(
+  const found = readMirrored(
     path,
     (pem) => (isKeyOf(pem, caCertificate) ? pem.toString() : null),
-    mended,
+    repaired,
   );
   if (found.kind === 'found') return { keyPem: found.value, certificateDer: caCertificate };
   throw new ClusterError('STATE_DAMAGED', {

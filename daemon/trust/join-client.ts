@@ -21,7 +21,7 @@ import { openAuthority } from './authority.ts';
 import { clusterDomain } from './certificates.ts';
 import { provenKeyOf } from './codes.ts';
 import { proofOfCode } from './invites.ts';
-import type { SaidCode } from './invites.ts';
+import type { PresentedCode } from './invites.ts';
 import {
   checkAnswerSchema,
   joinAnswerBytesMax,
@@ -73,7 +73,7 @@ export async function join(options: JoinOptions): Promise<Joined> {
     options.progress?.(`joining the cluster through ${peer}`);
     const check = checkAnswerSchema.parse(
       await postToPeer(options, peer, joinCheckPath, {
-        ...saidOf(options.code),
+        ...presentCode(options.code),
         hostKey: hex(keys.publicKey),
         name: options.name,
       }),
@@ -86,7 +86,7 @@ export async function join(options: JoinOptions): Promise<Joined> {
     const proof = invite === undefined ? null : proofOfCode(options.code, { ...host, invite });
     const answer = await postToPeer(options, peer, joinPath, {
       v: 1,
-      ...saidOf(options.code),
+      ...presentCode(options.code),
       hostKey: hex(keys.publicKey),
       hostId,
       consent: Buffer.from(consent).toString('base64'),
@@ -112,7 +112,7 @@ export async function checkInvite(
 ): Promise<CheckAnswer & { peer: string }> {
   return eachPeer(options, async (peer) => {
     const check = checkAnswerSchema.parse(
-      await postToPeer(options, peer, joinCheckPath, saidOf(options.code)),
+      await postToPeer(options, peer, joinCheckPath, presentCode(options.code)),
     );
     assertAuthority(check, options.caPem);
     return { ...check, peer };
@@ -120,7 +120,7 @@ export async function checkInvite(
 }
 
 /** Sends only the derived public key if the code supports that, so that the responding member never learns the code. */
-function saidOf(code: string): SaidCode {
+function presentCode(code: string): PresentedCode {
   const codeKey = provenKeyOf(code);
   return codeKey === null ? { code } : { codeKey };
 }
@@ -141,7 +141,7 @@ async function eachPeer<T>(options: PeerOptions, ask: (peer: string) => Promise<
         if (!mayDifferElsewhere(error)) throw error;
         refusal = error;
       }
-      failures.push(`${peer} (${whyNot(error)})`);
+      failures.push(`${peer} (${describeFailure(error)})`);
     }
   }
   if (refusal !== null) throw refusal;
@@ -157,7 +157,7 @@ function mayDifferElsewhere(error: ClusterError): boolean {
   return errorTable[error.code].http >= 429 && error.code !== 'JOIN_UNREACHABLE';
 }
 
-function whyNot(error: unknown): string {
+function describeFailure(error: unknown): string {
   if (error instanceof z.ZodError) return 'the response is not from a Trellis API';
   const code = error instanceof Error && 'code' in error ? String(error.code) : '';
   if (code === 'CERT_NOT_YET_VALID' || code === 'CERT_HAS_EXPIRED')
@@ -300,10 +300,10 @@ export async function postToPeer(
       outgoing.end(text);
     },
   );
-  return readAnswer(status, answer);
+  return parseResponse(status, answer);
 }
 
-function readAnswer(status: number, answer: Buffer): unknown {
+function parseResponse(status: number, answer: Buffer): unknown {
   let body: unknown;
   try {
     body = JSON.parse(answer.toString('utf8'));

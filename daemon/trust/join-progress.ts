@@ -15,14 +15,14 @@ import type { JoinAttempt } from './join-server.ts';
 
 export const progressTopic = 'invited';
 
-const keptMs = 3_600_000;
+const retentionMs = 3_600_000;
 const attemptsMax = 64;
 const attemptsPerInviteMax = 16;
 const textCharsMax = 300;
 /** Progress updates within this interval are published together. */
 const publishDelayMs = 300;
 /** An identical attempt by the same host within this interval is ignored. */
-const sameAgainMs = 10_000;
+const duplicateWindowMs = 10_000;
 
 const text = z.string().max(textCharsMax).nullable();
 
@@ -56,11 +56,11 @@ export class JoinProgress {
     this.#options = options;
   }
 
-  /** Records a join attempt. `fault` is the error if the attempt failed. */
-  note(attempt: JoinAttempt, fault?: ClusterError): void {
+  /** Records a join attempt. `error` is the error if the attempt failed. */
+  note(attempt: JoinAttempt, error?: ClusterError): void {
     const { clock } = this.#options;
-    const seen = seenIn(attempt, fault, clock.wallMs());
-    if (seen === null || this.#attempts.some((one) => isSameAgain(one, seen))) return;
+    const seen = toHostAttempt(attempt, error, clock.wallMs());
+    if (seen === null || this.#attempts.some((one) => isDuplicate(one, seen))) return;
     this.#attempts = bounded(withAttempt(this.#attempts, seen), seen.atMs);
     this.#timer ??= clock.setTimer(publishDelayMs, () => {
       this.#timer = null;
@@ -75,14 +75,14 @@ export class JoinProgress {
 }
 
 /** Merges the join attempts published by all members, oldest first. Invalid and expired entries are skipped. */
-export function attemptsSaid(
+export function reportedAttempts(
   facts: readonly { readonly value: unknown }[],
   nowWallMs: number,
 ): readonly HostAttempt[] {
   return facts
     .flatMap(({ value }) => factSchema.safeParse(value).data?.attempts ?? [])
     .flatMap((attempt) => attemptSchema.safeParse(attempt).data ?? [])
-    .filter(({ atMs }) => Math.abs(nowWallMs - atMs) < keptMs)
+    .filter(({ atMs }) => Math.abs(nowWallMs - atMs) < retentionMs)
     .toSorted((a, b) => a.atMs - b.atMs)
     .reduce<readonly HostAttempt[]>(withAttempt, []);
 }
@@ -111,13 +111,13 @@ function isSameHost(before: HostAttempt, next: HostAttempt): boolean {
   return isEqual(before.node, next.node) && isEqual(before.name, next.name);
 }
 
-function isSameAgain(before: HostAttempt, next: HostAttempt): boolean {
+function isDuplicate(before: HostAttempt, next: HostAttempt): boolean {
   return (
     isSameHost(before, next) &&
     before.step === next.step &&
     before.reason === next.reason &&
     (next.node === null || before.node === next.node) &&
-    next.atMs - before.atMs < sameAgainMs
+    next.atMs - before.atMs < duplicateWindowMs
   );
 }
 
@@ -128,7 +128,7 @@ function bounded(attempts: readonly HostAttempt[], nowWallMs: number): readonly 
     .filter(({ invite, atMs }) => {
       const count = (counts.get(invite) ?? 0) + 1;
       counts.set(invite, count);
-      return count <= attemptsPerInviteMax && nowWallMs - atMs < keptMs;
+      return count <= attemptsPerInviteMax && nowWallMs - atMs < retentionMs;
     })
     .slice(0, attemptsMax)
     .toReversed();
@@ -138,17 +138,17 @@ function bounded(attempts: readonly HostAttempt[], nowWallMs: number): readonly 
  * Converts a join attempt to a progress entry. Returns null if the invitation is unknown or the outcome is not worth
  * showing.
  */
-function seenIn(
+function toHostAttempt(
   attempt: JoinAttempt,
-  fault: ClusterError | undefined,
+  error: ClusterError | undefined,
   atMs: number,
 ): HostAttempt | null {
   const { invite, address, name, node = null, outcome, reason } = attempt;
   // A BUSY error is temporary and not worth showing, because the host simply tries the next member.
-  if (invite === undefined || fault?.code === 'BUSY') return null;
-  const step = fault === undefined ? stepOf[outcome] : 'refused';
+  if (invite === undefined || error?.code === 'BUSY') return null;
+  const step = error === undefined ? stepOf[outcome] : 'refused';
   if (step === undefined) return null;
-  const why = fault === undefined ? { reason, todo: runAgain } : whyRefused(fault);
+  const why = error === undefined ? { reason, todo: runAgain } : describeRejection(error);
   return {
     invite,
     address: address.replace(/^::ffff:/, '').slice(0, 64),
@@ -170,7 +170,10 @@ const stepOf: Readonly<Record<string, HostAttempt['step'] | undefined>> = {
 
 const runAgain = 'fix the problem on that host, and run the same command again';
 
-function whyRefused({ code, details, message }: ClusterError): { reason: string; todo: string } {
+function describeRejection({ code, details, message }: ClusterError): {
+  reason: string;
+  todo: string;
+} {
   const { reason, todo } = details;
   if (typeof reason !== 'string') return { reason: message, todo: runAgain };
   if (code === 'INVITE_REFUSED')

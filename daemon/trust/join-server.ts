@@ -22,13 +22,13 @@ import { acceptIntroduction } from './introduce.ts';
 import type { IntroduceAnswer } from './introduce.ts';
 import { randomHostId } from './identity.ts';
 import { decideAlone } from './invite-uses.ts';
-import type { AdmissionTurn, InviteUses } from './invite-uses.ts';
-import { checkCode, inviteOf, refusalText } from './invites.ts';
-import type { SaidCode } from './invites.ts';
+import type { AdmissionContext, InviteUses } from './invite-uses.ts';
+import { checkCode, findInvite, rejectionMessages } from './invites.ts';
+import type { PresentedCode } from './invites.ts';
 import { checkRequestSchema, joinRequestSchema } from './join-wire.ts';
 import type { CheckAnswer, JoinAnswer, JoinRequest, PeerHint } from './join-wire.ts';
-import { StrangerLimits, TokenBuckets } from './limits.ts';
-import { fromBase64, makeMemberRecord, refused } from './member-record.ts';
+import { JoinRateLimits, TokenBuckets } from './limits.ts';
+import { fromBase64, createMemberRecord, refused } from './member-record.ts';
 import { proofOfAll, signedAuthority } from './proof.ts';
 import type { RosterAccess } from './roster-access.ts';
 
@@ -76,7 +76,7 @@ export interface JoinAttempt {
 
 export class Admission {
   readonly #options: AdmissionOptions;
-  readonly #limits: StrangerLimits;
+  readonly #limits: JoinRateLimits;
   readonly #asked = new TokenBuckets({ burst: 60, perSecond: 5 });
   /** The keys of the hosts whose join requests are in progress. */
   readonly #joining = new Set<string>();
@@ -86,7 +86,7 @@ export class Admission {
 
   constructor(options: AdmissionOptions) {
     this.#options = options;
-    this.#limits = new StrangerLimits(() => options.clock.monotonicMs());
+    this.#limits = new JoinRateLimits(() => options.clock.monotonicMs());
   }
 
   /** Sets how this member agrees with the others on the uses of an invitation. */
@@ -112,7 +112,7 @@ export class Admission {
     return this.#attempt(address, async (attempt) => {
       const request = parse(checkRequestSchema, body);
       attempt(this.#named(request));
-      const { invite, usesLeft } = this.#invite(saidIn(request), request.hostKey);
+      const { invite, usesLeft } = this.#invite(presentedCode(request), request.hostKey);
       const { trouble } = request;
       attempt(
         trouble === undefined ? { outcome: 'checked' } : { outcome: 'stopped', reason: trouble },
@@ -144,20 +144,20 @@ export class Admission {
       attempt({ ...this.#named(request), host: request.hostId });
       const known = this.#knownMember(request);
       if (known !== null) {
-        this.#assertAgain(request, known);
+        this.#assertValidRetry(request, known);
         attempt({ outcome: 'admitted', reason: 'again' });
-        return this.#answer(request, known);
+        return this.#buildResponse(request, known);
       }
       if (this.#joining.size >= joinsMax || this.#joining.has(request.hostKey)) {
         throw new ClusterError('BUSY', { max: joinsMax, what: 'admissions' });
       }
       this.#joining.add(request.hostKey);
       try {
-        const { invite } = this.#invite(saidIn(request));
+        const { invite } = this.#invite(presentedCode(request));
         const record = await this.#uses.decide(invite, (turn) => this.#admit(request, turn));
         attempt({ outcome: 'admitted' });
         await this.#options.settled?.();
-        return this.#answer(request, record);
+        return this.#buildResponse(request, record);
       } finally {
         this.#joining.delete(request.hostKey);
       }
@@ -168,12 +168,12 @@ export class Admission {
    * Repeats all checks before admitting the host, because another member may have used the code or admitted the same
    * host in the meantime.
    */
-  async #admit(request: JoinRequest, turn: AdmissionTurn): Promise<SignedBytes> {
+  async #admit(request: JoinRequest, turn: AdmissionContext): Promise<SignedBytes> {
     const known = this.#knownMember(request);
     if (known !== null) return known;
-    const { invite } = this.#invite(saidIn(request), request.hostKey, turn.unknown);
+    const { invite } = this.#invite(presentedCode(request), request.hostKey, turn.unknown);
     const { roster, hostKeys, clock } = this.#options;
-    const record = makeMemberRecord(request, invite, {
+    const record = createMemberRecord(request, invite, {
       clusterId: this.#authority().clusterId as ClusterId,
       roster,
       hostKeys,
@@ -235,7 +235,7 @@ export class Admission {
     name?: string | undefined;
   }): Partial<JoinAttempt> {
     const { hostKey, name } = request;
-    const invite = inviteOf(this.#options.roster, saidIn(request));
+    const invite = findInvite(this.#options.roster, presentedCode(request));
     return {
       ...(invite === null || typeof invite === 'string' ? {} : { invite: invite.id }),
       ...(hostKey === undefined ? {} : { node: hostKey }),
@@ -254,7 +254,7 @@ export class Admission {
    * counted. `unknown` lists hosts that used the invitation but are not in the local roster.
    */
   #invite(
-    said: SaidCode,
+    presented: PresentedCode,
     hostKey = '',
     unknown: ReadonlySet<string> = new Set(),
   ): { invite: InviteRecord; usesLeft: number } {
@@ -269,13 +269,13 @@ export class Admission {
       [...this.#pending].filter(([key, invite]) => invite === id && !members.has(key)).length +
       [...unknown].filter((key) => !members.has(key) && key !== hostKey).length -
       (id === own ? 1 : 0);
-    const checked = checkCode(this.#options.roster, said, {
+    const checked = checkCode(this.#options.roster, presented, {
       nowWallMs: this.#options.clock.wallMs(),
       pendingUses,
     });
     if ('invite' in checked) return checked;
     throw new ClusterError('INVITE_REFUSED', {
-      reason: refusalText[checked.refused],
+      reason: rejectionMessages[checked.refused],
       refusal: checked.refused,
     });
   }
@@ -318,7 +318,7 @@ export class Admission {
    * online, and use the original code, even if that is now used up. The checks are strict because codes end up in shell
    * histories and the response contains the CA key.
    */
-  #assertAgain(request: JoinRequest, known: SignedBytes): void {
+  #assertValidRetry(request: JoinRequest, known: SignedBytes): void {
     const member = open(known)?.record as MemberRecord;
     const { clusterId, hostId, hostKey, invite } = member;
     const isItself = [invite, undefined].some((named) =>
@@ -332,7 +332,7 @@ export class Admission {
       throw refused('the host could not prove ownership of its key', 'try joining again');
     if (this.#options.isHeard?.(request.hostKey as NodeId) === true)
       throw refused('this host is already a member', 'run `trellis leave` on it first');
-    const checked = checkCode(this.#options.roster, saidIn(request), {
+    const checked = checkCode(this.#options.roster, presentedCode(request), {
       nowWallMs: 0,
       pendingUses: () => -Infinity,
     });
@@ -343,7 +343,7 @@ export class Admission {
     );
   }
 
-  #answer(request: JoinRequest, member: SignedBytes): JoinAnswer {
+  #buildResponse(request: JoinRequest, member: SignedBytes): JoinAnswer {
     const authority = this.#authority();
     return {
       v: 1,
@@ -360,13 +360,13 @@ export class Admission {
   }
 }
 
-function saidIn({
+function presentedCode({
   code,
   codeKey,
 }: {
   code?: string | undefined;
   codeKey?: string | undefined;
-}): SaidCode {
+}): PresentedCode {
   return codeKey === undefined ? { code: code ?? '' } : { codeKey };
 }
 

@@ -64,7 +64,7 @@ export class TokenBuckets {
  * Rate limits for join requests and invitation checks. Codes have 128 bits and cannot be guessed, so the purpose is
  * only to limit load.
  */
-export class StrangerLimits {
+export class JoinRateLimits {
   readonly #nowMs: () => number;
   readonly #requests = new TokenBuckets({ burst: 60, perSecond: 1 });
   readonly #failures = new TokenBuckets({ burst: 10, perSecond: 1 / 6 });

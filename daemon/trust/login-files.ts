@@ -71,7 +71,7 @@ export function removeLogins(runDir: string, operator: string | null): readonly 
 /** Deletes a login's file, unless a newer login by the same operator has replaced it. */
 export function dropLogin(runDir: string, operator: string, loginKey: string): void {
   const path = loginPath(runDir, operator);
-  const content = contentOf(readSecretFile(path));
+  const content = parseLoginJson(readSecretFile(path));
   const seed = typeof content === 'string' ? null : unhex(String(content['seed']));
   if (seed?.length !== 32 || hex(systemCrypto.keyPair(seed).publicKey) !== loginKey) return;
   rmSync(path, { force: true });
@@ -107,7 +107,7 @@ export function readLogins(files: LoginFiles): {
     if (typeof login === 'string') {
       log.info('login.dropped', { operator: name, reason: login });
       rmSync(path, { force: true });
-    } else if (login.expiresAtWallMs <= wallMs() || isOfOtherBoot(path, bootId)) {
+    } else if (login.expiresAtWallMs <= wallMs() || isFromOtherBoot(path, bootId)) {
       expired.push(login);
       rmSync(path, { force: true });
     } else {
@@ -117,8 +117,8 @@ export function readLogins(files: LoginFiles): {
   return { live, expired };
 }
 
-function isOfOtherBoot(path: string, bootId: string): boolean {
-  const content = contentOf(readSecretFile(path));
+function isFromOtherBoot(path: string, bootId: string): boolean {
+  const content = parseLoginJson(readSecretFile(path));
   const boot = typeof content === 'string' ? undefined : content['boot'];
   return typeof boot === 'string' && boot !== '' && bootId !== '' && boot !== bootId;
 }
@@ -128,7 +128,7 @@ function parseLogin(
   bytes: Buffer | null,
   context: { clusterId: ClusterId; roster: RosterAccess; nowWallMs: number },
 ): Login | string {
-  const content = contentOf(bytes);
+  const content = parseLoginJson(bytes);
   if (typeof content === 'string') return content;
   if (content['clusterId'] !== context.clusterId) return 'login is for another cluster';
   const seed = unhex(String(content['seed']));
@@ -150,7 +150,7 @@ function parseLogin(
 }
 
 /** Parses a login file as JSON. Returns an error message if that fails. */
-function contentOf(bytes: Buffer | null): Record<string, unknown> | string {
+function parseLoginJson(bytes: Buffer | null): Record<string, unknown> | string {
   try {
     return (JSON.parse(String(bytes)) ?? {}) as Record<string, unknown>;
   } catch (error) {

@@ -33,7 +33,7 @@ export class LoginLinks {
     const [oldest] = this.#links.keys();
     if (this.#links.size >= linksMax && oldest !== undefined) this.#links.delete(oldest);
     const code = Buffer.from(systemRandom.bytes(codeBytes)).toString('base64url');
-    this.#links.set(hashOf(code), { loginKey, untilMs: nowMs + linkMsMax });
+    this.#links.set(hashCode(code), { loginKey, untilMs: nowMs + linkMsMax });
     return code;
   }
 
@@ -42,13 +42,13 @@ export class LoginLinks {
    * The lookup is by hash, so its timing reveals nothing about valid codes.
    */
   take(code: string): string | null {
-    const hash = hashOf(code);
+    const hash = hashCode(code);
     const link = this.#links.get(hash);
     this.#links.delete(hash);
     return link === undefined || link.untilMs <= this.#clock.monotonicMs() ? null : link.loginKey;
   }
 }
 
-function hashOf(code: string): string {
+function hashCode(code: string): string {
   return hex(systemCrypto.sha256(Buffer.from(code)));
 }

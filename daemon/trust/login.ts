@@ -19,12 +19,12 @@ import { ClusterError } from '../errors.ts';
 import type { EditSession } from '../node-api.ts';
 import type { KeyPair } from '../ports.ts';
 import { systemRandom } from '../random.ts';
-import { endOfLogin, endOfSession } from './ends.ts';
+import { createLoginRevocation, createSessionRevocation } from './revocations.ts';
 import { sessionIdOf } from './identity.ts';
 import { dropLogin, readLogins, removeLogins, writeLogin } from './login-files.ts';
 import type { Login, LoginFiles } from './login-files.ts';
 import { openOperatorCode } from './operator-codes.ts';
-import { makeOperator, unlockOperator } from './operators.ts';
+import { createOperator, unlockOperator } from './operators.ts';
 import { assertStrongPassphrase } from './passphrase.ts';
 
 export const loginMsMax = defaultConfig.sessionMaxMs;
@@ -34,7 +34,7 @@ const sessionsMax = 1_000;
 const retiredMax = 64;
 
 /** Generates and certifies a random login key. `operatorKeys` can be discarded afterward. */
-export function makeLogin(options: {
+export function createLogin(options: {
   readonly clusterId: ClusterId;
   readonly operator: string;
   readonly operatorKeys: KeyPair;
@@ -65,7 +65,7 @@ export function makeLogin(options: {
 }
 
 /** A session whose private key is held by this process. */
-export interface Held {
+export interface LocalSession {
   readonly session: EditSession;
   readonly keys: KeyPair;
   /** True for a login that is stored on this host and used by the Unix socket; false for logins over HTTPS. */
@@ -78,20 +78,20 @@ export interface Held {
  * Holds the private keys of this process's sessions. The keys never leave this class; `EditSession` carries only the
  * session ID.
  */
-export class SessionKeeper {
-  readonly #held = new Map<SessionId, Held>();
+export class SessionKeyring {
+  readonly #held = new Map<SessionId, LocalSession>();
   readonly #clusterId: ClusterId;
   readonly #host: HostId;
   readonly #wallMs: () => number;
 
-  readonly #onEnd: (held: Held, isLoginOver: boolean) => void;
+  readonly #onEnd: (held: LocalSession, isLoginOver: boolean) => void;
   readonly #isEnded: (id: SessionId) => boolean;
 
   constructor(options: {
     clusterId: ClusterId;
     host: HostId;
     wallMs: () => number;
-    onEnd?: (held: Held, isLoginOver: boolean) => void;
+    onEnd?: (held: LocalSession, isLoginOver: boolean) => void;
     /** Whether the session has been revoked by someone else, on any host. */
     isEnded?: (id: SessionId) => boolean;
   }) {
@@ -111,7 +111,7 @@ export class SessionKeeper {
     { isKept, isBeside = false }: { isKept: boolean; isBeside?: boolean },
   ): { session: EditSession; record: SignedBytes } {
     this.#prune();
-    this.#makeRoom();
+    this.#evictIfFull();
     const keys = systemCrypto.keyPair(systemRandom.bytes(32));
     const loginKeys = systemCrypto.keyPair(login.seed);
     const record = seal(
@@ -201,7 +201,7 @@ export class SessionKeeper {
   }
 
   /** At the session limit, closes the oldest HTTPS login. Unix socket sessions are never evicted. */
-  #makeRoom(): void {
+  #evictIfFull(): void {
     if (this.#held.size < sessionsMax) return;
     const oldest = [...this.#held.values()].find((held) => !held.isKept);
     if (oldest === undefined)
@@ -216,20 +216,20 @@ export class SessionKeeper {
 
 /** Handles login and logout on this host, and manages the resulting sessions. */
 export class Logins {
-  readonly sessions: SessionKeeper;
+  readonly sessions: SessionKeyring;
   readonly #options: LoginsOptions;
   #hasRetired = false;
   readonly #retired = new Set<SessionId>();
 
   constructor(options: LoginsOptions) {
     this.#options = options;
-    this.sessions = new SessionKeeper({
+    this.sessions = new SessionKeyring({
       ...options,
       onEnd: (held, isLoginOver) => {
         if (isLoginOver) {
           const loginKey = options.roster.session(held.session.id)?.loginKey ?? '';
           if (held.isKept) dropLogin(options.runDir, held.session.operator, loginKey);
-          this.#tellEnd(held);
+          this.#publishRevocation(held);
         }
         // Notify listeners before the roster forgets the session, because they look up its operator there.
         options.onEnd?.();
@@ -239,17 +239,17 @@ export class Logins {
     });
   }
 
-  #tellEnd({ session, keys, isKept, isBeside }: Held): void {
+  #publishRevocation({ session, keys, isKept, isBeside }: LocalSession): void {
     const { roster, log } = this.#options;
     const known = roster.session(session.id);
-    const isTold = isKept || roster.sessions().some(({ id }) => id === session.id);
-    if (known === null || !isTold || roster.endOf(session.id) !== null) return;
+    const isReplicated = isKept || roster.sessions().some(({ id }) => id === session.id);
+    if (known === null || !isReplicated || roster.endOf(session.id) !== null) return;
     const reason = `the login of ${session.operator} is over`;
     const sign = (bytes: Uint8Array): Uint8Array => keys.sign(bytes);
     const ending = { by: session.id, reason, sign };
     const end = isBeside
-      ? endOfSession(roster, session.id, ending)
-      : endOfLogin(roster, known, ending);
+      ? createSessionRevocation(roster, session.id, ending)
+      : createLoginRevocation(roster, known, ending);
     const outcome = roster.add(end);
     if ('reason' in outcome) log.warn('login.end-not-told', { reason: outcome.reason });
   }
@@ -310,7 +310,7 @@ export class Logins {
   }): Promise<EditSession> {
     const { clusterId, roster, wallMs } = this.#options;
     const unlocked = await unlockOperator(roster, request);
-    const login = makeLogin({
+    const login = createLogin({
       clusterId,
       operator: unlocked.name,
       operatorKeys: unlocked.keys,
@@ -332,10 +332,15 @@ export class Logins {
     const { invitation, keys } = openOperatorCode(roster, request.code, wallMs());
     const { name, rights = [] } = invitation;
     assertStrongPassphrase(request.passphrase, [name]);
-    const login = makeLogin({ clusterId, operator: name, operatorKeys: keys, nowWallMs: wallMs() });
+    const login = createLogin({
+      clusterId,
+      operator: name,
+      operatorKeys: keys,
+      nowWallMs: wallMs(),
+    });
     const session = this.#open(login, { isKept: false });
     try {
-      const made = await makeOperator({
+      const made = await createOperator({
         clusterId,
         name,
         passphrase: request.passphrase,
@@ -350,7 +355,7 @@ export class Logins {
       if ('reason' in added)
         throw new ClusterError('OPERATOR_CODE_REFUSED', { reason: added.reason });
       const own = { clusterId, operator: name, operatorKeys: made.keys, nowWallMs: wallMs() };
-      return this.begin(makeLogin(own), request.isKept);
+      return this.begin(createLogin(own), request.isKept);
     } finally {
       this.sessions.close(session.id);
     }

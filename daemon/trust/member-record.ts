@@ -21,7 +21,7 @@ export interface MemberRecordOptions {
 }
 
 /** Validates a join request and signs the new host's member record. Throws JOIN_REFUSED. */
-export function makeMemberRecord(
+export function createMemberRecord(
   request: JoinRequest,
   invite: InviteRecord,
   options: MemberRecordOptions,
@@ -42,15 +42,15 @@ export function makeMemberRecord(
     clusterId,
     hostKey,
     hostId: request.hostId,
-    name: nameOf(roster, request, invite),
+    name: chooseHostName(roster, request, invite),
     env: invite.env,
-    roles: rolesOf(request, invite),
+    roles: chooseRoles(request, invite),
     meta: { ...invite.meta },
     ...(Object.keys(request.meta).length === 0 ? {} : { ownMeta: request.meta }),
     invite: invite.id,
     admittedBy: hostKeys.publicKey,
     consent,
-    ...(invite.codeKey === undefined ? {} : { proof: proofOf(request, invite, host) }),
+    ...(invite.codeKey === undefined ? {} : { proof: verifiedCodeProof(request, invite, host) }),
     ...(isAgreed ? { isAgreed } : {}),
     admittedAt: nowWallMs,
   };
@@ -65,9 +65,9 @@ function assertFreeId(
   { hostId }: JoinRequest,
   { hostName }: InviteRecord,
 ): void {
-  const former = roster.membersEver().find(({ host }) => host === hostId);
-  if (former === undefined || former.record.name === hostName) return;
-  const { name } = former.record;
+  const previous = roster.membersEver().find(({ host }) => host === hostId);
+  if (previous === undefined || previous.record.name === hostName) return;
+  const { name } = previous.record;
   throw refused(
     `this host ID was used by ${name}, which is no longer a member`,
     `run \`trellis leave --force\` on the host to get a new ID, or invite it under its old name with \`trellis invite --host-name ${name}\``,
@@ -78,7 +78,7 @@ function assertFreeId(
  * Returns the verified proof that the host knows the invitation code. A host running the first release sends the code
  * itself, so the proof is created here.
  */
-function proofOf(
+function verifiedCodeProof(
   request: JoinRequest,
   { id: invite, codeKey }: InviteRecord,
   host: Parameters<typeof consentBytes>[0],
@@ -95,7 +95,7 @@ function proofOf(
  * Chooses the host name: the one in the invitation, or else the requested one. If the requested name is taken, four
  * digits of the host ID are appended.
  */
-function nameOf(roster: RosterAccess, request: JoinRequest, invite: InviteRecord): string {
+function chooseHostName(roster: RosterAccess, request: JoinRequest, invite: InviteRecord): string {
   const wanted = invite.hostName ?? request.name;
   if (!nameSchema.safeParse(wanted).success) {
     throw refused(
@@ -122,7 +122,7 @@ function isLive(roster: RosterAccess, { node }: Pick<RosterMember, 'node'>): boo
 }
 
 /** Chooses the host's roles. A host may request a subset of the invitation's roles, but no others. */
-function rolesOf(request: JoinRequest, invite: InviteRecord): string[] {
+function chooseRoles(request: JoinRequest, invite: InviteRecord): string[] {
   if (request.roles.length === 0) return [...invite.roles];
   const others = request.roles.filter((role) => !invite.roles.includes(role));
   if (others.length === 0) return [...new Set(request.roles)].toSorted();

@@ -12,16 +12,16 @@ import type { OperatorRecord, SignedBytes } from '../../crdt/records.ts';
 import { ClusterError } from '../errors.ts';
 import type { KeyPair } from '../ports.ts';
 import { systemRandom } from '../random.ts';
-import { codeBytes, keysOfCode, readCode, writeCode } from './codes.ts';
-import type { CodeFault } from './codes.ts';
+import { codeBytes, deriveCodeKeys, readCode, writeCode } from './codes.ts';
+import type { CodeError } from './codes.ts';
 import type { RosterAccess } from './roster-access.ts';
 
-export type Rights = NonNullable<OperatorRecord['rights']>;
+export type OperatorPermissions = NonNullable<OperatorRecord['rights']>;
 
-export function makeOperatorCode(options: {
+export function createOperatorCode(options: {
   readonly clusterId: ClusterId;
   readonly name: string;
-  readonly rights: Rights;
+  readonly rights: OperatorPermissions;
   readonly expiresAtWallMs: number;
   /** The session of the admin who creates the code. */
   readonly session: SessionId;
@@ -33,7 +33,7 @@ export function makeOperatorCode(options: {
       kind: 'operator',
       v: 1,
       clusterId: options.clusterId,
-      publicKey: keysOfCode(code, 'operator').publicKey,
+      publicKey: deriveCodeKeys(code, 'operator').publicKey,
       name: options.name,
       seq: 0,
       isFirst: false,
@@ -47,8 +47,8 @@ export function makeOperatorCode(options: {
   return { code: writeCode(options.clusterId, code), record };
 }
 
-const refusalText: Readonly<
-  Record<CodeFault | 'unknown' | 'expired' | 'used-up' | 'revoked' | 'name-taken', string>
+const rejectionMessages: Readonly<
+  Record<CodeError | 'unknown' | 'expired' | 'used-up' | 'revoked' | 'name-taken', string>
 > = {
   malformed: 'it is not a valid operator code (expected eight groups of four letters and digits)',
   mistyped: 'it contains a typo (the checksum does not match)',
@@ -66,12 +66,15 @@ export function openOperatorCode(
   text: string,
   nowWallMs: number,
 ): { readonly invitation: OperatorRecord; readonly keys: KeyPair } {
-  const refuse = (refusal: keyof typeof refusalText): never => {
-    throw new ClusterError('OPERATOR_CODE_REFUSED', { reason: refusalText[refusal], refusal });
+  const refuse = (refusal: keyof typeof rejectionMessages): never => {
+    throw new ClusterError('OPERATOR_CODE_REFUSED', {
+      reason: rejectionMessages[refusal],
+      refusal,
+    });
   };
   const code = readCode((roster.authority()?.clusterId ?? '') as ClusterId, text);
   if (typeof code === 'string') return refuse(code);
-  const keys = keysOfCode(code, 'operator');
+  const keys = deriveCodeKeys(code, 'operator');
   const key = hex(keys.publicKey);
   const invitation = roster.operatorCodes().find(({ publicKey }) => hex(publicKey) === key);
   if (invitation === undefined)
@@ -83,7 +86,7 @@ export function openOperatorCode(
 }
 
 /** Returns the keys of operator codes that are used or expired and should be revoked. */
-export function codesToEnd(roster: RosterAccess, nowWallMs: number): readonly string[] {
+export function codesToRevoke(roster: RosterAccess, nowWallMs: number): readonly string[] {
   return roster
     .operatorCodes()
     .filter((one) => isUsed(roster, one) || (one.expiresAt ?? 0) <= nowWallMs)

@@ -33,7 +33,7 @@ const costMax = { iterations: 10, memoryKib: 256 << 10, parallelism: 4 } as cons
 const derivationsMax = 2;
 const derivationsWaitingMax = 16;
 
-export interface MadeOperator {
+export interface CreatedOperator {
   readonly seed: Uint8Array;
   readonly keys: KeyPair;
   readonly record: SignedBytes;
@@ -43,7 +43,7 @@ export interface MadeOperator {
  * Creates an operator. The cluster's root key signs the first operator, and an admin's session signs later ones. Throws
  * PASSPHRASE_WEAK.
  */
-export async function makeOperator(options: {
+export async function createOperator(options: {
   readonly clusterId: ClusterId;
   readonly name: string;
   readonly passphrase: string;
@@ -52,7 +52,7 @@ export async function makeOperator(options: {
   /** The signing session. Omitted when the cluster's root key signs. */
   readonly signedBy?: string;
   readonly rights?: NonNullable<OperatorRecord['rights']>;
-}): Promise<MadeOperator> {
+}): Promise<CreatedOperator> {
   const seed = systemRandom.bytes(32);
   const keys = systemCrypto.keyPair(seed);
   const record = seal(
@@ -140,14 +140,14 @@ async function unsealOperator(
   const candidates = operators.filter(
     (operator) => operator.name === name && operator.sealed !== undefined,
   );
-  const lane = request.isKept === false ? 'network' : 'here';
+  const origin = request.isKept === false ? 'network' : 'here';
   const { passphrase } = request;
   for (const record of candidates) {
-    const seed = await unsealSeed(record.sealed as Sealed, record.publicKey, passphrase, lane);
+    const seed = await unsealSeed(record.sealed as Sealed, record.publicKey, passphrase, origin);
     if (seed === null) continue;
     if (equalBytes(systemCrypto.keyPair(seed).publicKey, record.publicKey)) return { record, seed };
   }
-  if (candidates.length === 0) await derive(passphrase, systemRandom.bytes(16), cost, lane);
+  if (candidates.length === 0) await derive(passphrase, systemRandom.bytes(16), cost, origin);
   throw new ClusterError('LOGIN_REFUSED', { operator: name });
 }
 
@@ -177,11 +177,11 @@ export async function unsealSeed(
   sealed: Sealed,
   publicKey: Uint8Array,
   passphrase: string,
-  lane: Lane = 'here',
+  origin: LoginOrigin = 'here',
 ): Promise<Uint8Array | null> {
   const { salt, nonce, box } = sealed;
   if (!isReasonable(sealed) || nonce.length !== 12 || box.length !== 32 + 16) return null;
-  const key = await derive(passphrase, salt, sealed, lane);
+  const key = await derive(passphrase, salt, sealed, origin);
   try {
     const decipher = createDecipheriv('aes-256-gcm', key, nonce)
       .setAAD(publicKey)
@@ -224,7 +224,7 @@ export function normalPassphrase(passphrase: string): string {
 }
 
 /** Whether a login comes from this machine or over the network. */
-type Lane = 'here' | 'network';
+type LoginOrigin = 'here' | 'network';
 
 interface Cost {
   readonly iterations: number;
@@ -234,19 +234,19 @@ interface Cost {
 
 let running = 0;
 /** Local logins have priority, so that remote passphrase guessing cannot lock out local users. */
-const waiting: Readonly<Record<Lane, (() => void)[]>> = { here: [], network: [] };
+const waiting: Readonly<Record<LoginOrigin, (() => void)[]>> = { here: [], network: [] };
 
 async function derive(
   passphrase: string,
   salt: Uint8Array,
   work: Cost,
-  lane: Lane = 'here',
+  origin: LoginOrigin = 'here',
 ): Promise<Uint8Array> {
   if (running >= derivationsMax) {
-    if (waiting[lane].length >= derivationsWaitingMax)
+    if (waiting[origin].length >= derivationsWaitingMax)
       throw new ClusterError('BUSY', { max: derivationsWaitingMax, what: 'logins' });
     // A finishing derivation passes its slot directly to this one, so `running` does not change.
-    await new Promise<void>((resume) => waiting[lane].push(resume));
+    await new Promise<void>((resume) => waiting[origin].push(resume));
   } else {
     running++;
   }

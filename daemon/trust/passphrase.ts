@@ -14,7 +14,7 @@ const bitsMin = 45;
  * Common password words, longest first so that "password" matches before "pass". Leetspeak is normalized before
  * matching.
  */
-const careless =
+const commonWords =
   /correcthorsebatterystaple|administrator|changeme|password|iloveyou|superman|princess|football|baseball|sunshine|starwars|whatever|trustno|welcome|letmein|trellis|dragon|monkey|master|shadow|michael|secret|docker|qwertz|qwerty|azerty|asdfgh|zxcvbn|yxcvbn|admin|login|hallo|hello|guest|root|test|user|pass|love/g;
 
 /**
@@ -39,11 +39,11 @@ function weakness(passphrase: string, names: readonly string[]): string | null {
 }
 
 function guessBits(text: string, names: readonly string[]): number {
-  let rest = plainOf(text);
+  let rest = normalizeLeetspeak(text);
   for (const name of names)
     if (name.length >= 3) rest = rest.replaceAll(name.toLowerCase(), '\u0001');
   rest = rest
-    .replaceAll(careless, '\u0002')
+    .replaceAll(commonWords, '\u0002')
     .replaceAll(/(.+?)\1+/gu, '$1\u0003')
     .replaceAll(/(19|20)\d\d/g, '\u0004');
   rest = withoutRuns(rest);
@@ -55,7 +55,7 @@ function guessBits(text: string, names: readonly string[]): number {
   return Array.from(rest).length * (2.8 + 0.4 * classes);
 }
 
-function plainOf(text: string): string {
+function normalizeLeetspeak(text: string): string {
   const leet: Record<string, string> = {
     '0': 'o',
     '1': 'i',
@@ -69,7 +69,7 @@ function plainOf(text: string): string {
   };
   const lower = text.toLowerCase();
   const undone = lower.replaceAll(/[013457@$!]/g, (letter) => leet[letter] ?? letter);
-  return new RegExp(careless.source).test(undone) ? undone : lower;
+  return new RegExp(commonWords.source).test(undone) ? undone : lower;
 }
 
 /** Shortens sequences such as "abcdef" and "98765" to two characters. */

@@ -47,7 +47,7 @@ export function proofOf(roster: RosterAccess, node: NodeId): readonly SignedByte
   }
   const all = summaries(roster);
   const signers = all.filter(({ kind, id }) => kind === 'invite' && invites.has(id));
-  const { sessions, operators } = behind(roster, all, signers);
+  const { sessions, operators } = collectIssuers(roster, all, signers);
   const isShown = ({ kind, id }: Summary): boolean =>
     (kind === 'operator' && operators.has(id)) ||
     (kind === 'session' && sessions.has(id)) ||
@@ -60,7 +60,7 @@ export function proofOf(roster: RosterAccess, node: NodeId): readonly SignedByte
  * Collects the sessions that signed the given records, their operators, the sessions that added those operators, and so
  * on.
  */
-function behind(
+function collectIssuers(
   roster: RosterAccess,
   all: readonly Summary[],
   signed: readonly Summary[],
@@ -118,7 +118,7 @@ const known = new WeakMap<SignedBytes, Summary>();
 function summaries(roster: RosterAccess): readonly Summary[] {
   const all: Summary[] = [];
   for (const signed of roster.records().values()) {
-    const summary = known.get(signed) ?? summarise(signed);
+    const summary = known.get(signed) ?? summarize(signed);
     if (summary === null) continue;
     known.set(signed, summary);
     all.push(summary);
@@ -126,7 +126,7 @@ function summaries(roster: RosterAccess): readonly Summary[] {
   return all;
 }
 
-function summarise(signed: SignedBytes): Summary | null {
+function summarize(signed: SignedBytes): Summary | null {
   const record = open(signed)?.record;
   switch (record?.kind) {
     case 'authority':

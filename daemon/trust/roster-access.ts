@@ -51,11 +51,11 @@ export interface RosterAccess {
   /**
    * Whether a session may revoke an operator's logins. Operators may revoke their own, and admins may revoke anyone's.
    */
-  mayEndLoginsOf(by: SessionId, operatorKey: string): boolean;
+  mayRevokeLoginsOf(by: SessionId, operatorKey: string): boolean;
   /** Returns every session that has been replicated to other hosts. */
   sessions(): readonly RosterSession[];
   /** Lists everything that a key is known to have signed, for inclusion in its revocation. */
-  knownOf(ended: Ended): NonNullable<RemovalRecord['knew']>;
+  knownOf(ended: RevocationSubject): NonNullable<RemovalRecord['knew']>;
   /** Returns every roster record in its signed form. */
   records(): ReadonlyMap<Hash, SignedBytes>;
   /**
@@ -69,7 +69,7 @@ export interface RosterAccess {
  * Identifies what is being revoked. Exactly one field is set: a session ID, login key, operator key, host key or
  * invitation ID.
  */
-export interface Ended {
+export interface RevocationSubject {
   readonly session?: string;
   readonly login?: string;
   readonly operator?: string;

@@ -4,7 +4,7 @@
  */
 import { readFile, readdir, stat } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import { wordsOf } from './adopted.ts';
+import { splitWords } from './adopted.ts';
 import { digest } from './labels.ts';
 
 /** Maps each haproxy keyword that takes a path to the setting against which a relative path is resolved. */
@@ -27,7 +27,7 @@ const filesMax = 5_000;
 export async function namedFilesStamp(config: string): Promise<string> {
   const lines = config
     .split('\n')
-    .map((line) => wordsOf(line).map((word) => word.replace(/^(["'])(.*)\1$/, '$2')));
+    .map((line) => splitWords(line).map((word) => word.replace(/^(["'])(.*)\1$/, '$2')));
   const absolute = (path: string, setting: string): readonly string[] => {
     const base = lines.findLast(([word]) => setting !== '' && word === setting)?.[1] ?? '';
     return path.startsWith('/') || base.startsWith('/') ? [resolve(base, path)] : [];
@@ -62,7 +62,7 @@ async function entriesOf(directory: string): Promise<readonly string[]> {
 
 async function listedIn(list: string): Promise<readonly string[]> {
   const text = await readFile(list, 'utf8').catch(() => '');
-  return text.split('\n').flatMap((line) => wordsOf(line)[0] || []);
+  return text.split('\n').flatMap((line) => splitWords(line)[0] || []);
 }
 
 /**
@@ -76,7 +76,7 @@ export async function fileStamp(path: string): Promise<string> {
 
 /** Returns the path of the syslog socket inside haproxy's chroot, or null if the configuration does not need one. */
 export function chrootedLogSocket(config: string): string | null {
-  const lines = config.split('\n').map(wordsOf);
+  const lines = config.split('\n').map(splitWords);
   const root = lines.findLast(([word]) => word === 'chroot')?.[1] ?? '';
   const isLogged = lines.some(([word, target]) => word === 'log' && target === '/dev/log');
   return isLogged && /^\/[\w./-]+$/.test(root) ? join(root, 'dev/log') : null;
@@ -86,7 +86,7 @@ export function chrootedLogSocket(config: string): string | null {
 export function socketDirectories(config: string): readonly string[] {
   return config
     .split('\n')
-    .map(wordsOf)
+    .map(splitWords)
     .flatMap(([first, second, path = '']) =>
       first === 'stats' && second === 'socket'
         ? (/^((?:\/var)?\/run\/[\w-]+)\/[^/]+$/.exec(path)?.[1] ?? [])

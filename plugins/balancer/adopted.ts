@@ -51,16 +51,16 @@ const sectionWords = new Set([
 ]);
 const webPorts = [80, 443];
 
-export function withOurRules(text: string, rules: readonly string[]): Adopted {
+export function withTrellisRules(text: string, rules: readonly string[]): Adopted {
   const ports = new Set<number>();
   const insertions: { section: string; lines: readonly string[] }[] = [];
   const defaults = new Map<string | null, string>();
   let refusal: string | null = null;
   const lines = sectionsOf(text).flatMap((section) => {
-    const said = section.lines.map(wordsOf).findLast(([word]) => word === 'mode')?.[1];
+    const declared = section.lines.map(splitWords).findLast(([word]) => word === 'mode')?.[1];
     const inherited =
       section.kind === 'defaults' && section.from === null ? undefined : defaults.get(section.from);
-    const mode = said ?? inherited ?? 'tcp';
+    const mode = declared ?? inherited ?? 'tcp';
     if (section.kind === 'defaults') defaults.set(null, mode).set(section.name, mode);
     const isFrontend = section.kind === 'frontend' || section.kind === 'listen';
     const own = isFrontend ? section.lines.flatMap((line) => webPortsOf(line)) : [];
@@ -70,14 +70,14 @@ export function withOurRules(text: string, rules: readonly string[]): Adopted {
       refusal ??= `${section.title} forwards port ${own[0]} as plain TCP, so requests cannot be routed by site`;
       return section.lines;
     }
-    const changed = section.lines.map(withOurCertificates);
+    const changed = section.lines.map(withTrellisCertificates);
     const binds = changed
       .filter((line, at) => line !== section.lines[at])
       .map((line) => line.trim());
     insertions.push({ section: section.title, lines: [...rules, ...binds] });
     return withRules(changed, rules);
   });
-  const ipv6 = lines.flatMap((line) => webPortsOf(line, isIpv6Place));
+  const ipv6 = lines.flatMap((line) => webPortsOf(line, isIpv6Address));
   const withoutIpv6 = [...ports].filter((port) => !ipv6.includes(port));
   return { text: lines.join('\n'), ports, withoutIpv6, insertions, refusal };
 }
@@ -87,14 +87,14 @@ export function withOurRules(text: string, rules: readonly string[]): Adopted {
  * haproxy warns if they are written after it.
  */
 function withRules(lines: readonly string[], rules: readonly string[]): readonly string[] {
-  const isChoice = (line: string): boolean => wordsOf(line)[0] === 'use_backend';
+  const isChoice = (line: string): boolean => splitWords(line)[0] === 'use_backend';
   const first = (isOne: (line: string) => boolean): number => {
     const at = lines.findIndex((line, index) => index > 0 && isOne(line));
     return at < 0 ? lines.length : at;
   };
   const choiceAt = first(isChoice);
   const rulesAt = first((line) =>
-    ['http-request', 'redirect', 'use_backend'].includes(wordsOf(line)[0] ?? ''),
+    ['http-request', 'redirect', 'use_backend'].includes(splitWords(line)[0] ?? ''),
   );
   const ours = rules.map((rule) => `    ${rule}`);
   return [
@@ -106,8 +106,8 @@ function withRules(lines: readonly string[], rules: readonly string[]): readonly
   ];
 }
 
-function withOurCertificates(line: string): string {
-  if (webPortsOf(line).length === 0 || !wordsOf(line).includes('ssl')) return line;
+function withTrellisCertificates(line: string): string {
+  if (webPortsOf(line).length === 0 || !splitWords(line).includes('ssl')) return line;
   return `${withoutComment(line).trimEnd()} crt-list ${files.certificates}`;
 }
 
@@ -117,7 +117,7 @@ function sectionsOf(text: string): readonly Section[] {
     .replace(/^\uFEFF/, '')
     .trimEnd()
     .split(/\r?\n/)) {
-    const [kind = '', name = '', ...rest] = wordsOf(line);
+    const [kind = '', name = '', ...rest] = splitWords(line);
     const more = [name, ...rest];
     const from = more.includes('from') ? (more[more.indexOf('from') + 1] ?? null) : null;
     if (sectionWords.has(kind))
@@ -132,7 +132,7 @@ function sectionsOf(text: string): readonly Section[] {
  * them.
  */
 function webPortsOf(line: string, isMeant = (_place: string): boolean => true): readonly number[] {
-  const [word, places = ''] = wordsOf(line);
+  const [word, places = ''] = splitWords(line);
   if (word !== 'bind') return [];
   return places
     .split(',')
@@ -144,11 +144,11 @@ function webPortsOf(line: string, isMeant = (_place: string): boolean => true): 
     });
 }
 
-function isIpv6Place(place: string): boolean {
+function isIpv6Address(place: string): boolean {
   return /^ipv6@|:.*:/.test(place);
 }
 
-export function wordsOf(line: string): readonly string[] {
+export function splitWords(line: string): readonly string[] {
   return withoutComment(line).trim().split(/\s+/);
 }
 

@@ -31,7 +31,9 @@ export function checkerLines({
   return [
     `backend ${checkerOf(key)} from trellis`,
     ...(check === null ? [] : checkLines(check, number)),
-    ...candidates.map((one) => `server ${serverOf(one)} ${placeOf(one, number)} check ${pace}`),
+    ...candidates.map(
+      (one) => `server ${serverOf(one)} ${serverAddress(one, number)} check ${pace}`,
+    ),
   ];
 }
 
@@ -146,7 +148,7 @@ function entryLines(
 ): string[] {
   const ending = pool.isExclusive ? ' on-marked-down shutdown-sessions' : '';
   const common = [
-    placeOf(candidate, pool.number),
+    serverAddress(candidate, pool.number),
     `track ${checkerOf(pool.key)}/${serverOf(candidate)}`,
   ].join(' ');
   // The backup entry has no cookie, or haproxy would keep sending sticky clients to the host while it is disabled.
@@ -166,6 +168,6 @@ export function weightOf({ serving }: Pick<Candidate, 'serving'>): number {
   return Math.min(weightMax, Math.max(1, serving));
 }
 
-function placeOf({ address }: Candidate, number: number): string {
+function serverAddress({ address }: Candidate, number: number): string {
   return `${address.includes(':') ? `[${address}]` : address}:${number}`;
 }

@@ -1,7 +1,7 @@
 /** Generates the haproxy configuration file. No side effects. */
 import { placeOfSite } from '../../crdt/sites/site-name.ts';
 import type { DesiredBalancer, DesiredSite } from '../balancer-api.ts';
-import { withOurRules } from './adopted.ts';
+import { withTrellisRules } from './adopted.ts';
 import { backendLines, checkerLines, userLists } from './backends.ts';
 import { requestRules } from './frontends.ts';
 import { backendOf, files } from './labels.ts';
@@ -9,7 +9,7 @@ import { relaySections } from './relay.ts';
 import { aclLines } from './rules.ts';
 
 /** The properties of the host that affect the haproxy configuration. */
-export interface Ground {
+export interface HostProperties {
   /** The path of haproxy's command socket. */
   readonly socket: string;
   /** The haproxy version as a number, such as 206 for 2.6. */
@@ -23,7 +23,7 @@ export interface Ground {
 
 export interface ConfigInput {
   readonly balancer: Pick<DesiredBalancer, 'sites' | 'pools' | 'trust'>;
-  readonly ground: Ground;
+  readonly ground: HostProperties;
   /** The text of the administrator's haproxy configuration, or null if there is none. */
   readonly adopted: string | null;
   /**
@@ -34,7 +34,7 @@ export interface ConfigInput {
 }
 
 /** Limits how long old haproxy workers keep their connections after a reload, and how many old workers may remain. */
-const formerProcesses = ['hard-stop-after 1h', 'mworker-max-reloads 16'];
+const oldWorkerLimits = ['hard-stop-after 1h', 'mworker-max-reloads 16'];
 
 /**
  * Renders the configuration. The running haproxy reports `description` back. With null, the text omits where instances
@@ -43,7 +43,7 @@ const formerProcesses = ['hard-stop-after 1h', 'mworker-max-reloads 16'];
 export function renderConfig(input: ConfigInput, description: string | null): string {
   const { balancer, ground, adopted } = input;
   const pools = new Map(balancer.pools.map((pool) => [pool.key, pool]));
-  const shared = adopted === null ? null : withOurRules(adopted, requestRules(balancer, true));
+  const shared = adopted === null ? null : withTrellisRules(adopted, requestRules(balancer, true));
   const ports = listenedPorts(balancer.sites).filter(
     (port) => !ground.taken.has(port) && shared?.ports.has(port) !== true,
   );
@@ -76,7 +76,7 @@ export function listenedPorts(sites: readonly DesiredSite[]): readonly number[] 
 
 /** Generates the global section. User and TLS settings are left to the adopted configuration, if there is one. */
 function globalLines(
-  { socket, user, release }: Ground,
+  { socket, user, release }: HostProperties,
   isShared: boolean,
   description: string,
 ): string[] {
@@ -84,7 +84,7 @@ function globalLines(
     'global',
     `description ${description === '' ? '-' : description}`,
     `stats socket '${socket}' mode 600 level admin expose-fd listeners`,
-    ...formerProcesses,
+    ...oldWorkerLimits,
     // Start checks quickly, because every host counts as healthy until its first check.
     'max-spread-checks 100ms',
     ...(isShared || user === null ? [] : [`uid ${user.uid}`, `gid ${user.gid}`]),
@@ -141,7 +141,11 @@ function webLines(input: ConfigInput, ports: readonly number[]): readonly string
   ];
 }
 
-function tcpFrontend(site: DesiredSite, ports: readonly number[], ground: Ground): string[][] {
+function tcpFrontend(
+  site: DesiredSite,
+  ports: readonly number[],
+  ground: HostProperties,
+): string[][] {
   const place = placeOfSite(site.name);
   if (place.kind !== 'tcp' || !ports.includes(place.port)) return [];
   return [
@@ -161,6 +165,6 @@ function tcpFrontend(site: DesiredSite, ports: readonly number[], ground: Ground
   ];
 }
 
-function bindLines(port: number, { hasIpv6 }: Ground): readonly string[] {
+function bindLines(port: number, { hasIpv6 }: HostProperties): readonly string[] {
   return [`bind 0.0.0.0:${port}`, ...(hasIpv6 ? [`bind :::${port} v6only`] : [])];
 }

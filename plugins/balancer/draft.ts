@@ -8,11 +8,11 @@ import { routeMaps } from './frontends.ts';
 import type { Files } from './generations.ts';
 import { backendOf, digest, files } from './labels.ts';
 import { withClientTls } from './relay.ts';
-import { secureFiles } from './secure-parts.ts';
-import type { SecureParts } from './secure-parts.ts';
+import { secureFiles } from './tls-files.ts';
+import type { TlsFiles } from './tls-files.ts';
 
 export interface DraftInput extends Omit<ConfigInput, 'hasDefaultCertificate'> {
-  readonly secure: SecureParts;
+  readonly secure: TlsFiles;
   /**
    * A fingerprint of the haproxy binary and of the files that an adopted configuration refers to. A change triggers a
    * reload, which reads them again.
@@ -21,7 +21,7 @@ export interface DraftInput extends Omit<ConfigInput, 'hasDefaultCertificate'> {
 }
 
 /** The fingerprint of a configuration. The running haproxy reports it, so the daemon does not need to store it. */
-export interface Mark {
+export interface Fingerprint {
   /** A hash of everything that can only be changed by a reload. */
   readonly structure: string;
   /** A hash of the certificates and their map files. */
@@ -30,7 +30,7 @@ export interface Mark {
   readonly ports: readonly number[];
 }
 
-export function markOf(input: DraftInput): Mark {
+export function computeFingerprint(input: DraftInput): Fingerprint {
   const { balancer, secure, ground, program } = input;
   const text = renderConfig(configInput(input), null);
   return {
@@ -40,7 +40,7 @@ export function markOf(input: DraftInput): Mark {
   };
 }
 
-export function draftFiles(input: DraftInput, { structure, content, ports }: Mark): Files {
+export function draftFiles(input: DraftInput, { structure, content, ports }: Fingerprint): Files {
   const description = `trellis/${structure}/${content}/${ports.join(',')}`;
   return {
     [files.config]: renderConfig(configInput(input), description),
@@ -49,7 +49,7 @@ export function draftFiles(input: DraftInput, { structure, content, ports }: Mar
   };
 }
 
-export function readMark(description: string): Mark {
+export function parseFingerprint(description: string): Fingerprint {
   const [, structure = '', content = '', ports = ''] = description.split('/');
   return { structure, content, ports: ports === '' ? [] : ports.split(',').map(Number) };
 }

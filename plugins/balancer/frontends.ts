@@ -33,7 +33,7 @@ export function requestRules(
     `http-request set-var(${host}) req.hdr(host),field(1,:),lower,rtrim(.)`,
     challengeRule(),
     ...siteRules(sites),
-    ...visitorRules(trust),
+    ...clientRules(trust),
     ...(sites.some(({ aliases }) => aliases.length > 0)
       ? [
           `http-request redirect code 308 prefix %[var(${scheme})]://%[${alias}] if { ${alias} -m found }`,
@@ -62,7 +62,7 @@ function challengeRule(): string {
   return `http-request return status 200 content-type text/plain lf-string ${answer} if ${isChallenge} { ${thumbprint} -m found }`;
 }
 
-function visitorRules(trust: readonly string[]): readonly string[] {
+function clientRules(trust: readonly string[]): readonly string[] {
   const own = [
     `http-request set-var(${client}) src`,
     `http-request set-var(${scheme}) ssl_fc,iif(https,http)`,
@@ -89,10 +89,10 @@ function forwardedForRule(skipped: number): string {
 
 /** Services rely on the forwarding headers, so only the load balancer and trusted proxies may set them. */
 function headerRules(hasTrust: boolean, when: (condition?: string) => string): readonly string[] {
-  const stranger = when(hasTrust ? '!trellis_trusted' : '');
+  const ifUntrusted = when(hasTrust ? '!trellis_trusted' : '');
   return [
-    `http-request del-header x-forwarded- -m beg${stranger}`,
-    `http-request del-header forwarded${stranger}`,
+    `http-request del-header x-forwarded- -m beg${ifUntrusted}`,
+    `http-request del-header forwarded${ifUntrusted}`,
     `http-request set-header X-Forwarded-For %[var(${client})]${when()}`,
     `http-request set-header X-Real-IP %[var(${client})]${when()}`,
     `http-request set-header X-Forwarded-Proto %[var(${scheme})]${when()}`,

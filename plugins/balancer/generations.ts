@@ -32,7 +32,7 @@ export class Generations {
   /** Makes these files the current generation. Returns haproxy's validation errors, or null on success. */
   async put(all: Files): Promise<string | null> {
     const draft = join(this.#dir, '.draft');
-    const refusal = await tryFiles(draft, all);
+    const refusal = await validateFiles(draft, all);
     if (refusal !== null) return refusal;
     await writeFile(join(draft, sumsFile), sumsOf(all), { mode: 0o600 });
     const before = await this.#numbers();
@@ -94,7 +94,7 @@ function sumsOf(all: Files): string {
 }
 
 /** Writes the files to `dir` and validates them with haproxy. Returns the errors, or null if they are valid. */
-export async function tryFiles(dir: string, all: Files): Promise<string | null> {
+export async function validateFiles(dir: string, all: Files): Promise<string | null> {
   await rm(dir, { recursive: true, force: true });
   await mkdir(join(dir, 'certificates'), { recursive: true, mode: 0o700 });
   for (const [file, text] of Object.entries(all))

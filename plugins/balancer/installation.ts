@@ -3,11 +3,11 @@ import type { PluginContext } from '../api.ts';
 import { installProgram } from './program.ts';
 
 /** How long to wait after a failed installation before running the package manager again. */
-const againMs = 300_000;
+const retryMs = 300_000;
 
 export class Installation {
   readonly #context: Pick<PluginContext, 'clock' | 'log' | 'requestReconcile'>;
-  #isUnderWay = false;
+  #isInProgress = false;
   #failed: { readonly error: unknown; readonly atMs: number } | null = null;
 
   constructor(context: Pick<PluginContext, 'clock' | 'log' | 'requestReconcile'>) {
@@ -20,15 +20,15 @@ export class Installation {
    */
   begin(): void {
     const { clock, log } = this.#context;
-    if (this.#isUnderWay) return;
-    if (this.#failed !== null && clock.monotonicMs() - this.#failed.atMs < againMs)
+    if (this.#isInProgress) return;
+    if (this.#failed !== null && clock.monotonicMs() - this.#failed.atMs < retryMs)
       throw this.#failed.error;
-    this.#isUnderWay = true;
+    this.#isInProgress = true;
     log.info('balancer.installing');
     void installProgram()
       .catch((error: unknown) => (this.#failed = { error, atMs: clock.monotonicMs() }))
       .finally(() => {
-        this.#isUnderWay = false;
+        this.#isInProgress = false;
         this.#context.requestReconcile('haproxy installation finished');
       });
   }

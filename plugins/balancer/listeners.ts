@@ -3,9 +3,9 @@
  * error, and connections would then be split between the two at random.
  */
 import { listenerOn } from '../shared/port-owner.ts';
-import { isStartedWith } from './administrator.ts';
+import { isStartedWith } from './adopted-haproxy.ts';
 
-export interface Ours {
+export interface ManagedHaproxy {
   /** The ports on which the Trellis haproxy reports that it listens. */
   readonly ports: readonly number[];
   /** The run directory, which identifies the Trellis haproxy by its command line. */
@@ -17,7 +17,7 @@ export interface Ours {
 /** Returns the name of the process that occupies each conflicting port. */
 export async function takenPorts(
   wanted: readonly number[],
-  { ports, runDir, adopted }: Ours,
+  { ports, runDir, adopted }: ManagedHaproxy,
 ): Promise<ReadonlyMap<number, string>> {
   const taken = new Map<number, string>();
   for (const port of wanted.filter((one) => !ports.includes(one))) {
@@ -28,7 +28,7 @@ export async function takenPorts(
   return taken;
 }
 
-export function takenWords(
+export function describePortConflict(
   port: number,
   by: string,
   host: string,

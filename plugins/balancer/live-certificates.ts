@@ -4,15 +4,15 @@
  */
 import type { Control } from './control.ts';
 import { certificatePath, files } from './labels.ts';
-import type { SecureParts } from './secure-parts.ts';
+import type { TlsFiles } from './tls-files.ts';
 
 /**
  * Sends the certificates that differ from `known`, the files that haproxy definitely has, and then the maps. Rejects if
  * haproxy refuses an update, in which case the caller must reload.
  */
-export async function giveSecureParts(
+export async function updateTlsFiles(
   control: Control,
-  { certificates, list, maps }: SecureParts,
+  { certificates, list, maps }: TlsFiles,
   known: ReadonlyMap<string, string>,
 ): Promise<void> {
   if (list.length > 0) {
@@ -25,23 +25,27 @@ export async function giveSecureParts(
     const stale = [...listed].find((line) => /^[^#\s]/.test(line) && !wanted.has(line));
     if (stale !== undefined) throw new Error(`${stale} is still listed`);
     for (const [file, pem] of certificates)
-      if (known.get(file) !== pem) await giveCertificate(control, certificatePath(file), pem);
+      if (known.get(file) !== pem) await updateCertificate(control, certificatePath(file), pem);
     for (const line of list.filter((one) => !listed.has(one)))
-      await must(control, `add ssl crt-list ${files.certificates} <<\n${line}\n`, /Success/);
+      await runExpecting(
+        control,
+        `add ssl crt-list ${files.certificates} <<\n${line}\n`,
+        /Success/,
+      );
   }
   // Update the maps last, so that a site redirects to HTTPS only once its certificate is loaded.
-  for (const [file, entries] of maps) await giveMap(control, file, entries);
+  for (const [file, entries] of maps) await updateMap(control, file, entries);
 }
 
-async function giveCertificate(control: Control, file: string, pem: string): Promise<void> {
+async function updateCertificate(control: Control, file: string, pem: string): Promise<void> {
   await control.send([`new ssl cert ${file}`]);
   // An empty line would terminate the command's payload.
   const lines = pem.split('\n').filter((line) => line.trim() !== '');
-  await must(control, `set ssl cert ${file} <<\n${lines.join('\n')}\n`, /Transaction/);
-  await must(control, `commit ssl cert ${file}`, /Success/);
+  await runExpecting(control, `set ssl cert ${file} <<\n${lines.join('\n')}\n`, /Transaction/);
+  await runExpecting(control, `commit ssl cert ${file}`, /Success/);
 }
 
-async function giveMap(
+async function updateMap(
   control: Control,
   file: string,
   wanted: ReadonlyMap<string, string>,
@@ -57,7 +61,7 @@ async function giveMap(
   if (answer.trim() !== '') throw new Error(`${file}: ${answer.trim()}`);
 }
 
-async function must(control: Control, command: string, good: RegExp): Promise<void> {
+async function runExpecting(control: Control, command: string, good: RegExp): Promise<void> {
   const answer = await control.ask(command);
   if (!good.test(answer)) throw new Error(`${command.split(' <<')[0]}: ${answer.trim()}`);
 }

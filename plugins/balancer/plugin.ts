@@ -20,27 +20,27 @@ import type {
 import type { DesiredBalancer } from '../balancer-api.ts';
 import { isHere } from '../shared/addresses.ts';
 import { reasonOf } from '../shared/reason.ts';
-import type { Draft, Wish } from './accepted.ts';
-import { Administrator, readAdopted } from './administrator.ts';
+import type { Draft, BalancerInput } from './config-validator.ts';
+import { AdoptedHaproxy, readAdopted } from './adopted-haproxy.ts';
 import { chrootedLogSocket, fileStamp, socketDirectories } from './adopted-files.ts';
-import { Carrier } from './carrier.ts';
+import { ConfigApplier } from './config-applier.ts';
 import { listenedPorts } from './config.ts';
 import { Control } from './control.ts';
 import type { Running } from './control.ts';
-import { readMark } from './draft.ts';
+import { parseFingerprint } from './draft.ts';
 import { ErrorStreaks } from './error-streaks.ts';
-import { backendStats, checksOf } from './figures.ts';
-import type { SiteCount } from './figures.ts';
+import { backendStats, readCheckResults } from './stats.ts';
+import type { SiteCount } from './stats.ts';
 import { Generations } from './generations.ts';
 import { Installation } from './installation.ts';
 import { files } from './labels.ts';
-import { takenPorts, takenWords } from './listeners.ts';
+import { takenPorts, describePortConflict } from './listeners.ts';
 import type { BalancerPorts } from './ports.ts';
 import { BalancerProcess, unitName } from './process.ts';
 import { findProgram, programStamp } from './program.ts';
 import type { Program } from './program.ts';
-import { tryOut } from './trials.ts';
-import type { Trial, TrialOutcome } from './trials.ts';
+import { tryOut } from './dry-run.ts';
+import type { Trial, TrialOutcome } from './dry-run.ts';
 
 export interface RunningBalancer extends RunningPlugin {
   /** Returns request counts per site, or an empty list if the Trellis haproxy is not running. */
@@ -75,7 +75,7 @@ const watchMs = 2_000;
  * the result.
  */
 const eagerMs = 150;
-const eagerLooksMax = 20;
+const eagerPollsMax = 20;
 
 const off: BalancerFact = {
   v: 1,
@@ -99,9 +99,9 @@ class Balancer implements RunningBalancer {
   readonly #control: Control;
   readonly #generations: Generations;
   readonly #process: BalancerProcess;
-  readonly #administrator: Administrator;
+  readonly #administrator: AdoptedHaproxy;
   readonly #installation: Installation;
-  readonly #carrier: Carrier;
+  readonly #applier: ConfigApplier;
   readonly #streaks = new ErrorStreaks();
   #wanted: DesiredBalancer | null = null;
   #fact = off;
@@ -112,8 +112,8 @@ class Balancer implements RunningBalancer {
    * The active certificates by file name, or null until they are read. They continue to be served even if the daemon
    * loses them.
    */
-  #inForce: ReadonlyMap<string, string> | null = null;
-  #eagerLooks = 0;
+  #activeCertificates: ReadonlyMap<string, string> | null = null;
+  #eagerPolls = 0;
   #timer: NodeJS.Timeout | undefined;
   #again: NodeJS.Timeout | undefined;
   #isStopped = false;
@@ -125,9 +125,9 @@ class Balancer implements RunningBalancer {
     const control = (this.#control = new Control(ports.runDir));
     const generations = (this.#generations = new Generations(stateDir));
     const process = (this.#process = new BalancerProcess({ stateDir, runDir: ports.runDir }));
-    this.#administrator = new Administrator(stateDir);
+    this.#administrator = new AdoptedHaproxy(stateDir);
     this.#installation = new Installation(context);
-    this.#carrier = new Carrier({ context, control, generations, process });
+    this.#applier = new ConfigApplier({ context, control, generations, process });
   }
 
   async reconcile(view: DesiredView, signal: AbortSignal): Promise<ReconcileOutcome> {
@@ -138,9 +138,9 @@ class Balancer implements RunningBalancer {
       this.#stamp = await this.#stampOf(view.balancer);
       const program = await findProgram();
       if (program !== null)
-        return await this.#carry({ ...view, balancer: view.balancer }, program, signal);
+        return await this.#apply({ ...view, balancer: view.balancer }, program, signal);
       this.#installation.begin();
-      this.#say({ ...off, state: 'installing' });
+      this.#publish({ ...off, state: 'installing' });
       return { changes: [], failures: [], pending: ['installing haproxy'] };
     } catch (error) {
       return { changes: [], failures: [await this.#failed(error)] };
@@ -163,7 +163,7 @@ class Balancer implements RunningBalancer {
           reason: `load balancer error: ${reasonOf(error)}`,
           todo: `check ${this.#process.logPlace}`,
         };
-    this.#say({ ...this.#fact, state: running === null ? 'failed' : 'running', ...words });
+    this.#publish({ ...this.#fact, state: running === null ? 'failed' : 'running', ...words });
     return failure('balancer', words, !isKnown);
   }
 
@@ -183,25 +183,27 @@ class Balancer implements RunningBalancer {
     return { changes: [], failures: [], pending: ['waiting for the status of other hosts'] };
   }
 
-  async #carry(
+  async #apply(
     { balancer, hostName }: { readonly balancer: DesiredBalancer; readonly hostName: string },
     program: Program,
     signal: AbortSignal,
   ): Promise<ReconcileOutcome> {
     const running = await this.#control.running();
-    if (running !== null) await this.#carrier.follow(running, balancer);
+    if (running !== null) await this.#applier.follow(running, balancer);
     const { adopted } = balancer;
     const taken = await this.#taken(listenedPorts(balancer.sites), running, adopted);
     this.#pid = running?.pid;
     const certificates = this.#ports.stamp();
-    const wish = await this.#wish(balancer, program, new Set(taken.keys()));
+    const wish = await this.#buildInput(balancer, program, new Set(taken.keys()));
     const read = adopted === null ? { text: '' } : await readAdopted(adopted);
     const config = 'text' in read ? read.text : (wish.lastGood ?? '');
     for (const directory of socketDirectories(config)) await mkdir(directory, { recursive: true });
     await this.#process.prepare(chrootedLogSocket(config));
-    const { draft, changes, waitMs } = await this.#carrier.carry(running, wish, signal);
+    const { draft, changes, waitMs } = await this.#applier.carry(running, wish, signal);
     const failures = [
-      ...[...taken].map(([port, by]) => failure(`port ${port}`, takenWords(port, by, hostName))),
+      ...[...taken].map(([port, by]) =>
+        failure(`port ${port}`, describePortConflict(port, by, hostName)),
+      ),
       ...refusalFailures(draft, adopted),
     ];
     if (waitMs !== null) {
@@ -212,16 +214,17 @@ class Balancer implements RunningBalancer {
       );
       return { changes, failures, pending: ['haproxy reload pending'] };
     }
-    this.#inForce = draft.secure.certificates;
+    this.#activeCertificates = draft.secure.certificates;
     await this.#administrator.keepGood(draft.adopted);
     const isFirst = changes.length > 0 || this.#fact.state !== 'running';
-    const hasMadeWay = adopted !== null && isFirst && (await this.#administrator.makeWay(adopted));
+    const hasStoppedExisting =
+      adopted !== null && isFirst && (await this.#administrator.stopExisting(adopted));
     const now = changes.length === 0 ? running : await this.#control.running();
-    if (now !== null && now.pid !== running?.pid) await this.#carrier.follow(now, balancer);
+    if (now !== null && now.pid !== running?.pid) await this.#applier.follow(now, balancer);
     this.#pid = now?.pid;
     if (now !== null && (await this.#process.lacksLogSocket(now.pid))) failures.push(logFailure);
-    this.#eagerLooks = eagerLooksMax;
-    this.#say({
+    this.#eagerPolls = eagerPollsMax;
+    this.#publish({
       ...off,
       state: 'running',
       version: now?.version ?? '',
@@ -235,7 +238,7 @@ class Balancer implements RunningBalancer {
         .slice(0, balancerListMax),
       ...(await this.#health(balancer, now)),
     });
-    const ended = hasMadeWay ? [`stopped the haproxy that was running ${adopted}`] : [];
+    const ended = hasStoppedExisting ? [`stopped the haproxy that was running ${adopted}`] : [];
     return { changes: [...changes, ...ended], failures };
   }
 
@@ -243,7 +246,7 @@ class Balancer implements RunningBalancer {
     balancer: DesiredBalancer,
     running: Running | null,
   ): Promise<Pick<BalancerFact, 'empty' | 'down' | 'failing'>> {
-    const checks = await checksOf(this.#control, balancer.pools);
+    const checks = await readCheckResults(this.#control, balancer.pools);
     const failing = this.#streaks.update(balancer, {
       pid: running?.pid ?? 0,
       rows: await backendStats(this.#control),
@@ -258,12 +261,16 @@ class Balancer implements RunningBalancer {
     running: Running | null,
     adopted: string | null,
   ): Promise<ReadonlyMap<number, string>> {
-    const { ports } = readMark(running?.description ?? '');
+    const { ports } = parseFingerprint(running?.description ?? '');
     return takenPorts(wanted, { ports, runDir: this.#ports.runDir, adopted });
   }
 
-  async #wish(balancer: DesiredBalancer, program: Program, taken: Set<number>): Promise<Wish> {
-    const inForce = (this.#inForce ??= await this.#generations.certificates());
+  async #buildInput(
+    balancer: DesiredBalancer,
+    program: Program,
+    taken: Set<number>,
+  ): Promise<BalancerInput> {
+    const active = (this.#activeCertificates ??= await this.#generations.certificates());
     const hasIpv6 = (await readFile('/proc/net/if_inet6', 'utf8').catch(() => '')) !== '';
     return {
       balancer,
@@ -273,7 +280,7 @@ class Balancer implements RunningBalancer {
           ? program.stamp
           : `${program.stamp} ${await this.#administrator.filesStamp(balancer.adopted)}`,
       held: {
-        pem: (file, id) => this.#ports.certificate(id) ?? inForce.get(file) ?? null,
+        pem: (file, id) => this.#ports.certificate(id) ?? active.get(file) ?? null,
         thumbprint: this.#ports.thumbprint(),
         isHere,
       },
@@ -283,21 +290,21 @@ class Balancer implements RunningBalancer {
 
   async #remove(): Promise<readonly string[]> {
     const { stateDir } = this.#context;
-    if (this.#fact !== off) this.#say(off);
+    if (this.#fact !== off) this.#publish(off);
     if (!existsSync(this.#generations.current) && !this.#process.isSetUp) return [];
     await this.#process.remove();
     const isBack = await this.#administrator.giveBack();
     for (const name of await readdir(stateDir))
       await rm(join(stateDir, name), { recursive: true, force: true });
-    this.#inForce = null;
-    this.#say(off);
+    this.#activeCertificates = null;
+    this.#publish(off);
     return [
       'load balancer stopped',
       ...(isBack ? ["re-enabled the distribution's haproxy service"] : []),
     ];
   }
 
-  #say(fact: BalancerFact): void {
+  #publish(fact: BalancerFact): void {
     this.#fact = fact;
     this.#context.publish(fact);
   }
@@ -311,7 +318,7 @@ class Balancer implements RunningBalancer {
           this.#context.log.debug('balancer.not-watched', { reason: reasonOf(error) });
         })
         .finally(() => {
-          const isEager = this.#fact.empty.length > 0 && this.#eagerLooks-- > 0;
+          const isEager = this.#fact.empty.length > 0 && this.#eagerPolls-- > 0;
           this.#watchIn(isEager ? eagerMs : watchMs);
         });
     }, delayMs).unref();
@@ -327,7 +334,7 @@ class Balancer implements RunningBalancer {
     const running = await this.#control.running();
     const held = fact.taken.map(({ port }) => port);
     const isOther =
-      this.#carrier.isSwapDue ||
+      this.#applier.isSwapDue ||
       running?.pid !== this.#pid ||
       (await this.#stampOf(wanted)) !== this.#stamp ||
       (await this.#taken(held, running, wanted.adopted)).size < held.length;
@@ -336,12 +343,12 @@ class Balancer implements RunningBalancer {
     await this.#process.limitLog();
     if (running === null || fact.plan !== wanted.plan) return;
     const checks = await this.#health(wanted, running);
-    if (this.#fact === fact && this.#wanted === wanted) this.#say({ ...fact, ...checks });
+    if (this.#fact === fact && this.#wanted === wanted) this.#publish({ ...fact, ...checks });
   }
 
   async counts(): Promise<readonly SiteCount[]> {
     if (this.#wanted === null || (await this.#control.running()) === null) return [];
-    return await this.#carrier.counts.of(this.#control, this.#wanted.sites);
+    return await this.#applier.counts.of(this.#control, this.#wanted.sites);
   }
 
   async configuration(): ReturnType<RunningBalancer['configuration']> {

@@ -6,7 +6,7 @@ import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { mkdir, open, readFile, rm, stat, truncate, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { keepFile } from '../shared/kept-file.ts';
+import { writeIfChanged } from '../shared/atomic-file.ts';
 import { mustRunTool, runTool } from '../shared/tools.ts';
 import { alertsIn, sumsFile } from './generations.ts';
 import { allowInSelinux, runDirType, selinuxSwitch } from './selinux.ts';
@@ -58,7 +58,7 @@ exit 1
  * A shell loop that restarts haproxy for as long as the start script exists. It adds a delay if haproxy exits
  * immediately.
  */
-const keeperScript = `echo $$ >"$2/keeper.pid"
+const supervisorScript = `echo $$ >"$2/keeper.pid"
 while [ -e "$1" ]; do
   began=$(date +%s)
   sh "$1" "$2"
@@ -129,7 +129,7 @@ export class BalancerProcess {
     this.#isSelinuxDone = true;
     if (!this.#isUnit || (logSocket === null && !existsSync(logDropIn))) return;
     if (logSocket === null) await rm(logDropIn);
-    else if (!(await keepFile(logDropIn, logDropInText(logSocket), 0o644))) return;
+    else if (!(await writeIfChanged(logDropIn, logDropInText(logSocket), 0o644))) return;
     await mustRunTool('systemctl', ['daemon-reload']);
   }
 
@@ -146,29 +146,33 @@ export class BalancerProcess {
   /** Starts haproxy, unless systemd or the shell loop is already supervising it. */
   async start(): Promise<void> {
     await mkdir(this.#runDir, { recursive: true, mode: 0o700 });
-    await keepFile(this.#script, startScript, 0o644);
+    await writeIfChanged(this.#script, startScript, 0o644);
     if (this.#isUnit) return await this.#startUnit();
     if ((await this.#pidOf('keeper.pid')) !== null) return;
     await using log = await open(this.#log, 'a', 0o600);
-    const keeper = spawn('sh', ['-c', keeperScript, 'trellis-lb', this.#script, this.#runDir], {
-      detached: true,
-      cwd: '/',
-      stdio: ['ignore', log.fd, log.fd],
-      env: { PATH: `${process.env['PATH'] ?? ''}:/usr/sbin:/sbin` },
-    });
-    await new Promise((resolve, reject) => keeper.once('spawn', resolve).once('error', reject));
-    keeper.unref();
-    await writeFile(join(this.#runDir, 'keeper.pid'), `${keeper.pid}\n`);
+    const supervisor = spawn(
+      'sh',
+      ['-c', supervisorScript, 'trellis-lb', this.#script, this.#runDir],
+      {
+        detached: true,
+        cwd: '/',
+        stdio: ['ignore', log.fd, log.fd],
+        env: { PATH: `${process.env['PATH'] ?? ''}:/usr/sbin:/sbin` },
+      },
+    );
+    await new Promise((resolve, reject) => supervisor.once('spawn', resolve).once('error', reject));
+    supervisor.unref();
+    await writeFile(join(this.#runDir, 'keeper.pid'), `${supervisor.pid}\n`);
   }
 
   async #startUnit(): Promise<void> {
     if (existsSync(dirname(needrestartFile)))
-      await keepFile(
+      await writeIfChanged(
         needrestartFile,
         '$nrconf{override_rc}{qr(^trellis-lb\\.service$)} = 0;\n',
         0o644,
       );
-    if (await keepFile(unitFile, unitText(this.#script, this.#runDir), 0o644))
+    if (await writeIfChanged(unitFile, unitText(this.#script, this.#runDir), 0o644))
       await mustRunTool('systemctl', ['daemon-reload']);
     await mustRunTool('systemctl', ['enable', '--quiet', '--now', '--no-block', unitName]);
   }
@@ -182,10 +186,13 @@ export class BalancerProcess {
       await rm(needrestartFile, { force: true });
       await runTool('systemctl', ['daemon-reload']);
     }
-    const [keeper, master] = [await this.#pidOf('keeper.pid'), await this.#pidOf('haproxy.pid')];
+    const [supervisor, master] = [
+      await this.#pidOf('keeper.pid'),
+      await this.#pidOf('haproxy.pid'),
+    ];
     // Signal the supervisor's whole process group, because the PID file misses a haproxy that is starting or
     // re-executing itself.
-    if (keeper !== null) signal(-keeper, 'SIGUSR1');
+    if (supervisor !== null) signal(-supervisor, 'SIGUSR1');
     if (master !== null) signal(master, 'SIGUSR1');
     await rm(this.#script, { force: true });
     this.#isSelinuxDone = false;

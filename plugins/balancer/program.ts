@@ -6,10 +6,10 @@ import { PluginError } from '../api.ts';
 import { launch } from '../shared/launcher.ts';
 import { installCommand, packageManager } from '../shared/packages.ts';
 import { mustRunTool, runTool } from '../shared/tools.ts';
-import type { Ground } from './config.ts';
+import type { HostProperties } from './config.ts';
 import { hasSystemd } from './process.ts';
 
-export interface Program extends Pick<Ground, 'release' | 'user'> {
+export interface Program extends Pick<HostProperties, 'release' | 'user'> {
   /** A fingerprint that changes when the binary is replaced. */
   readonly stamp: string;
 }
@@ -45,7 +45,10 @@ export async function findProgram(): Promise<Program | null> {
     /(\d+)\.(\d+)/.exec(await mustRunTool('haproxy', ['-v'])) ?? [];
   const release = Number(major) * 100 + Number(minor);
   if (!(release >= releaseMin))
-    throw fault(`haproxy ${version} is too old to serve sites`, 'install haproxy 2.4 or later');
+    throw balancerError(
+      `haproxy ${version} is too old to serve sites`,
+      'install haproxy 2.4 or later',
+    );
   known = { stamp, release, user: await userOf() };
   return known;
 }
@@ -66,7 +69,7 @@ export async function installProgram(): Promise<void> {
   const command = process.getuid?.() === 0 ? installs[manager] : undefined;
   const how = `install it with: ${installCommand(['haproxy'])}`;
   if (command === undefined)
-    throw fault('haproxy is needed to serve sites but is not installed', how);
+    throw balancerError('haproxy is needed to serve sites but is not installed', how);
   const run = ([program = '', ...args]: readonly string[]) =>
     launch(program, args, { timeoutMs: installMsMax, charsMax: 1 << 20 });
   let ended = await run(command);
@@ -76,13 +79,16 @@ export async function installProgram(): Promise<void> {
     ended = await run(command);
   }
   if (ended.code !== 0 || programStamp() === null) {
-    const said = ended.stderr.trim().split('\n').at(-1)?.slice(0, 200) ?? '';
-    throw fault(`failed to install haproxy, which is needed to serve sites: ${said}`, how);
+    const lastLine = ended.stderr.trim().split('\n').at(-1)?.slice(0, 200) ?? '';
+    throw balancerError(
+      `failed to install haproxy, which is needed to serve sites: ${lastLine}`,
+      how,
+    );
   }
   if (hasSystemd()) await runTool('systemctl', ['disable', '--quiet', '--now', 'haproxy.service']);
 }
 
 /** Creates an error for a host problem, with the reason and next step that users see. */
-export function fault(reason: string, todo: string): PluginError {
+export function balancerError(reason: string, todo: string): PluginError {
   return new PluginError('CONFLICT', { reason, todo }, reason);
 }

@@ -3,45 +3,45 @@ import type { ContainerCreateOptions } from 'dockerode';
 import { joinedServices } from '../../crdt/containers/shared-namespaces.ts';
 import type { DesiredInstance, DesiredView, PortForwarding } from '../api.ts';
 import type { Action, Observed } from './diff.ts';
-import type { Before } from './before.ts';
+import type { PreRolloutCommands } from './pre-rollout.ts';
 import type { Drift } from './drift.ts';
 import type { Engine } from './engine.ts';
-import { isTaskLeft } from './errors.ts';
+import { isLeftoverTaskError } from './errors.ts';
 import type { Exclusive } from './exclusive.ts';
 import type { HostsFiles } from './hosts-files.ts';
 import type { Images } from './images.ts';
-import type { InPlace } from './in-place.ts';
-import { joinedIds, listedId } from './joined.ts';
-import { endProcesses } from './left-processes.ts';
+import type { InPlaceReplacement } from './in-place.ts';
+import { joinedIds, listedId } from './joined-containers.ts';
+import { terminateProcesses } from './orphaned-processes.ts';
 import type { Lifecycle } from './lifecycle.ts';
-import { listContainers, nameOf } from './listed.ts';
+import { listContainers, nameOf } from './list-containers.ts';
 import type { Network } from './network.ts';
-import { namesOwner } from './own-hosts.ts';
-import type { Places } from './places.ts';
-import { isForSpace } from './pull-faults.ts';
+import { namesOwner } from './instance-hosts.ts';
+import type { AddressKeys } from './address-keys.ts';
+import { isDiskFull } from './pull-errors.ts';
 import type { Replacement } from './replacement.ts';
-import type { Situations } from './situations.ts';
+import type { ProgressTracker } from './progress-tracker.ts';
 import { cgroupParentOf, createOptions } from './spec.ts';
-import type { Surroundings } from './surroundings.ts';
-import type { Turns } from './turns.ts';
+import type { ContainerResources } from './container-resources.ts';
+import type { StartOrder } from './start-order.ts';
 import type { Volumes } from './volumes.ts';
 
 interface Parts {
   readonly engine: Engine;
   readonly network: Network;
-  readonly places: Places;
+  readonly places: AddressKeys;
   readonly replacement: Replacement;
-  readonly inPlace: InPlace;
-  readonly before: Before;
+  readonly inPlace: InPlaceReplacement;
+  readonly before: PreRolloutCommands;
   readonly drift: Drift;
   readonly images: Images;
   readonly hosts: HostsFiles;
-  readonly surroundings: Surroundings;
+  readonly surroundings: ContainerResources;
   readonly volumes: Volumes;
-  readonly turns: Turns;
+  readonly turns: StartOrder;
   readonly lifecycle: Lifecycle;
   readonly exclusive: Exclusive;
-  readonly situations: Situations;
+  readonly situations: ProgressTracker;
   readonly forwarding: () => PortForwarding | null;
 }
 
@@ -124,7 +124,7 @@ export class ContainerActions {
           : this.#exclusive.beforeStart(instance, repair));
         this.#situations.settle(instance.instance, null);
         // Reconcile again, because the repaired container may now be ready to start.
-        this.#exclusive.lookAgain();
+        this.#exclusive.scheduleRecheck();
         return `repaired ${name} (${restored.join(', ')})`;
       }
       case 'unpause':
@@ -147,8 +147,8 @@ export class ContainerActions {
     try {
       await (exclusive === undefined ? this.#lifecycle : this.#exclusive).start(instance, old.id);
     } catch (error) {
-      if (!isTaskLeft(error)) throw error;
-      await endProcesses(old.id, { graceMs: stopGraceMs });
+      if (!isLeftoverTaskError(error)) throw error;
+      await terminateProcesses(old.id, { graceMs: stopGraceMs });
       await this.#create(instance, view, { old });
       return `recreated ${containerName} (the engine could not start it after being killed)`;
     }
@@ -169,13 +169,13 @@ export class ContainerActions {
     // On a retry, keep reporting the failure until there is progress. Otherwise the status would look fine every few
     // seconds.
     const fault = this.#situations.faultOf(name);
-    const isAgain = this.#situations.isTriedAgain(instance);
-    if (!isAgain) this.#situations.settle(name, { state: 'pulling' });
+    const isRetry = this.#situations.isTriedAgain(instance);
+    if (!isRetry) this.#situations.settle(name, { state: 'pulling' });
     // Fetch the files and the image first, so that the old container keeps running until its replacement can be
     // created.
     await this.#surroundings.given.fetch(instance);
     const imageId = await this.#images.pulls.resolve(instance, () => {
-      if (isAgain && !isForSpace(fault)) this.#situations.settle(name, { state: 'pulling' });
+      if (isRetry && !isDiskFull(fault)) this.#situations.settle(name, { state: 'pulling' });
     });
     if (this.#situations.faultOf(name) === null)
       this.#situations.settle(name, { state: 'waiting' });
@@ -187,7 +187,7 @@ export class ContainerActions {
         return (await this.#describe(instance, view, { imageId, place: free })).options;
       },
     });
-    if (old !== null && !(await this.#inPlace.giveWay(instance, old, view))) return;
+    if (old !== null && !(await this.#inPlace.removeOld(instance, old, view))) return;
     if (old === null && !isBeside) await this.#inPlace.fillGap(instance);
     const { options, isAhead } = await this.#describe(instance, view, { imageId, place });
     const waits = this.#turns.waitsFor(instance, null, view);
@@ -197,10 +197,10 @@ export class ContainerActions {
     const due = isDue ? instance : { ...instance, isEnabled: false };
     if (instance.exclusive === undefined) await this.#lifecycle.create(due, options);
     else await this.#exclusive.create(due, options);
-    if (waits !== null || isAhead) this.#exclusive.lookAgain();
+    if (waits !== null || isAhead) this.#exclusive.scheduleRecheck();
     // Reconcile again so that the new container is monitored as soon as the engine lists it.
     if (old === null ? this.#inPlace.isStarting(name) : instance.replacement !== undefined)
-      this.#exclusive.lookAgain();
+      this.#exclusive.scheduleRecheck();
     this.#situations.settle(
       instance.instance,
       waits === null ? null : { state: 'waiting', reason: `is waiting for ${waits}` },

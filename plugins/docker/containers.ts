@@ -12,9 +12,13 @@ import type {
   ReconcileOutcome,
 } from '../api.ts';
 import type { DockerConfig } from './config.ts';
-import { Before, beforeNameOf, isCommandOf } from './before.ts';
+import {
+  PreRolloutCommands,
+  preRolloutContainerName,
+  isPreRolloutContainer,
+} from './pre-rollout.ts';
 import { ContainerActions } from './container-actions.ts';
-import { ContainerFaults } from './container-faults.ts';
+import { ContainerFailures } from './container-failures.ts';
 import {
   type Action,
   type GateState,
@@ -24,38 +28,38 @@ import {
   isActive,
   writesToSame,
 } from './diff.ts';
-import { Arrivals } from './arrivals.ts';
+import { IncomingInstances } from './incoming-instances.ts';
 import { Departures } from './departures.ts';
 import { Drains } from './drains.ts';
 import { Drift } from './drift.ts';
 import { type Engine, orAbort, pause } from './engine.ts';
 import { unreachable } from './errors.ts';
 import { Exclusive } from './exclusive.ts';
-import type { FormerLife } from './former-life.ts';
+import type { PreviousIdentity } from './previous-identity.ts';
 import type { Gates } from './gates.ts';
 import { Limiter } from './files.ts';
-import type { GivenFiles } from './given-files.ts';
+import type { MountedFiles } from './mounted-files.ts';
 import type { HostsFiles } from './hosts-files.ts';
 import type { Images } from './images.ts';
-import { InPlace } from './in-place.ts';
+import { InPlaceReplacement } from './in-place.ts';
 import { claimsOf, isOurs, label } from './labels.ts';
-import { Joined } from './joined.ts';
+import { SharedNamespaces } from './joined-containers.ts';
 import { Lifecycle } from './lifecycle.ts';
-import { listContainers, nameOf } from './listed.ts';
-import type { LastEnds } from './last-ends.ts';
+import { listContainers, nameOf } from './list-containers.ts';
+import type { LastExits } from './last-exits.ts';
 import type { Network } from './network.ts';
-import type { Past } from './past.ts';
-import { Places, servingNameOf } from './places.ts';
+import type { RunHistory } from './run-history.ts';
+import { AddressKeys, servingNameOf } from './address-keys.ts';
 import { Reloads } from './reloads.ts';
 import { Replacement, type SeenState } from './replacement.ts';
-import type { Surroundings } from './surroundings.ts';
-import { unpublishedPorts } from './port-faults.ts';
+import type { ContainerResources } from './container-resources.ts';
+import { unpublishedPorts } from './unpublished-ports.ts';
 import { bindOf } from './published.ts';
-import { Situations } from './situations.ts';
+import { ProgressTracker } from './progress-tracker.ts';
 import { type Batch, Tasks, newBatch } from './tasks.ts';
 import { Traffic } from './traffic.ts';
-import type { Tries } from './tries.ts';
-import type { Turns } from './turns.ts';
+import type { TrialRecords } from './trial-records.ts';
+import type { StartOrder } from './start-order.ts';
 import type { Volumes } from './volumes.ts';
 
 const hostsWritesMax = 8;
@@ -74,17 +78,17 @@ interface Parts {
   context: PluginContext;
   config: DockerConfig;
   network: Network;
-  formerLife: FormerLife;
+  formerLife: PreviousIdentity;
   images: Images;
   hosts: HostsFiles;
-  surroundings: Surroundings;
+  surroundings: ContainerResources;
   volumes: Volumes;
-  turns: Turns;
+  turns: StartOrder;
   gates: Gates;
-  lastEnds: LastEnds;
-  past: Past;
+  lastEnds: LastExits;
+  past: RunHistory;
   forwarding: () => PortForwarding | null;
-  tries: Tries;
+  tries: TrialRecords;
   onSituation: () => void;
   /** Returns the most recently observed state of the containers. */
   seen: () => SeenState;
@@ -95,15 +99,15 @@ export class Containers {
   readonly #context: PluginContext;
   readonly #config: DockerConfig;
   readonly #network: Network;
-  readonly #formerLife: FormerLife;
+  readonly #formerLife: PreviousIdentity;
   readonly #hosts: HostsFiles;
   readonly #volumes: Volumes;
-  readonly turns: Turns;
+  readonly turns: StartOrder;
   readonly #tasks: Tasks;
   readonly #lifecycle: Lifecycle;
   readonly #actions: ContainerActions;
-  readonly #faults: ContainerFaults;
-  readonly situations: Situations;
+  readonly #faults: ContainerFailures;
+  readonly situations: ProgressTracker;
   /** Containers that the last reconcile left unchanged because it was too early to decide. */
   #postponed: readonly string[] = [];
   /** The most recent reconcile, which may still be running after it was aborted. */
@@ -111,19 +115,19 @@ export class Containers {
   readonly #gates: Gates;
   readonly #forwarding: () => PortForwarding | null;
   readonly exclusive: Exclusive;
-  readonly joined: Joined;
+  readonly joined: SharedNamespaces;
   readonly drift: Drift;
-  readonly places: Places;
-  readonly tries: Tries;
-  readonly inPlace: InPlace;
-  readonly arrivals: Arrivals;
+  readonly places: AddressKeys;
+  readonly tries: TrialRecords;
+  readonly inPlace: InPlaceReplacement;
+  readonly arrivals: IncomingInstances;
   readonly departures: Departures;
   readonly #replacement: Replacement;
-  readonly #before: Before;
+  readonly #before: PreRolloutCommands;
   readonly #drains: Drains;
-  readonly #shared: Surroundings['networks'];
+  readonly #shared: ContainerResources['networks'];
   readonly #reloads: Reloads;
-  readonly given: GivenFiles;
+  readonly given: MountedFiles;
 
   constructor(parts: Parts) {
     this.#engine = parts.engine;
@@ -134,17 +138,17 @@ export class Containers {
     this.#hosts = parts.hosts;
     this.#volumes = parts.volumes;
     this.turns = parts.turns;
-    this.situations = new Situations(parts.context.clock, parts.onSituation);
+    this.situations = new ProgressTracker(parts.context.clock, parts.onSituation);
     this.#lifecycle = new Lifecycle(parts);
     const { situations } = this;
-    this.#faults = new ContainerFaults({ ...parts, situations });
+    this.#faults = new ContainerFailures({ ...parts, situations });
     this.#tasks = new Tasks({
       toFailure: (item, error) => this.#faults.toFailure(item, error),
       onLateEnd: (item) => this.#context.requestReconcile(`finished work on ${item}`),
     });
     this.#gates = parts.gates;
     this.#forwarding = parts.forwarding;
-    this.joined = new Joined(parts.context);
+    this.joined = new SharedNamespaces(parts.context);
     this.drift = new Drift(parts);
     this.exclusive = new Exclusive({
       ...parts,
@@ -153,7 +157,7 @@ export class Containers {
       bindOf: (instance, view) => this.#bindOf(instance, view),
       list: () => listContainers(this.#engine),
     });
-    this.places = new Places(parts.context.self);
+    this.places = new AddressKeys(parts.context.self);
     this.tries = parts.tries;
     const { places } = this;
     const replacing = {
@@ -164,14 +168,14 @@ export class Containers {
       traffic: new Traffic(parts),
       onChange: parts.onSituation,
     };
-    this.inPlace = new InPlace(replacing);
+    this.inPlace = new InPlaceReplacement(replacing);
     this.#replacement = new Replacement(replacing);
     this.#drains = new Drains(replacing);
     this.#reloads = new Reloads(replacing);
     this.given = parts.surroundings.given;
     this.#shared = parts.surroundings.networks;
-    this.#before = new Before(replacing);
-    this.arrivals = new Arrivals(replacing);
+    this.#before = new PreRolloutCommands(replacing);
+    this.arrivals = new IncomingInstances(replacing);
     this.departures = new Departures(replacing);
     this.#actions = new ContainerActions({
       ...parts,
@@ -218,7 +222,7 @@ export class Containers {
   }
 
   /** Waits for an aborted reconcile, which may still be creating the network and then containers. */
-  async #lateWork(): Promise<void> {
+  async #waitForAbortedWork(): Promise<void> {
     await this.#last;
     await Promise.all([...this.#tasks.busy()].map((one) => this.#tasks.whenFree(one)));
   }
@@ -237,10 +241,10 @@ export class Containers {
   /** Removes all containers managed by Trellis. Rejects if one cannot be removed. */
   async purge(signal: AbortSignal): Promise<void> {
     this.stop();
-    await Promise.race([this.#lateWork(), pause(lateWorkMsMax, signal)]);
+    await Promise.race([this.#waitForAbortedWork(), pause(lateWorkMsMax, signal)]);
     const { self } = this.#context;
     const ours = (await listContainers(this.#engine)).filter(
-      ({ labels }) => isOurs(labels, self) || isCommandOf(labels, self),
+      ({ labels }) => isOurs(labels, self) || isPreRolloutContainer(labels, self),
     );
     const results = await Promise.allSettled(
       ours.map((container) => this.#lifecycle.remove(container, null, signal)),
@@ -253,11 +257,12 @@ export class Containers {
   async tidyCommands({ instances }: Pick<DesiredView, 'instances'>): Promise<void> {
     const awaited = new Set(
       instances.flatMap(({ containerName, replacement }) =>
-        replacement?.before === undefined ? [] : [beforeNameOf(containerName)],
+        replacement?.before === undefined ? [] : [preRolloutContainerName(containerName)],
       ),
     );
     for (const container of await listContainers(this.#engine)) {
-      if (!isCommandOf(container.labels, this.#context.self) || isActive(container)) continue;
+      if (!isPreRolloutContainer(container.labels, this.#context.self) || isActive(container))
+        continue;
       if (!container.names.some((name) => awaited.has(name)))
         await this.#lifecycle.remove(container);
     }
@@ -299,7 +304,7 @@ export class Containers {
     // A task in progress keeps the spec that it started with.
     for (const { instance, containerName, spec } of view.instances)
       if (!this.#tasks.isBusy(containerName)) this.situations.take(instance, spec);
-    const work = this.#begin({ view, containers, busy, batch, hosts }).then(() =>
+    const work = this.#startTasks({ view, containers, busy, batch, hosts }).then(() =>
       this.#finishHosts(hosts, batch),
     );
     const isBusy = (name: string): boolean => busy.has(name) || this.#tasks.isBusy(name);
@@ -369,7 +374,7 @@ export class Containers {
     this.departures.follow(view, containers);
     for (const container of leaving) this.#drains.begin(container, drainMsOf(container, view));
     for (const container of unnamed)
-      if (!this.#isBeingReplaced(nameOf(container), busy)) this.#giveName(container, batch);
+      if (!this.#isBeingReplaced(nameOf(container), busy)) this.#finishRename(container, batch);
     const due = this.exclusive.dueNow(actions, ({ instance, containerName }, reason) => {
       this.situations.settle(instance, { state: 'waiting', reason });
       this.#postponed = [...this.#postponed, containerName];
@@ -383,7 +388,7 @@ export class Containers {
     this.situations.keepOnly(new Set([...concerned, ...givenUp.map(({ item }) => item)]));
     for (const { item, code, message } of givenUp)
       this.situations.settle(item, { state: 'failed', reason: `${code}: ${message}` });
-    for (const { instance } of waiting) this.#tellWaiting(instance);
+    for (const { instance } of waiting) this.#reportWaiting(instance);
     for (const obstacle of foreign) this.#faults.reportForeign(obstacle, batch);
     this.#faults.reportStrays(strays, batch);
     batch.failures.push(...unpublishedPorts(wanted, containers));
@@ -395,7 +400,7 @@ export class Containers {
    * Starts a task for each action. Resolves when all have finished, except replacements, which continue in the
    * background.
    */
-  async #begin(input: {
+  async #startTasks(input: {
     view: DesiredView;
     containers: readonly Observed[];
     busy: ReadonlySet<string>;
@@ -407,12 +412,14 @@ export class Containers {
     const byService = new Map<string, Promise<void>[]>();
     const all: Promise<void>[] = [];
     for (const action of this.#decide(view, input)) {
-      const isAnew = action.kind === 'recreate' || action.kind === 'replace';
-      if (isAnew && this.#isBeforeItsTurn(action, view)) continue;
-      if (this.#isBeforeOthers(action)) continue;
+      const isRecreated = action.kind === 'recreate' || action.kind === 'replace';
+      if (isRecreated && this.#mustWaitForDependencies(action, view)) continue;
+      if (this.#mustWaitForShared(action)) continue;
       const isFreeing = action.kind === 'remove' || action.kind === 'stop';
       const before = (): Promise<void>[] =>
-        isFreeing ? [] : this.#mustEndBefore(action.wanted.instance, { view, freeing, byService });
+        isFreeing
+          ? []
+          : this.#prerequisiteTasks(action.wanted.instance, { view, freeing, byService });
       const name =
         action.kind === 'remove' ? nameOf(action.container) : action.wanted.instance.containerName;
       if (name !== servingNameOf(name) && this.#isBeingReplaced(name, busy)) continue;
@@ -460,7 +467,7 @@ export class Containers {
     return busy.has(name) || this.#tasks.isBusy(name);
   }
 
-  #giveName(container: Observed, batch: Batch): void {
+  #finishRename(container: Observed, batch: Batch): void {
     const name = servingNameOf(nameOf(container));
     const run = async (): Promise<string> => {
       await this.#replacement.finish(container);
@@ -471,7 +478,7 @@ export class Containers {
   }
 
   /** Reports why a container with an outdated spec is still running. */
-  #tellWaiting(instance: DesiredInstance): void {
+  #reportWaiting(instance: DesiredInstance): void {
     if (this.#tasks.isBusy(instance.containerName)) return;
     const isRefused = this.tries.isRefused(instance);
     const refusal = isRefused ? this.tries.refusalOf(instance.instance) : null;
@@ -515,14 +522,14 @@ export class Containers {
    * Whether a replacement must wait for the new container's dependencies to be ready. The old container keeps serving
    * until then.
    */
-  #isBeforeItsTurn(
+  #mustWaitForDependencies(
     { wanted: { instance }, container }: { wanted: Wanted; container: Observed },
     view: DesiredView,
   ): boolean {
     if (!isActive(container) || !instance.isEnabled) return false;
     const waits = this.turns.waitsFor(instance, null, view);
     if (waits === null) return false;
-    this.exclusive.lookAgain();
+    this.exclusive.scheduleRecheck();
     this.situations.settle(instance.instance, {
       state: 'waiting',
       reason: `is waiting for ${waits}`,
@@ -534,11 +541,11 @@ export class Containers {
    * Whether the container shares namespaces or volumes with containers that do not exist yet or are about to be
    * recreated.
    */
-  #isBeforeOthers(action: Action): boolean {
+  #mustWaitForShared(action: Action): boolean {
     if (action.kind !== 'create' && action.kind !== 'recreate') return false;
     const { joined, awaits, instance } = action.wanted;
     if (joined !== null) return false;
-    this.exclusive.lookAgain();
+    this.exclusive.scheduleRecheck();
     this.situations.settle(instance.instance, {
       state: 'waiting',
       reason: `is waiting for ${awaits}`,
@@ -561,7 +568,7 @@ export class Containers {
     if (instance.exclusive === undefined) {
       const isOver = this.turns.isOverHere(instance, container, now.view);
       const isWaiting = this.turns.waitsFor(instance, container, now.view) !== null;
-      if (isWaiting) this.exclusive.lookAgain();
+      if (isWaiting) this.exclusive.scheduleRecheck();
       return isOver || isWaiting ? { gate: 'resting' } : {};
     }
     if (now.busy.has(name) || this.#tasks.isBusy(name)) return { gate: 'resting' };
@@ -572,7 +579,7 @@ export class Containers {
    * Returns the tasks that must finish before this instance starts: its dependencies, and the removal of containers
    * that may still use its host port or write to its files (such as a database under its previous name).
    */
-  #mustEndBefore(
+  #prerequisiteTasks(
     instance: DesiredInstance,
     context: {
       view: DesiredView;

@@ -11,7 +11,7 @@ import type { Lifecycle } from './lifecycle.ts';
 import type { Traffic } from './traffic.ts';
 
 /** The minimum drain time, which lets other hosts learn that the instance is draining and stop sending it traffic. */
-const leastMs = 2_000;
+const drainMsMin = 2_000;
 const rulesMsMax = 5_000;
 const retryMs = 10_000;
 
@@ -109,7 +109,7 @@ export class Departures {
     const { container, drainMs, departure } = given;
     const { signal } = departure.abort;
     try {
-      await traffic.isGone(container, { leastMs, rulesMsMax, drainMs }, signal);
+      await traffic.isGone(container, { leastMs: drainMsMin, rulesMsMax, drainMs }, signal);
       signal.throwIfAborted();
       departure.isEnding = true;
       await lifecycle.retire(instance, container).finally(() => (departure.isEnding = false));

@@ -15,11 +15,11 @@ import { networkVolumesOf } from '../../crdt/containers/network-volume.ts';
 import { hasOwnAddress, joinedServices } from '../../crdt/containers/shared-namespaces.ts';
 import { pathsOverlap } from '../../crdt/storage-path.ts';
 import type { DesiredInstance } from '../api.ts';
-import { hostMounts } from './host-parts.ts';
+import { hostMounts } from './host-resources.ts';
 import { type Self, containerNameOf, isOurs, isOwnName, label } from './labels.ts';
 import { shareMark } from './network-volumes.ts';
-import { roleOf } from './places.ts';
-import { bindFault } from './published.ts';
+import { roleOf } from './address-keys.ts';
+import { bindMismatch } from './published.ts';
 
 /** A container as listed by the engine. */
 export interface Observed {
@@ -50,7 +50,7 @@ export interface Wanted {
   /** The cgroup gate state of an exclusive instance. If omitted, the instance may run. */
   readonly gate?: GateState;
   /**
-   * The containers whose namespaces or volumes it must share (see `joined.ts`), or null if one is missing. Omitted if
+   * The containers whose namespaces or volumes it must share (see `joined-containers.ts`), or null if one is missing. Omitted if
    * it shares nothing.
    */
   readonly joined?: string | null;
@@ -152,7 +152,7 @@ export interface DiffInput {
 }
 
 export function diff(input: DiffInput): Difference {
-  const { next, old, rest } = besideIn(input.containers, input.self);
+  const { next, old, rest } = splitByRole(input.containers, input.self);
   const unnamed = unnamedAmong(next, { ...input, containers: rest });
   const { removals, actions, ...found } = compare({ ...input, containers: rest }, unnamed);
   const replaced = new Set(
@@ -167,17 +167,17 @@ export function diff(input: DiffInput): Difference {
     ...needless.map((container) => ({ kind: 'remove', container, reason: 'duplicate' }) as const),
     ...actions,
   ];
-  const isJudged = (action: Action): boolean =>
+  const isTooEarly = (action: Action): boolean =>
     input.isEarly === true &&
     (action.kind === 'remove' || action.kind === 'recreate' || action.kind === 'replace') &&
     isActive(action.container);
-  const judged = all.filter(isJudged);
+  const tooEarly = all.filter(isTooEarly);
   // A container whose removal is postponed may still occupy a host port or write to the same files.
   const isInItsWay = ({ instance }: Wanted): boolean =>
-    (judged.length > 0 && instance.ports.some(({ host }) => host !== undefined)) ||
-    judged.some((action) => action.kind === 'remove' && writesToSame(instance, action.container));
+    (tooEarly.length > 0 && instance.ports.some(({ host }) => host !== undefined)) ||
+    tooEarly.some((action) => action.kind === 'remove' && writesToSame(instance, action.container));
   const isPostponed = (action: Action): boolean =>
-    isJudged(action) ||
+    isTooEarly(action) ||
     ((action.kind === 'create' || action.kind === 'start' || action.kind === 'recreate') &&
       isInItsWay(action.wanted));
   return {
@@ -219,9 +219,10 @@ function compare(
     // Containers that have a desired instance's name, or that serve in its place, are handled below.
     if (container.names.some((name) => wantedNames.has(name))) continue;
     if ([...servers.values()].includes(container)) continue;
-    const fate = fateOf(container, { self, keep, wantedInstances, isClosed });
-    if (fate === 'stray') strays.push({ container, inPlaceOf: null });
-    else if (fate !== null) removals.push({ kind: 'remove', container, reason: fate });
+    const classification = classifyUnclaimed(container, { self, keep, wantedInstances, isClosed });
+    if (classification === 'stray') strays.push({ container, inPlaceOf: null });
+    else if (classification !== null)
+      removals.push({ kind: 'remove', container, reason: classification });
   }
   const actions: Changing[] = [];
   const waiting: Wanted[] = [];
@@ -250,7 +251,7 @@ function compare(
 }
 
 /** Separates the new and old containers of replacements in progress from all other containers. */
-function besideIn(
+function splitByRole(
   containers: readonly Observed[],
   self: Self,
 ): Readonly<Record<'next' | 'old' | 'rest', readonly Observed[]>> {
@@ -335,7 +336,7 @@ function hasOwnName({ names, labels }: Observed, self: Self): boolean {
 }
 
 /** Decides what to do with a container that no desired instance claims. Null means leave it alone. */
-function fateOf(
+function classifyUnclaimed(
   container: Observed,
   context: {
     self: Self;
@@ -371,17 +372,17 @@ function decide(
   if (isActive(container) && isBehindClosedGate(wanted, container, isClosed)) return null;
   const { replacement, isEnabled } = wanted.instance;
   // Never recreate a job's container during its run, because that would run the job twice.
-  if (hasBegunItsRun(wanted.instance, container))
+  if (hasStartedRun(wanted.instance, container))
     return !isEnabled && isActive(container) ? { kind: 'stop', wanted, container } : null;
-  const reason = misfit(wanted, container);
+  const reason = recreateReason(wanted, container);
   if (reason !== null) {
     const isUp = container.state === 'running' || container.state === 'restarting';
     const isServing = isUp && wanted.isBroken !== true;
     const isOrderly = replacement !== undefined && isEnabled && isServing;
-    if (!isOrderly || reason === joinedAnew || reason === ofAnother)
+    if (!isOrderly || reason === sharedRecreated || reason === wrongInstance)
       return { kind: 'recreate', wanted, container, reason };
     if (!replacement.mayBegin || wanted.isRefused === true) return 'wait';
-    return replacement.isNewFirst && reason === changed && mayStandBeside(wanted, container, all)
+    return replacement.isNewFirst && reason === changed && canRunAlongside(wanted, container, all)
       ? { kind: 'replace', wanted, container }
       : { kind: 'recreate', wanted, container, reason };
   }
@@ -398,7 +399,7 @@ function decide(
 /**
  * Whether the job's current run has started: it is in progress, or has finished without its result being recorded yet.
  */
-function hasBegunItsRun({ run }: DesiredInstance, { labels, state }: Observed): boolean {
+function hasStartedRun({ run }: DesiredInstance, { labels, state }: Observed): boolean {
   return run?.mayStart === true && state !== 'created' && labels[label.run] === String(run.number);
 }
 
@@ -417,15 +418,15 @@ function isBehindClosedGate(
 }
 
 const changed = 'its configuration changed';
-const ofAnother = 'it was created for another instance';
+const wrongInstance = 'it was created for another instance';
 /** Such a container is attached to a network that no longer exists until it is recreated too. */
-const joinedAnew = 'a container whose namespaces or volumes it shares was recreated';
+const sharedRecreated = 'a container whose namespaces or volumes it shares was recreated';
 
 /**
  * Whether a second container can run alongside this one. It cannot if both need the same port, address, files or
  * volume.
  */
-function mayStandBeside(
+function canRunAlongside(
   { instance, bind }: Wanted,
   container: Observed,
   all: readonly Wanted[],
@@ -448,15 +449,15 @@ function mayStandBeside(
 }
 
 /** Returns why a managed container must be recreated, or null if it matches the desired state. */
-function misfit(wanted: Wanted, container: Observed): string | null {
+function recreateReason(wanted: Wanted, container: Observed): string | null {
   const { instance } = wanted;
   if (container.state === 'dead') return 'the engine could not remove it';
-  if (container.labels[label.instance] !== instance.instance) return ofAnother;
+  if (container.labels[label.instance] !== instance.instance) return wrongInstance;
   if (container.labels[label.spec] !== instance.spec) return changed;
   const { joined } = wanted;
   if (typeof joined === 'string' && (container.labels[label.joined] ?? '') !== joined)
-    return joinedAnew;
-  return bindFault(container.labels[label.bind], wanted);
+    return sharedRecreated;
+  return bindMismatch(container.labels[label.bind], wanted);
 }
 
 /**

@@ -10,7 +10,7 @@ import { pause } from './engine.ts';
 import { reasonOf } from './errors.ts';
 import { label } from './labels.ts';
 import type { Lifecycle } from './lifecycle.ts';
-import { nameOf } from './listed.ts';
+import { nameOf } from './list-containers.ts';
 import type { Traffic } from './traffic.ts';
 
 const leastMs = 2_000;

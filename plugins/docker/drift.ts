@@ -13,9 +13,9 @@ import type { Observed } from './diff.ts';
 import type { Engine, EngineEvent } from './engine.ts';
 import { reasonOf } from './errors.ts';
 import type { Gates } from './gates.ts';
-import { inspected } from './inspected.ts';
+import { inspectContainer } from './inspect-container.ts';
 import { label } from './labels.ts';
-import { nameOf } from './listed.ts';
+import { nameOf } from './list-containers.ts';
 import type { SharedNetwork } from './namespaces.ts';
 import type { Network } from './network.ts';
 import type { SharedNetworks } from './shared-networks.ts';
@@ -115,7 +115,7 @@ export class Drift {
   async repair(instance: DesiredInstance, id: string): Promise<readonly string[]> {
     const { engine, surroundings } = this.#parts;
     this.#inspections.delete(id);
-    const info = await inspected(engine, id);
+    const info = await inspectContainer(engine, id);
     if (info === null) return [];
     const { networks, update } = this.#compare(instance, info);
     for (const network of networks) await surroundings.networks.reconnect(network, info);
@@ -134,7 +134,7 @@ export class Drift {
     const inspection = { endpoints, found: null as Differences | null };
     this.#inspections.set(id, inspection);
     try {
-      const info = await inspected(engine, id);
+      const info = await inspectContainer(engine, id);
       if (info === null) return void this.#inspections.delete(id);
       inspection.found = this.#compare(instance, info);
       if (isRepairable(inspection.found) || inspection.found.extraLimits.length > 0)

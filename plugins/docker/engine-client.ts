@@ -54,8 +54,8 @@ export class EngineClient {
     });
     const answer = await promise;
     answer.resume();
-    const { 'api-version': said } = answer.headers;
-    this.#apiVersion = typeof said === 'string' ? olderApi(said, newestApi) : null;
+    const { 'api-version': reported } = answer.headers;
+    this.#apiVersion = typeof reported === 'string' ? olderApi(reported, newestApi) : null;
   }
 
   // dockerode's `version` and `info` accept an abort signal, although its published types omit it.
@@ -103,13 +103,13 @@ function withoutBodyFields(path: string): string {
 }
 
 /** Returns the older of two API versions, or null if the engine's value is not a version number. */
-function olderApi(said: string, known: string): string | null {
-  const match = /^(\d+)\.(\d+)$/.exec(said);
+function olderApi(reported: string, known: string): string | null {
+  const match = /^(\d+)\.(\d+)$/.exec(reported);
   if (match === null) return null;
   const [major = 0, minor = 0] = known.split('.').map(Number);
   const isNewer =
     Number(match[1]) > major || (Number(match[1]) === major && Number(match[2]) > minor);
-  return isNewer ? known : said;
+  return isNewer ? known : reported;
 }
 
 function clientOf(endpoint: string): Docker {

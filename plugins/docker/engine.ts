@@ -8,13 +8,13 @@
  * stream. After every interruption of the stream, the listener is told to rescan, because events may have been lost.
  */
 import type Docker from 'dockerode';
-import { exactMomentOfSeconds } from '../shared/moments.ts';
+import { timestampFromSeconds } from '../shared/timestamps.ts';
 import { PluginError } from '../api.ts';
 import type { PluginContext } from '../api.ts';
 import type { DockerConfig } from './config.ts';
 import { EngineClient, type EngineInfo, type EngineVersion } from './engine-client.ts';
-import type { Product } from './engine-faults.ts';
-import { reasonOf, refusal, statusOf, unreachable } from './errors.ts';
+import type { Product } from './engine-problems.ts';
+import { reasonOf, engineRejected, statusOf, unreachable } from './errors.ts';
 
 export type EngineState = 'ok' | 'absent' | 'hung';
 
@@ -37,7 +37,7 @@ export interface EngineListener {
 
 /** The maximum length of an event line. A longer line is not a valid event, so the stream is reopened. */
 const eventBytesMax = 1 << 20;
-const notAsked = 'not contacted yet';
+const notContacted = 'not contacted yet';
 const retryMsMin = 100;
 const retryMsMax = 2_000;
 
@@ -50,7 +50,7 @@ export class Engine {
   readonly #stopping = new AbortController();
   #listener: EngineListener | null = null;
   #state: EngineState = 'absent';
-  #reason = notAsked;
+  #reason = notContacted;
   #version: EngineVersion | null = null;
   #info: EngineInfo | null = null;
   /** The time of the newest event, in seconds with nanoseconds, used as `since` when reconnecting. */
@@ -80,7 +80,7 @@ export class Engine {
 
   /** True if the engine has been contacted and did not respond. */
   get isAway(): boolean {
-    return this.#state !== 'ok' && this.#reason !== notAsked;
+    return this.#state !== 'ok' && this.#reason !== notContacted;
   }
 
   get version(): { version: string; apiVersion: string } | null {
@@ -128,10 +128,14 @@ export class Engine {
     const signal = AbortSignal.any(signals);
     try {
       const result = await orAbort(call(signal), signal);
-      if (this.#state !== 'ok') this.#become('ok', '');
+      if (this.#state !== 'ok') this.#setState('ok', '');
       return result;
     } catch (error) {
-      throw this.#judge(what, error, { limit, timeoutMs, mayBlock: options.mayBlock === true });
+      throw this.#classifyError(what, error, {
+        limit,
+        timeoutMs,
+        mayBlock: options.mayBlock === true,
+      });
     }
   }
 
@@ -162,15 +166,15 @@ export class Engine {
       if (this.#version === null || this.#state !== 'ok') {
         this.#version = await orAbort(this.#client.version(signal), signal);
       }
-      this.#become('ok', '');
+      this.#setState('ok', '');
     } catch (error) {
       if (!this.#stopping.signal.aborted)
-        this.#judge('respond to a ping', error, { limit, timeoutMs, mayBlock: false });
+        this.#classifyError('respond to a ping', error, { limit, timeoutMs, mayBlock: false });
     }
     return this.#state;
   }
 
-  #judge(
+  #classifyError(
     what: string,
     error: unknown,
     { limit, timeoutMs, mayBlock }: { limit: AbortSignal; timeoutMs: number; mayBlock: boolean },
@@ -179,19 +183,19 @@ export class Engine {
     if (limit.aborted) {
       const reason = `the request to ${what} timed out after ${timeoutMs} ms`;
       // A slow pull or stop does not mean that the engine is hung. Only short calls and pings decide that.
-      if (timeoutMs <= this.#config.callTimeoutMs && !mayBlock) this.#become('hung', reason);
+      if (timeoutMs <= this.#config.callTimeoutMs && !mayBlock) this.#setState('hung', reason);
       return unreachable(this.endpoint, reason, error);
     }
-    if (statusOf(error) !== undefined) return refusal(what, error);
+    if (statusOf(error) !== undefined) return engineRejected(what, error);
     const code = (error as NodeJS.ErrnoException).code;
     if (code !== undefined && absentCodes.has(code)) {
-      this.#become('absent', reasonOf(error));
+      this.#setState('absent', reasonOf(error));
       return unreachable(this.endpoint, reasonOf(error), error);
     }
-    return refusal(what, error);
+    return engineRejected(what, error);
   }
 
-  #become(state: EngineState, reason: string): void {
+  #setState(state: EngineState, reason: string): void {
     if (state === this.#state && reason === this.#reason) return;
     const isNew = state !== this.#state;
     this.#state = state;
@@ -210,7 +214,7 @@ export class Engine {
     while (!signal.aborted) {
       if ((await this.ping()) === 'ok') {
         retryMs = retryMsMin;
-        await this.#hear().catch((error: unknown) => {
+        await this.#streamEvents().catch((error: unknown) => {
           // Engine restarts are normal. The next ping updates the state.
           this.#context.log.debug('docker.events-ended', { reason: reasonOf(error) });
         });
@@ -221,7 +225,7 @@ export class Engine {
     }
   }
 
-  async #hear(): Promise<void> {
+  async #streamEvents(): Promise<void> {
     const done = new AbortController();
     const signal = AbortSignal.any([this.#stopping.signal, done.signal]);
     const filters = JSON.stringify({ type: ['container'], label: this.#labels });
@@ -266,11 +270,11 @@ export class Engine {
       const lines = rest.split('\n');
       rest = lines.pop() ?? '';
       if (rest.length > eventBytesMax) throw new Error('an engine event is too large');
-      for (const line of lines) if (line.trim() !== '') this.#take(line);
+      for (const line of lines) if (line.trim() !== '') this.#handleEventLine(line);
     }
   }
 
-  #take(line: string): void {
+  #handleEventLine(line: string): void {
     let raw: {
       Type?: string;
       Action?: string;
@@ -290,7 +294,7 @@ export class Engine {
       action: raw.Action ?? '',
       id: raw.Actor?.ID ?? '',
       labels: raw.Actor?.Attributes ?? {},
-      ...(nanoS === null ? {} : { at: exactMomentOfSeconds(nanoS) }),
+      ...(nanoS === null ? {} : { at: timestampFromSeconds(nanoS) }),
     });
   }
 }

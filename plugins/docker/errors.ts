@@ -28,7 +28,7 @@ export function isUnreachable(error: unknown): boolean {
  * Whether the container runtime still has state from an earlier start of this container, as happens after the engine is
  * killed. The container can then never start again under this ID.
  */
-export function isTaskLeft(error: unknown): boolean {
+export function isLeftoverTaskError(error: unknown): boolean {
   return leftTask.test(reasonOf(error));
 }
 
@@ -46,7 +46,7 @@ export function takenPortIn(said: string): number | null {
 }
 
 /** Error codes for failures that recur until something is changed on this host. */
-export const lastingCodes: ReadonlySet<string> = new Set([
+export const permanentCodes: ReadonlySet<string> = new Set([
   'CONTAINER_FOREIGN',
   'PORT_TAKEN',
   'PROGRAM_FAULT',
@@ -54,7 +54,7 @@ export const lastingCodes: ReadonlySet<string> = new Set([
 ]);
 
 /** Creates the error for a request that the engine received and rejected. */
-export function refusal(action: string, error: unknown): PluginError {
+export function engineRejected(action: string, error: unknown): PluginError {
   const reason = reasonOf(error);
   return new PluginError(
     'ENGINE_REFUSED',

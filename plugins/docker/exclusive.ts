@@ -15,21 +15,21 @@ import type { Engine } from './engine.ts';
 import { isUnreachable, reasonOf } from './errors.ts';
 import { gateDirOf } from './gate-processes.ts';
 import type { Gates, OpenGate } from './gates.ts';
-import { joinedIds, needsOneOf } from './joined.ts';
-import type { LastEnds } from './last-ends.ts';
-import { endLease } from './lease-end.ts';
+import { joinedIds, needsOneOf } from './joined-containers.ts';
+import type { LastExits } from './last-exits.ts';
+import { stopLeaseContainers } from './lease-stop.ts';
 import type { Lifecycle } from './lifecycle.ts';
-import { type Known, type SeenContainer, fits, instancesOf } from './readiness.ts';
-import { isReadyButForFaults, unpreparedReason } from './readiness.ts';
+import { type Known, type SeenContainer, isUpToDate, instancesOf } from './lease-readiness.ts';
+import { isReadyButForFaults, unpreparedReason } from './lease-readiness.ts';
 import { type Attempt, Restarts } from './restarts.ts';
 import { cgroupParentOf } from './spec.ts';
 import { type Tasks, newBatch } from './tasks.ts';
-import type { Turns } from './turns.ts';
+import type { StartOrder } from './start-order.ts';
 
 /** The delay between checks of instances that wait for others, while the state of those others is changing. */
-const turnLookMs = 300;
+const activePollMs = 300;
 /** The delay between checks while nothing changes. It is longer because each check lists all containers. */
-const idleLookMs = 3_000;
+const idlePollMs = 3_000;
 /** The minimum time that a service gets to start, also used if it defines no start period. */
 const startPeriodMsMin = 5_000;
 
@@ -79,8 +79,8 @@ interface Options {
   readonly gates: Gates;
   readonly lifecycle: Lifecycle;
   readonly tasks: Tasks;
-  readonly turns: Turns;
-  readonly lastEnds: LastEnds;
+  readonly turns: StartOrder;
+  readonly lastEnds: LastExits;
   readonly bindOf: (instance: DesiredInstance, view: DesiredView) => string;
   list(): Promise<Observed[]>;
 }
@@ -93,7 +93,7 @@ export class Exclusive {
   /** True if an instance is waiting for others and has been checked since the last change. */
   #isWaiting = false;
   /** The last time that a change triggered a check. */
-  #turnedMs = Number.NEGATIVE_INFINITY;
+  #lastTriggeredMs = Number.NEGATIVE_INFINITY;
   #askLater: AskLater = () => new Map();
   /** The leases whose standby containers were deferred in the last reconcile, with the reason. */
   #later: ReadonlyMap<string, string> = new Map();
@@ -129,7 +129,7 @@ export class Exclusive {
     const isOver = container?.state === 'exited' ? turns.isOver(instance, run, view) : false;
     if (isOver === true) return 'resting';
     if (isOver === undefined || turns.waitsFor(instance, container, view) !== null) {
-      this.lookAgain();
+      this.scheduleRecheck();
       return 'resting';
     }
     const dueMs = this.#restarts.dueMs(instance.instance, attempt, nowMs);
@@ -142,9 +142,9 @@ export class Exclusive {
    * Schedules a reconcile for an instance that is waiting for another container. It runs on the next change, or
    * periodically.
    */
-  lookAgain(): void {
+  scheduleRecheck(): void {
     // The first check comes sooner, because a change during the last reconcile may have been missed.
-    const pauseMs = this.#isWaiting ? idleLookMs : turnLookMs;
+    const pauseMs = this.#isWaiting ? idlePollMs : activePollMs;
     this.#isWaiting = true;
     this.#wakeAt(this.#nowMs() + pauseMs);
   }
@@ -156,8 +156,8 @@ export class Exclusive {
     if (!this.#isWaiting) return;
     this.#isWaiting = false;
     const nowMs = this.#nowMs();
-    const dueMs = Math.max(nowMs, this.#turnedMs + turnLookMs);
-    this.#turnedMs = dueMs;
+    const dueMs = Math.max(nowMs, this.#lastTriggeredMs + activePollMs);
+    this.#lastTriggeredMs = dueMs;
     this.#wakeAt(dueMs);
   }
 
@@ -238,7 +238,8 @@ export class Exclusive {
     try {
       return await step();
     } catch (error) {
-      if (attempt !== null && isAboutContainer(error)) this.#refused(instance, attempt, error);
+      if (attempt !== null && isAboutContainer(error))
+        this.#recordFailedStart(instance, attempt, error);
       throw error;
     }
   }
@@ -260,12 +261,12 @@ export class Exclusive {
       if (this.#attemptOf(instance)?.epoch !== attempt.epoch) return;
       // An unreachable engine may be a reason for another host to take over, but is not this container's failure.
       if (isUnreachable(error)) throw error;
-      this.#refused(instance, attempt, error);
+      this.#recordFailedStart(instance, attempt, error);
       throw error;
     }
   }
 
-  #refused(instance: DesiredInstance, attempt: Attempt, error: unknown): void {
+  #recordFailedStart(instance: DesiredInstance, attempt: Attempt, error: unknown): void {
     const now = { why: reasonOf(error), nowMs: this.#nowMs() };
     this.#restarts.refused(instance.instance, attempt, now);
     this.#wakeAt(this.#restarts.dueMs(instance.instance, attempt, now.nowMs));
@@ -302,7 +303,7 @@ export class Exclusive {
         const faultMs = isSharedFault ? sharedFaultMsMin : faultMsMin;
         return isReadyButForFaults(lease, known, faultMs);
       },
-      stopAll: (lease, signal) => endLease(lease, endParts, signal),
+      stopAll: (lease, signal) => stopLeaseContainers(lease, endParts, signal),
     };
   }
 
@@ -311,14 +312,14 @@ export class Exclusive {
     if (view === null || this.#options.gates.stateOf(lease) !== 'open') return;
     for (const instance of instancesOf(lease, view)) {
       const seen = parts.seen(instance.instance);
-      const isReady = seen !== null && !seen.isRunning && fits(instance, seen, view, parts);
+      const isReady = seen !== null && !seen.isRunning && isUpToDate(instance, seen, view, parts);
       if (!isReady || !this.#isToRun(instance) || isSpent(instance, seen)) continue;
       const { turns, gates } = this.#options;
       if (turns.endOf(instance, view) !== null) continue;
       if (!this.#isAfterOthers(instance, view, parts)) continue;
       const isFirst = gates.epochOf(lease) === 1 || turns.isBeforeItsJobs(instance, view);
       if (isFirst && turns.waitsFor(instance, seen, view) !== null) {
-        this.lookAgain();
+        this.scheduleRecheck();
         continue;
       }
       // The batch is closed from the start, so the task's result is picked up by the next reconcile.
@@ -346,7 +347,7 @@ export class Exclusive {
       const container = known.seen(other.instance);
       return container?.isRunning === true ? container.id : null;
     });
-    if (running === null) this.lookAgain();
+    if (running === null) this.scheduleRecheck();
     return running !== null;
   }
 

@@ -9,7 +9,7 @@ import { cgroupParentOf } from './spec.ts';
 
 /** The freezer hierarchy's mount point for cgroup v1 and v2. */
 const freezerRoots = ['/sys/fs/cgroup/freezer', '/sys/fs/cgroup'];
-const lookMs = 50;
+const pollMs = 50;
 
 /**
  * Returns the directory of a cgroup gate, given its name in the engine's cgroup driver format, or null if it does not
@@ -31,7 +31,7 @@ export async function terminateGate(
   const dirs = ['cgroupfs', 'systemd'].flatMap(
     (driver) => gateDirOf(cgroupParentOf(gate, driver)) ?? [],
   );
-  const first = dirs.flatMap(processesIn).filter(isFirst);
+  const first = dirs.flatMap(processesIn).filter(isMainProcess);
   for (const pid of first) unlessGone(() => process.kill(pid, 'SIGTERM'), true);
   const endMs = performance.now() + graceMs;
   while (
@@ -40,7 +40,7 @@ export async function terminateGate(
     performance.now() < endMs &&
     !signal.aborted
   )
-    await pause(lookMs, signal);
+    await pause(pollMs, signal);
 }
 
 export function processesIn(dir: string): number[] {
@@ -56,7 +56,7 @@ export function processesIn(dir: string): number[] {
  * Whether this is a container's main process, meaning PID 1 in a namespace directly below ours. Nested containers are
  * further down.
  */
-export function isFirst(pid: number): boolean {
+export function isMainProcess(pid: number): boolean {
   const status = unlessGone(() => readFileSync(`/proc/${pid}/status`, 'latin1'), '');
   return /^NSpid:\t\d+\t1$/m.test(status);
 }

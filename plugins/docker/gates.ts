@@ -15,16 +15,16 @@ export interface OpenGate {
 
 export class Gates {
   #open: ReadonlyMap<string, OpenGate> = new Map();
-  #isTold = false;
+  #isSetByGuard = false;
 
   /** Sets the gates that are currently open, by lease. */
   set(open: ReadonlyMap<string, OpenGate>): void {
-    this.#isTold = true;
+    this.#isSetByGuard = true;
     this.#open = open;
   }
 
   setView(view: DesiredView): void {
-    if (this.#isTold) return;
+    if (this.#isSetByGuard) return;
     const open = new Map<string, OpenGate>();
     for (const { exclusive } of view.instances)
       if (exclusive !== undefined && exclusive.epoch !== null)

@@ -8,21 +8,21 @@ import type { Engine } from './engine.ts';
 import { unlessGone } from './gate-processes.ts';
 
 /** The PID is polled, because a command may produce output before the engine knows its PID. */
-const lookMs = 100;
-const looksMax = 50;
+const pollMs = 100;
+const pollsMax = 50;
 
 interface Command {
   inspect(): Promise<{ Running: boolean; Pid: number }>;
 }
 
 export async function hangUp(engine: Engine, containerId: string, command: Command): Promise<void> {
-  for (let looks = 0; looks < looksMax; looks++) {
+  for (let polls = 0; polls < pollsMax; polls++) {
     const { Running, Pid } = await engine.call("inspect a terminal session's process", () =>
       command.inspect(),
     );
     if (!Running) return;
     if (Pid !== 0) return hangUpOn(Pid, containerId);
-    await pause(lookMs);
+    await pause(pollMs);
   }
 }
 

@@ -27,7 +27,7 @@ const bodyBytesMax = 64 << 10;
 export type ProbeStatus = 'starting' | 'healthy' | 'unhealthy';
 
 /** The result of a probe: null on success, or a description of the failure for users. */
-type Answer = string | null;
+type ProbeResult = string | null;
 
 export interface Target {
   /** The container's ID. A new container starts with a fresh health status. */
@@ -48,7 +48,7 @@ interface Probe {
   failures: number;
   hasAnswered: boolean;
   hasPassed: boolean;
-  answer: Answer;
+  answer: ProbeResult;
   readonly sinceMs: number;
   /** The time of the last failure that counted toward `retries`. */
   countedMs: number;
@@ -137,9 +137,9 @@ export class Prober {
   #schedule(instance: string, probe: Probe, delayMs: number): void {
     probe.timer = setTimeout(() => {
       void this.#limiter
-        .run(() => ask(probe.target))
+        .run(() => runProbe(probe.target))
         .then((answer) => {
-          if (this.#probes.get(instance) === probe) this.#take(instance, probe, answer);
+          if (this.#probes.get(instance) === probe) this.#recordResult(instance, probe, answer);
         });
     }, delayMs);
   }
@@ -154,7 +154,7 @@ export class Prober {
     return isLate ? lateIntervalMs : Number.POSITIVE_INFINITY;
   }
 
-  #take(instance: string, probe: Probe, answer: Answer): void {
+  #recordResult(instance: string, probe: Probe, answer: ProbeResult): void {
     const { check } = probe.target;
     const before = { ...probe };
     probe.hasAnswered = true;
@@ -191,16 +191,16 @@ function isSame(a: Target, b: Target): boolean {
 }
 
 /** Runs one probe with the check's timeout. Returns null on success, or a description of the failure. Never rejects. */
-export async function ask(target: Target): Promise<Answer> {
+export async function runProbe(target: Target): Promise<ProbeResult> {
   try {
-    return await (target.check.kind === 'http' ? askHttp(target) : askTcp(target));
+    return await (target.check.kind === 'http' ? probeHttp(target) : probeTcp(target));
   } catch (error) {
     // An invalid path or port fails the check, as it would in a shell.
     return `cannot build a request for ${target.check.path ?? '/'}: ${(error as Error).message}`;
   }
 }
 
-function askTcp(target: Target): Promise<Answer> {
+function probeTcp(target: Target): Promise<ProbeResult> {
   return new Promise((resolve) => {
     const socket = connect({ host: target.address, port: target.port });
     limit(socket, target, resolve);
@@ -211,10 +211,10 @@ function askTcp(target: Target): Promise<Answer> {
   });
 }
 
-async function askHttp(target: Target): Promise<Answer> {
+async function probeHttp(target: Target): Promise<ProbeResult> {
   const { address: host, port, site } = target;
-  if (site === undefined || site.protocol === 'http') return await askHttp1(target);
-  if (site.protocol === 'h2c') return await askHttp2(target, connect({ host, port }));
+  if (site === undefined || site.protocol === 'http') return await probeHttp1(target);
+  if (site.protocol === 'h2c') return await probeHttp2(target, connect({ host, port }));
   const tls = await import('node:tls');
   const socket = tls.connect({
     host,
@@ -224,11 +224,13 @@ async function askHttp(target: Target): Promise<Answer> {
     // Skip verification like the load balancer does, because instances have no certificates for their IP addresses.
     rejectUnauthorized: false,
   });
-  const failure = await new Promise<Answer>((resolve) => {
+  const failure = await new Promise<ProbeResult>((resolve) => {
     limit(socket, target, resolve);
     socket.once('secureConnect', () => resolve(null));
   });
-  return failure ?? (await (socket.alpnProtocol === 'h2' ? askHttp2 : askHttp1)(target, socket));
+  return (
+    failure ?? (await (socket.alpnProtocol === 'h2' ? probeHttp2 : probeHttp1)(target, socket))
+  );
 }
 
 function headersOf({ site }: Target): Record<string, string> {
@@ -237,13 +239,13 @@ function headersOf({ site }: Target): Record<string, string> {
   return { 'User-Agent': 'trellis-health', ...forwarded };
 }
 
-function judgeStatus(status: number, path: string): Answer {
+function evaluateStatus(status: number, path: string): ProbeResult {
   return status >= 200 && status < 400 ? null : `HTTP ${status} for ${path}`;
 }
 
-async function askHttp2(target: Target, socket: Socket): Promise<Answer> {
+async function probeHttp2(target: Target, socket: Socket): Promise<ProbeResult> {
   const path = target.check.path ?? '/';
-  const answer = Promise.withResolvers<Answer>();
+  const answer = Promise.withResolvers<ProbeResult>();
   limit(socket, target, answer.resolve);
   const http2 = await import('node:http2');
   const { host, protocol } = target.site!;
@@ -256,7 +258,7 @@ async function askHttp2(target: Target, socket: Socket): Promise<Answer> {
       .on('error', fail)
       .request({ ':path': path, ':authority': host, ...headersOf(target) })
       .on('error', fail)
-      .once('response', (headers) => answer.resolve(judgeStatus(headers[':status'] ?? 0, path)));
+      .once('response', (headers) => answer.resolve(evaluateStatus(headers[':status'] ?? 0, path)));
     return await answer.promise;
   } finally {
     session.destroy();
@@ -264,7 +266,7 @@ async function askHttp2(target: Target, socket: Socket): Promise<Answer> {
 }
 
 /** Runs an HTTP/1 probe, over `socket` if a TLS connection is already established. */
-function askHttp1(target: Target, socket?: Socket): Promise<Answer> {
+function probeHttp1(target: Target, socket?: Socket): Promise<ProbeResult> {
   return new Promise((resolve) => {
     const path = target.check.path ?? '/';
     const asking = request({
@@ -287,7 +289,7 @@ function askHttp1(target: Target, socket?: Socket): Promise<Answer> {
       });
       // The status line has already decided the result, so later errors only close the connection.
       response.on('error', () => asking.destroy());
-      resolve(judgeStatus(status, path));
+      resolve(evaluateStatus(status, path));
     });
     asking.end();
   });
@@ -297,7 +299,7 @@ function askHttp1(target: Target, socket?: Socket): Promise<Answer> {
 function limit(
   attempt: Socket | ClientRequest,
   { address, port, check: { timeoutMs } }: Target,
-  resolve: (answer: Answer) => void,
+  resolve: (answer: ProbeResult) => void,
 ): void {
   const at = `${address}:${port}`;
   const timer = setTimeout(() => {

@@ -7,9 +7,9 @@ import { existsSync, rmSync } from 'node:fs';
 import { mkdir, open, readFile, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { DesiredInstance, DesiredView } from '../api.ts';
-import { ownHosts } from './own-hosts.ts';
-import type { OwnHosts } from './own-hosts.ts';
-import { plainNames } from './plain-names.ts';
+import { ownHosts } from './instance-hosts.ts';
+import type { OwnHosts } from './instance-hosts.ts';
+import { shortNameLines } from './short-names.ts';
 import { hostnameOf } from './spec.ts';
 
 /** How long a cached file is trusted. External changes are repaired after this time. */
@@ -136,7 +136,7 @@ export function hostsText(
     ...view.routes.map((route) => `${view.virtualAddress}\t${route.name}`).toSorted(),
     ...(networkNames === undefined
       ? []
-      : plainNames(view.routes, { hostname, lines: own }, networkNames)),
+      : shortNameLines(view.routes, { hostname, lines: own }, networkNames)),
     ...(view.siteNames ?? [])
       .filter(({ name }) => name.includes('.') && !taken.has(name))
       .map(({ name, address }) => `${address}\t${name}`),

@@ -14,22 +14,22 @@ import { Limiter, readJson, writeFileAtomic } from './files.ts';
 
 export const namesFile = 'image-names.json';
 /** The maximum number of added tags. Further containers are shown with image IDs. */
-const givenMax = 1_000;
+const addedTagsMax = 1_000;
 
 export class ImageNames {
   readonly #engine: Engine;
   readonly #log: PluginContext['log'];
   readonly #file: string;
   /** The image ID for each tag that Trellis added. */
-  #given: ReadonlyMap<string, string>;
+  #addedTags: ReadonlyMap<string, string>;
   /** Serializes tagging, because two containers may want the same tag at once. */
-  readonly #turns = new Limiter(1);
+  readonly #lock = new Limiter(1);
 
   constructor({ engine, context }: { engine: Engine; context: PluginContext }) {
     this.#engine = engine;
     this.#log = context.log;
     this.#file = join(context.stateDir, namesFile);
-    this.#given = readGiven(readJson(this.#file));
+    this.#addedTags = parseAddedTags(readJson(this.#file));
   }
 
   /**
@@ -40,20 +40,20 @@ export class ImageNames {
     try {
       if ((await this.#idOf(image)) === imageId) return image;
       const name = plainName(image);
-      return name === null ? null : await this.#turns.run(() => this.#give(name, imageId));
+      return name === null ? null : await this.#lock.run(() => this.#addTag(name, imageId));
     } catch (error) {
       this.#log.debug('docker.image-not-named', { image, reason: reasonOf(error) });
       return null;
     }
   }
 
-  async #give(name: string, imageId: string): Promise<string | null> {
+  async #addTag(name: string, imageId: string): Promise<string | null> {
     const now = await this.#idOf(name);
     if (now === imageId) return name;
-    if (now !== null && this.#given.get(name) !== now) return null;
-    if (this.#given.size >= givenMax && !this.#given.has(name)) return null;
+    if (now !== null && this.#addedTags.get(name) !== now) return null;
+    if (this.#addedTags.size >= addedTagsMax && !this.#addedTags.has(name)) return null;
     // Record the tag before creating it. An unrecorded tag would never be removed and would be treated as a user's.
-    await this.#remember([...this.#given, [name, imageId]]);
+    await this.#remember([...this.#addedTags, [name, imageId]]);
     const colon = name.lastIndexOf(':');
     const [repo, tag] = [name.slice(0, colon), name.slice(colon + 1)];
     await this.#engine.call(`tag image ${name}`, (signal) =>
@@ -64,7 +64,7 @@ export class ImageNames {
 
   /** Whether Trellis added this tag and it still points to the same image. */
   async isGiven(image: string): Promise<boolean> {
-    const id = this.#given.get(plainName(image) ?? '');
+    const id = this.#addedTags.get(plainName(image) ?? '');
     return id !== undefined && id === (await this.#idOf(image));
   }
 
@@ -75,18 +75,18 @@ export class ImageNames {
   async follow(image: string): Promise<void> {
     const [name, id] = [plainName(image), await this.#idOf(image)];
     if (name === null || id === null) return;
-    await this.#turns.run(() => this.#remember([...this.#given, [name, id]]));
+    await this.#lock.run(() => this.#remember([...this.#addedTags, [name, id]]));
   }
 
   /** Removes the tags that Trellis added and that still point to the same image, for one image or for all. */
   async takeBack(imageId?: string): Promise<void> {
-    await this.#turns.run(async () => {
+    await this.#lock.run(async () => {
       const isMeant = ([, id]: readonly [string, string]): boolean =>
         imageId === undefined || id === imageId;
-      const gone = [...this.#given].filter(isMeant);
+      const gone = [...this.#addedTags].filter(isMeant);
       if (gone.length === 0) return;
       for (const [name, id] of gone) if ((await this.#idOf(name)) === id) await this.#remove(name);
-      await this.#remember([...this.#given].filter((one) => !isMeant(one)));
+      await this.#remember([...this.#addedTags].filter((one) => !isMeant(one)));
     });
   }
 
@@ -116,7 +116,7 @@ export class ImageNames {
   async #remember(given: readonly (readonly [string, string])[]): Promise<void> {
     const names = new Map(given);
     await writeFileAtomic(this.#file, JSON.stringify({ v: 1, names: Object.fromEntries(names) }));
-    this.#given = names;
+    this.#addedTags = names;
   }
 }
 
@@ -134,7 +134,7 @@ export function plainName(image: string): string | null {
   return image.includes('@') ? null : `${name}:latest`;
 }
 
-function readGiven(raw: unknown): Map<string, string> {
+function parseAddedTags(raw: unknown): Map<string, string> {
   const { names } = (raw ?? {}) as { names?: unknown };
   const entries = Object.entries((names ?? {}) as Record<string, unknown>);
   return new Map(

@@ -6,11 +6,16 @@ import type { DockerConfig } from './config.ts';
 import type { Engine } from './engine.ts';
 import { imageUnavailable } from './errors.ts';
 import { Limiter } from './files.ts';
-import { fetchManifest } from './held-images.ts';
-import { refuseOtherProcessor } from './image-facts.ts';
+import { fetchManifest } from './cluster-images.ts';
+import { assertRunnablePlatform } from './image-metadata.ts';
 import { isReference, type LocalImages } from './local-images.ts';
-import { type Login, loginFor } from './logins.ts';
-import { pullFaultWords, spaceWords, toUnavailable, withoutSecret } from './pull-faults.ts';
+import { type Login, loginFor } from './registry-credentials.ts';
+import {
+  describePullError,
+  describeDiskFull,
+  toUnavailable,
+  withoutSecret,
+} from './pull-errors.ts';
 import type { Registry } from './registry.ts';
 
 const pullsMax = 3;
@@ -80,10 +85,10 @@ export class ImagePulls {
       return Promise.reject(failed.error as Error);
     const waiting = [onArrival];
     const arrives = (): void => {
-      for (const tell of waiting.splice(0)) tell();
+      for (const notify of waiting.splice(0)) notify();
     };
     const work = this.#resolve(instance, arrives)
-      .then((id) => this.#refuseUnfit(instance.image, id))
+      .then((id) => this.#assertRunnable(instance.image, id))
       .catch((error: unknown) => {
         this.#remember(key, error);
         throw error;
@@ -93,9 +98,9 @@ export class ImagePulls {
     return work;
   }
 
-  async #refuseUnfit(name: string, id: string): Promise<string> {
+  async #assertRunnable(name: string, id: string): Promise<string> {
     const image = await this.#local.inspect(id);
-    if (image !== null) await refuseOtherProcessor(name, image);
+    if (image !== null) await assertRunnablePlatform(name, image);
     return id;
   }
 
@@ -136,7 +141,7 @@ export class ImagePulls {
     try {
       await this.#pull(reference, { login: await loginFor(reference), platform, onLayer });
     } catch (error) {
-      throw toUnavailable(reference, error, pullFaultWords);
+      throw toUnavailable(reference, error, describePullError);
     }
     const id = await this.#local.idOf(reference);
     if (id === null)
@@ -181,7 +186,7 @@ export class ImagePulls {
       });
       return id;
     } catch (error) {
-      throw toUnavailable(image, error, spaceWords);
+      throw toUnavailable(image, error, describeDiskFull);
     } finally {
       offer.withdraw();
       stop.abort();

@@ -9,7 +9,7 @@ import type { DockerConfig } from './config.ts';
 import type { Engine } from './engine.ts';
 import { imageUnavailable, isMissing } from './errors.ts';
 import { alreadyStored, exportImage } from './image-export.ts';
-import { platformIn } from './image-facts.ts';
+import { platformIn } from './image-metadata.ts';
 import type { ImageNames } from './image-names.ts';
 import type { ImagePulls } from './image-pulls.ts';
 import { isReference, type LocalImages } from './local-images.ts';

@@ -5,7 +5,7 @@
 import type { PluginContext } from '../api.ts';
 import type { Engine } from './engine.ts';
 import { isMissing } from './errors.ts';
-import { helperName } from './helpers.ts';
+import { helperName } from './helper-containers.ts';
 
 export interface UserIds {
   readonly uid: number;

@@ -9,12 +9,12 @@ import type { Engine } from './engine.ts';
 import { reasonOf } from './errors.ts';
 import type { Gates } from './gates.ts';
 import { label } from './labels.ts';
-import type { LastEnds } from './last-ends.ts';
+import type { LastExits } from './last-exits.ts';
 import type { Lifecycle } from './lifecycle.ts';
-import { prove } from './proof.ts';
-import type { Situations } from './situations.ts';
+import { runTrial } from './run-trial.ts';
+import type { ProgressTracker } from './progress-tracker.ts';
 import type { Traffic } from './traffic.ts';
-import type { Tries } from './tries.ts';
+import type { TrialRecords } from './trial-records.ts';
 
 /** The minimum drain time, which lets other hosts learn that the instance is about to stop. */
 const leastMs = 2_000;
@@ -24,15 +24,15 @@ interface Parts {
   readonly engine: Engine;
   readonly context: PluginContext;
   readonly gates: Pick<Gates, 'isOpen'>;
-  readonly lastEnds: Pick<LastEnds, 'isEndedByUs'>;
+  readonly lastEnds: Pick<LastExits, 'isEndedByUs'>;
   readonly lifecycle: Pick<Lifecycle, 'replace'>;
-  readonly situations: Situations;
+  readonly situations: ProgressTracker;
   readonly traffic: Traffic;
-  readonly tries: Tries;
+  readonly tries: TrialRecords;
   readonly onChange: () => void;
 }
 
-export class InPlace {
+export class InPlaceReplacement {
   readonly #parts: Parts;
   readonly #leaving = new Set<string>();
   readonly #watched = new Set<string>();
@@ -69,7 +69,7 @@ export class InPlace {
    * Stops and removes an instance's old container. Returns false if the container is kept because it is desired again.
    * Rejects if an engine call fails.
    */
-  async giveWay(instance: DesiredInstance, old: Observed, view: DesiredView): Promise<boolean> {
+  async removeOld(instance: DesiredInstance, old: Observed, view: DesiredView): Promise<boolean> {
     const { lifecycle, situations, tries, onChange } = this.#parts;
     const { replacement, instance: name } = instance;
     if (replacement === undefined) {
@@ -78,9 +78,9 @@ export class InPlace {
     }
     try {
       const isServing = old.state === 'running' && !tries.isOfRefused(old.labels);
-      if (isServing && hasOthers(instance, old, view)) await this.#leave(instance, old);
+      if (isServing && hasOthers(instance, old, view)) await this.#drain(instance, old);
       if (!situations.isWanted(instance)) return false;
-      if (replacement.mayBegin || replacement.isUnproven === true) await this.#try(instance);
+      if (replacement.mayBegin || replacement.isUnproven === true) await this.#startTrial(instance);
       await lifecycle.replace(instance, old);
       return true;
     } finally {
@@ -95,11 +95,11 @@ export class InPlace {
    */
   async fillGap(instance: DesiredInstance): Promise<void> {
     if (instance.replacement?.isUnproven !== true || this.#parts.tries.isRefused(instance)) return;
-    await this.#try(instance);
+    await this.#startTrial(instance);
   }
 
   /** Starts a trial, unless the container is behind a closed cgroup gate, where it does not run. */
-  async #try(instance: DesiredInstance): Promise<void> {
+  async #startTrial(instance: DesiredInstance): Promise<void> {
     if (!this.#mayRun(instance)) return;
     await this.#parts.tries.begin(instance);
     this.#starting.add(instance.instance);
@@ -119,7 +119,7 @@ export class InPlace {
     return exclusive === undefined || this.#parts.gates.isOpen(exclusive.lease);
   }
 
-  async #leave({ instance, replacement }: DesiredInstance, old: Observed): Promise<void> {
+  async #drain({ instance, replacement }: DesiredInstance, old: Observed): Promise<void> {
     const { situations, traffic, onChange } = this.#parts;
     this.#leaving.add(instance);
     situations.settle(instance, {
@@ -142,12 +142,12 @@ export class InPlace {
       if (own === undefined || own.labels[label.spec] !== instance.spec) continue;
       if (own.state === 'created' || !this.#mayRun(instance)) continue;
       this.#watched.add(instance.instance);
-      void this.#prove(instance, own).finally(() => this.#watched.delete(instance.instance));
+      void this.#runTrial(instance, own).finally(() => this.#watched.delete(instance.instance));
     }
   }
 
   /** Runs a container's trial. Never rejects; an interrupted trial resumes at the next reconcile. */
-  async #prove(instance: DesiredInstance, own: Observed): Promise<void> {
+  async #runTrial(instance: DesiredInstance, own: Observed): Promise<void> {
     const { tries, situations, lastEnds, context } = this.#parts;
     const address = own.labels[label.bind]?.split(' ')[0] ?? '';
     const candidate = {
@@ -169,7 +169,7 @@ export class InPlace {
       onOver: () => Promise.resolve(),
     };
     try {
-      const outcome = await prove(candidate, this.#parts, this.#stopping.signal);
+      const outcome = await runTrial(candidate, this.#parts, this.#stopping.signal);
       if (outcome === 'unwanted') return;
       if ('refusal' in outcome) await tries.refuse(instance, outcome.refusal);
       else await tries.forget(instance);

@@ -2,16 +2,16 @@
  * Builds the status facts of this host's instances from their desired state, observed state and recent results. No side
  * effects.
  */
-import type { InstanceEnd, InstanceFact } from '../../crdt/facts/instances-fact.ts';
+import type { InstanceExit, InstanceFact } from '../../crdt/facts/instances-fact.ts';
 import type { DesiredInstance, DesiredView } from '../api.ts';
-import type { Description } from './descriptions.ts';
-import { besideOf, servingNameOf } from './places.ts';
-import type { Refusal } from './tries.ts';
-import type { Situation } from './situations.ts';
+import type { ContainerSpec } from './container-specs.ts';
+import { replacementRoleOf, servingNameOf } from './address-keys.ts';
+import type { FailedRevision } from './trial-records.ts';
+import type { InstanceProgress } from './progress-tracker.ts';
 import { label } from './labels.ts';
 import { portsToServe } from './listeners.ts';
-import { deadReason, shortAnswer } from './seen.ts';
-import type { Seen } from './seen.ts';
+import { deadReason, summarizeOutput } from './container-state.ts';
+import type { ContainerState } from './container-state.ts';
 
 /** The maximum number of instances in the status fact, which must stay below 256 KiB. */
 export const instancesMax = 300;
@@ -19,22 +19,22 @@ export const instancesMax = 300;
 const allTextsCharsMax = 60_000;
 const textCharsMax = 4_000;
 
-export interface Known {
+export interface InstanceFactSources {
   readonly view: DesiredView;
-  readonly seen: Iterable<Seen>;
+  readonly seen: Iterable<ContainerState>;
   /** Why the engine is unavailable, or null if it is responding. */
   readonly engineFault: string | null;
-  situationOf(instance: string): Situation | null;
+  situationOf(instance: string): InstanceProgress | null;
   /** Whether the plugin is currently changing the container with this name. */
   isBusy(container: string): boolean;
   /** Returns the spec that the container with these labels was created from, or null if it is no longer known. */
-  descriptionOf(labels: Seen['labels']): Description | null;
+  descriptionOf(labels: ContainerState['labels']): ContainerSpec | null;
   /** Whether the container for this spec has outdated file content. Omitted if no container has files. */
   hasOtherFiles?(desired: DesiredInstance): boolean;
   /** Returns the revision of the file content in the container with these labels, which can change while it runs. */
-  revisionOfFiles?(labels: Seen['labels']): string | undefined;
+  revisionOfFiles?(labels: ContainerState['labels']): string | undefined;
   /** Returns the instance's last revision that failed to become ready, or null if there is none. */
-  refusalOf(instance: string): Refusal | null;
+  refusalOf(instance: string): FailedRevision | null;
   /** Whether the instance is draining, so that its traffic should go to other instances. */
   isLeaving(instance: string): boolean;
   /** Whether the instance has moved here from another host and is not ready yet. */
@@ -45,9 +45,9 @@ export interface Known {
   probeOf(containerId: string): { health: InstanceFact['health']; answer: string | null } | null;
   /** Returns why the instance's process cannot be reached on its ports, or null if no problem is known. */
   idlePortOf(instance: string): string | null;
-  lastEndOf(containerId: string): InstanceEnd | null;
-  /** Returns the result of a job that will not run again. See `turns.ts`. */
-  endOf(desired: DesiredInstance): InstanceEnd | null;
+  lastEndOf(containerId: string): InstanceExit | null;
+  /** Returns the result of a job that will not run again. See `start-order.ts`. */
+  endOf(desired: DesiredInstance): InstanceExit | null;
   /**
    * Returns how often this daemon has seen the container exit on its own. The engine only counts the restarts that it
    * performs itself.
@@ -61,7 +61,7 @@ export interface Known {
   imageOf(containerId: string): string | null;
 }
 
-export function instanceFacts(known: Known): InstanceFact[] {
+export function instanceFacts(known: InstanceFactSources): InstanceFact[] {
   const desired = new Map(known.view.instances.map((one) => [one.instance, one]));
   const facts = new Map<string, InstanceFact>();
   const ranks = new Map<string, number>();
@@ -70,7 +70,7 @@ export function instanceFacts(known: Known): InstanceFact[] {
   for (const found of all) {
     if (isStandIn(found.name, names)) continue;
     const isGoing = found.reason === deadReason && known.isBusy(found.name);
-    const seen: Seen = isGoing ? { ...found, state: 'exited', reason: undefined } : found;
+    const seen: ContainerState = isGoing ? { ...found, state: 'exited', reason: undefined } : found;
     const instance = seen.labels[label.instance] ?? '';
     const wanted = desired.get(instance);
     const hasRightName = seen.name === wanted?.containerName;
@@ -85,7 +85,7 @@ export function instanceFacts(known: Known): InstanceFact[] {
   }
   for (const one of known.view.instances)
     if (!facts.has(one.instance)) facts.set(one.instance, absentFact(one, known));
-  return fitted(
+  return truncateMessages(
     [...facts.values()]
       .toSorted((a, b) => (a.instance < b.instance ? -1 : 1))
       .slice(0, instancesMax),
@@ -97,7 +97,7 @@ export function instanceFacts(known: Known): InstanceFact[] {
  * active one, or else the `.next` container.
  */
 function isStandIn(name: string, names: ReadonlySet<string>): boolean {
-  const beside = besideOf(name);
+  const beside = replacementRoleOf(name);
   if (beside === null) return false;
   const serving = servingNameOf(name);
   return names.has(serving) || (beside === 'old' && names.has(`${serving}.next`));
@@ -105,12 +105,12 @@ function isStandIn(name: string, names: ReadonlySet<string>): boolean {
 
 function factOf(
   instance: string,
-  seen: Seen,
+  seen: ContainerState,
   desired: DesiredInstance | undefined,
-  known: Known,
+  known: InstanceFactSources,
 ): InstanceFact {
   const service = seen.labels[label.service] ?? '';
-  const isDue = desired !== undefined && isOtherThan(desired, seen, known);
+  const isDue = desired !== undefined && isOutdated(desired, seen, known);
   const situation = seen.isRunning && !isDue ? null : known.situationOf(instance);
   const isUnknown = known.engineFault !== null;
   const isStopped = desired?.isEnabled === false;
@@ -164,14 +164,14 @@ function factOf(
     lease: seen.labels[label.lease] ?? null,
     sinceMs: seen.sinceMs,
     ...(reason === '' ? {} : { reason }),
-    ...saidIn(situation),
+    ...engineMessageField(situation),
     restarts: Math.max(seen.restarts, known.endsOf(seen.id)),
     ...(isDue ? { isDue } : {}),
     ...(revision === undefined ? {} : { revision }),
     ...(known.isLeaving(instance) ? { isLeaving: true as const } : {}),
     ...(refused === null ? {} : { refused }),
     ...(lastEnd === null ? {} : { lastEnd }),
-    ...answersIn(answer),
+    ...healthResultFields(answer),
     ...(idlePort === null ? {} : { idlePort }),
     ...(isDone || isReadyJob(seen, desired) ? { isDone: true as const } : {}),
     ...runIn(seen),
@@ -179,7 +179,11 @@ function factOf(
   };
 }
 
-function isOtherThan(desired: DesiredInstance, { labels }: Seen, known: Known): boolean {
+function isOutdated(
+  desired: DesiredInstance,
+  { labels }: ContainerState,
+  known: InstanceFactSources,
+): boolean {
   return desired.spec !== labels[label.spec] || known.hasOtherFiles?.(desired) === true;
 }
 
@@ -187,11 +191,11 @@ function isOtherThan(desired: DesiredInstance, { labels }: Seen, known: Known): 
  * Whether this is a job whose container is created and waiting for its first run on this host, which is a healthy
  * state.
  */
-function isReadyJob({ state }: Seen, desired: DesiredInstance | undefined): boolean {
+function isReadyJob({ state }: ContainerState, desired: DesiredInstance | undefined): boolean {
   return desired?.run?.mayStart === false && state === 'created';
 }
 
-function runIn({ labels }: Seen): Pick<InstanceFact, 'run'> {
+function runIn({ labels }: ContainerState): Pick<InstanceFact, 'run'> {
   const run = labels[label.run];
   return run === undefined ? {} : { run: Number(run) };
 }
@@ -207,9 +211,9 @@ function healthOf(
     seen,
     known,
   }: {
-    probe: ReturnType<Known['probeOf']>;
-    seen: Seen;
-    known: Pick<Known, 'isStarting' | 'isOnTrial'>;
+    probe: ReturnType<InstanceFactSources['probeOf']>;
+    seen: ContainerState;
+    known: Pick<InstanceFactSources, 'isStarting' | 'isOnTrial'>;
   },
 ): InstanceFact['health'] {
   const health = probe?.health ?? seen.engineHealth;
@@ -217,14 +221,16 @@ function healthOf(
   return health === 'none' && known.isStarting(instance) ? 'starting' : health;
 }
 
-function answersIn(answer: string | null): Pick<InstanceFact, 'healthAnswer' | 'healthOutput'> {
+function healthResultFields(
+  answer: string | null,
+): Pick<InstanceFact, 'healthAnswer' | 'healthOutput'> {
   if (answer === null) return {};
-  const healthAnswer = shortAnswer(answer);
+  const healthAnswer = summarizeOutput(answer);
   return healthAnswer === answer ? { healthAnswer } : { healthAnswer, healthOutput: answer };
 }
 
 /** Returns the reason for a container's state, or '' if it is running or Trellis stopped it. */
-function reasonOf(seen: Seen, lastEnd: InstanceEnd | null): string {
+function reasonOf(seen: ContainerState, lastEnd: InstanceExit | null): string {
   if (seen.ended === null || lastEnd === null) return seen.reason ?? '';
   const { text } = lastEnd;
   return seen.isLooping
@@ -232,7 +238,7 @@ function reasonOf(seen: Seen, lastEnd: InstanceEnd | null): string {
     : `EXITED: ${text}`;
 }
 
-function absentFact(desired: DesiredInstance, known: Known): InstanceFact {
+function absentFact(desired: DesiredInstance, known: InstanceFactSources): InstanceFact {
   const situation = known.situationOf(desired.instance);
   const reason = known.engineFault ?? situation?.reason ?? '';
   return {
@@ -250,12 +256,12 @@ function absentFact(desired: DesiredInstance, known: Known): InstanceFact {
     lease: desired.exclusive?.lease ?? null,
     sinceMs: 0,
     ...(reason === '' ? {} : { reason }),
-    ...saidIn(situation),
+    ...engineMessageField(situation),
     restarts: 0,
   };
 }
 
-function saidIn(situation: Situation | null): Pick<InstanceFact, 'engineSaid'> {
+function engineMessageField(situation: InstanceProgress | null): Pick<InstanceFact, 'engineSaid'> {
   return situation?.said === undefined ? {} : { engineSaid: situation.said };
 }
 
@@ -273,8 +279,8 @@ function portsOf(
 }
 
 /** Truncates messages if there are so many that the status fact would become too large. */
-function fitted(facts: readonly InstanceFact[]): InstanceFact[] {
-  const textsOf = (fact: InstanceFact): number =>
+function truncateMessages(facts: readonly InstanceFact[]): InstanceFact[] {
+  const countMessages = (fact: InstanceFact): number =>
     [
       fact.reason,
       fact.engineSaid,
@@ -283,7 +289,7 @@ function fitted(facts: readonly InstanceFact[]): InstanceFact[] {
       fact.healthOutput,
       fact.refused,
     ].filter((one) => one !== undefined).length;
-  const count = facts.reduce((sum, fact) => sum + textsOf(fact), 0);
+  const count = facts.reduce((sum, fact) => sum + countMessages(fact), 0);
   const charsMax = Math.min(textCharsMax, Math.floor(allTextsCharsMax / Math.max(1, count)));
   const cut = (text: string): string =>
     text.length <= charsMax ? text : `${text.slice(0, charsMax - 1)}…`;

@@ -37,14 +37,14 @@ export async function newestLines(
   const isApart = (kept.at(-1)?.at ?? '') <= (found[0]?.at ?? '');
   if (found.length >= tail && isApart) return found;
   const older = kept.filter(({ at }) => isIn(at, options));
-  return joined(older, found).slice(-tail);
+  return mergeLines(older, found).slice(-tail);
 }
 
 /**
  * Merges saved and current lines without duplicates. A container's lines are saved before it is removed, and the
  * removal can fail, so they may be in both lists.
  */
-export function joined(
+export function mergeLines(
   former: readonly OutputLine[],
   present: readonly OutputLine[],
 ): readonly OutputLine[] {

@@ -23,7 +23,7 @@ export const label = {
   /** On NFS and CIFS volumes, in place of `host`: the ID of the host. */
   networkVolume: 'trellis.network-volume',
   /**
-   * The key under which the container's address and hosts file are stored (see `places.ts`). Defaults to the instance
+   * The key under which the container's address and hosts file are stored (see `address-keys.ts`). Defaults to the instance
    * name.
    */
   place: 'trellis.place',
@@ -67,7 +67,7 @@ export function isOwnName(
 
 const ownEnd = /^([0-9a-f]+-)?\d+(\.next|\.old(\.[0-9a-f]+)?)?$/;
 
-/** Returns the addresses recorded in the labels of Trellis containers, by address key (see `places.ts`). */
+/** Returns the addresses recorded in the labels of Trellis containers, by address key (see `address-keys.ts`). */
 export function claimsOf(
   containers: readonly { readonly labels: Readonly<Record<string, string>> }[],
   self: Self,

@@ -12,17 +12,17 @@ import {
 import type { DockerConfig } from './config.ts';
 import type { Observed } from './diff.ts';
 import type { Engine } from './engine.ts';
-import { startFaultIn } from './ends.ts';
+import { parseStartFailure } from './exit-reasons.ts';
 import { isMissing, reasonOf, statusOf, takenPortIn } from './errors.ts';
 import { Limiter } from './files.ts';
-import { explainMissing, lacking, missingDevice } from './host-parts.ts';
+import { explainMissing, missingResourceError, missingDevice } from './host-resources.ts';
 import { isOurs, label } from './labels.ts';
 import type { Images } from './images.ts';
-import type { LastEnds } from './last-ends.ts';
-import { nameOf, toObserved } from './listed.ts';
-import type { Past } from './past.ts';
-import type { Surroundings } from './surroundings.ts';
-import { besideOf } from './places.ts';
+import type { LastExits } from './last-exits.ts';
+import { nameOf, toObserved } from './list-containers.ts';
+import type { RunHistory } from './run-history.ts';
+import type { ContainerResources } from './container-resources.ts';
+import { replacementRoleOf } from './address-keys.ts';
 import { fixedPortsOf } from './published.ts';
 
 /**
@@ -50,10 +50,10 @@ export class Lifecycle {
   readonly #context: PluginContext;
   readonly #config: DockerConfig;
   readonly #images: { readonly names: Pick<Images['names'], 'nameFor'> };
-  readonly #surroundings: Surroundings;
+  readonly #surroundings: ContainerResources;
   readonly #forwarding: () => PortForwarding | null;
-  readonly #lastEnds: LastEnds;
-  readonly #past: Pick<Past, 'keep'>;
+  readonly #lastEnds: LastExits;
+  readonly #past: Pick<RunHistory, 'keep'>;
   readonly #starts = new Limiter(startsMax);
   readonly #stops = new Limiter(stopsMax);
   readonly #gated = new Limiter(gatedMax);
@@ -63,10 +63,10 @@ export class Lifecycle {
     context: PluginContext;
     config: DockerConfig;
     images: { readonly names: Pick<Images['names'], 'nameFor'> };
-    surroundings: Surroundings;
+    surroundings: ContainerResources;
     forwarding: () => PortForwarding | null;
-    lastEnds: LastEnds;
-    past: Pick<Past, 'keep'>;
+    lastEnds: LastExits;
+    past: Pick<RunHistory, 'keep'>;
   }) {
     this.#engine = parts.engine;
     this.#context = parts.context;
@@ -108,11 +108,11 @@ export class Lifecycle {
 
   async #createOrFind(instance: DesiredInstance, options: ContainerCreateOptions): Promise<string> {
     const missing = missingDevice(instance.settings);
-    if (missing !== null) throw lacking(`${this.hostName} ${missing}`);
+    if (missing !== null) throw missingResourceError(`${this.hostName} ${missing}`);
     const { networks } = this.#surroundings;
     const id = await this.#createOrAdopt(instance, options);
     await this.#surroundings.filled(options);
-    await networks.join(instance, id, besideOf(instance.containerName) === null);
+    await networks.join(instance, id, replacementRoleOf(instance.containerName) === null);
     return id;
   }
 
@@ -127,7 +127,7 @@ export class Lifecycle {
     const { docker } = this.#engine;
     const name = instance.containerName;
     try {
-      return await this.#make(instance, options);
+      return await this.#createContainer(instance, options);
     } catch (error) {
       if (statusIn(error) !== 409) throw explainMissing(error, this.hostName);
       if (instance.exclusive !== undefined) return await this.#findByName(instance, error);
@@ -137,7 +137,7 @@ export class Lifecycle {
         { mayBlock: true },
       );
       const { Labels } = found.Config;
-      if (!isOurs(Labels, this.#context.self)) throw foreign(name, found.Id);
+      if (!isOurs(Labels, this.#context.self)) throw unmanagedContainerError(name, found.Id);
       if (Labels[label.spec] !== instance.spec) throw error;
       return found.Id;
     }
@@ -147,12 +147,15 @@ export class Lifecycle {
    * Creates a container from its image's name, so that `docker ps` shows the name. Falls back to the image ID unless
    * the name is sure to refer to the same image.
    */
-  async #make(instance: DesiredInstance, options: ContainerCreateOptions): Promise<string> {
+  async #createContainer(
+    instance: DesiredInstance,
+    options: ContainerCreateOptions,
+  ): Promise<string> {
     const { Image: imageId = '' } = options;
     const name = await this.#images.names.nameFor(instance.image, imageId);
-    if (name === null) return await this.#makeFrom(imageId, options);
+    if (name === null) return await this.#createFromImage(imageId, options);
     try {
-      const id = await this.#makeFrom(name, options);
+      const id = await this.#createFromImage(name, options);
       if ((await this.#imageOf(id)) === imageId) return id;
       await this.#engine.call(
         `remove ${instance.containerName}`,
@@ -163,10 +166,10 @@ export class Lifecycle {
       if (!isMissing(error)) throw error;
     }
     // The tag was moved or removed just now, so use the image ID.
-    return await this.#makeFrom(imageId, options);
+    return await this.#createFromImage(imageId, options);
   }
 
-  async #makeFrom(image: string, options: ContainerCreateOptions): Promise<string> {
+  async #createFromImage(image: string, options: ContainerCreateOptions): Promise<string> {
     const { docker } = this.#engine;
     const made = await this.#engine.call(
       `create ${options.name}`,
@@ -199,7 +202,7 @@ export class Lifecycle {
     );
     const found = list.map(toObserved).find(({ names }) => names.includes(name));
     if (found === undefined) throw refusal;
-    if (!isOurs(found.labels, this.#context.self)) throw foreign(name, found.id);
+    if (!isOurs(found.labels, this.#context.self)) throw unmanagedContainerError(name, found.id);
     if (found.labels[label.spec] !== instance.spec) throw refusal;
     return found.id;
   }
@@ -207,7 +210,7 @@ export class Lifecycle {
   async #startPrepared(instance: DesiredInstance, id: string): Promise<void> {
     await this.#assertPorts(instance);
     const missing = missingDevice(instance.settings);
-    if (missing !== null) throw lacking(`${this.hostName} ${missing}`);
+    if (missing !== null) throw missingResourceError(`${this.hostName} ${missing}`);
     await this.#surroundings.fillNetworkVolumes(instance);
     try {
       await this.#engine.call(
@@ -242,7 +245,7 @@ export class Lifecycle {
   /** Converts the engine's free-text start errors, such as a port in use or a missing executable, to coded errors. */
   async #explainStart(instance: DesiredInstance, error: unknown): Promise<unknown> {
     const reason = reasonOf((error as Error).cause ?? error);
-    const fault = startFaultIn(reason);
+    const fault = parseStartFailure(reason);
     if (fault !== null) {
       const details = { item: instance.instance, reason: fault.text };
       return new PluginError('PROGRAM_FAULT', details, fault.text, error);
@@ -274,13 +277,13 @@ export class Lifecycle {
     graceMs: number | null = null,
     signal?: AbortSignal,
   ): Promise<void> {
-    await this.#endAny(container, graceMs, signal);
+    await this.#stopIfActive(container, graceMs, signal);
     await this.#delete(container);
   }
 
   /** Stops and removes a container that is being recreated, and saves its last output. */
   async replace({ instance, stopGraceMs }: DesiredInstance, old: Observed): Promise<void> {
-    await this.#endAny(old, stopGraceMs);
+    await this.#stopIfActive(old, stopGraceMs);
     if (old.state !== 'created') await this.#past.keep(instance, old.id);
     await this.#delete(old);
   }
@@ -289,12 +292,16 @@ export class Lifecycle {
    * Stops and removes a drained container with the grace period that it was created with, and saves its last output.
    */
   async retire(instance: string, old: Observed): Promise<void> {
-    await this.#endAny(old, null);
+    await this.#stopIfActive(old, null);
     await this.#past.keep(instance, old.id);
     await this.#delete(old);
   }
 
-  async #endAny(container: Observed, graceMs: number | null, signal?: AbortSignal): Promise<void> {
+  async #stopIfActive(
+    container: Observed,
+    graceMs: number | null,
+    signal?: AbortSignal,
+  ): Promise<void> {
     const { id } = container;
     const isGated = container.labels[label.lease] !== undefined;
     if (container.state === 'paused') await this.unpause(id);
@@ -328,8 +335,8 @@ export class Lifecycle {
   }
 
   async #stopOnce(id: string, graceMs: number | null, signal?: AbortSignal): Promise<void> {
-    await this.#end(id, async () => {
-      const seconds = graceMs === null ? await this.#madeGraceS(id) : Math.ceil(graceMs / 1000);
+    await this.#stopIntentionally(id, async () => {
+      const seconds = graceMs === null ? await this.#stopTimeoutS(id) : Math.ceil(graceMs / 1000);
       await this.#engine.call(
         `stop ${id}`,
         (callSignal) =>
@@ -343,7 +350,7 @@ export class Lifecycle {
   }
 
   /** Runs `stop` and records the exit as intended. A container that had already exited keeps its original reason. */
-  async #end(id: string, stop: () => Promise<void>): Promise<void> {
+  async #stopIntentionally(id: string, stop: () => Promise<void>): Promise<void> {
     const isNews = this.#lastEnds.willEnd(id);
     try {
       await stop();
@@ -353,7 +360,7 @@ export class Lifecycle {
     }
   }
 
-  async #madeGraceS(id: string): Promise<number> {
+  async #stopTimeoutS(id: string): Promise<number> {
     const { Config } = await this.#engine.call(
       `inspect ${id}`,
       (signal) => this.#engine.docker.getContainer(id).inspect({ abortSignal: signal }),
@@ -369,7 +376,7 @@ export class Lifecycle {
   async stopGated(id: string, graceMs: number | null, signal?: AbortSignal): Promise<void> {
     const options = graceMs === null ? {} : { t: Math.ceil(graceMs / 1000) };
     await this.#gated.run(() =>
-      this.#end(id, () =>
+      this.#stopIntentionally(id, () =>
         this.#engine.call(
           `stop ${id}`,
           (callSignal) =>
@@ -393,7 +400,7 @@ export class Lifecycle {
   }
 }
 
-export function foreign(container: string, id: string): PluginError {
+export function unmanagedContainerError(container: string, id: string): PluginError {
   return new PluginError(
     'CONTAINER_FOREIGN',
     { container, id },

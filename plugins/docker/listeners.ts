@@ -11,11 +11,11 @@ import { Limiter } from './files.ts';
 import { type Listener, listenersOf } from './tcp-list.ts';
 
 /** The minimum time that a process gets to start listening. One that needed longer before gets twice that duration. */
-const patienceMsMin = 30_000;
-const lookEveryMs = 5_000;
+const listenTimeoutMsMin = 30_000;
+const pollMs = 5_000;
 /** The interval for rechecking a process that is known not to listen. */
-const lookAgainMs = 30_000;
-const looksMax = 4;
+const recheckMs = 30_000;
+const checksMax = 4;
 const remembered = 1_000;
 const portsNamedMax = 3;
 
@@ -73,7 +73,7 @@ export class Listeners {
   readonly #watched = new Map<string, Watched>();
   /** How long each instance took to start listening, by instance name. */
   readonly #tookMs = new Map<string, number>();
-  readonly #limiter = new Limiter(looksMax);
+  readonly #limiter = new Limiter(checksMax);
   #timer: NodeJS.Timeout | null = null;
 
   constructor(options: ListenersOptions) {
@@ -122,7 +122,7 @@ export class Listeners {
         this.#timer = null;
         this.#schedule();
       });
-    }, lookEveryMs);
+    }, pollMs);
     this.#timer.unref();
   }
 
@@ -132,13 +132,13 @@ export class Listeners {
     const due = [...this.#watched].filter(
       ([, { isSettled, nextMs }]) => !isSettled && nextMs <= nowMs,
     );
-    const looks = due.map(([instance, one]) =>
-      this.#limiter.run(() => this.#lookAt(instance, one)),
+    const checks = due.map(([instance, one]) =>
+      this.#limiter.run(() => this.#check(instance, one)),
     );
-    await Promise.all(looks);
+    await Promise.all(checks);
   }
 
-  async #lookAt(instance: string, one: Watched): Promise<void> {
+  async #check(instance: string, one: Watched): Promise<void> {
     const { program } = one;
     one.process ??= await this.#options.processOf(program.containerId);
     if (one.process === null) return;
@@ -157,10 +157,10 @@ export class Listeners {
       if (open !== null && one.hasMissed) this.#remember(instance, forMs);
     } else {
       one.hasMissed = true;
-      const patienceMs = Math.max(patienceMsMin, 2 * (this.#tookMs.get(instance) ?? 0));
-      if (forMs >= patienceMs) {
-        one.fault = faultWords(program.ports, open);
-        one.nextMs = this.#options.clock.monotonicMs() + lookAgainMs;
+      const timeoutMs = Math.max(listenTimeoutMsMin, 2 * (this.#tookMs.get(instance) ?? 0));
+      if (forMs >= timeoutMs) {
+        one.fault = describeProblem(program.ports, open);
+        one.nextMs = this.#options.clock.monotonicMs() + recheckMs;
       }
     }
     if (one.fault !== before) this.#options.onChange();
@@ -181,7 +181,7 @@ function isSame(a: Program, b: Program | undefined): boolean {
 }
 
 /** Describes a listening problem, worded to complete a sentence such as 'site-0 on h1 is running, but …'. */
-function faultWords(ports: readonly number[], open: readonly Listener[]): string {
+function describeProblem(ports: readonly number[], open: readonly Listener[]): string {
   const local = open.find(({ port }) => ports.includes(port));
   if (local !== undefined)
     return `port ${local.port} is bound only to 127.0.0.1 and is unreachable from outside the container`;

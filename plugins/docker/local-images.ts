@@ -7,16 +7,16 @@
 import type { ImageInspectInfo } from 'dockerode';
 import type { Hash } from '../../crdt/ids.ts';
 import { isHealthCheck } from '../../crdt/containers/image-health.ts';
-import { imageNameFault } from '../../crdt/containers/image-name.ts';
+import { imageNameError } from '../../crdt/containers/image-name.ts';
 import type { ImageHints } from '../api.ts';
 import { readImagePorts } from '../../crdt/containers/image-ports.ts';
 import type { PluginContext } from '../api.ts';
 import type { DockerConfig } from './config.ts';
 import type { Engine } from './engine.ts';
 import { isMissing, reasonOf } from './errors.ts';
-import { platformIn } from './image-facts.ts';
+import { platformIn } from './image-metadata.ts';
 import type { ImageNames } from './image-names.ts';
-import { withoutSecret } from './pull-faults.ts';
+import { withoutSecret } from './pull-errors.ts';
 
 type Tagged = ImageInspectInfo & { readonly Metadata?: { readonly LastTagTime?: string } };
 
@@ -187,7 +187,7 @@ export class LocalImages {
  * Whether the text is a valid image reference. This must be checked because references become part of engine API paths.
  */
 export function isReference(text: string): boolean {
-  return imageNameFault(text) === null;
+  return imageNameError(text) === null;
 }
 
 function splitTag(tag: string): [repo: string, name: string] {

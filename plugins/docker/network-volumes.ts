@@ -16,10 +16,10 @@ import {
 } from '../../crdt/containers/network-volume.ts';
 import { PluginError } from '../api.ts';
 import type { DesiredInstance, PluginContext } from '../api.ts';
-import type { CarriedFiles } from './carried-files.ts';
+import type { DeployedFiles } from './deployed-files.ts';
 import type { Engine } from './engine.ts';
 import { isMissing, isUnreachable, reasonOf } from './errors.ts';
-import { helperName } from './helpers.ts';
+import { helperName } from './helper-containers.ts';
 import { type Self, label } from './labels.ts';
 
 const fillTimeoutMs = 30_000;
@@ -31,7 +31,7 @@ export class NetworkVolumes {
   hostName = 'this host';
   readonly #engine: Engine;
   readonly #self: Self;
-  readonly #carried: Pick<CarriedFiles, 'textOf'>;
+  readonly #carried: Pick<DeployedFiles, 'textOf'>;
   /**
    * Helper container names by volume. Reusing one name for all attempts keeps mounts of an unreachable server from
    * piling up.
@@ -42,7 +42,7 @@ export class NetworkVolumes {
   /** False once Docker is known to have no volume to remove. */
   #mayHaveVolumes = true;
 
-  constructor(parts: { engine: Engine; context: PluginContext; carried: CarriedFiles }) {
+  constructor(parts: { engine: Engine; context: PluginContext; carried: DeployedFiles }) {
     this.#engine = parts.engine;
     this.#self = parts.context.self;
     this.#carried = parts.carried;

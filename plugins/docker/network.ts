@@ -71,7 +71,7 @@ export class Network {
     return subnet === null ? '' : formatAddress(subnet.base + 1);
   }
 
-  /** Returns the address for an address key (see `places.ts`), or null if none is allocated yet. */
+  /** Returns the address for an address key (see `address-keys.ts`), or null if none is allocated yet. */
   addressOf(place: string): string | null {
     return this.#allocation?.addresses[place] ?? null;
   }

@@ -4,25 +4,25 @@
  *
  * While the engine is unavailable, the last known instances are listed as 'unknown', because they may still be running.
  */
-import type { InstanceEnd, InstanceFact, InstancesFact } from '../../crdt/facts/instances-fact.ts';
+import type { InstanceExit, InstanceFact, InstancesFact } from '../../crdt/facts/instances-fact.ts';
 import type { DesiredInstance, DesiredView, PluginContext } from '../api.ts';
 import type { DockerConfig } from './config.ts';
 import type { Containers } from './containers.ts';
-import { Descriptions } from './descriptions.ts';
+import { ContainerSpecs } from './container-specs.ts';
 import type { Engine, EngineEvent } from './engine.ts';
 import { reasonOf } from './errors.ts';
-import type { SeenContainer } from './readiness.ts';
+import type { SeenContainer } from './lease-readiness.ts';
 import type { Gates } from './gates.ts';
 import { instanceFacts, instancesMax } from './instance-facts.ts';
 import { isOurs, label } from './labels.ts';
 import type { Network } from './network.ts';
-import type { LastEnds } from './last-ends.ts';
-import type { Past } from './past.ts';
-import { besideOf } from './places.ts';
-import { describedBy } from './reloads.ts';
+import type { LastExits } from './last-exits.ts';
+import type { RunHistory } from './run-history.ts';
+import { replacementRoleOf } from './address-keys.ts';
+import { specKeyOf } from './reloads.ts';
 import { SeenContainers } from './seen-containers.ts';
 import type { Volumes } from './volumes.ts';
-import { WatchedHealth } from './watched-health.ts';
+import { HealthTargets } from './health-targets.ts';
 
 /**
  * The delay before publishing a change, per container being worked on. Every status fact makes all hosts recompute
@@ -36,7 +36,7 @@ const settleMsMax = 1_500;
  * The longest time to wait for a busy engine's first container list. Until then, other hosts rely on the status fact
  * from this host's previous daemon.
  */
-const firstLookMsMax = 10_000;
+const firstScanMsMax = 10_000;
 
 export class Observer {
   readonly #engine: Engine;
@@ -46,21 +46,21 @@ export class Observer {
   readonly #containers: Containers;
   readonly #gates: Gates;
   readonly #volumes: Volumes;
-  readonly #lastEnds: LastEnds;
-  readonly #past: Past;
+  readonly #lastEnds: LastExits;
+  readonly #past: RunHistory;
   readonly #seen: SeenContainers;
-  readonly #health: WatchedHealth;
-  readonly #descriptions = new Descriptions();
+  readonly #health: HealthTargets;
+  readonly #descriptions = new ContainerSpecs();
   #view: DesiredView | null = null;
   #fact: InstancesFact = { engine: { state: 'absent' }, instances: [] };
   #published = '';
   #publishTimer: NodeJS.Timeout | null = null;
-  #lookTimer: NodeJS.Timeout | null = null;
-  #looking: Promise<void> | null = null;
-  #lookAgain = false;
+  #scanTimer: NodeJS.Timeout | null = null;
+  #scanning: Promise<void> | null = null;
+  #shouldRescan = false;
   #firstChangeMs: number | null = null;
   /** When the first scan finished. */
-  #lookedMs: number | null = null;
+  #firstScanMs: number | null = null;
   #isStopped = false;
   /** Called after each full scan while the engine is available. */
   readonly #onLook: () => Promise<void>;
@@ -74,8 +74,8 @@ export class Observer {
     gates: Gates;
     volumes: Volumes;
     onLook: () => Promise<void>;
-    lastEnds: LastEnds;
-    past: Past;
+    lastEnds: LastExits;
+    past: RunHistory;
   }) {
     this.#engine = parts.engine;
     this.#context = parts.context;
@@ -88,7 +88,7 @@ export class Observer {
     this.#seen = new SeenContainers(parts);
     const onChange = (): void => this.changed();
     const descriptions = this.#descriptions;
-    this.#health = new WatchedHealth({ ...parts, seen: this.#seen, descriptions, onChange });
+    this.#health = new HealthTargets({ ...parts, seen: this.#seen, descriptions, onChange });
     this.#lastEnds = parts.lastEnds;
     this.#past = parts.past;
   }
@@ -144,17 +144,17 @@ export class Observer {
   /** Runs a full scan now and then periodically. */
   start(): void {
     void this.look();
-    this.#lookTimer = setInterval(() => void this.look(), this.#config.lookIntervalMs);
-    this.#lookTimer.unref();
+    this.#scanTimer = setInterval(() => void this.look(), this.#config.lookIntervalMs);
+    this.#scanTimer.unref();
   }
 
   async stop(): Promise<void> {
     this.#isStopped = true;
-    if (this.#lookTimer !== null) clearInterval(this.#lookTimer);
+    if (this.#scanTimer !== null) clearInterval(this.#scanTimer);
     if (this.#publishTimer !== null) clearTimeout(this.#publishTimer);
     this.#seen.stop();
     this.#health.stop();
-    await this.#looking;
+    await this.#scanning;
   }
 
   /** Schedules publishing the status fact after a possible change. */
@@ -185,7 +185,7 @@ export class Observer {
       memoryBytes: this.#desired(event.labels[label.instance] ?? '')?.resources.memoryBytes,
       startedMs: this.#seen.get(event.id)?.startedMs,
     });
-    if (besideOf(event.labels['name'] ?? '') === null) this.#past.onEvent(event);
+    if (replacementRoleOf(event.labels['name'] ?? '') === null) this.#past.onEvent(event);
     const isListed = event.labels[label.lease] !== undefined;
     const isRunning = outcomeOf[event.action];
     void this.#seen
@@ -202,24 +202,24 @@ export class Observer {
 
   /** Runs a full scan. Calls during a scan trigger one more scan afterward. Never rejects. */
   look(): Promise<void> {
-    if (this.#looking !== null) {
-      this.#lookAgain = true;
-      return this.#looking;
+    if (this.#scanning !== null) {
+      this.#shouldRescan = true;
+      return this.#scanning;
     }
-    this.#looking = this.#lookOnce()
+    this.#scanning = this.#scanOnce()
       .catch((error: unknown) =>
         this.#context.log.debug('docker.look-failed', { reason: reasonOf(error) }),
       )
       .finally(() => {
-        this.#looking = null;
-        if (!this.#lookAgain || this.#isStopped) return;
-        this.#lookAgain = false;
+        this.#scanning = null;
+        if (!this.#shouldRescan || this.#isStopped) return;
+        this.#shouldRescan = false;
         void this.look();
       });
-    return this.#looking;
+    return this.#scanning;
   }
 
-  async #lookOnce(): Promise<void> {
+  async #scanOnce(): Promise<void> {
     if (this.#engine.state !== 'ok') return this.changed();
     const { self } = this.#context;
     const filters = {
@@ -244,7 +244,7 @@ export class Observer {
           await this.#seen.inspect(Id, { listed, isListed: false, isRunning: undefined });
       }),
     );
-    this.#lookedMs ??= this.#context.clock.monotonicMs();
+    this.#firstScanMs ??= this.#context.clock.monotonicMs();
     this.#health.watch((instance) => this.#desired(instance));
     this.changed();
     await this.#onLook();
@@ -273,7 +273,7 @@ export class Observer {
   #publish(): void {
     // Do not publish yet: ports are unknown until the first desired state arrives, and health until the first probe.
     if (this.#view === null) return;
-    if (this.#published === '' && !this.#isReadyToSpeak()) return this.changed();
+    if (this.#published === '' && !this.#isReadyToPublish()) return this.changed();
     const volumes = this.#volumes.facts();
     this.#fact = {
       engine: this.#engineFact(),
@@ -291,12 +291,12 @@ export class Observer {
    * Whether the first status fact after a start may be published. It waits a limited time for the first scan and health
    * probes, which would change it immediately.
    */
-  #isReadyToSpeak(): boolean {
+  #isReadyToPublish(): boolean {
     const nowMs = this.#context.clock.monotonicMs();
     this.#firstChangeMs ??= nowMs;
-    if (this.#lookedMs !== null)
-      return this.#health.prober.isSettled() || nowMs - this.#lookedMs >= settleMsMax;
-    return nowMs - this.#firstChangeMs >= (this.#engine.isAway ? settleMsMax : firstLookMsMax);
+    if (this.#firstScanMs !== null)
+      return this.#health.prober.isSettled() || nowMs - this.#firstScanMs >= settleMsMax;
+    return nowMs - this.#firstChangeMs >= (this.#engine.isAway ? settleMsMax : firstScanMsMax);
   }
 
   #engineFact(): InstancesFact['engine'] {
@@ -309,7 +309,7 @@ export class Observer {
   }
 
   /** Returns a job's result. It is read from the job's storage, which is only up to date on the lease holder. */
-  #endOf(instance: DesiredInstance, view: DesiredView): InstanceEnd | null {
+  #endOf(instance: DesiredInstance, view: DesiredView): InstanceExit | null {
     const lease = instance.exclusive?.lease;
     const isHere = lease === undefined || this.#gates.stateOf(lease) === 'open';
     return isHere ? this.#containers.turns.endOf(instance, view) : null;
@@ -334,8 +334,7 @@ export class Observer {
       probeOf: (containerId) => this.#health.prober.of(containerId),
       descriptionOf: (labels) => this.#descriptions.of(labels),
       hasOtherFiles: (desired) => this.#containers.given.isDue(desired),
-      revisionOfFiles: (labels) =>
-        this.#containers.given.takenBy(describedBy({ labels }))?.revision,
+      revisionOfFiles: (labels) => this.#containers.given.takenBy(specKeyOf({ labels }))?.revision,
       refusalOf: (instance) => this.#containers.tries.refusalOf(instance),
       idlePortOf: (instance) => this.#health.listeners.faultOf(instance),
       lastEndOf: (containerId) => this.#lastEnds.of(containerId),

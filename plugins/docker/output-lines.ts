@@ -5,7 +5,7 @@
  * line have the same timestamp. A process's last output may lack a line feed, so the next entry follows directly. Each
  * entry is a separate frame, except with a TTY, where only line feeds separate entries.
  */
-import { exactMoment } from '../shared/moments.ts';
+import { parseTimestamp } from '../shared/timestamps.ts';
 import type { OutputLine } from '../api.ts';
 
 /** Lines are truncated to this length. */
@@ -85,7 +85,7 @@ class LineReader {
   }
 
   *#begin(stamp: Buffer): Generator<ReadLine> {
-    const at = exactMoment(stamp.toString('latin1').trimEnd());
+    const at = parseTimestamp(stamp.toString('latin1').trimEnd());
     if (at !== this.#at) yield* this.end();
     this.#stamp = null;
     this.#at = at ?? '';

@@ -23,38 +23,38 @@ import type {
 } from '../api.ts';
 import { type DockerConfig, parseDockerConfig } from './config.ts';
 import { Containers } from './containers.ts';
-import { engineFaults } from './engine-faults.ts';
+import { findEngineProblems } from './engine-problems.ts';
 import { Engine, type EngineState } from './engine.ts';
 import { reasonOf, unreachable } from './errors.ts';
 import type { ExclusiveControl } from './exclusive.ts';
 import { ensureDir } from './files.ts';
-import { type FormerHost, FormerLife } from './former-life.ts';
+import { type PreviousHost, PreviousIdentity } from './previous-identity.ts';
 import { Gates } from './gates.ts';
-import { removeLeftHelpers } from './helpers.ts';
+import { removeLeftoverHelpers } from './helper-containers.ts';
 import { HostsFiles } from './hosts-files.ts';
 import { namesFile } from './image-names.ts';
-import { compareWithHeld } from './held-images.ts';
-import { askRegistry } from './image-facts.ts';
+import { compareWithClusterImage } from './cluster-images.ts';
+import { lookUpInRegistry } from './image-metadata.ts';
 import { type Images, imagesOf } from './images.ts';
 
 import { newestLines, outputLines } from './instance-output.ts';
 import { label } from './labels.ts';
-import { LastEnds } from './last-ends.ts';
+import { LastExits } from './last-exits.ts';
 import { oneTimestampPerLine } from './line-timestamps.ts';
 import { Network } from './network.ts';
 import { Observer } from './observe.ts';
-import { othersVolumes } from './others-volumes.ts';
+import { othersVolumes } from './unmanaged-volumes.ts';
 import { readLines } from './output-lines.ts';
 import type { ReadLine } from './output-lines.ts';
-import { OwnEnds } from './own-ends.ts';
-import { Past } from './past.ts';
-import { instanceOf } from './places.ts';
+import { IntendedStops } from './intended-stops.ts';
+import { RunHistory } from './run-history.ts';
+import { instanceOf } from './address-keys.ts';
 import { Registry } from './registry.ts';
 import { SelinuxLabels } from './selinux-labels.ts';
-import { exec, lastWords, logs, startedAt } from './sessions.ts';
-import { Surroundings } from './surroundings.ts';
-import { Tries } from './tries.ts';
-import { Turns } from './turns.ts';
+import { exec, lastOutput, logs, startedAt } from './sessions.ts';
+import { ContainerResources } from './container-resources.ts';
+import { TrialRecords } from './trial-records.ts';
+import { StartOrder } from './start-order.ts';
 import { Volumes } from './volumes.ts';
 
 export interface RunningDocker extends RunningPlugin {
@@ -69,11 +69,11 @@ export interface RunningDocker extends RunningPlugin {
    * Removes the containers of this host's previous identities and resolves to their names. Rejects if an engine call
    * fails.
    */
-  endFormerLife(): Promise<readonly string[]>;
+  removePreviousMembership(): Promise<readonly string[]>;
   /** Returns this host's previous identities, as far as their containers were found. */
-  formerHosts(): readonly FormerHost[];
+  formerHosts(): readonly PreviousHost[];
   /**
-   * Returns container addresses by address key (see `places.ts`), including those of containers about to be created.
+   * Returns container addresses by address key (see `address-keys.ts`), including those of containers about to be created.
    */
   addresses(): Readonly<Record<string, string>>;
   /**
@@ -106,16 +106,16 @@ interface Parts {
   readonly registry: Registry;
   readonly images: Images;
   readonly network: Network;
-  readonly formerLife: FormerLife;
+  readonly formerLife: PreviousIdentity;
   readonly hosts: HostsFiles;
-  readonly surroundings: Surroundings;
+  readonly surroundings: ContainerResources;
   readonly containers: Containers;
   readonly observer: Observer;
   readonly gates: Gates;
   readonly volumes: Volumes;
-  readonly turns: Turns;
-  readonly lastEnds: LastEnds;
-  readonly past: Past;
+  readonly turns: StartOrder;
+  readonly lastEnds: LastExits;
+  readonly past: RunHistory;
 }
 
 /** Starts the plugin. This succeeds even if the engine is down or hung; the plugin then waits for it. */
@@ -148,7 +148,7 @@ async function start(
     runtime: runtimeOf(parts),
     facts: () => observer.fact(),
     engineState: () => engine.state,
-    endFormerLife: async () => {
+    removePreviousMembership: async () => {
       await parts.formerLife.end();
       return parts.formerLife.ended;
     },
@@ -167,7 +167,7 @@ async function start(
       parts.gates.setView(desired);
       observer.setView(desired);
       parts.surroundings.follow(desired);
-      fetchAhead(parts, desired);
+      prefetchImages(parts, desired);
       return await parts.containers.reconcile(desired, signal);
     },
     stop: async () => {
@@ -200,7 +200,7 @@ async function open(
   const network = new Network({ engine, context, config });
   const volumes = new Volumes({ engine, context });
   const hosts = new HostsFiles(stateDir);
-  const surroundings = new Surroundings({
+  const surroundings = new ContainerResources({
     engine,
     context,
     images,
@@ -209,7 +209,7 @@ async function open(
     ownNetwork: network.name,
     labels: new SelinuxLabels({ engine, log: context.log }),
   });
-  const turns = new Turns({
+  const turns = new StartOrder({
     context,
     factOf: (instance) =>
       observer.fact().instances.find((fact) => fact.instance === instance) ?? null,
@@ -222,7 +222,7 @@ async function open(
     isClosed: (containerId) => isBehindClosedGate({ observer, gates }, containerId),
   });
   const around = {
-    formerLife: new FormerLife({ engine, context }),
+    formerLife: new PreviousIdentity({ engine, context }),
     past,
     engine,
     context,
@@ -239,17 +239,17 @@ async function open(
   const containers = new Containers({
     ...around,
     forwarding,
-    tries: new Tries(context),
+    tries: new TrialRecords(context),
     onSituation: onChange,
     seen: () => observer,
   });
-  const tidy = once(() => removeLeftHelpers(engine, self, { isLeaving: false }));
+  const tidy = once(() => removeLeftoverHelpers(engine, self, { isLeaving: false }));
   const observer: Observer = new Observer({
     ...around,
     containers,
     onLook: async () => {
       await tidy();
-      await lookAround({ ...around, containers, observer, view });
+      await afterScan({ ...around, containers, observer, view });
     },
   });
   return { ...around, registry, containers, observer };
@@ -257,7 +257,7 @@ async function open(
 
 type Around = Pick<Parts, 'volumes' | 'network'> & Parameters<typeof collectGarbage>[0];
 
-async function lookAround(parts: Around): Promise<void> {
+async function afterScan(parts: Around): Promise<void> {
   const { network, context, view } = parts;
   await parts.volumes.look();
   parts.observer.changed();
@@ -289,21 +289,21 @@ async function openRegistry(
   });
 }
 
-function lastEndsOf(engine: Engine, context: PluginContext, onChange: () => void): LastEnds {
-  return new LastEnds({
-    lastWords: (containerId) => lastWords(engine, containerId),
+function lastEndsOf(engine: Engine, context: PluginContext, onChange: () => void): LastExits {
+  return new LastExits({
+    lastWords: (containerId) => lastOutput(engine, containerId),
     wallMs: () => context.clock.wallMs(),
     onChange,
-    own: new OwnEnds(join(context.stateDir, 'own-ends.json'), context),
+    own: new IntendedStops(join(context.stateDir, 'own-ends.json'), context),
   });
 }
 
 function pastOf(
   engine: Engine,
   context: PluginContext,
-  known: { lastEnds: LastEnds; isClosed: (containerId: string) => boolean },
-): Past {
-  return new Past({
+  known: { lastEnds: LastExits; isClosed: (containerId: string) => boolean },
+): RunHistory {
+  return new RunHistory({
     dir: join(context.stateDir, 'past'),
     context,
     howOf: (id, exitCode) => known.lastEnds.howOf(id, exitCode),
@@ -332,7 +332,7 @@ function once(work: () => Promise<void>): () => Promise<void> {
  * Pulls upcoming images in the background. Errors are only logged; they are reported when the instance's rollout step
  * pulls the image again.
  */
-function fetchAhead(
+function prefetchImages(
   { engine, images, context }: Pick<Parts, 'engine' | 'images' | 'context'>,
   { instances }: DesiredView,
 ): void {
@@ -392,7 +392,7 @@ async function purge(
   const { engine } = parts;
   if ((await engine.ping()) !== 'ok') throw unreachable(engine.endpoint, engine.reason);
   await parts.containers.purge(signal);
-  await removeLeftHelpers(engine, self, { isLeaving: true });
+  await removeLeftoverHelpers(engine, self, { isLeaving: true });
   await parts.surroundings.networks.keepOnly([]);
   await parts.surroundings.networkVolumes.keepOnly([]);
   await parts.network.remove();
@@ -481,14 +481,14 @@ function runtimeOf({
     pushImage: (reference, options) => images.pushes.push(reference, options),
     localImageId: async (reference) =>
       (await images.names.isGiven(reference)) ? null : await images.local.idOf(reference),
-    atRegistry: (reference) => askRegistry(engine, context.log, reference),
+    atRegistry: (reference) => lookUpInRegistry(engine, context.log, reference),
     imagePlatform: (reference) => images.local.platform(reference),
     imagePorts: (reference) => images.local.ports(reference),
     imageHints: (reference) => images.local.hints(reference),
     imageHealth: (reference) => images.local.hasHealthCheck(reference),
     imageSinceMs: (held) => images.local.sinceMs(held),
     compareImage: (reference, held) =>
-      compareWithHeld({ engine, context, local: images.local }, reference, held),
+      compareWithClusterImage({ engine, context, local: images.local }, reference, held),
     volumes: () => volumes.details(),
     removeVolume: async (name) => {
       await volumes.remove(name);
@@ -500,7 +500,7 @@ function runtimeOf({
       const { product, version, reason, endpoint } = engine;
       if (state !== 'ok') return { state, endpoint, ...version, reason };
       const info = await engine.describe();
-      const faults = product === null ? [] : engineFaults(product, info);
+      const faults = product === null ? [] : findEngineProblems(product, info);
       return { state, endpoint, ...version, dataDir: info.DockerRootDir, faults };
     },
   };

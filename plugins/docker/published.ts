@@ -64,12 +64,12 @@ export function bindOf(
   instance: DesiredInstance,
   { address, ...publishing }: Publishing & { address: string },
 ): string {
-  const ports = published(instance, publishing).map(textOf);
+  const ports = published(instance, publishing).map(formatBinding);
   return [address, ...ports.toSorted()].join(' ');
 }
 
 /** Returns why a container with the `trellis.bind` label `had` must be recreated, or null if it can be kept. */
-export function bindFault(
+export function bindMismatch(
   had: string | undefined,
   { bind, instance }: { readonly bind: string; readonly instance: DesiredInstance },
 ): string | null {
@@ -103,7 +103,7 @@ function addressOf({ reach, isPublic }: FixedPort, advertise: string): string {
   return isPublic ? '0.0.0.0' : advertise;
 }
 
-function textOf({ hostIp, hostPort, key }: PublishedPort): string {
+function formatBinding({ hostIp, hostPort, key }: PublishedPort): string {
   return `${hostIp}:${hostPort}>${key}`;
 }
 

@@ -2,14 +2,14 @@
 import { readFile } from 'node:fs/promises';
 import type { ContainerFiles } from '../files-api.ts';
 import type { Engine } from './engine.ts';
-import { shortAnswer } from './seen.ts';
+import { summarizeOutput } from './container-state.ts';
 import { exec } from './sessions.ts';
 
 const commandMsMax = 60_000;
 const outputCharsMax = 4_000;
 
 /** Triggers the reload. Returns why it failed, or null if no failure is known. Rejects if an engine call fails. */
-export async function tellToReload(
+export async function triggerReload(
   engine: Engine,
   container: { readonly id: string; readonly pid: number },
   reload: ContainerFiles['reload'],
@@ -44,13 +44,15 @@ async function runCommand(
   try {
     const session = await exec(engine, id, { command, isTty: false, signal });
     session.end();
-    let said = '';
+    let output = '';
     for await (const { bytes } of session.output)
-      said = (said + Buffer.from(bytes).toString('utf8')).slice(-outputCharsMax);
+      output = (output + Buffer.from(bytes).toString('utf8')).slice(-outputCharsMax);
     const code = await session.exitCode();
-    const last = said.trim().split('\n').at(-1)?.trim() ?? '';
+    const last = output.trim().split('\n').at(-1)?.trim() ?? '';
     if (code === 0) return null;
-    return shortAnswer(`${command[0]} exited with code ${code}${last === '' ? '' : `: ${last}`}`);
+    return summarizeOutput(
+      `${command[0]} exited with code ${code}${last === '' ? '' : `: ${last}`}`,
+    );
   } catch (error) {
     if (!late.aborted) throw error;
     return `${command[0]} did not finish within ${commandMsMax / 1_000} s`;

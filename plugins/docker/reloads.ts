@@ -10,33 +10,33 @@ import type { Observed } from './diff.ts';
 import { type Engine, pause } from './engine.ts';
 import { reasonOf } from './errors.ts';
 import type { Gates } from './gates.ts';
-import type { Described, GivenFiles, Taken } from './given-files.ts';
-import { inspected } from './inspected.ts';
+import type { InstanceSpecKey, MountedFiles, LoadedFiles } from './mounted-files.ts';
+import { inspectContainer } from './inspect-container.ts';
 import { isOurs, label } from './labels.ts';
-import { tellToReload } from './reload-signal.ts';
-import { lookAt, portsOf } from './serving.ts';
-import type { Expected, Look } from './serving.ts';
-import type { Situations } from './situations.ts';
+import { triggerReload } from './reload-signal.ts';
+import { checkReadiness, portsOf } from './container-readiness.ts';
+import type { Expected, ReadinessCheck } from './container-readiness.ts';
+import type { ProgressTracker } from './progress-tracker.ts';
 import type { Batch } from './tasks.ts';
 import { Trial } from './trial.ts';
-import type { Tries } from './tries.ts';
+import type { TrialRecords } from './trial-records.ts';
 
-const lookMs = 200;
+const pollMs = 200;
 /**
  * The minimum observation time, because a process keeps serving its previous content briefly after a reload request.
  */
 const watchMsMin = 1_000;
 /** The delay before retrying after a host or engine error. */
 const retryMs = 5_000;
-const toldMax = 100;
+const changesMax = 100;
 
 interface Parts {
   readonly engine: Engine;
   readonly context: PluginContext;
   readonly gates: Pick<Gates, 'isOpen'>;
-  readonly surroundings: { readonly given: GivenFiles };
-  readonly situations: Situations;
-  readonly tries: Tries;
+  readonly surroundings: { readonly given: MountedFiles };
+  readonly situations: ProgressTracker;
+  readonly tries: TrialRecords;
   readonly onChange: () => void;
 }
 
@@ -45,7 +45,7 @@ type WithFiles = DesiredInstance & { readonly files: ContainerFiles };
 /** The container's state before its files were changed. */
 interface Before {
   readonly expected: Expected;
-  readonly look: Look | null;
+  readonly look: ReadinessCheck | null;
 }
 
 /** The result of a reload. 'unwanted' means that it was canceled without a result. */
@@ -53,12 +53,12 @@ type Outcome = 'serves' | 'unwanted' | { readonly refusal: string };
 
 export class Reloads {
   readonly #parts: Parts;
-  readonly #given: GivenFiles;
+  readonly #given: MountedFiles;
   #wanted: ReadonlyMap<string, DesiredInstance> = new Map();
   readonly #running = new Set<string>();
   readonly #failed = new Map<string, { readonly error: unknown; readonly atMs: number }>();
   /** Changes for the next reconcile to report. */
-  readonly #told: string[] = [];
+  readonly #changes: string[] = [];
   #stopping = new AbortController();
 
   constructor(parts: Parts) {
@@ -88,10 +88,10 @@ export class Reloads {
   ): Promise<void> {
     this.#wanted = new Map(view.instances.map((one) => [one.instance, one]));
     for (const name of this.#failed.keys()) if (!this.#wanted.has(name)) this.#failed.delete(name);
-    batch.changes.push(...this.#told.splice(0));
+    batch.changes.push(...this.#changes.splice(0));
     const ours = containers.filter(({ labels }) => isOurs(labels, this.#parts.context.self));
     for (const container of ours) {
-      const made = describedBy(container);
+      const made = specKeyOf(container);
       const instance = this.#wanted.get(made.instance);
       if (instance === undefined || !container.names.includes(instance.containerName)) continue;
       if (isBusy(instance.containerName) || this.#running.has(made.instance)) continue;
@@ -108,7 +108,7 @@ export class Reloads {
     // Clean up only when idle, because a running task may be creating a container from a spec that is no longer
     // desired.
     if (view.isEarly !== true && !view.instances.some((one) => isBusy(one.containerName)))
-      await this.#given.keepOnly([...view.instances, ...containers.map(describedBy)]);
+      await this.#given.keepOnly([...view.instances, ...containers.map(specKeyOf)]);
   }
 
   async #follow(instance: WithFiles, container: Observed): Promise<void> {
@@ -124,7 +124,7 @@ export class Reloads {
     const isBack = taken?.hash === instance.files.hash;
     if (!isBack && (replacement?.mayBegin === false || this.#parts.tries.isRefused(instance)))
       return;
-    if (!this.#mayAsk(instance) && container.state !== 'created' && container.state !== 'exited')
+    if (!this.#mayQuery(instance) && container.state !== 'created' && container.state !== 'exited')
       return;
     const failed = this.#failed.get(name);
     const nowMs = this.#parts.context.clock.monotonicMs();
@@ -134,7 +134,7 @@ export class Reloads {
   }
 
   /** Whether the container can be queried. Behind a closed cgroup gate it may be frozen. */
-  #mayAsk({ exclusive }: DesiredInstance): boolean {
+  #mayQuery({ exclusive }: DesiredInstance): boolean {
     return exclusive === undefined || this.#parts.gates.isOpen(exclusive.lease);
   }
 
@@ -146,7 +146,7 @@ export class Reloads {
     try {
       situations.settle(name, { state: 'waiting', reason: 'is reloading its files' });
       const told = await this.#change(instance, container, signal);
-      if (told !== null && this.#told.length < toldMax) this.#told.push(told);
+      if (told !== null && this.#changes.length < changesMax) this.#changes.push(told);
       this.#failed.delete(name);
     } catch (error) {
       this.#failed.set(name, { error, atMs: context.clock.monotonicMs() });
@@ -168,13 +168,13 @@ export class Reloads {
     const { files, hash } = instance.files;
     const { tries } = this.#parts;
     await this.#given.fetch(instance);
-    if (!this.#mayAsk(instance)) {
+    if (!this.#mayQuery(instance)) {
       await this.#given.give(instance);
       return `updated the files of ${containerName}`;
     }
     const before = this.#given.takenBy(instance);
-    const isTold = isToBeTold(instance.files, before);
-    const was = await this.#lookBefore(instance, container);
+    const isTold = needsReload(instance.files, before);
+    const was = await this.#checkBefore(instance, container);
     if (before !== null) await this.#given.note(instance, { ...before, isTrying: true });
     await this.#given.write(
       instance,
@@ -190,7 +190,7 @@ export class Reloads {
     }
     await this.#given.write(instance, before.files, files);
     await tries.refuse(instance, outcome.refusal);
-    if (isTold) await this.#tell(instance, container.id, signal);
+    if (isTold) await this.#notify(instance, container.id, signal);
     await this.#given.note(instance, {
       files: before.files,
       hash: before.hash,
@@ -199,29 +199,29 @@ export class Reloads {
     return `restored the previous files of ${containerName} because it was not ready with the new ones (${outcome.refusal})`;
   }
 
-  async #lookBefore(instance: WithFiles, { id, labels }: Observed): Promise<Before> {
+  async #checkBefore(instance: WithFiles, { id, labels }: Observed): Promise<Before> {
     const { engine } = this.#parts;
     const address = labels[label.bind]?.split(' ')[0] ?? '';
     const expected = { address, ports: await portsOf(engine, id) };
-    return { expected, look: await lookAt(engine, instance, { container: id, expected }) };
+    return { expected, look: await checkReadiness(engine, instance, { container: id, expected }) };
   }
 
   /**
    * Tells the process to reload. `startedAt` is null if it is not running, in which case it reads the files when it
    * starts.
    */
-  async #tell(
+  async #notify(
     { files }: WithFiles,
     id: string,
     signal: AbortSignal,
     isTold = true,
   ): Promise<{ readonly startedAt: string | null; readonly fault: string | null }> {
     const { engine } = this.#parts;
-    const state = (await inspected(engine, id))?.State;
+    const state = (await inspectContainer(engine, id))?.State;
     if (state === undefined || !state.Running || state.Restarting)
       return { startedAt: null, fault: null };
     const container = { id, pid: state.Pid };
-    const fault = isTold ? await tellToReload(engine, container, files.reload, signal) : null;
+    const fault = isTold ? await triggerReload(engine, container, files.reload, signal) : null;
     return { startedAt: state.StartedAt, fault };
   }
 
@@ -231,7 +231,7 @@ export class Reloads {
     signal: AbortSignal,
   ): Promise<Outcome> {
     const { engine, context } = this.#parts;
-    const { startedAt, fault } = await this.#tell(instance, container.id, signal, isTold);
+    const { startedAt, fault } = await this.#notify(instance, container.id, signal, isTold);
     if (fault !== null) return { refusal: fault };
     if (startedAt === null || instance.replacement === undefined) return 'serves';
     const { watchMs, healthTimeoutMs } = instance.replacement;
@@ -247,8 +247,8 @@ export class Reloads {
       signal.throwIfAborted();
       const now = this.#wanted.get(instance.instance);
       const isWanted = now?.spec === instance.spec && now.files?.hash === instance.files.hash;
-      if (!isWanted || !now.isEnabled || !this.#mayAsk(instance)) return 'unwanted';
-      const look = await lookAt(engine, instance, { container: container.id, expected });
+      if (!isWanted || !now.isEnabled || !this.#mayQuery(instance)) return 'unwanted';
+      const look = await checkReadiness(engine, instance, { container: container.id, expected });
       if (look === null) return 'unwanted';
       if (look.isDone) return 'serves';
       if (!look.isRunning || look.startedAt !== startedAt)
@@ -258,12 +258,12 @@ export class Reloads {
       // Ignore earlier restarts, which have nothing to do with this content.
       const verdict = trial.judge({ ...look, restarts: 0 }, nowMs());
       if (verdict === 'serves' || typeof verdict === 'object') return verdict;
-      await pause(lookMs, signal);
+      await pause(pollMs, signal);
     }
   }
 }
 
-export function describedBy({ labels }: Pick<Observed, 'labels'>): Described {
+export function specKeyOf({ labels }: Pick<Observed, 'labels'>): InstanceSpecKey {
   return { instance: labels[label.instance] ?? '', spec: labels[label.spec] ?? '' };
 }
 
@@ -271,7 +271,7 @@ export function describedBy({ labels }: Pick<Observed, 'labels'>): Described {
  * Whether the process must be told to reload. After an interrupted attempt it always must, because its loaded content
  * is unknown.
  */
-function isToBeTold({ files }: ContainerFiles, before: Taken | null): boolean {
+function needsReload({ files }: ContainerFiles, before: LoadedFiles | null): boolean {
   return files.some(
     ({ onChange, hash }, index) =>
       onChange === 'reload' && (before?.isTrying === true || before?.files[index]?.hash !== hash),

@@ -12,17 +12,17 @@ import type { Engine } from './engine.ts';
 import { isMissing, reasonOf } from './errors.ts';
 import { isOurs, label } from './labels.ts';
 import type { Lifecycle } from './lifecycle.ts';
-import { listContainers, nameOf } from './listed.ts';
-import type { Past } from './past.ts';
-import { type Places, nextNameOf, oldNameOf, roleOf, servingNameOf } from './places.ts';
-import { type Outcome, prove } from './proof.ts';
-import { portsOf } from './serving.ts';
+import { listContainers, nameOf } from './list-containers.ts';
+import type { RunHistory } from './run-history.ts';
+import { type AddressKeys, nextNameOf, oldNameOf, roleOf, servingNameOf } from './address-keys.ts';
+import { type Outcome, runTrial } from './run-trial.ts';
+import { portsOf } from './container-readiness.ts';
 import type { SharedNetworks } from './shared-networks.ts';
-import type { Situations } from './situations.ts';
+import type { ProgressTracker } from './progress-tracker.ts';
 import type { Traffic } from './traffic.ts';
-import type { Tries } from './tries.ts';
+import type { TrialRecords } from './trial-records.ts';
 
-const words = {
+const stateMessages = {
   starting: 'is starting its new container',
   watched: 'has a new container that is ready and is being monitored before it receives traffic',
 } as const;
@@ -31,17 +31,17 @@ const words = {
  * Limits how long the host stays busy until its forwarding rules point to the new container. This keeps `--wait` from
  * returning too early.
  */
-const ledAway = { leastMs: 0, rulesMsMax: 10_000 };
+const rerouteLimits = { leastMs: 0, rulesMsMax: 10_000 };
 
 interface Parts {
   readonly engine: Engine;
   readonly context: PluginContext;
-  readonly places: Places;
+  readonly places: AddressKeys;
   readonly lifecycle: Lifecycle;
-  readonly situations: Situations;
-  readonly past: Pick<Past, 'replaced'>;
-  readonly tries: Tries;
-  readonly traffic: Pick<Traffic, 'untilNobodyIsSent'>;
+  readonly situations: ProgressTracker;
+  readonly past: Pick<RunHistory, 'replaced'>;
+  readonly tries: TrialRecords;
+  readonly traffic: Pick<Traffic, 'waitUntilUnrouted'>;
   readonly surroundings: { readonly networks: Pick<SharedNetworks, 'giveNames' | 'takeNames'> };
   readonly seen: () => SeenState;
 }
@@ -53,7 +53,11 @@ export interface SeenState {
 }
 
 /** Creates and starts a container for the instance, with its address and hosts file stored under the key `place`. */
-export type Make = (instance: DesiredInstance, view: DesiredView, place: string) => Promise<void>;
+export type CreateContainer = (
+  instance: DesiredInstance,
+  view: DesiredView,
+  place: string,
+) => Promise<void>;
 
 export class Replacement {
   readonly #parts: Parts;
@@ -75,7 +79,7 @@ export class Replacement {
    */
   async run(
     { instance, old, view }: { instance: DesiredInstance; old: Observed; view: DesiredView },
-    make: Make,
+    make: CreateContainer,
   ): Promise<string> {
     const { lifecycle, tries, situations, context, past } = this.#parts;
     const { networks } = this.#parts.surroundings;
@@ -85,7 +89,7 @@ export class Replacement {
     try {
       next = await this.#nextOf(instance, view, make);
       await tries.forget(instance);
-      outcome = await this.#prove(instance, next, old);
+      outcome = await this.#runTrial(instance, next, old);
     } catch (error) {
       // A PROGRAM_FAULT, such as a missing executable in the image, fails the new version.
       if (!(error instanceof PluginError) || error.code !== 'PROGRAM_FAULT') throw error;
@@ -101,7 +105,7 @@ export class Replacement {
         context.log.warn('docker.names-not-taken', { container: name, reason: reasonOf(error) });
       });
       context.requestReconcile(`${name} was replaced`);
-      await this.#parts.traffic.untilNobodyIsSent(old, ledAway, this.#stopping.signal);
+      await this.#parts.traffic.waitUntilUnrouted(old, rerouteLimits, this.#stopping.signal);
       return `replaced ${name}`;
     }
     next ??= await this.#find(instance);
@@ -120,7 +124,11 @@ export class Replacement {
   }
 
   /** Returns the new container, reusing one from before a daemon restart or creating it now. */
-  async #nextOf(instance: DesiredInstance, view: DesiredView, make: Make): Promise<Observed> {
+  async #nextOf(
+    instance: DesiredInstance,
+    view: DesiredView,
+    make: CreateContainer,
+  ): Promise<Observed> {
     const { lifecycle, places, context } = this.#parts;
     const name = nextNameOf(instance.containerName);
     const found = await this.#find(instance);
@@ -140,7 +148,7 @@ export class Replacement {
     return made;
   }
 
-  async #prove(instance: DesiredInstance, next: Observed, old: Observed): Promise<Outcome> {
+  async #runTrial(instance: DesiredInstance, next: Observed, old: Observed): Promise<Outcome> {
     const { engine, lifecycle, situations } = this.#parts;
     const address = next.labels[label.bind]?.split(' ')[0] ?? '';
     const candidate = {
@@ -150,13 +158,13 @@ export class Replacement {
       isWanted: () => situations.isWanted(instance),
       isReady: () => this.#parts.seen().isKnownWell(next.id),
       isAlone: () => !this.#parts.seen().isRunning(old.id),
-      onState: (state: keyof typeof words, fault: string | null) => {
-        const reason = fault === null ? words[state] : `${words[state]} (${fault})`;
+      onState: (state: keyof typeof stateMessages, fault: string | null) => {
+        const reason = fault === null ? stateMessages[state] : `${stateMessages[state]} (${fault})`;
         situations.settle(instance.instance, { state: 'waiting', reason });
       },
       onOver: () => lifecycle.start(instance, next.id),
     };
-    return await prove(candidate, this.#parts, this.#stopping.signal);
+    return await runTrial(candidate, this.#parts, this.#stopping.signal);
   }
 
   async #takeOver(instance: DesiredInstance, next: Observed, old: Observed): Promise<void> {

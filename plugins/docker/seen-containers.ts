@@ -9,10 +9,15 @@ import { isMissing, reasonOf } from './errors.ts';
 import { Limiter } from './files.ts';
 import type { Gates } from './gates.ts';
 import { label } from './labels.ts';
-import type { LastEnds } from './last-ends.ts';
-import type { Past } from './past.ts';
-import { besideOf } from './places.ts';
-import { type Seen, engineAnswerOf, toSeen, toSeenListed } from './seen.ts';
+import type { LastExits } from './last-exits.ts';
+import type { RunHistory } from './run-history.ts';
+import { replacementRoleOf } from './address-keys.ts';
+import {
+  type ContainerState,
+  healthCheckOutput,
+  fromInspection,
+  fromListEntry,
+} from './container-state.ts';
 
 /**
  * Matches the limit on concurrent starts, because an inspection of a starting container blocks until the start
@@ -23,13 +28,13 @@ const inspectsMax = 16;
  * How many times, and how often, to poll the container list until it reflects an event. The interval grows if the
  * engine is slow.
  */
-const listLooksMax = 150;
-const quickLooks = 40;
-const listLookMs = 25;
-const slowLookMs = 250;
+const listPollsMax = 150;
+const quickPolls = 40;
+const listPollMs = 25;
+const slowPollMs = 250;
 
 /** A pending engine query about one container. */
-interface Question {
+interface Query {
   /** The container's state in the list, or '' if it has changed since. */
   readonly listed: string;
   /** True to use only the container list instead of an inspection. See `exclusive.ts`. */
@@ -45,11 +50,11 @@ export class SeenContainers {
   readonly #context: PluginContext;
   readonly #network: string;
   readonly #gates: Gates;
-  readonly #lastEnds: LastEnds;
-  readonly #past: Past;
+  readonly #lastEnds: LastExits;
+  readonly #past: RunHistory;
   readonly #inspects = new Limiter(inspectsMax);
-  readonly #all = new Map<string, Seen>();
-  readonly #inspecting = new Map<string, Question & { work: Promise<void> }>();
+  readonly #all = new Map<string, ContainerState>();
+  readonly #inspecting = new Map<string, Query & { work: Promise<void> }>();
   #isStopped = false;
 
   constructor(parts: {
@@ -57,8 +62,8 @@ export class SeenContainers {
     context: PluginContext;
     network: { readonly name: string };
     gates: Gates;
-    lastEnds: LastEnds;
-    past: Past;
+    lastEnds: LastExits;
+    past: RunHistory;
   }) {
     this.#engine = parts.engine;
     this.#context = parts.context;
@@ -73,11 +78,11 @@ export class SeenContainers {
     this.#isStopped = true;
   }
 
-  all(): readonly Seen[] {
+  all(): readonly ContainerState[] {
     return [...this.#all.values()];
   }
 
-  get(id: string): Seen | undefined {
+  get(id: string): ContainerState | undefined {
     return this.#all.get(id);
   }
 
@@ -91,7 +96,7 @@ export class SeenContainers {
   }
 
   /** Returns a container's address. One that shares another container's network has that container's address. */
-  addressOf({ joins, address }: Seen): string | null {
+  addressOf({ joins, address }: ContainerState): string | null {
     return joins === null ? address : (this.#all.get(joins)?.address ?? null);
   }
 
@@ -99,7 +104,7 @@ export class SeenContainers {
    * Refreshes a container's state. Only one query per container runs at a time, so responses stay in order and a burst
    * of events causes just one more query. Never rejects.
    */
-  inspect(id: string, how: Omit<Question, 'isStale'>): Promise<void> {
+  inspect(id: string, how: Omit<Query, 'isStale'>): Promise<void> {
     const running = this.#inspecting.get(id);
     if (running !== undefined) {
       running.isStale = true;
@@ -112,7 +117,7 @@ export class SeenContainers {
     return entry.work;
   }
 
-  async #inspectUntilFresh(id: string, entry: Question): Promise<void> {
+  async #inspectUntilFresh(id: string, entry: Query): Promise<void> {
     do {
       entry.isStale = false;
       try {
@@ -125,7 +130,7 @@ export class SeenContainers {
     } while (entry.isStale && !this.#isStopped);
   }
 
-  async #inspectOnce(id: string, entry: Question): Promise<void> {
+  async #inspectOnce(id: string, entry: Query): Promise<void> {
     const info = await this.#inspects.run(() =>
       this.#engine.call(
         `inspect ${id}`,
@@ -133,20 +138,20 @@ export class SeenContainers {
         { mayBlock: true },
       ),
     );
-    this.#remember(toSeen(info, this.#network, entry.isStale ? '' : entry.listed));
+    this.#remember(fromInspection(info, this.#network, entry.isStale ? '' : entry.listed));
   }
 
   /**
    * Polls the container list until it matches the latest event. The engine sends events shortly before its list
    * reflects them.
    */
-  async #listUntilTrue(id: string, entry: Question): Promise<void> {
-    for (let looks = 0; looks < listLooksMax && !this.#isStopped; looks++) {
+  async #listUntilTrue(id: string, entry: Query): Promise<void> {
+    for (let polls = 0; polls < listPollsMax && !this.#isStopped; polls++) {
       await this.#listOne(id);
       const seen = this.#all.get(id);
       const { isRunning } = entry;
       if (isRunning === undefined || seen === undefined || seen.isRunning === isRunning) return;
-      const pauseMs = looks < quickLooks ? listLookMs : slowLookMs;
+      const pauseMs = polls < quickPolls ? listPollMs : slowPollMs;
       await new Promise((resolve) => setTimeout(resolve, pauseMs));
     }
   }
@@ -164,16 +169,16 @@ export class SeenContainers {
   take(info: ContainerInfo): void {
     const wallMs = this.#context.clock.wallMs();
     const before = this.#all.get(info.Id);
-    this.#remember(toSeenListed(info, { network: this.#network, before, wallMs }));
+    this.#remember(fromListEntry(info, { network: this.#network, before, wallMs }));
   }
 
-  #remember(seen: Seen): void {
+  #remember(seen: ContainerState): void {
     this.#all.set(seen.id, seen);
     if (seen.ended !== null) {
       if (this.isGateClosed(seen.labels)) this.#lastEnds.gateIsClosed(seen.id, seen.ended);
       this.#lastEnds.saw(seen.id, seen.ended);
     }
-    if (seen.run !== null && besideOf(seen.name) === null)
+    if (seen.run !== null && replacementRoleOf(seen.name) === null)
       this.#past.found(seen.id, seen.labels[label.instance] ?? '', seen.run);
   }
 
@@ -187,7 +192,7 @@ export class SeenContainers {
         { mayBlock: true },
       );
       const seen = this.#all.get(id);
-      if (seen !== undefined) this.#all.set(id, { ...seen, engineAnswer: engineAnswerOf(info) });
+      if (seen !== undefined) this.#all.set(id, { ...seen, engineAnswer: healthCheckOutput(info) });
     } catch (error) {
       // The container's cgroup gate has closed or the container is gone, so its health no longer matters.
       this.#context.log.debug('docker.inspect-failed', { id, reason: reasonOf(error) });

@@ -19,7 +19,7 @@ const sharedLabel = ':container_file_t:s0';
  * SELinux types that a path only inherits from its location. Any other type was set for a specific program, such as
  * Samba, and is not changed.
  */
-const typesOfPlaces: ReadonlySet<string> = new Set([
+const inheritedTypes: ReadonlySet<string> = new Set([
   'container_file_t',
   'default_t',
   'mnt_t',
@@ -32,7 +32,7 @@ const typesOfPlaces: ReadonlySet<string> = new Set([
   'var_run_t',
   'var_t',
 ]);
-const lookMsMax = 10_000;
+const statMsMax = 10_000;
 /** The timeout for relabeling, which writes to every file but happens only once. */
 const labelMsMax = 600_000;
 const outputCharsMax = 1 << 20;
@@ -70,12 +70,12 @@ export class SelinuxLabels {
     // Skip a missing path, which the engine will report.
     const real = await realpath(path).catch(() => null);
     if (real === null) return;
-    const limits = { charsMax: outputCharsMax, timeoutMs: lookMsMax };
+    const limits = { charsMax: outputCharsMax, timeoutMs: statMsMax };
     const looked = await this.#launch('stat', ['--format=%C', '--', real], limits);
     const label = looked.stdout.trim();
     if (label.endsWith(sharedLabel)) return;
     const type = label.split(':')[2] ?? '';
-    if (looked.code === 0 && !typesOfPlaces.has(type)) {
+    if (looked.code === 0 && !inheritedTypes.has(type)) {
       this.#log.warn('docker.label-left-alone', { path, label });
       return;
     }

@@ -6,14 +6,14 @@ import { isMissing } from './errors.ts';
 import { hangUp } from './hang-up.ts';
 import type { LogPiece } from './output-lines.ts';
 
-const lastWordsLines = 5;
-const lastWordsMsMax = 10_000;
+const lastOutputLines = 5;
+const lastOutputMsMax = 10_000;
 
 type Chunk = LogPiece;
 
 const frameHeaderBytes = 8;
 /** How long to poll for an exit code, which the engine learns shortly after the output ends. */
-const exitLookMsMax = 5_000;
+const exitPollMsMax = 5_000;
 
 export async function* logs(
   engine: Engine,
@@ -67,9 +67,9 @@ export async function* logs(
  * Converts a timestamp to seconds with all nine decimals. A number would lose precision, and an earlier line would be
  * returned twice.
  */
-export function secondsOf(moment: string): string {
-  const [, fraction = ''] = /\.(\d+)/.exec(moment) ?? [];
-  return `${Math.floor(Date.parse(moment) / 1000)}.${fraction.padEnd(9, '0')}`;
+export function secondsOf(timestamp: string): string {
+  const [, fraction = ''] = /\.(\d+)/.exec(timestamp) ?? [];
+  return `${Math.floor(Date.parse(timestamp) / 1000)}.${fraction.padEnd(9, '0')}`;
 }
 
 /** The prefix of the timestamp that the engine reports for "never". */
@@ -91,10 +91,10 @@ export async function startedAt(engine: Engine, containerId: string): Promise<st
  * Returns the last log lines of an exited container, without inspecting it (see `logs`). Rejects if the engine call
  * fails.
  */
-export async function lastWords(engine: Engine, containerId: string): Promise<string> {
-  const signal = AbortSignal.timeout(lastWordsMsMax);
+export async function lastOutput(engine: Engine, containerId: string): Promise<string> {
+  const signal = AbortSignal.timeout(lastOutputMsMax);
   const parts: Uint8Array[] = [];
-  const options = { follow: false, tail: lastWordsLines, signal };
+  const options = { follow: false, tail: lastOutputLines, signal };
   for await (const { bytes } of logs(engine, containerId, options, true)) parts.push(bytes);
   return Buffer.concat(parts).toString('utf8');
 }
@@ -139,7 +139,7 @@ export async function exec(
     output: demux(untilAborted(stream, options.signal), options.isTty),
     write: async (bytes) => {
       if (stream.writableEnded || stream.destroyed || stream.write(bytes)) return;
-      await roomIn(stream);
+      await waitForDrain(stream);
     },
     end: () => void stream.end(),
     resize: async (columns, rows) => {
@@ -153,7 +153,7 @@ export async function exec(
 }
 
 /** Resolves when the command has consumed its buffered input or will never read again. */
-async function roomIn(stream: Duplex): Promise<void> {
+async function waitForDrain(stream: Duplex): Promise<void> {
   const { promise, resolve } = Promise.withResolvers<void>();
   const ends = ['drain', 'close', 'error'] as const;
   for (const event of ends) stream.once(event, resolve);
@@ -170,7 +170,7 @@ async function exitCodeOf(
     signal.throwIfAborted();
     const { Running, ExitCode } = await engine.call('report an exit code', () => exec.inspect());
     if (!Running && ExitCode !== null) return ExitCode;
-    if (waitedMs >= exitLookMsMax)
+    if (waitedMs >= exitPollMsMax)
       throw new PluginError(
         'ENGINE_REFUSED',
         { action: 'report an exit code', reason: 'the command is still running' },

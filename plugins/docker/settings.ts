@@ -2,7 +2,7 @@
 import type { ContainerCreateOptions, HostConfig } from 'dockerode';
 import type { ContainerSettings } from '../../crdt/containers/container-settings.ts';
 import type { DesiredInstance } from '../api.ts';
-import { deviceSettings } from './host-parts.ts';
+import { deviceSettings } from './host-resources.ts';
 
 const ownLabel = /^trellis\./;
 const logSizeDefault = '10m';

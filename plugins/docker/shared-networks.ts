@@ -10,7 +10,7 @@ import type { DesiredInstance, DesiredView, PluginContext } from '../api.ts';
 import { PluginError } from '../api.ts';
 import type { Engine } from './engine.ts';
 import { isMissing, reasonOf, statusOf } from './errors.ts';
-import { inspected } from './inspected.ts';
+import { inspectContainer } from './inspect-container.ts';
 import { mtuOptions } from './mtu.ts';
 import { type SharedNetwork, endpointOf } from './namespaces.ts';
 import {
@@ -19,7 +19,7 @@ import {
   overlaps,
   parseAddress,
   parseSubnet,
-  rangeBeside,
+  dynamicRange,
 } from './subnets.ts';
 import { usedSubnets } from './used-subnets.ts';
 
@@ -110,29 +110,29 @@ export class SharedNetworks {
 
   /** Adds the instance's DNS aliases to a container that was connected without them. */
   async giveNames(instance: DesiredInstance, containerId: string): Promise<void> {
-    const found = await inspected(this.#engine, containerId);
-    for (const network of this.of(instance)) await this.#connectAnew(network, found);
+    const found = await inspectContainer(this.#engine, containerId);
+    for (const network of this.of(instance)) await this.#forceConnect(network, found);
   }
 
   /** Removes a container's DNS aliases. Existing connections to it are not affected. */
   async takeNames(containerId: string): Promise<void> {
-    const found = await inspected(this.#engine, containerId);
+    const found = await inspectContainer(this.#engine, containerId);
     const names = Object.keys(found?.NetworkSettings.Networks ?? {});
     for (const name of names.filter((one) => one.startsWith(this.#prefix)))
-      await this.#connectAnew({ name, aliases: [] }, found);
+      await this.#forceConnect({ name, aliases: [] }, found);
   }
 
   /** Connects a container with exactly this address and these aliases, whether or not it is currently connected. */
   async reconnect(network: SharedNetwork, found: ContainerInspectInfo): Promise<void> {
     if (network.name.startsWith(this.#prefix)) await this.#ensure(network);
-    await this.#connectAnew(network, found);
+    await this.#forceConnect(network, found);
   }
 
   /**
    * Reconnects a container, because Docker only sets aliases on connect. Keeping the same address preserves its open
    * connections.
    */
-  async #connectAnew(network: SharedNetwork, found: ContainerInspectInfo | null): Promise<void> {
+  async #forceConnect(network: SharedNetwork, found: ContainerInspectInfo | null): Promise<void> {
     if (found === null) return;
     const { name } = network;
     const address = found.NetworkSettings.Networks[name]?.IPAddress;
@@ -236,7 +236,7 @@ export class SharedNetworks {
   /** Creates a network. Returns null on success, or the reason why the engine rejected this subnet. */
   async #create(name: string, subnet: Subnet): Promise<string | null> {
     const fixed = this.#fixed.map(parseAddress).filter((address) => address !== null);
-    const config = { Subnet: formatSubnet(subnet), ...rangeBeside(subnet, fixed) };
+    const config = { Subnet: formatSubnet(subnet), ...dynamicRange(subnet, fixed) };
     const options = {
       Name: name,
       Driver: 'bridge',

@@ -1,11 +1,11 @@
 /** Converts a desired instance to Docker's container create options. No side effects. */
 import type { ContainerCreateOptions, MountPropagation, MountSettings } from 'dockerode';
-import { cpuMin, memoryBytesMin } from '../../crdt/least-resources.ts';
+import { cpuMin, memoryBytesMin } from '../../crdt/resource-minimums.ts';
 import type { DesiredInstance, DesiredView, PortForwarding } from '../api.ts';
 import { isHere } from '../shared/addresses.ts';
-import { type HostMount, hostMounts } from './host-parts.ts';
-import { servesText } from './descriptions.ts';
-import { joinedText } from './joined.ts';
+import { type HostMount, hostMounts } from './host-resources.ts';
+import { servesText } from './container-specs.ts';
+import { joinedText } from './joined-containers.ts';
 import { label } from './labels.ts';
 import { type NetworkPlace, networkOptions } from './namespaces.ts';
 import { hostSettings, labelsOf, settingsOptions } from './settings.ts';

@@ -13,18 +13,18 @@ import { chmod, chown, mkdir, mkdtemp, opendir, readdir, rename, rm, stat } from
 import { execFile } from 'node:child_process';
 import { basename, dirname, join, relative } from 'node:path';
 import { promisify } from 'node:util';
-import { copiedName, goneWords } from '../../crdt/storage-path.ts';
+import { replicatedName, missingDirectoryMessage } from '../../crdt/storage-path.ts';
 import type { DesiredMount, DesiredStorage, PluginContext } from '../api.ts';
-import { bringFile } from './brought-files.ts';
-import { unpack } from './carried-files.ts';
-import type { CarriedFiles } from './carried-files.ts';
+import { deployWritableFile } from './writable-files.ts';
+import { unpack } from './deployed-files.ts';
+import type { DeployedFiles } from './deployed-files.ts';
 import type { Engine } from './engine.ts';
 import { isMissing, reasonOf } from './errors.ts';
-import { helperName } from './helpers.ts';
+import { helperName } from './helper-containers.ts';
 import { ImageUsers } from './image-users.ts';
 
 /** The timeout for copying a part's initial content. */
-const beginTimeoutMs = 600_000;
+const initTimeoutMs = 600_000;
 const run = promisify(execFile);
 
 /** The sources of a part's initial content and owner, other than files deployed with the service. */
@@ -43,13 +43,13 @@ export class StorageParts {
   readonly #engine: Engine;
   readonly #context: PluginContext;
   readonly #users: ImageUsers;
-  readonly #carried: CarriedFiles;
+  readonly #carried: DeployedFiles;
   /** The parts being prepared, because two containers may share a part and start at the same time. */
   readonly #making = new Map<string, Promise<void>>();
   /** The names of replicated storage, by path. */
   #copied: ReadonlyMap<string, string | undefined> = new Map();
 
-  constructor(parts: { engine: Engine; context: PluginContext; carried: CarriedFiles }) {
+  constructor(parts: { engine: Engine; context: PluginContext; carried: DeployedFiles }) {
     this.#engine = parts.engine;
     this.#carried = parts.carried;
     this.#context = parts.context;
@@ -57,7 +57,7 @@ export class StorageParts {
   }
 
   follow(storage: readonly DesiredStorage[]): void {
-    this.#copied = new Map(storage.map((one) => [one.path, copiedName(one)]));
+    this.#copied = new Map(storage.map((one) => [one.path, replicatedName(one)]));
   }
 
   /** Creates and initializes the mounted parts, parent directories first. */
@@ -77,7 +77,7 @@ export class StorageParts {
    * because the process may work anyway.
    */
   async #giveToUser(directory: string, origin: Origin): Promise<void> {
-    if (!(await isNewOfRoot(directory))) return;
+    if (!(await isEmptyAndRootOwned(directory))) return;
     const ids = await this.#users.idsOf(await origin.imageId(), origin.user);
     if (ids === null) return;
     try {
@@ -93,18 +93,18 @@ export class StorageParts {
     if (isBrought === true && typeof begin === 'object') {
       await this.#makeParents(storage, dirname(source));
       const from = await this.#carried.contentOf(begin.blob);
-      return await bringFile({ from, to: source, log: this.#context.log });
+      return await deployWritableFile({ from, to: source, log: this.#context.log });
     }
     // Deployed files initialize a part only once. Files from the image initialize it whenever it is empty, as with
     // Docker volumes.
-    const isBegun = begin === 'image' ? !(await isEmpty(source)) : await isThere(source);
+    const isBegun = begin === 'image' ? !(await isEmpty(source)) : await exists(source);
     if (isBegun) return;
     await this.#makeParents(storage, dirname(source));
     const former = begin === 'image' ? await origin.formerly(target) : null;
     if (former !== null) return await this.#takeOver(former, source);
     if (begin === 'nothing') await mkdir(source, { recursive: true, mode: 0o755 });
     else
-      await this.#beginWith(source, async (directory) =>
+      await this.#initialize(source, async (directory) =>
         begin === 'image'
           ? await this.#copyFromImage({ imageId: await origin.imageId(), target, directory })
           : await unpack(this.#context, { blob: begin.blob, directory }),
@@ -113,8 +113,8 @@ export class StorageParts {
 
   /** Creates parent directories inside the storage, but never the storage itself, because its disk may be unmounted. */
   async #makeParents(storage: string, directory: string): Promise<void> {
-    if (!(await isThere(storage)))
-      throw new Error(`${storage} ${goneWords(storage, this.#copied.get(storage))}`);
+    if (!(await exists(storage)))
+      throw new Error(`${storage} ${missingDirectoryMessage(storage, this.#copied.get(storage))}`);
     if (relative(storage, directory).startsWith('..')) return;
     await mkdir(directory, { recursive: true, mode: 0o755 });
   }
@@ -128,9 +128,9 @@ export class StorageParts {
       await rename(former, source);
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== 'EXDEV') throw error;
-      return await this.#beginWith(source, async (directory) => {
+      return await this.#initialize(source, async (directory) => {
         const content = join(directory, 'content');
-        await run('cp', ['-a', '--', former, content], { timeout: beginTimeoutMs });
+        await run('cp', ['-a', '--', former, content], { timeout: initTimeoutMs });
         return content;
       });
     }
@@ -139,12 +139,12 @@ export class StorageParts {
   }
 
   /** Initializes a part through a temporary directory. `fill` writes the content there and returns its path. */
-  async #beginWith(source: string, fill: (directory: string) => Promise<string>): Promise<void> {
+  async #initialize(source: string, fill: (directory: string) => Promise<string>): Promise<void> {
     const directory = await mkdtemp(join(dirname(source), `.trellis-${basename(source)}-`));
     try {
       await chmod(directory, 0o755);
       const content = await fill(directory);
-      if (await isThere(source)) await pourInto(source, content);
+      if (await exists(source)) await moveContentInto(source, content);
       else await rename(content, source);
     } finally {
       await rm(directory, { recursive: true, force: true });
@@ -158,7 +158,7 @@ export class StorageParts {
   }): Promise<string> {
     const name = helperName(this.#context.self, 'begin');
     const { docker } = this.#engine;
-    const options = { timeoutMs: beginTimeoutMs };
+    const options = { timeoutMs: initTimeoutMs };
     await this.#engine.call(`create volume ${name}`, () =>
       docker.createVolume({
         Name: name,
@@ -197,7 +197,7 @@ export class StorageParts {
   }
 }
 
-async function isThere(path: string): Promise<boolean> {
+async function exists(path: string): Promise<boolean> {
   return await stat(path).then(
     () => true,
     (error: NodeJS.ErrnoException) => {
@@ -211,7 +211,7 @@ async function isThere(path: string): Promise<boolean> {
  * Moves content into an existing empty directory instead of replacing it, because another container may already have it
  * mounted.
  */
-async function pourInto(directory: string, from: string): Promise<void> {
+async function moveContentInto(directory: string, from: string): Promise<void> {
   const { uid, gid, mode } = await stat(from);
   for (const name of await readdir(from)) await rename(join(from, name), join(directory, name));
   await chown(directory, uid, gid);
@@ -219,7 +219,7 @@ async function pourInto(directory: string, from: string): Promise<void> {
 }
 
 /** Whether a directory is empty and owned by root. The `lost+found` of a freshly formatted disk is ignored. */
-async function isNewOfRoot(directory: string): Promise<boolean> {
+async function isEmptyAndRootOwned(directory: string): Promise<boolean> {
   // Skip a missing directory, which the engine will report.
   const found = await stat(directory).catch(() => null);
   if (found === null || !found.isDirectory() || found.uid !== 0) return false;

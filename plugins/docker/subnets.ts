@@ -55,7 +55,7 @@ const halvingsMax = 6;
  * Finds a range without static addresses from which the engine can assign dynamic ones. Otherwise the first container
  * to start could take another container's static address. Returns no options if there are no static addresses.
  */
-export function rangeBeside(
+export function dynamicRange(
   subnet: Subnet,
   chosen: readonly number[],
 ): { Gateway?: string; IPRange?: string } {

@@ -7,7 +7,7 @@
  */
 import type { ItemFailure } from '../api.ts';
 
-export interface Piece {
+export interface Task {
   /** The container's name, which is the key of its task queue. */
   readonly container: string;
   /** The item under which a failure is reported: an instance, or a container that is being removed. */
@@ -71,31 +71,30 @@ export class Tasks {
   }
 
   /** Starts a task, unless one is already running for its container. Never rejects. */
-  start(piece: Piece, batch: Batch): Promise<void> {
-    const running = this.#running.get(piece.container);
+  start(task: Task, batch: Batch): Promise<void> {
+    const running = this.#running.get(task.container);
     if (running !== undefined) return running;
     // The item's last failure has not been reported yet. Report it before retrying, so that the caller's backoff
     // applies.
-    if (this.#late.has(piece.item)) return Promise.resolve();
-    const work = piece
+    if (this.#late.has(task.item)) return Promise.resolve();
+    const work = task
       .run()
       .then(
-        (change) => this.#end(piece, batch, { change }),
-        (error: unknown) =>
-          this.#end(piece, batch, { failure: this.#toFailure(piece.item, error) }),
+        (change) => this.#end(task, batch, { change }),
+        (error: unknown) => this.#end(task, batch, { failure: this.#toFailure(task.item, error) }),
       )
-      .finally(() => this.#running.delete(piece.container));
-    this.#running.set(piece.container, work);
+      .finally(() => this.#running.delete(task.container));
+    this.#running.set(task.container, work);
     // Request the reconcile only after the entry is removed, so that it sees the container as idle.
     void work.then(() => {
-      if (batch.isOver) this.#onLateEnd(piece.item);
+      if (batch.isOver) this.#onLateEnd(task.item);
     });
     return work;
   }
 
-  #end(piece: Piece, batch: Batch, result: { change?: string; failure?: ItemFailure }): void {
+  #end(task: Task, batch: Batch, result: { change?: string; failure?: ItemFailure }): void {
     if (result.failure !== undefined) {
-      if (batch.isOver) this.#late.set(piece.item, result.failure);
+      if (batch.isOver) this.#late.set(task.item, result.failure);
       else batch.failures.push(result.failure);
     } else if (result.change !== undefined) {
       if (!batch.isOver) batch.changes.push(result.change);

@@ -4,11 +4,11 @@
 import type { PluginContext, PortForwarding } from '../api.ts';
 import type { Observed } from './diff.ts';
 import { type Engine, pause } from './engine.ts';
-import { inspected } from './inspected.ts';
+import { inspectContainer } from './inspect-container.ts';
 import { label } from './labels.ts';
 import { hasClients } from './tcp-list.ts';
 
-const lookMs = 250;
+const pollMs = 250;
 const procDir = '/proc';
 
 export interface Limits {
@@ -41,39 +41,39 @@ export class Traffic {
    * Resolves when the container has drained and may be stopped. Rejects if the signal aborts or an engine call fails.
    */
   async isGone(container: Observed, limits: Limits, signal: AbortSignal): Promise<void> {
-    await this.untilNobodyIsSent(container, limits, signal);
-    await this.#untilAlone(container.id, limits.drainMs, signal);
+    await this.waitUntilUnrouted(container, limits, signal);
+    await this.#waitForDisconnect(container.id, limits.drainMs, signal);
     const address = addressOf(container);
     if (address !== '') await this.#options.forwarding()?.forgetClosed(address, signal);
     signal.throwIfAborted();
   }
 
   /** Resolves when no forwarding rule on this host points to the container. Rejects if the signal aborts. */
-  async untilNobodyIsSent(
+  async waitUntilUnrouted(
     container: Observed,
     { leastMs, rulesMsMax }: Omit<Limits, 'drainMs'>,
     signal: AbortSignal,
   ): Promise<void> {
     const address = addressOf(container);
-    const beganMs = this.#nowMs();
+    const startedMs = this.#nowMs();
     let freeMs: number | null = null;
     for (;;) {
       const nowMs = this.#nowMs();
       const isLed = this.#options.forwarding()?.leadsTo(address) === true;
       freeMs = isLed ? null : (freeMs ?? nowMs);
       if (freeMs !== null && nowMs - freeMs >= leastMs) return;
-      if (nowMs - beganMs >= Math.max(rulesMsMax, leastMs)) return;
-      await rest(signal);
+      if (nowMs - startedMs >= Math.max(rulesMsMax, leastMs)) return;
+      await waitForNextPoll(signal);
     }
   }
 
-  async #untilAlone(id: string, drainMs: number, signal: AbortSignal): Promise<void> {
+  async #waitForDisconnect(id: string, drainMs: number, signal: AbortSignal): Promise<void> {
     const untilMs = this.#nowMs() + drainMs;
     while (this.#nowMs() < untilMs) {
-      const { Pid: pid = 0 } = (await inspected(this.#options.engine, id))?.State ?? {};
+      const { Pid: pid = 0 } = (await inspectContainer(this.#options.engine, id))?.State ?? {};
       // A PID of 0 means that the container is not running.
       if (pid === 0 || (await hasClients(procDir, pid, id)) === false) return;
-      await rest(signal);
+      await waitForNextPoll(signal);
     }
   }
 
@@ -86,7 +86,7 @@ function addressOf({ labels }: Observed): string {
   return labels[label.bind]?.split(' ')[0] ?? '';
 }
 
-async function rest(signal: AbortSignal): Promise<void> {
-  await pause(lookMs, signal);
+async function waitForNextPoll(signal: AbortSignal): Promise<void> {
+  await pause(pollMs, signal);
   signal.throwIfAborted();
 }

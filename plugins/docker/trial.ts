@@ -2,16 +2,16 @@
  * Evaluates a new container from successive readiness checks, and decides whether it has been ready for long enough or
  * has failed. No side effects.
  */
-import type { Look } from './serving.ts';
+import type { ReadinessCheck } from './container-readiness.ts';
 
 /** The trial fails after the process has exited this many times. */
-const endsMax = 3;
+const exitsMax = 3;
 /**
  * A container that was ready fails after this many consecutive failed checks, which only count if they are at least
- * `badLookMs` apart.
+ * `failedCheckGapMs` apart.
  */
-const badLooksMax = 3;
-const badLookMs = 1_000;
+const failedChecksMax = 3;
+const failedCheckGapMs = 1_000;
 
 export type Verdict = 'starting' | 'watched' | 'serves' | { readonly refusal: string };
 
@@ -33,25 +33,26 @@ export class Trial {
     this.#untilMs = untilMs;
   }
 
-  judge(look: Look, nowMs: number): Verdict {
-    const { fault } = look;
-    const hasEnded = this.#countEnds(look);
-    if (hasEnded && !look.isRunning && fault !== null) this.#lastEnd = fault;
-    const isOver = this.#ends >= endsMax || (hasEnded && this.#hasServed) || look.isFinal === true;
+  judge(check: ReadinessCheck, nowMs: number): Verdict {
+    const { fault } = check;
+    const hasEnded = this.#countExits(check);
+    if (hasEnded && !check.isRunning && fault !== null) this.#lastEnd = fault;
+    const isOver =
+      this.#ends >= exitsMax || (hasEnded && this.#hasServed) || check.isFinal === true;
     if (isOver) return { refusal: this.#lastEnd };
     if (fault === null) return this.#good(nowMs);
     this.#sinceMs = null;
-    if (this.#hasServed && nowMs - this.#bad.atMs >= badLookMs)
+    if (this.#hasServed && nowMs - this.#bad.atMs >= failedCheckGapMs)
       this.#bad = { count: this.#bad.count + 1, atMs: nowMs };
     const limitMs = this.#untilMs + (this.#hasServed ? this.#watchMs : 0);
-    if (this.#bad.count >= badLooksMax) return { refusal: fault };
+    if (this.#bad.count >= failedChecksMax) return { refusal: fault };
     if (nowMs < limitMs) return 'starting';
     // Report the last exit if there was one. A failed check between two restarts is only a symptom.
     return { refusal: this.#ends > 0 ? this.#lastEnd : fault };
   }
 
   /** Updates the exit count, and returns whether the process has exited again. */
-  #countEnds({ startedAt, isRunning, isDone, restarts }: Look): boolean {
+  #countExits({ startedAt, isRunning, isDone, restarts }: ReadinessCheck): boolean {
     this.#starts.add(startedAt);
     const over = Math.max(this.#starts.size - 1, restarts) + (isRunning || isDone ? 0 : 1);
     const before = this.#ends;

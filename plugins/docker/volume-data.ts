@@ -19,7 +19,7 @@ const entriesMax = 5_000;
  * The maximum number of volumes whose initial content is recorded. The oldest records are dropped first, and those
  * volumes count as having data.
  */
-const beginningsMax = 1_000;
+const initialContentsMax = 1_000;
 
 /** A fingerprint of a volume's files. Empty directories do not count as content. */
 interface Content {
@@ -34,7 +34,7 @@ export class VolumeData {
   readonly #log: PluginContext['log'];
   readonly #file: string;
   /** The initial content that the image provided, by volume name. */
-  readonly #beginnings: Map<string, Content>;
+  readonly #initialContents: Map<string, Content>;
   /** Volumes that were empty just before their container was created. */
   readonly #empty = new Set<string>();
   /** Volumes that are known to contain data and are not scanned again. */
@@ -43,7 +43,7 @@ export class VolumeData {
   constructor({ log, stateDir }: Pick<PluginContext, 'log' | 'stateDir'>) {
     this.#log = log;
     this.#file = join(stateDir, 'volume-beginnings.json');
-    this.#beginnings = readBeginnings(readJson(this.#file));
+    this.#initialContents = parseInitialContents(readJson(this.#file));
   }
 
   /** Call this before creating a container with the volume. `directory` is null if the volume does not exist yet. */
@@ -63,17 +63,17 @@ export class VolumeData {
     this.#empty.delete(name);
     const content = await this.#contentOf(directory, entriesMax);
     if (content === null) return;
-    this.#beginnings.delete(name);
-    this.#beginnings.set(name, content);
-    const [oldest] = this.#beginnings.keys();
-    if (this.#beginnings.size > beginningsMax && oldest !== undefined)
-      this.#beginnings.delete(oldest);
+    this.#initialContents.delete(name);
+    this.#initialContents.set(name, content);
+    const [oldest] = this.#initialContents.keys();
+    if (this.#initialContents.size > initialContentsMax && oldest !== undefined)
+      this.#initialContents.delete(oldest);
     await this.#keep();
   }
 
   async holdsData(name: string, directory: string): Promise<boolean> {
     if (this.#full.has(name)) return true;
-    const { files, hash } = this.#beginnings.get(name) ?? nothing;
+    const { files, hash } = this.#initialContents.get(name) ?? nothing;
     const now = await this.#contentOf(directory, files);
     if (now?.hash === hash) return false;
     this.#full.add(name);
@@ -84,7 +84,7 @@ export class VolumeData {
   forget(names: readonly string[]): void {
     for (const name of names) {
       this.#full.delete(name);
-      this.#beginnings.delete(name);
+      this.#initialContents.delete(name);
     }
   }
 
@@ -99,7 +99,7 @@ export class VolumeData {
   }
 
   async #keep(): Promise<void> {
-    const beginnings = Object.fromEntries(this.#beginnings);
+    const beginnings = Object.fromEntries(this.#initialContents);
     await writeFileAtomic(this.#file, JSON.stringify({ v: 1, beginnings }));
   }
 }
@@ -125,7 +125,7 @@ async function contentOf(directory: string, filesMax: number): Promise<Content |
   return { files, hash: hash.digest('hex') };
 }
 
-function readBeginnings(raw: unknown): Map<string, Content> {
+function parseInitialContents(raw: unknown): Map<string, Content> {
   const { beginnings } = (raw ?? {}) as { beginnings?: unknown };
   const known = Object.entries((beginnings ?? {}) as Record<string, Partial<Content> | null>);
   return new Map(

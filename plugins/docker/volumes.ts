@@ -38,8 +38,8 @@ const sizesTimeoutMs = 20_000;
  * The minimum interval between scans of volumes that have no data yet. Data ties a service to this host, so it must be
  * noticed quickly. The interval grows if a scan is slow.
  */
-const dataLookMsMin = 2_000;
-const dataLookShare = 50;
+const dataScanMsMin = 2_000;
+const dataScanFactor = 50;
 
 export class Volumes {
   readonly #engine: Engine;
@@ -55,7 +55,7 @@ export class Volumes {
   /** Each volume's directory on the host, as of the last scan. */
   #directories: ReadonlyMap<string, string> = new Map();
   /** True if a volume was created since the last scan. */
-  #isNews = false;
+  #hasNewVolume = false;
   /** Caches the declared volume paths by image ID, since images are immutable. */
   readonly #declared = new Map<string, readonly string[]>();
 
@@ -80,10 +80,10 @@ export class Volumes {
     let timer: NodeJS.Timeout | null = null;
     let isStopped = false;
     const wait = (pauseMs: number): void => {
-      timer = setTimeout(() => void turn(), pauseMs);
+      timer = setTimeout(() => void scan(), pauseMs);
       timer.unref();
     };
-    const turn = async (): Promise<void> => {
+    const scan = async (): Promise<void> => {
       const startedMs = clock.monotonicMs();
       try {
         if (await this.#hasNewData()) onChange();
@@ -91,9 +91,9 @@ export class Volumes {
         log.debug('docker.volumes-not-looked', { reason: reasonOf(error) });
       }
       const tookMs = clock.monotonicMs() - startedMs;
-      if (!isStopped) wait(Math.max(dataLookMsMin, tookMs * dataLookShare));
+      if (!isStopped) wait(Math.max(dataScanMsMin, tookMs * dataScanFactor));
     };
-    wait(dataLookMsMin);
+    wait(dataScanMsMin);
     return () => {
       isStopped = true;
       if (timer !== null) clearTimeout(timer);
@@ -101,7 +101,7 @@ export class Volumes {
   }
 
   async #hasNewData(): Promise<boolean> {
-    if (this.#isNews) {
+    if (this.#hasNewVolume) {
       await this.look();
       return true;
     }
@@ -155,7 +155,7 @@ export class Volumes {
     for (const name of names.filter((one) => this.#data.isExpected(one))) {
       const volume = await this.#inspect(name);
       if (volume !== null) await this.#data.begin(name, volume.Mountpoint);
-      this.#isNews = true;
+      this.#hasNewVolume = true;
     }
   }
 
@@ -211,7 +211,7 @@ export class Volumes {
 
   /** Scans the volumes for the status fact. Rejects if an engine call fails. */
   async look(): Promise<void> {
-    this.#isNews = false;
+    this.#hasNewVolume = false;
     const all = await this.#all();
     const unused = all.length === 0 ? new Set<string>() : await this.#unused();
     const facts: VolumeFact[] = [];

@@ -11,7 +11,7 @@ import type { FilesFact } from '../../crdt/facts/files-fact.ts';
 import { PluginError, pluginApiVersion } from '../api.ts';
 import type { ItemFailure, Plugin, PluginContext, ReconcileOutcome } from '../api.ts';
 import type { DesiredFile, HostFile, ViewFiles } from '../files-api.ts';
-import { Verified, driftOf, statOf, writableOf, writeByRename } from '../shared/placed-file.ts';
+import { Verified, driftOf, statOf, writableOf, writeByRename } from '../shared/managed-file.ts';
 import { reasonOf } from '../shared/reason.ts';
 
 interface Placed {
@@ -55,7 +55,7 @@ class HostFiles {
   readonly #context: PluginContext;
   readonly #placed: Map<string, Placed>;
   readonly #verified = new Verified();
-  #hasTold = false;
+  #hasPublished = false;
 
   constructor(context: PluginContext, placed: Map<string, Placed>) {
     this.#context = context;
@@ -77,14 +77,14 @@ class HostFiles {
         failures.push({ item: path, code, details, message, isTransient: code !== 'CONFLICT' });
       }
     }
-    this.#tell(hostFilesPlan, failures);
+    this.#publish(hostFilesPlan, failures);
     return { changes, failures };
   }
 
   /** Publishes the status fact, except on hosts that have never had a file. */
-  #tell(plan: string, failures: readonly ItemFailure[]): void {
-    this.#hasTold ||= plan !== '';
-    if (!this.#hasTold) return;
+  #publish(plan: string, failures: readonly ItemFailure[]): void {
+    this.#hasPublished ||= plan !== '';
+    if (!this.#hasPublished) return;
     const faults = failures.slice(0, fileFaultsMax).map(({ item, message, details }) => ({
       path: item,
       reason: message.slice(0, 500),

@@ -17,7 +17,7 @@ export interface Connection extends Attempt {
 /** With more ports than this, all connections are listed at once instead of per port. */
 const portsMax = 4;
 /** The maximum number of clients disconnected per round. Each one takes two processes. */
-export const endedMax = 100;
+export const closedMax = 100;
 
 /**
  * Lists the connections that got a reply, one per client and port. If `ports` is null, covers all ports. Rejects with
@@ -61,7 +61,7 @@ export function connectionsIn(text: string): readonly Connection[] {
   return [...found.values()];
 }
 
-export async function endConnection(machine: Machine, connection: Attempt): Promise<void> {
+export async function closeConnection(machine: Machine, connection: Attempt): Promise<void> {
   const { protocol, source, destination, port } = connection;
   const bracketed = (address: string): string => (isIpv6(address) ? `[${address}]` : address);
   // Kill the socket too, or a host process that sends first would get the connection tracked again. Without ss, the

@@ -2,30 +2,30 @@
 import type { DesiredFirewall } from '../firewall-api.ts';
 import { reasonOf } from '../shared/reason.ts';
 import { connectionsOf } from './connections.ts';
-import type { InForce, Parts } from './keeper.ts';
+import type { ActiveRules, Parts } from './reconciler.ts';
 import { listenersOf, sshPortsOf } from './listeners.ts';
 import { policyOf } from './policy.ts';
-import type { Surroundings } from './policy.ts';
-import { countsOf, droppingChains } from './readings.ts';
-import { heldRows, rowsOf, wouldRefuseRows } from './report.ts';
-import type { Findings } from './report.ts';
-import type { FirewallReport } from './report-shapes.ts';
-import { judgeOf } from './verdict.ts';
-import { othersListeners, wallOf } from './wall.ts';
+import type { HostState } from './policy.ts';
+import { countsOf, droppingChains } from './counters.ts';
+import { blockedCallerRows, rowsOf, wouldRefuseRows } from './report.ts';
+import type { ReportInput } from './report.ts';
+import type { FirewallReport } from './report-types.ts';
+import { filterOf } from './verdict.ts';
+import { unmanagedListeners, buildAllowlist } from './allowlist.ts';
 
 type Listed = Pick<FirewallReport, 'rows' | 'refused' | 'others' | 'sshPorts'>;
 
-export async function describeInForce(
+export async function describeActive(
   parts: Parts,
   desired: DesiredFirewall,
-  inForce: InForce | null,
+  inForce: ActiveRules | null,
 ): Promise<Listed> {
   const { machine, state, table } = parts;
   const around = inForce?.around ?? (await surroundingsOf(parts, desired));
   const sshPorts = await orNone(parts, sshPortsOf(machine));
   const policy = inForce?.policy ?? policyOf(desired, around);
   const isTried = inForce?.trial != null && inForce.trial.leftMs() > 0;
-  const found: Findings = {
+  const found: ReportInput = {
     desired: inForce?.desired ?? desired,
     // Add the SSH ports here, because they are not detected as long as no rule could close them.
     policy: {
@@ -43,24 +43,24 @@ export async function describeInForce(
     counts: inForce === null ? {} : await countsOf(machine, table.name),
   };
   const others = machine.hasRight ? await orNone(parts, droppingChains(machine)) : [];
-  return { rows: rowsOf(found), refused: heldRows(found), others };
+  return { rows: rowsOf(found), refused: blockedCallerRows(found), others };
 }
 
 /**
  * Previews a policy. Rejects with TOOL_MISSING or COMMAND_FAILED, because a list that is empty for lack of a tool would
  * be misleading.
  */
-export async function describeSupposed(parts: Parts, desired: DesiredFirewall): Promise<Listed> {
+export async function describePreview(parts: Parts, desired: DesiredFirewall): Promise<Listed> {
   const { machine, state } = parts;
   const around = await surroundingsOf(parts, desired);
   const policy = policyOf(desired, around);
   const listeners = await listenersOf(machine);
-  const taken = state.now.taken ?? othersListeners(listeners, policy);
-  const wall = desired.policy === 'closed' ? wallOf(taken, desired.hostPorts) : null;
+  const taken = state.now.taken ?? unmanagedListeners(listeners, policy);
+  const wall = desired.policy === 'closed' ? buildAllowlist(taken, desired.hostPorts) : null;
   const isClosing = desired.policy !== 'off';
   const { opened } = state.now;
   const found = { desired, policy, around, wall, isClosing, taken, listeners, opened, counts: {} };
-  const admits = judgeOf(policy, wall, around.interfaces);
+  const admits = filterOf(policy, wall, around.interfaces);
   const seen = isClosing ? await connectionsOf(machine, null) : [];
   const refused = wouldRefuseRows(
     found,
@@ -69,7 +69,7 @@ export async function describeSupposed(parts: Parts, desired: DesiredFirewall): 
   return { rows: rowsOf(found), refused, others: [], sshPorts: around.sshPorts };
 }
 
-async function surroundingsOf(parts: Parts, desired: DesiredFirewall): Promise<Surroundings> {
+async function surroundingsOf(parts: Parts, desired: DesiredFirewall): Promise<HostState> {
   return {
     ...parts.lookout.known(desired),
     sshPorts: await orNone(parts, sshPortsOf(parts.machine)),

@@ -4,11 +4,11 @@ import { join } from 'node:path';
 import { fieldsOf } from '../../crdt/facts/fact-fields.ts';
 import type { HostId } from '../../crdt/ids.ts';
 import type { PluginContext } from '../api.ts';
-import { keepFile, readText } from '../shared/kept-file.ts';
+import { writeIfChanged, readText } from '../shared/atomic-file.ts';
 import { reasonOf } from '../shared/reason.ts';
 import { labelLine } from '../shared/rule-labels.ts';
-import { checkedDoors } from './wall.ts';
-import type { Door, Listener, Wall } from './wall.ts';
+import { validEntries } from './allowlist.ts';
+import type { AllowlistEntry, Listener, Allowlist } from './allowlist.ts';
 
 export const bootRulesName = 'kept.nft';
 export const bootScriptName = 'restore.sh';
@@ -22,7 +22,7 @@ exec nft -f "$here/${bootRulesName}"
 
 export interface State {
   /** The confirmed allowlist. */
-  readonly kept: Wall;
+  readonly kept: Allowlist;
   /** The processes that were listening when the `closed` policy was applied, or null under any other policy. */
   readonly taken: readonly Listener[] | null;
   /** For each member, the addresses that it last reported and those that its connections came from, newest first. */
@@ -79,7 +79,7 @@ export class StateFile {
   async save(changes: Partial<State>): Promise<void> {
     const next = { ...this.now, ...changes };
     if (JSON.stringify(next) === JSON.stringify(this.now)) return;
-    await keepFile(this.#path, JSON.stringify(next), 0o600);
+    await writeIfChanged(this.#path, JSON.stringify(next), 0o600);
     this.now = next;
   }
 
@@ -90,20 +90,20 @@ export class StateFile {
 }
 
 function stateOf(value: unknown): State {
-  const said = fieldsOf(value);
+  const stored = fieldsOf(value);
   const listOf = <T>(list: unknown): readonly T[] | null => (Array.isArray(list) ? list : null);
-  const kept = listOf<Door>(said['kept']);
-  const members = Object.entries(fieldsOf(said['members'])).map(([host, one]) => {
+  const kept = listOf<AllowlistEntry>(stored['kept']);
+  const members = Object.entries(fieldsOf(stored['members'])).map(([host, one]) => {
     const { said: named, seen } = fieldsOf(one);
     return [host, { said: listOf<string>(named) ?? [], seen: listOf<string>(seen) ?? [] }] as const;
   });
   return {
-    ...said,
-    kept: kept && checkedDoors(kept),
-    taken: listOf(said['taken']),
+    ...stored,
+    kept: kept && validEntries(kept),
+    taken: listOf(stored['taken']),
     members: Object.fromEntries(members),
-    sshPorts: listOf(said['sshPorts']) ?? [],
-    sharedBridges: listOf(said['sharedBridges']) ?? [],
-    opened: listOf(said['opened']) ?? [],
+    sshPorts: listOf(stored['sshPorts']) ?? [],
+    sharedBridges: listOf(stored['sharedBridges']) ?? [],
+    opened: listOf(stored['opened']) ?? [],
   };
 }

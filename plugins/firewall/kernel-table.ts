@@ -7,7 +7,7 @@ import { existsSync } from 'node:fs';
 import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { PluginContext } from '../api.ts';
-import { keepFile } from '../shared/kept-file.ts';
+import { writeIfChanged } from '../shared/atomic-file.ts';
 import { ruleFileType, selinuxDir } from '../shared/rule-labels.ts';
 import { bootRulesName, bootScript, bootScriptName } from './files.ts';
 import { errorOf, isMissing, mustRun, run } from './machine.ts';
@@ -89,7 +89,7 @@ export class KernelTable {
     const stamp = stampOf(table, trial?.id);
     try {
       const known = this.#loaded;
-      const found = this.isTrusted ? known?.stamp : await this.#wholeStamp();
+      const found = this.isTrusted ? known?.stamp : await this.#intactStamp();
       if (found === stamp) {
         this.#loaded = { stamp, numbered: table.numbered };
         this.#monitor.start();
@@ -117,7 +117,7 @@ export class KernelTable {
 
   /** Loads the rules that an earlier daemon saved. They are the best available until the desired state is complete. */
   async restore(): Promise<void> {
-    if ((await this.#look()) !== null) return;
+    if ((await this.#readStamp()) !== null) return;
     await mustRun(this.#machine, ['nft', '-f', this.#path(bootRulesName)]);
   }
 
@@ -144,8 +144,8 @@ export class KernelTable {
     await mustRun(this.#machine, ['nft', '-c', '-f', next]);
     // Save the boot copy before loading the rules, so that a power failure in between cannot bring back older rules.
     const boot = { table: atBoot, stamp: stampOf(atBoot), trialMs: 0, formerNumbered: null };
-    await keepFile(this.#path(bootRulesName), loadText({ name: this.name, ...boot }), 0o600);
-    await keepFile(this.#path(bootScriptName), bootScript, 0o755);
+    await writeIfChanged(this.#path(bootRulesName), loadText({ name: this.name, ...boot }), 0o600);
+    await writeIfChanged(this.#path(bootScriptName), bootScript, 0o755);
     await mustRun(this.#machine, ['nft', '-f', next]);
   }
 
@@ -164,14 +164,14 @@ export class KernelTable {
   }
 
   /** Returns the loaded table's stamp, or null if the table is missing or some of its rules were deleted. */
-  async #wholeStamp(): Promise<string | null> {
+  async #intactStamp(): Promise<string | null> {
     this.#seenMs = this.#context.clock.monotonicMs();
-    const found = await this.#look();
+    const found = await this.#readStamp();
     return found !== null && this.#highestDeleted < found.firstHandle ? found.stamp : null;
   }
 
   /** Reads the stamp and handle of the table's first rule, or returns null if the table or that rule is missing. */
-  async #look(): Promise<{ stamp: string; firstHandle: number } | null> {
+  async #readStamp(): Promise<{ stamp: string; firstHandle: number } | null> {
     const words = ['nft', '-a', 'list', 'chain', 'inet', this.name, baseChain];
     const ended = await run(this.#machine, words);
     if (isMissing(ended) || ended.code === null) throw errorOf('nft', ended);

@@ -2,7 +2,7 @@
 import { mustRun, run } from './machine.ts';
 import type { Machine } from './machine.ts';
 import { isPort, isProtocol } from './policy.ts';
-import type { Listener } from './wall.ts';
+import type { Listener } from './allowlist.ts';
 
 const sshPrograms = new Set(['sshd', 'dropbear', 'tinysshd']);
 const programCharsMax = 32;

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
 import { PluginError } from '../api.ts';
 import { launch } from '../shared/launcher.ts';
-import type { Ended } from '../shared/launcher.ts';
+import type { CommandResult } from '../shared/launcher.ts';
 import { installCommand } from '../shared/packages.ts';
 import type { Interface } from './policy.ts';
 
@@ -47,11 +47,11 @@ function capabilities(): bigint {
 /**
  * Runs a tool and never rejects. English is forced because the output is parsed, and ufw prefers LANGUAGE to LC_ALL.
  */
-export function run({ enter }: Machine, words: readonly string[]): Promise<Ended> {
+export function run({ enter }: Machine, words: readonly string[]): Promise<CommandResult> {
   return launch('env', ['LC_ALL=C', 'LANGUAGE=C', ...enter, ...words], limits);
 }
 
-export function isMissing({ code }: Ended): boolean {
+export function isMissing({ code }: CommandResult): boolean {
   return code === notFound;
 }
 
@@ -62,13 +62,13 @@ export async function mustRun(machine: Machine, words: readonly string[]): Promi
   throw errorOf(words[0] ?? '', ended);
 }
 
-export function errorOf(tool: string, ended: Ended): PluginError {
+export function errorOf(tool: string, ended: CommandResult): PluginError {
   if (isMissing(ended)) {
     const how = installCommand([tool === 'ss' ? 'ip' : tool]);
     const message = `${tool} is not installed on this host; install it with: ${how}`;
     return new PluginError('TOOL_MISSING', { tool, how }, message);
   }
-  const said = (ended.stderr.trim() || ended.stdout.trim()).split('\n')[0] ?? '';
-  const reason = said.slice(0, reasonCharsMax) || `exit code ${ended.code}`;
+  const firstLine = (ended.stderr.trim() || ended.stdout.trim()).split('\n')[0] ?? '';
+  const reason = firstLine.slice(0, reasonCharsMax) || `exit code ${ended.code}`;
   return new PluginError('COMMAND_FAILED', { command: tool, reason }, `${tool} failed: ${reason}`);
 }

@@ -70,7 +70,7 @@ export class Monitor {
       const text = rest + part;
       const end = text.lastIndexOf('\n') + 1;
       rest = text.slice(end, end + lineCharsMax);
-      this.#hear(text.slice(0, end));
+      this.#handleOutput(text.slice(0, end));
     });
     for (const one of [child, child.stdin, child.stdout] as unknown as NodeJS.Timeout[])
       one.unref();
@@ -80,7 +80,7 @@ export class Monitor {
     });
   }
 
-  #hear(lines: string): void {
+  #handleOutput(lines: string): void {
     let highest = 0;
     for (const [, handle] of lines.matchAll(this.#deleted))
       highest = Math.max(highest, Number(handle));

@@ -1,5 +1,5 @@
 /** Normalizes networks for firewall rules and tests whether they contain an address. No side effects. */
-import { groupsOf } from '../../crdt/addresses/host-address.ts';
+import { parseIpv6Groups } from '../../crdt/addresses/host-address.ts';
 import { octetsOf, readNetwork } from '../../crdt/addresses/networks.ts';
 
 interface Span {
@@ -61,7 +61,7 @@ function spanOf(network: string): Span {
 
 /** Converts an address to a number, or to -1 if it is invalid. */
 function numberOf(address: string): bigint {
-  const [parts, bits] = isIpv6(address) ? [groupsOf(address), 16n] : [octetsOf(address), 8n];
+  const [parts, bits] = isIpv6(address) ? [parseIpv6Groups(address), 16n] : [octetsOf(address), 8n];
   if (parts === null) return -1n;
   const value = parts.reduce((sum, part) => (sum << bits) + BigInt(part), 0n);
   return isIpv6(address) ? ipv6Base + value : value;

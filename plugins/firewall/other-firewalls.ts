@@ -30,7 +30,7 @@ export async function keepOpened(
 ): Promise<Opened> {
   const changes: string[] = [];
   for (const one of state.now.opened.filter(({ port }) => !wanted.ports.includes(port))) {
-    await takeBack(machine, one);
+    await revertOpening(machine, one);
     await state.save({ opened: state.now.opened.filter((other) => other !== one) });
     changes.push(`rule for port ${one.port}/tcp removed from ${one.tool}`);
   }
@@ -64,7 +64,7 @@ function openingCommands({ tool, port, zone }: Opening): readonly (readonly stri
   return [words, [...words, '--permanent']];
 }
 
-async function takeBack(machine: Machine, { tool, port, zone }: Opening): Promise<void> {
+async function revertOpening(machine: Machine, { tool, port, zone }: Opening): Promise<void> {
   if (tool === 'ufw') {
     const added = await run(machine, ['ufw', 'show', 'added']);
     if (ufwRuleFor(added.stdout, port)?.isOurs === true)
@@ -104,8 +104,10 @@ export function ufwRuleFor(
   port: number,
 ): { readonly action: string; readonly isOurs: boolean } | null {
   const pattern = `^ufw (allow|deny|reject|limit) (?:log(?:-all)? )?${port}(?:/tcp)?(?: comment '(.*)')?$`;
-  const [, action, said] = new RegExp(pattern, 'm').exec(added) ?? [];
-  return action === undefined ? null : { action, isOurs: action === 'allow' && said === comment };
+  const [, action, ruleComment] = new RegExp(pattern, 'm').exec(added) ?? [];
+  return action === undefined
+    ? null
+    : { action, isOurs: action === 'allow' && ruleComment === comment };
 }
 
 async function closedByFirewalld(

@@ -2,7 +2,7 @@
  * The firewall plugin. It manages one nftables table that only blocks traffic, and opens the ports of sites in other
  * firewalls. See ADR 24.
  *
- * Start reading at `policy.ts` and `table-text.ts`. `keeper.ts` loads the table, `trial.ts` and `witness.ts` prevent
+ * Start reading at `policy.ts` and `table-text.ts`. `reconciler.ts` loads the table, `trial.ts` and `witness.ts` prevent
  * lockouts, and `report.ts` builds the report for users.
  */
 import { join } from 'node:path';
@@ -17,18 +17,18 @@ import type {
 } from '../api.ts';
 import type { DesiredFirewall } from '../firewall-api.ts';
 import { reasonOf } from '../shared/reason.ts';
-import { describeInForce, describeSupposed } from './describe.ts';
-import { readText } from '../shared/kept-file.ts';
+import { describeActive, describePreview } from './describe.ts';
+import { readText } from '../shared/atomic-file.ts';
 import { bootRulesName, StateFile } from './files.ts';
-import { Keeper } from './keeper.ts';
-import type { Parts } from './keeper.ts';
+import { FirewallReconciler } from './reconciler.ts';
+import type { Parts } from './reconciler.ts';
 import { KernelTable, removeTable, tableNameOf } from './kernel-table.ts';
-import { Lookout } from './lookout.ts';
+import { HostInspector } from './host-inspector.ts';
 import { thisMachine } from './machine.ts';
 import type { Machine } from './machine.ts';
 import { keepOpened, openingsFor } from './other-firewalls.ts';
 import type { FirewallPorts } from './ports.ts';
-import type { FirewallReport, Kept } from './report-shapes.ts';
+import type { FirewallReport, Kept } from './report-types.ts';
 import { Trials } from './trial.ts';
 import { Witness } from './witness.ts';
 
@@ -93,7 +93,7 @@ export function firewallPlugin(ports: FirewallPorts, given?: Machine): FirewallP
         machine,
         state,
         table: new KernelTable(context, machine),
-        lookout: new Lookout({ context, machine, ports, state }),
+        lookout: new HostInspector({ context, machine, ports, state }),
         trials: new Trials(context.clock, state, trialMs),
         witness: new Witness(context, ports),
       };
@@ -104,7 +104,7 @@ export function firewallPlugin(ports: FirewallPorts, given?: Machine): FirewallP
 
 class Firewall implements RunningFirewall {
   readonly #parts: Parts;
-  readonly #keeper: Keeper;
+  readonly #reconciler: FirewallReconciler;
   readonly #timer: NodeJS.Timeout;
   #desired: DesiredFirewall | undefined = undefined;
   #mark = '';
@@ -115,28 +115,28 @@ class Firewall implements RunningFirewall {
    * Serializes `keep`, which is called from outside the reconcile loop, with reconciles. At most one of each is ever
    * waiting.
    */
-  #turn: Promise<unknown> = Promise.resolve();
+  #queue: Promise<unknown> = Promise.resolve();
   #isStopped = false;
   #isBusy = false;
   #retries = 0;
   /** The tables of this host's previous identities. */
-  readonly #former = new Set<string>();
+  readonly #previousTables = new Set<string>();
 
   constructor(parts: Parts, hasKeptRules: boolean) {
     this.#parts = parts;
-    this.#keeper = new Keeper(parts, hasKeptRules);
+    this.#reconciler = new FirewallReconciler(parts, hasKeptRules);
     this.#timer = setInterval(() => this.#tick(), tickMs).unref();
   }
 
   reconcile(view: DesiredView): Promise<ReconcileOutcome> {
-    return this.#inTurn(async () => {
+    return this.#serialized(async () => {
       const outcome = { changes: [] as string[], failures: [] as ItemFailure[] };
       if (this.#isStopped) return outcome;
       // A desired state computed before all hosts have reported would block members that are actually present.
-      if (view.isEarly === true && this.#keeper.inForce === null) return this.#whileEarly();
+      if (view.isEarly === true && this.#reconciler.inForce === null) return this.#whileEarly();
       this.#desired = view.firewall;
       if (!this.#parts.machine.hasRight)
-        return { changes: [], failures: lackOfRight(view.firewall) };
+        return { changes: [], failures: unprivilegedFailures(view.firewall) };
       if (view.firewall !== undefined) this.#mark = this.#parts.lookout.mark(view.firewall);
       const step = async (
         item: keyof typeof consequences,
@@ -150,12 +150,12 @@ class Firewall implements RunningFirewall {
           return outcome.failures.at(-1) ?? null;
         }
       };
-      await step('former-firewall', this.#dropFormer());
-      this.#fault = await step('firewall', this.#keeper.keep(view.firewall));
-      const unswept = await step('firewall-connections', this.#keeper.sweep());
+      await step('former-firewall', this.#removePreviousTables());
+      this.#fault = await step('firewall', this.#reconciler.keep(view.firewall));
+      const unswept = await step('firewall-connections', this.#reconciler.sweep());
       // A missing conntrack tool, which `trellis doctor` reports, only deserves an alert if an operator has configured
       // a rule.
-      if (unswept !== null && !isAskedFor(view.firewall)) outcome.failures.pop();
+      if (unswept !== null && !hasCustomRules(view.firewall)) outcome.failures.pop();
       await step('other-firewall', this.#open());
       outcome.failures.push(...this.#opened.failures, ...this.#trialFailures());
       return outcome;
@@ -164,16 +164,16 @@ class Firewall implements RunningFirewall {
 
   async describe(): Promise<FirewallReport | null> {
     if (this.#desired === undefined) return null;
-    const listed = await describeInForce(this.#parts, this.#desired, this.#keeper.inForce);
-    return { ...this.#standing(), ...listed };
+    const listed = await describeActive(this.#parts, this.#desired, this.#reconciler.inForce);
+    return { ...this.#status(), ...listed };
   }
 
   async suppose(desired: DesiredFirewall): Promise<FirewallReport> {
-    return { state: 'supposed', ...(await describeSupposed(this.#parts, desired)) };
+    return { state: 'supposed', ...(await describePreview(this.#parts, desired)) };
   }
 
   neverClosed(): readonly number[] {
-    return this.#keeper.inForce?.policy.neverClosed ?? [];
+    return this.#reconciler.inForce?.policy.neverClosed ?? [];
   }
 
   async openings(ports: readonly number[]): Promise<readonly string[]> {
@@ -182,10 +182,10 @@ class Firewall implements RunningFirewall {
   }
 
   keep(): Promise<Kept> {
-    return this.#inTurn(async () => {
+    return this.#serialized(async () => {
       const { trials, context } = this.#parts;
       if (this.#isStopped || (trials.running === null && !trials.hasLapsed)) return 'nothing';
-      if (await this.#keeper.isEverySessionCut()) {
+      if (await this.#reconciler.isEverySessionCut()) {
         const reason =
           'cannot confirm the new rules because every SSH session on this host uses a port that they close';
         const todo =
@@ -195,14 +195,14 @@ class Firewall implements RunningFirewall {
       const isKept = await trials.confirm();
       if (!isKept) trials.forget();
       context.requestReconcile('an operator ran `trellis firewall keep`');
-      await this.#keeper.keep(this.#desired);
+      await this.#reconciler.keep(this.#desired);
       return isKept || trials.running === null ? 'kept' : 'again';
     });
   }
 
   forget(member: Parameters<typeof tableNameOf>[0]): void {
     if (tableNameOf(member) === this.#parts.table.name) return;
-    this.#former.add(tableNameOf(member));
+    this.#previousTables.add(tableNameOf(member));
     this.#parts.context.requestReconcile('found a previous identity of this host');
   }
 
@@ -210,40 +210,40 @@ class Firewall implements RunningFirewall {
   async stop(): Promise<void> {
     this.#isStopped = true;
     clearInterval(this.#timer);
-    await this.#inTurn(() => Promise.resolve(this.#parts.table.stop()));
+    await this.#serialized(() => Promise.resolve(this.#parts.table.stop()));
   }
 
   async purge(): Promise<void> {
     const { machine, state } = this.#parts;
     await this.stop();
     if (machine.hasRight) {
-      await this.#keeper.remove();
+      await this.#reconciler.remove();
       await keepOpened(machine, state, { ports: [], link: null });
     }
     await state.remove();
   }
 
-  #inTurn<T>(work: () => Promise<T>): Promise<T> {
+  #serialized<T>(work: () => Promise<T>): Promise<T> {
     const marked = (): Promise<T> => {
       this.#isBusy = true;
       return work().finally(() => (this.#isBusy = false));
     };
-    const done = this.#turn.then(marked, marked);
-    this.#turn = done;
+    const done = this.#queue.then(marked, marked);
+    this.#queue = done;
     return done;
   }
 
-  async #dropFormer(): Promise<readonly string[]> {
-    for (const name of this.#former) {
+  async #removePreviousTables(): Promise<readonly string[]> {
+    for (const name of this.#previousTables) {
       await removeTable(this.#parts.machine, name);
-      this.#former.delete(name);
+      this.#previousTables.delete(name);
     }
     return [];
   }
 
   async #whileEarly(): Promise<ReconcileOutcome> {
     const failures = await (
-      this.#parts.machine.hasRight ? this.#keeper.restore() : Promise.resolve()
+      this.#parts.machine.hasRight ? this.#reconciler.restore() : Promise.resolve()
     ).then(
       () => [],
       (error: unknown) => [failureOf('firewall', error)],
@@ -257,7 +257,7 @@ class Firewall implements RunningFirewall {
     if (this.#fault === null) this.#retries = 0;
     else if (this.#fault.code === 'COMMAND_FAILED' && !this.#isBusy && this.#retries++ < retriesMax)
       context.requestReconcile('retrying to load the firewall rules');
-    if (this.#desired === undefined || this.#keeper.inForce === null) return;
+    if (this.#desired === undefined || this.#reconciler.inForce === null) return;
     const mark = lookout.mark(this.#desired);
     if (mark !== this.#mark || trials.running !== null)
       context.requestReconcile('members, containers or a firewall trial changed');
@@ -279,7 +279,7 @@ class Firewall implements RunningFirewall {
    */
   async #open(): Promise<readonly string[]> {
     const { machine, state, context } = this.#parts;
-    const guarded = this.#keeper.inForce?.policy.rules.filter(
+    const guarded = this.#reconciler.inForce?.policy.rules.filter(
       ({ desired, from }) => desired.kind === 'site' && from !== null,
     );
     const ports = (this.#desired?.rules ?? [])
@@ -331,14 +331,15 @@ class Firewall implements RunningFirewall {
     ];
   }
 
-  #standing(): Pick<FirewallReport, 'state' | 'reason' | 'leftMs'> {
+  #status(): Pick<FirewallReport, 'state' | 'reason' | 'leftMs'> {
     const { machine, trials } = this.#parts;
     if (this.#desired?.policy === 'off')
       return {
         state: 'none',
         reason: 'the firewall is off; enable it with `trellis env set firewall own`',
       };
-    if (!machine.hasRight) return { state: 'none', reason: `${noRight.reason}; ${noRight.todo}` };
+    if (!machine.hasRight)
+      return { state: 'none', reason: `${unprivileged.reason}; ${unprivileged.todo}` };
     if (this.#fault !== null) return { state: 'failed', reason: this.#fault.message };
     const reason = this.#trialFailures()[0]?.message;
     if (trials.hasLapsed) return { state: 'taken-back', reason: reason ?? '' };
@@ -350,14 +351,14 @@ class Firewall implements RunningFirewall {
           reason ??
           'the rules will be confirmed as soon as another cluster member opens a new connection',
       };
-    return this.#keeper.inForce === null
+    return this.#reconciler.inForce === null
       ? { state: 'none', reason: 'no ports need to be closed on this host' }
       : { state: 'in-force' };
   }
 }
 
 /** Whether an operator has configured more than the default firewall rules. */
-function isAskedFor(desired: DesiredFirewall | undefined): boolean {
+function hasCustomRules(desired: DesiredFirewall | undefined): boolean {
   if (desired === undefined || desired.policy === 'off') return false;
   return (
     desired.policy !== 'own' ||
@@ -365,7 +366,7 @@ function isAskedFor(desired: DesiredFirewall | undefined): boolean {
   );
 }
 
-const noRight = {
+const unprivileged = {
   reason: 'the firewall is inactive because the daemon lacks the privileges to change the network',
   todo: 'run the daemon as root or with the NET_ADMIN capability',
 };
@@ -374,8 +375,10 @@ const noRight = {
  * An unprivileged daemon is a deliberate choice, so it is only reported if an operator configured rules and might rely
  * on them.
  */
-function lackOfRight(desired: DesiredFirewall | undefined): readonly ItemFailure[] {
-  return isAskedFor(desired) ? [conflict('firewall', noRight.reason, noRight.todo)] : [];
+function unprivilegedFailures(desired: DesiredFirewall | undefined): readonly ItemFailure[] {
+  return hasCustomRules(desired)
+    ? [conflict('firewall', unprivileged.reason, unprivileged.todo)]
+    : [];
 }
 
 function conflict(item: string, reason: string, todo: string): ItemFailure {

@@ -57,7 +57,7 @@ export interface Interface {
   readonly addresses: readonly string[];
 }
 
-export interface Surroundings {
+export interface HostState {
   readonly bridge: string;
   /** The bridges of shared container networks. Omitted if there are none. */
   readonly sharedBridges?: readonly string[];
@@ -104,7 +104,7 @@ export function ownAddresses(interfaces: readonly Interface[]): ReadonlySet<stri
   );
 }
 
-export function policyOf(desired: DesiredFirewall, around: Surroundings): Policy {
+export function policyOf(desired: DesiredFirewall, around: HostState): Policy {
   const rules = rulesOf(desired, ownAddresses(around.interfaces));
   const claimed = new Set(rules.filter((one) => one.protocol === 'tcp').map(({ port }) => port));
   const usual = [...usualPorts, ...(around.sshPorts.length === 0 ? [usualSshPort] : [])];
@@ -125,7 +125,9 @@ export function policyOf(desired: DesiredFirewall, around: Surroundings): Policy
       .toSorted(),
     serviceAddresses: ipv4Of(desired.serviceAddresses),
     groups: desired.groups.map((hosts) =>
-      distinctNetworks(hosts.flatMap((host) => around.memberAddresses[host] ?? []).filter(isOne)),
+      distinctNetworks(
+        hosts.flatMap((host) => around.memberAddresses[host] ?? []).filter(isSingleAddress),
+      ),
     ),
     rules,
     callees: desired.inside === undefined ? null : calleesOf(desired.inside, around),
@@ -136,7 +138,7 @@ export function policyOf(desired: DesiredFirewall, around: Surroundings): Policy
  * Whether the text is a single address. A member must not be able to allow a whole network by reporting it as its
  * address.
  */
-function isOne(text: string): boolean {
+function isSingleAddress(text: string): boolean {
   return !text.includes('/');
 }
 
@@ -152,9 +154,9 @@ function rulesOf(desired: DesiredFirewall, own: ReadonlySet<string>): readonly R
     const key = ruleKey({ protocol, port, at });
     if (rules.has(key)) continue;
     const group = desired.groups[from?.group ?? 0] === undefined ? 0 : Number(from?.group ?? 0);
-    const visitors =
+    const sources =
       from === undefined ? null : { group, networks: distinctNetworks(from.networks) };
-    rules.set(key, { protocol, port, at, from: visitors, desired: rule });
+    rules.set(key, { protocol, port, at, from: sources, desired: rule });
   }
   return [...rules.values()];
 }
@@ -163,7 +165,7 @@ export function ruleKey({ protocol, port, at }: Pick<Rule, 'protocol' | 'port' |
   return `${protocol} ${port} ${at ?? ''}`;
 }
 
-function calleesOf({ instances, callees }: DesiredInside, around: Surroundings): readonly Callee[] {
+function calleesOf({ instances, callees }: DesiredInside, around: HostState): readonly Callee[] {
   const byService = Map.groupBy(around.containers, ({ instance }) =>
     Object.hasOwn(instances, instance) ? instances[instance] : undefined,
   );
@@ -191,7 +193,7 @@ function ipv4Of(texts: readonly string[]): readonly string[] {
  * Groups the allowed callers by destination. Two port names with the same container port share a destination, so access
  * to one grants access to both.
  */
-export function callersByPlace(callees: readonly Callee[]): {
+export function callersByDestination(callees: readonly Callee[]): {
   /** Callers by protocol and port number, such as 'tcp . 20003'. */
   readonly numbers: ReadonlyMap<string, readonly string[]>;
   /** Callers by address, protocol and port, such as '169.254.33.7 . tcp . 5432'. */

@@ -3,7 +3,7 @@
  * be cheap.
  */
 import type { HostId } from '../../crdt/ids.ts';
-import type { Surroundings } from './policy.ts';
+import type { HostState } from './policy.ts';
 
 export interface Peer {
   readonly host: HostId;
@@ -23,5 +23,5 @@ export interface FirewallPorts {
   ownPorts(): readonly number[];
   /** Returns the bridges of shared container networks, or null until the engine has reported them. */
   sharedBridges(): readonly string[] | null;
-  containers(): Surroundings['containers'];
+  containers(): HostState['containers'];
 }

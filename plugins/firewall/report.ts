@@ -6,19 +6,19 @@ import { portRangeText } from '../../crdt/firewall-settings.ts';
 import type { DesiredFirewall } from '../firewall-api.ts';
 import type { Connection } from './connections.ts';
 import type { Opening } from './files.ts';
-import type { Callee, Policy, Rule, Surroundings } from './policy.ts';
-import type { Counted, Counts } from './readings.ts';
-import type { FirewallRow, RefusedRow } from './report-shapes.ts';
-import { judgeOf } from './verdict.ts';
-import { othersListeners, rangeOf } from './wall.ts';
-import type { Door, Listener, Wall } from './wall.ts';
+import type { Callee, Policy, Rule, HostState } from './policy.ts';
+import type { Counted, Counts } from './counters.ts';
+import type { FirewallRow, RefusedRow } from './report-types.ts';
+import { filterOf } from './verdict.ts';
+import { unmanagedListeners, rangeOf } from './allowlist.ts';
+import type { AllowlistEntry, Listener, Allowlist } from './allowlist.ts';
 
-export interface Findings {
+export interface ReportInput {
   readonly desired: DesiredFirewall;
   readonly policy: Policy;
-  readonly around: Surroundings;
+  readonly around: HostState;
   /** The allowlist that is currently active. */
-  readonly wall: Wall;
+  readonly wall: Allowlist;
   /** False if no table is loaded, so that all ports are open to everyone. */
   readonly isClosing: boolean;
   readonly taken: readonly Listener[];
@@ -31,17 +31,17 @@ const everybody = ['everybody'];
 const refusedRowsMax = 50;
 
 /** Returns the report's rows, sorted by port. */
-export function rowsOf(found: Findings): readonly FirewallRow[] {
+export function rowsOf(found: ReportInput): readonly FirewallRow[] {
   const counted = countedOf(found);
   return [
     ...neverClosedRows(found),
     ...found.policy.rules.map((rule) => counted(ruleRow(rule, found))),
-    ...(found.wall ?? []).map((door) => counted(doorRow(door, found))),
+    ...(found.wall ?? []).map((entry) => counted(allowlistRow(entry, found))),
     ...listenerRows(found).map(counted),
   ].toSorted((a, b) => Number.parseInt(a.port) - Number.parseInt(b.port));
 }
 
-function neverClosedRows({ policy, around }: Findings): readonly FirewallRow[] {
+function neverClosedRows({ policy, around }: ReportInput): readonly FirewallRow[] {
   return policy.neverClosed.map((port) => ({
     kind: 'never-closed',
     port: `${port}/tcp`,
@@ -50,7 +50,7 @@ function neverClosedRows({ policy, around }: Findings): readonly FirewallRow[] {
   }));
 }
 
-function ruleRow(rule: Rule, { desired, policy, opened, isClosing }: Findings): FirewallRow {
+function ruleRow(rule: Rule, { desired, policy, opened, isClosing }: ReportInput): FirewallRow {
   const { protocol, port, at, from } = rule;
   const isExempt = protocol === 'tcp' && policy.neverClosed.includes(port);
   const tools = opened.filter((one) => protocol === 'tcp' && one.port === port);
@@ -74,32 +74,39 @@ function ruleRow(rule: Rule, { desired, policy, opened, isClosing }: Findings): 
   };
 }
 
-function doorRow(door: Door, { desired, taken, policy }: Findings): FirewallRow {
-  const port = portRangeText(door);
-  const said = desired.hostPorts.find((one) => portRangeText(one) === port);
+function allowlistRow(entry: AllowlistEntry, { desired, taken, policy }: ReportInput): FirewallRow {
+  const port = portRangeText(entry);
+  const declared = desired.hostPorts.find((one) => portRangeText(one) === port);
   const listener = taken.find((one) => portRangeText(rangeOf(one)) === port);
-  const from = door.from ?? everybody;
-  if (said === undefined)
+  const from = entry.from ?? everybody;
+  if (declared === undefined)
     return { kind: 'taken-over', port, from, askedBy: `taken over: ${programOf(listener)}` };
   if (
-    door.protocol === 'tcp' &&
-    door.first === door.last &&
-    policy.neverClosed.includes(door.first)
+    entry.protocol === 'tcp' &&
+    entry.first === entry.last &&
+    policy.neverClosed.includes(entry.first)
   )
-    return { kind: 'allowed', port, from: everybody, askedBy: `${said.askedBy}, has no effect` };
-  const askedBy = said.from === false ? `${said.askedBy}, not confirmed yet` : said.askedBy;
+    return {
+      kind: 'allowed',
+      port,
+      from: everybody,
+      askedBy: `${declared.askedBy}, has no effect`,
+    };
+  const askedBy =
+    declared.from === false ? `${declared.askedBy}, not confirmed yet` : declared.askedBy;
   return { kind: 'allowed', port, from, askedBy };
 }
 
-function listenerRows({ listeners, policy, wall, desired }: Findings): readonly FirewallRow[] {
-  const hasDoor = ({ protocol, port }: Listener): boolean =>
-    wall?.some((door) => door.protocol === protocol && door.first <= port && port <= door.last) ===
-    true;
-  return othersListeners(listeners, policy)
-    .filter((one) => !hasDoor(one))
+function listenerRows({ listeners, policy, wall, desired }: ReportInput): readonly FirewallRow[] {
+  const isAllowed = ({ protocol, port }: Listener): boolean =>
+    wall?.some(
+      (entry) => entry.protocol === protocol && entry.first <= port && port <= entry.last,
+    ) === true;
+  return unmanagedListeners(listeners, policy)
+    .filter((one) => !isAllowed(one))
     .map((one) => {
       const port = portRangeText(rangeOf(one));
-      const said = desired.hostPorts.find((word) => portRangeText(word) === port);
+      const declared = desired.hostPorts.find((word) => portRangeText(word) === port);
       const askedBy = `not managed by Trellis: ${programOf(one)}`;
       return wall === null
         ? { kind: 'foreign', port, from: everybody, askedBy: `${askedBy}, left open` }
@@ -107,7 +114,7 @@ function listenerRows({ listeners, policy, wall, desired }: Findings): readonly 
             kind: 'closed',
             port,
             from: [],
-            askedBy: `${askedBy}, ${said?.askedBy ?? 'not allowed'}`,
+            askedBy: `${askedBy}, ${declared?.askedBy ?? 'not allowed'}`,
           };
     });
 }
@@ -119,7 +126,7 @@ function programOf(listener: Listener | undefined): string {
 }
 
 /** Returns a function that adds counters to a row. Rows that the table does not count get none. */
-function countedOf({ counts }: Findings): (row: FirewallRow) => FirewallRow {
+function countedOf({ counts }: ReportInput): (row: FirewallRow) => FirewallRow {
   if (counts.let_in === undefined) return (row) => row;
   const byPort = (...sets: (readonly Counted[] | undefined)[]): ReadonlyMap<string, Counted[]> =>
     Map.groupBy(
@@ -164,8 +171,8 @@ function latestOf(all: readonly Counted[]): string | undefined {
  * Lists containers that tried to reach a service that they do not declare. Attempts that are allowed by now are
  * filtered out, because the kernel still remembers them.
  */
-export function heldRows(found: Findings): readonly RefusedRow[] {
-  const admits = judgeOf(found.policy, found.wall, found.around.interfaces);
+export function blockedCallerRows(found: ReportInput): readonly RefusedRow[] {
+  const admits = filterOf(found.policy, found.wall, found.around.interfaces);
   const held = (found.counts.held ?? []).flatMap(({ port, addresses, packets: tries }) => {
     const [source = '', destination = ''] = addresses;
     const protocol = port.endsWith('/udp') ? 'udp' : 'tcp';
@@ -177,7 +184,7 @@ export function heldRows(found: Findings): readonly RefusedRow[] {
 
 /** Lists the existing `connections` that the policy would block. */
 export function wouldRefuseRows(
-  found: Findings,
+  found: ReportInput,
   connections: readonly Connection[],
 ): readonly RefusedRow[] {
   return refusedRows(
@@ -187,7 +194,7 @@ export function wouldRefuseRows(
 }
 
 function refusedRows(
-  { desired, policy, around }: Findings,
+  { desired, policy, around }: ReportInput,
   all: readonly { port: string; source: string; destination: string; tries?: number }[],
 ): readonly RefusedRow[] {
   const rows = new Map<string, RefusedRow>();

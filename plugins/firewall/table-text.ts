@@ -10,10 +10,10 @@
  * counters would be lost.
  */
 import { isIpv6, maskOf } from './networks.ts';
-import { callersByPlace } from './policy.ts';
+import { callersByDestination } from './policy.ts';
 import type { Policy, Rule } from './policy.ts';
-import { dhcpPorts } from './wall.ts';
-import type { Door, Wall } from './wall.ts';
+import { dhcpPorts } from './allowlist.ts';
+import type { AllowlistEntry, Allowlist } from './allowlist.ts';
 
 export interface Table {
   /** The text of the chains, without the stamp. */
@@ -67,13 +67,13 @@ class Numbered {
 /**
  * Builds the table. `tried` is the allowlist on trial, which applies until the elements of the `trial` set time out.
  */
-export function tableOf(policy: Policy, kept: Wall, tried: Wall = null): Table {
+export function tableOf(policy: Policy, kept: Allowlist, tried: Allowlist = null): Table {
   const numbered = new Numbered();
   const chains = {
     outside: outsideRules(policy, numbered),
     inside: insideRules(policy, numbered),
-    kept: wallRules(kept),
-    tried: wallRules(tried),
+    kept: allowlistRules(kept),
+    tried: allowlistRules(tried),
     ...verdictChains,
   };
   const body = [
@@ -230,7 +230,7 @@ function insideRules({ callees, groups, rules, bridge }: Policy, numbered: Numbe
       `iifname "${bridge}" meta l4proto . th sport ${list} tcp flags & syn == 0 ct state new drop`,
   );
   if (callees === null) return [...ended, 'accept'];
-  const { numbers, places } = callersByPlace(callees);
+  const { numbers, places } = callersByDestination(callees);
   const entries = (callers: ReadonlyMap<string, readonly string[]>): string[] =>
     [...callers].map(
       ([key, all]) =>
@@ -251,11 +251,11 @@ function insideRules({ callees, groups, rules, bridge }: Policy, numbered: Numbe
   ];
 }
 
-function wallRules(wall: Wall): string[] {
-  return wall === null ? ['accept'] : [...wall.flatMap(doorRules), 'goto shut'];
+function allowlistRules(wall: Allowlist): string[] {
+  return wall === null ? ['accept'] : [...wall.flatMap(allowlistEntryRules), 'goto shut'];
 }
 
-function doorRules({ protocol, first, last, from }: Door): string[] {
+function allowlistEntryRules({ protocol, first, last, from }: AllowlistEntry): string[] {
   const ports = `${protocol} dport ${first}${last === first ? '' : `-${last}`} `;
   return from === null ? [`${ports}goto visit`] : fromRules(from, 'goto visit', ports);
 }

@@ -6,17 +6,17 @@
 import { randomBytes } from 'node:crypto';
 import type { PluginContext } from '../api.ts';
 import type { StateFile } from './files.ts';
-import { isNarrower } from './wall.ts';
-import type { Door, Wall } from './wall.ts';
+import { isNarrower } from './allowlist.ts';
+import type { AllowlistEntry, Allowlist } from './allowlist.ts';
 
 export interface Trial {
   readonly id: string;
-  readonly wall: readonly Door[];
+  readonly wall: readonly AllowlistEntry[];
   leftMs(): number;
 }
 
 /** Why a trial cannot be confirmed automatically. */
-export interface Doubt {
+export interface LockoutRisk {
   readonly reason: string;
   /** True if the problem may resolve without an operator, so that the trial is worth repeating. */
   readonly mayPass: boolean;
@@ -32,7 +32,7 @@ export class Trials {
   #trial: Trial | null = null;
   #lapsed: { readonly wall: string; readonly atMs: number } | null = null;
   /** The lockout risk of the current or last expired trial, or null if none is known yet. */
-  doubt: Doubt | null = null;
+  doubt: LockoutRisk | null = null;
 
   constructor(clock: PluginContext['clock'], state: StateFile, trialMs: number) {
     this.#clock = clock;
@@ -49,7 +49,7 @@ export class Trials {
     return this.#lapsed !== null;
   }
 
-  async want(wall: Wall): Promise<void> {
+  async want(wall: Allowlist): Promise<void> {
     if (wall === null || !isNarrower(wall, this.#state.now.kept)) {
       await this.#state.save({ kept: wall });
       this.#trial = this.#lapsed = this.doubt = null;

@@ -1,9 +1,9 @@
 /** Predicts whether the firewall table would accept an existing connection if it were opened now. No side effects. */
 import { distinctNetworks, isIpv6, matcherOf } from './networks.ts';
-import { callersByPlace, isContainerBridge, ownAddresses, ruleKey } from './policy.ts';
+import { callersByDestination, isContainerBridge, ownAddresses, ruleKey } from './policy.ts';
 import type { Interface, Policy, Protocol, Rule } from './policy.ts';
-import { dhcpPorts } from './wall.ts';
-import type { Wall } from './wall.ts';
+import { dhcpPorts } from './allowlist.ts';
+import type { Allowlist } from './allowlist.ts';
 
 /** A connection attempt as the client sent it, before address translation. */
 export interface Attempt {
@@ -13,13 +13,17 @@ export interface Attempt {
   readonly port: number;
 }
 
-export type Judge = (attempt: Attempt) => boolean;
+export type ConnectionFilter = (attempt: Attempt) => boolean;
 
 /**
  * Returns a function that tells whether a connection is accepted or not filtered at all. The incoming interface is
  * inferred from the source address.
  */
-export function judgeOf(policy: Policy, wall: Wall, interfaces: readonly Interface[]): Judge {
+export function filterOf(
+  policy: Policy,
+  wall: Allowlist,
+  interfaces: readonly Interface[],
+): ConnectionFilter {
   const own = new Set([...ownAddresses(interfaces), ...policy.serviceAddresses]);
   const networksOf = (isMeant: (name: string) => boolean): ((address: string) => boolean) =>
     matcherOf(
@@ -32,7 +36,7 @@ export function judgeOf(policy: Policy, wall: Wall, interfaces: readonly Interfa
   const isContainer = networksOf(isContainerBridge);
   const isOurContainer = networksOf((name) => policy.bridges.includes(name));
   const serviceAddresses = new Set(policy.serviceAddresses);
-  const [inside, outside] = [insideJudge(policy, own), portJudge(policy, wall)];
+  const [inside, outside] = [containerFilter(policy, own), portFilter(policy, wall)];
   return (attempt) => {
     const { source, destination } = attempt;
     if (own.has(source) || source.startsWith('127.') || source === '::1') return true;
@@ -43,9 +47,9 @@ export function judgeOf(policy: Policy, wall: Wall, interfaces: readonly Interfa
   };
 }
 
-function insideJudge({ callees, groups }: Policy, own: ReadonlySet<string>): Judge {
+function containerFilter({ callees, groups }: Policy, own: ReadonlySet<string>): ConnectionFilter {
   if (callees === null) return () => true;
-  const { numbers, places } = callersByPlace(callees);
+  const { numbers, places } = callersByDestination(callees);
   const isMember = matcherOf(groups[0] ?? []);
   return ({ protocol, source, destination, port }) => {
     if (isIpv6(source)) return true;
@@ -57,7 +61,7 @@ function insideJudge({ callees, groups }: Policy, own: ReadonlySet<string>): Jud
   };
 }
 
-function portJudge({ neverClosed, rules, groups }: Policy, wall: Wall): Judge {
+function portFilter({ neverClosed, rules, groups }: Policy, wall: Allowlist): ConnectionFilter {
   const byKey = new Map(rules.map((rule) => [ruleKey(rule), rule]));
   const inGroup = groups.map(matcherOf);
   const doors = wall?.map((door) => ({ ...door, has: door.from && matcherOf(door.from) }));

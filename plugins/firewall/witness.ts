@@ -60,14 +60,15 @@ export class Witness {
       const isAsked = Array.isArray(asks) && asks.includes(this.#context.self.hostId);
       if (!isAsked || typeof id !== 'string' || !/^\w{1,32}$/.test(id)) continue;
       if (asking.add(host).size > answeredMax) break;
-      if (this.#reached.get(host) !== id && !this.#trying.has(host)) void this.#try(host, id);
+      if (this.#reached.get(host) !== id && !this.#trying.has(host))
+        void this.#testConnection(host, id);
     }
     const over = [...this.#reached.keys()].filter((host) => !asking.has(host));
     for (const host of over) this.#reached.delete(host);
     if (over.length > 0) this.#publish();
   }
 
-  async #try(host: HostId, id: string): Promise<void> {
+  async #testConnection(host: HostId, id: string): Promise<void> {
     this.#trying.add(host);
     const isReached = await this.#ports.knock(host);
     this.#trying.delete(host);

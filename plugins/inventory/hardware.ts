@@ -2,8 +2,15 @@
 import os from 'node:os';
 import path from 'node:path';
 import type { InventoryFact } from '../../crdt/facts/inventory-fact.ts';
-import { emulatedProcessors } from '../shared/emulators.ts';
-import { namesIn, noteGap, roomOf, textOf, withinMs, type Source } from './source.ts';
+import { emulatedArchitectures } from '../shared/emulators.ts';
+import {
+  namesIn,
+  noteGap,
+  readDiskSpace,
+  readSourceFile,
+  withinMs,
+  type Source,
+} from './source.ts';
 
 const filesystemsMax = 32;
 const disksMax = 64;
@@ -24,11 +31,11 @@ const localKinds = new Set([
 ]);
 
 export async function readCpu(source: Source): Promise<InventoryFact['cpu']> {
-  const info = (await textOf(source, 'proc/cpuinfo', true)) ?? '';
+  const info = (await readSourceFile(source, 'proc/cpuinfo', true)) ?? '';
   const count = [...info.matchAll(/^processor\s*:/gm)].length;
   const model = /^(?:model name|Model|Hardware)\s*:\s*(.+)$/m.exec(info)?.[1]?.trim() ?? '';
   const detail = source.root === '/' ? await packagedCpu(source) : null;
-  const emulated = await emulatedProcessors(source.root);
+  const emulated = await emulatedArchitectures(source.root);
   return {
     count: Math.max(1, count),
     physicalCores: detail?.physicalCores ?? null,
@@ -56,7 +63,7 @@ async function packagedCpu(
 }
 
 export async function readMemory(source: Source): Promise<InventoryFact['memory']> {
-  const text = (await textOf(source, 'proc/meminfo', true)) ?? '';
+  const text = (await readSourceFile(source, 'proc/meminfo', true)) ?? '';
   const bytes = (name: string): number => {
     const found = new RegExp(`^${name}:\\s*(\\d+) kB`, 'm').exec(text);
     return found === null ? 0 : Number(found[1]) * 1024;
@@ -75,12 +82,13 @@ export async function readDisks(source: Source): Promise<InventoryFact['disks']>
     .slice(0, disksMax)
     .map(async (name) => {
       const dir = path.join('sys/block', name);
-      const sectors = Number((await textOf(source, path.join(dir, 'size'))) ?? 0);
+      const sectors = Number((await readSourceFile(source, path.join(dir, 'size'))) ?? 0);
       return {
         name,
         sizeBytes: sectors * sectorBytes,
-        model: ((await textOf(source, path.join(dir, 'device/model'))) ?? '').trim(),
-        isRotational: (await textOf(source, path.join(dir, 'queue/rotational')))?.trim() === '1',
+        model: ((await readSourceFile(source, path.join(dir, 'device/model'))) ?? '').trim(),
+        isRotational:
+          (await readSourceFile(source, path.join(dir, 'queue/rotational')))?.trim() === '1',
       };
     });
   return (await Promise.all(disks)).filter(({ sizeBytes }) => sizeBytes > 0);
@@ -96,11 +104,11 @@ export async function readFilesystems(source: Source): Promise<InventoryFact['fi
     seen.add(device);
     return true;
   });
-  const withRoom = local.slice(0, filesystemsMax).map(async ({ mount, type }) => {
-    const room = await roomOf(source, mount);
-    return room === null ? null : { mount, type, ...room };
+  const withSpace = local.slice(0, filesystemsMax).map(async ({ mount, type }) => {
+    const space = await readDiskSpace(source, mount);
+    return space === null ? null : { mount, type, ...space };
   });
-  const found = (await Promise.all(withRoom)).filter((entry) => entry !== null);
+  const found = (await Promise.all(withSpace)).filter((entry) => entry !== null);
   return found.sort((a, b) => (a.mount < b.mount ? -1 : 1));
 }
 
@@ -114,8 +122,8 @@ export async function readStateDisk(
     .map(({ mount }) => mount)
     .filter((mount) => mount === '/' || dir === mount || dir.startsWith(`${mount}/`))
     .reduce((longest, mount) => (mount.length > longest.length ? mount : longest), '/');
-  const room = await roomOf(source, holder);
-  return room === null ? null : { mount: holder, ...room };
+  const space = await readDiskSpace(source, holder);
+  return space === null ? null : { mount: holder, ...space };
 }
 
 interface Mount {
@@ -125,7 +133,7 @@ interface Mount {
 }
 
 async function readMounts(source: Source): Promise<readonly Mount[]> {
-  const text = (await textOf(source, 'proc/self/mounts', true)) ?? '';
+  const text = (await readSourceFile(source, 'proc/self/mounts', true)) ?? '';
   const mounts: Mount[] = [];
   for (const line of text.split('\n')) {
     const [device, mount, type] = line.split(' ');

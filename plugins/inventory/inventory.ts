@@ -19,7 +19,7 @@ import {
   readOs,
   readPrivileges,
 } from './system.ts';
-import { askEngine, engineEndpoint, socketOf, ToolVersions, toolDirs } from './tools.ts';
+import { queryEngine, engineEndpoint, socketOf, ToolVersions, toolDirs } from './tools.ts';
 
 export interface InventoryConfig {
   /** The root directory for reading system files. Anything other than '/' is for tests. */
@@ -117,7 +117,7 @@ class Inventory implements RunningInventory {
   /** Whether an engine that did not respond during the last scan is up now. It may have been about to start. */
   async #isEngineBack(): Promise<boolean> {
     if (this.#current === null || this.#current.engine.state === 'ok') return false;
-    return (await askEngine(this.#config.engineEndpoint)).state === 'ok';
+    return (await queryEngine(this.#config.engineEndpoint)).state === 'ok';
   }
 
   async stop(): Promise<void> {
@@ -168,7 +168,7 @@ export async function takeInventory(options: {
       readInterfaces(source),
       readLoad(source),
       isLive ? options.tools.read() : {},
-      askEngine(config.engineEndpoint),
+      queryEngine(config.engineEndpoint),
     ]);
   return {
     v: 1,

@@ -27,7 +27,7 @@ export function noteGap(source: Source, what: string, error: unknown): void {
  * Reads a small file below the root, or returns null if it is missing. That is recorded as a gap only if the file is
  * `expected`.
  */
-export async function textOf(
+export async function readSourceFile(
   source: Source,
   file: string,
   expected = false,
@@ -51,7 +51,7 @@ export async function namesIn(source: Source, dir: string): Promise<string[]> {
   }
 }
 
-export interface Room {
+export interface DiskSpace {
   readonly totalBytes: number;
   /** The space available to an unprivileged process. */
   readonly freeBytes: number;
@@ -61,7 +61,7 @@ export interface Room {
  * Returns a file system's total and free space, or null after two seconds. A network file system whose server is down
  * would block forever.
  */
-export async function roomOf(source: Source, mount: string): Promise<Room | null> {
+export async function readDiskSpace(source: Source, mount: string): Promise<DiskSpace | null> {
   try {
     const asked = statfs(path.join(source.root, mount));
     const { bsize, blocks, bavail } = await withinMs(2_000, asked, `statfs ${mount}`);

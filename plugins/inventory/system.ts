@@ -4,11 +4,11 @@ import { access } from 'node:fs/promises';
 import os from 'node:os';
 import { bootIdFile } from '../../crdt/facts/boot-id.ts';
 import type { InventoryFact } from '../../crdt/facts/inventory-fact.ts';
-import { textOf, type Source } from './source.ts';
+import { readSourceFile, type Source } from './source.ts';
 
 export async function readKernel(source: Source): Promise<InventoryFact['kernel']> {
-  const release = (await textOf(source, 'proc/sys/kernel/osrelease')) ?? os.release();
-  const mounts = (await textOf(source, 'proc/self/mounts')) ?? '';
+  const release = (await readSourceFile(source, 'proc/sys/kernel/osrelease')) ?? os.release();
+  const mounts = (await readSourceFile(source, 'proc/self/mounts')) ?? '';
   // A host may mount an empty cgroup v2 hierarchy next to v1 controllers, so go by where the memory controller is.
   const hasV1 = /^\S+ \S+ cgroup \S*\bmemory\b/m.test(mounts);
   const hasV2 = /^\S+ \S+ cgroup2 /m.test(mounts);
@@ -17,8 +17,8 @@ export async function readKernel(source: Source): Promise<InventoryFact['kernel'
 
 export async function readOs(source: Source): Promise<InventoryFact['os']> {
   const text =
-    (await textOf(source, 'etc/os-release')) ??
-    (await textOf(source, 'usr/lib/os-release', true)) ??
+    (await readSourceFile(source, 'etc/os-release')) ??
+    (await readSourceFile(source, 'usr/lib/os-release', true)) ??
     '';
   const value = (key: string): string | undefined =>
     new RegExp(`^${key}=(?:"([^"]*)"|'([^']*)'|(.*))$`, 'm')
@@ -32,7 +32,7 @@ export async function readOs(source: Source): Promise<InventoryFact['os']> {
 
 export async function readHostname(source: Source): Promise<string> {
   if (source.root === '/') return os.hostname();
-  return ((await textOf(source, 'etc/hostname')) ?? '').trim() || 'unknown';
+  return ((await readSourceFile(source, 'etc/hostname')) ?? '').trim() || 'unknown';
 }
 
 /**
@@ -42,13 +42,13 @@ export async function readHostname(source: Source): Promise<string> {
 export async function readBootId(source: Source, bootIdPath: string | null): Promise<string> {
   const text =
     bootIdPath === null
-      ? await textOf(source, bootIdFile.slice(1), true)
-      : await textOf({ root: '/', gaps: source.gaps }, bootIdPath, true);
+      ? await readSourceFile(source, bootIdFile.slice(1), true)
+      : await readSourceFile({ root: '/', gaps: source.gaps }, bootIdPath, true);
   return (text ?? '').trim() || 'unknown';
 }
 
 export async function readMachineId(source: Source): Promise<string | null> {
-  return ((await textOf(source, 'etc/machine-id')) ?? '').trim() || null;
+  return ((await readSourceFile(source, 'etc/machine-id')) ?? '').trim() || null;
 }
 
 const capNetAdminBit = 12n;
@@ -58,7 +58,7 @@ export async function readPrivileges(
   engineSocket: string | null,
 ): Promise<InventoryFact['privileges']> {
   const uid = process.getuid?.() ?? -1;
-  const status = (await textOf(source, 'proc/self/status')) ?? '';
+  const status = (await readSourceFile(source, 'proc/self/status')) ?? '';
   const effective = BigInt(`0x${/^CapEff:\s*([0-9a-f]+)$/m.exec(status)?.[1] ?? '0'}`);
   return {
     uid,
@@ -76,7 +76,7 @@ async function isWritable(file: string): Promise<boolean> {
 }
 
 export async function readLoad(source: Source): Promise<InventoryFact['load']> {
-  const [one = 0, five = 0, fifteen = 0] = ((await textOf(source, 'proc/loadavg')) ?? '')
+  const [one = 0, five = 0, fifteen = 0] = ((await readSourceFile(source, 'proc/loadavg')) ?? '')
     .split(' ')
     .map(Number);
   return [one || 0, five || 0, fifteen || 0];

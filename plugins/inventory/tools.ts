@@ -6,7 +6,7 @@ import path from 'node:path';
 import type { InventoryFact } from '../../crdt/facts/inventory-fact.ts';
 
 /** The arguments that make each tool print its version. The first version-like string in the output is used. */
-const questions: Readonly<Record<string, readonly string[]>> = {
+const versionArgs: Readonly<Record<string, readonly string[]>> = {
   docker: ['--version'],
   iptables: ['--version'],
   nft: ['--version'],
@@ -20,7 +20,7 @@ const questions: Readonly<Record<string, readonly string[]>> = {
 };
 
 const askTimeoutMs = 2_000;
-const answerBytesMax = 64 << 10;
+const outputBytesMax = 64 << 10;
 const engineTimeoutMs = 2_000;
 
 /** Caches tool versions by file size and modification time, so that a refresh only runs a tool if it was replaced. */
@@ -38,7 +38,7 @@ export class ToolVersions {
 
   /** Returns each tool's version: null if it is not installed, or 'unknown' if it does not report one. */
   async read(): Promise<Record<string, string | null>> {
-    const entries = Object.entries(questions).map(
+    const entries = Object.entries(versionArgs).map(
       async ([tool, args]) => [tool, await this.#versionOf(tool, args)] as const,
     );
     return Object.fromEntries(await Promise.all(entries));
@@ -49,7 +49,7 @@ export class ToolVersions {
     if (found === null) return null;
     const known = this.#known.get(tool);
     if (known?.stamp === found.stamp) return known.version;
-    const version = await askVersion(found.file, args, this.#timeoutMs);
+    const version = await queryVersion(found.file, args, this.#timeoutMs);
     // Do not cache a timeout, which may be due to a stalled host.
     if (version === null) return 'unknown';
     this.#known.set(tool, { stamp: found.stamp, version });
@@ -81,14 +81,14 @@ export function toolDirs(pathVariable: string): readonly string[] {
 }
 
 /** Runs a tool and extracts its version. Returns null on a timeout. */
-function askVersion(
+function queryVersion(
   file: string,
   args: readonly string[],
   timeoutMs: number,
 ): Promise<string | null> {
   const options = {
     timeout: timeoutMs,
-    maxBuffer: answerBytesMax,
+    maxBuffer: outputBytesMax,
     env: { PATH: process.env['PATH'], LC_ALL: 'C' },
   };
   return new Promise((resolve) => {
@@ -113,7 +113,7 @@ export function socketOf(endpoint: string): string | null {
  * Queries the engine's version. The state is `absent` if nothing listens, and `hung` if there is no usable response in
  * time. Never rejects.
  */
-export function askEngine(endpoint: string): Promise<InventoryFact['engine']> {
+export function queryEngine(endpoint: string): Promise<InventoryFact['engine']> {
   const unanswered = { endpoint, version: null, apiVersion: null };
   const target = requestTarget(endpoint);
   if (target === null) return Promise.resolve({ ...unanswered, state: 'absent' });
@@ -125,7 +125,7 @@ export function askEngine(endpoint: string): Promise<InventoryFact['engine']> {
         response.setEncoding('utf8');
         response.on('data', (chunk: string) => {
           text += chunk;
-          if (text.length > answerBytesMax) request.destroy();
+          if (text.length > outputBytesMax) request.destroy();
         });
         response.on('end', () => resolve(parseEngine(endpoint, text)));
         response.on('error', () => resolve({ ...unanswered, state: 'hung' }));

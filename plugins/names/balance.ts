@@ -6,7 +6,7 @@
  * port, which a container loses if it restarts while the daemon is down.
  */
 import type { RoutePort } from '../api.ts';
-import { cutOff, itemOf, type UsableRoute } from './usable-routes.ts';
+import { sanitizeComment, itemOf, type UsableRoute } from './usable-routes.ts';
 
 export interface Target {
   readonly address: string;
@@ -60,7 +60,7 @@ export function balance(
       destination,
       `-p ${protocol} -m ${protocol} --dport ${port}`,
       match,
-      `-m comment --comment "${cutOff(itemOf(route))}"`,
+      `-m comment --comment "${sanitizeComment(itemOf(route))}"`,
       share,
       `-j DNAT --to-destination ${to}`,
     ]

@@ -22,7 +22,7 @@ const clientsMax = 100;
  * Closes the connections to `target` ('address:port') that clients opened to port `number` on one of `addresses`.
  * Returns false if conntrack is not installed.
  */
-export async function endConnections(
+export async function closeConnections(
   addresses: readonly string[],
   number: string,
   target: string,
@@ -35,7 +35,7 @@ export async function endConnections(
     const { isMissing, stdout } = await runTool('conntrack', ['-L', ...which], { signal });
     if (isMissing) return false;
     // Close the sockets before deleting the entries, so that an interrupted run can find the clients again.
-    await tellClients(clientsIn(stdout), number, signal);
+    await closeClientSockets(clientsIn(stdout), number, signal);
     signal.throwIfAborted();
     // Ignore exit code 1, which means that there was no such connection.
     await runTool('conntrack', ['-D', ...which], { signal });
@@ -58,7 +58,7 @@ export function clientsIn(text: string): readonly Client[] {
   });
 }
 
-async function tellClients(
+async function closeClientSockets(
   clients: readonly Client[],
   number: string,
   signal: AbortSignal,
@@ -85,7 +85,7 @@ async function onePidPerNetwork(): Promise<readonly string[]> {
   const found = new Map<string, string>();
   for (const pid of await readdir('/proc')) {
     if (!/^\d+$/.test(pid)) continue;
-    const network = await readlink(`/proc/${pid}/ns/net`).catch(unseen);
+    const network = await readlink(`/proc/${pid}/ns/net`).catch(emptyOnError);
     if (network !== '' && !found.has(network)) found.set(network, pid);
   }
   return [...found.values()];
@@ -93,10 +93,10 @@ async function onePidPerNetwork(): Promise<readonly string[]> {
 
 /** Reads the routing trie of a process's network namespace, which has each address at the end of a line. */
 function addressesOf(pid: string): Promise<string> {
-  return readFile(`/proc/${pid}/net/fib_trie`, 'utf8').catch(unseen);
+  return readFile(`/proc/${pid}/net/fib_trie`, 'utf8').catch(emptyOnError);
 }
 
 /** Ignores read errors. Processes may exit during the scan or be inaccessible, and are then not treated as clients. */
-function unseen(): string {
+function emptyOnError(): string {
   return '';
 }

@@ -9,14 +9,14 @@ import { accessSync, constants, readFileSync } from 'node:fs';
 import type { FixedPort, ItemFailure, PortForwarding } from '../api.ts';
 import { isHere } from '../shared/addresses.ts';
 import { addressOf, isOnLoopback, openKey } from './fixed-rules.ts';
-import { besideEachOther, HeldPorts, type PortPlace } from './held-ports.ts';
+import { withoutConflicts, ReservedPorts, type PortBinding } from './reserved-ports.ts';
 import { contains } from './host-network.ts';
 import { ownerOf, type PortOwner } from '../shared/port-owner.ts';
 import type { Bridge, OpenPort } from './rule-inputs.ts';
 import { runTool } from '../shared/tools.ts';
 import { itemOf } from './usable-routes.ts';
 
-export interface Situation {
+export interface PortContext {
   readonly hostName: string;
   readonly advertise: string;
   readonly bridges: readonly Bridge[];
@@ -26,28 +26,28 @@ export interface Situation {
   engineTarget(key: string): string | null;
 }
 
-export interface Looked {
+export interface PortCheck {
   /** The ports that may be forwarded. */
   readonly open: readonly OpenPort[];
   readonly failures: readonly ItemFailure[];
 }
 
-interface Rights {
+interface Privileges {
   readonly isAdmin: boolean;
   readonly rules: boolean;
   readonly loopback: boolean;
 }
 
 export class FixedPorts implements Pick<PortForwarding, 'canForward' | 'takenBy'> {
-  readonly #held = new HeldPorts();
+  readonly #held = new ReservedPorts();
   /** The ports that other programs were using at the last check. */
-  readonly #taken = new Map<string, PortPlace>();
+  readonly #taken = new Map<string, PortBinding>();
   /** Addresses that ports are configured on but that this host does not currently have. */
   #awaited: readonly string[] = [];
-  readonly #rights: Rights;
+  readonly #privileges: Privileges;
 
-  private constructor(rights: Rights) {
-    this.#rights = rights;
+  private constructor(rights: Privileges) {
+    this.#privileges = rights;
   }
 
   /** `program` is the iptables command from the plugin's configuration. */
@@ -60,28 +60,28 @@ export class FixedPorts implements Pick<PortForwarding, 'canForward' | 'takenBy'
 
   /** Whether the daemon may change the host's network (CAP_NET_ADMIN). */
   get hasRight(): boolean {
-    return this.#rights.isAdmin;
+    return this.#privileges.isAdmin;
   }
 
   get isLoopbackLed(): boolean {
-    return this.#rights.loopback;
+    return this.#privileges.loopback;
   }
 
   canForward(port: FixedPort, advertise: string): boolean {
-    return isOnLoopback(port, advertise) ? this.#rights.loopback : this.#rights.rules;
+    return isOnLoopback(port, advertise) ? this.#privileges.loopback : this.#privileges.rules;
   }
 
   async takenBy(
     port: FixedPort,
     { protocol, advertise }: { protocol: 'tcp' | 'udp'; advertise: string },
   ): Promise<string | null> {
-    const place = placeOf(port, protocol, advertise);
+    const place = bindingOf(port, protocol, advertise);
     if (await this.#held.isFree(place)) return null;
     this.#taken.set(openKey(port, protocol), place);
     return (await ownerOf(protocol, port.number)).name;
   }
 
-  async look(ports: readonly OpenPort[], situation: Situation): Promise<Looked> {
+  async look(ports: readonly OpenPort[], situation: PortContext): Promise<PortCheck> {
     const open: OpenPort[] = [];
     const failures: ItemFailure[] = [];
     const isOurs = ({ container }: PortOwner, key: string): boolean => {
@@ -91,7 +91,7 @@ export class FixedPorts implements Pick<PortForwarding, 'canForward' | 'takenBy'
     for (const port of ports) {
       const { route, fixed, key } = port;
       const { protocol } = route.port;
-      const place = placeOf(fixed, protocol, situation.advertise);
+      const place = bindingOf(fixed, protocol, situation.advertise);
       const isOpen = await this.#held.isFree(place);
       const owner = isOpen ? null : await ownerOf(protocol, fixed.number);
       // The port is free, or the engine published it for a Trellis container, as an earlier release or a killed engine
@@ -103,7 +103,7 @@ export class FixedPorts implements Pick<PortForwarding, 'canForward' | 'takenBy'
       this.#taken.set(key, place);
       const isServed = situation.served.has(key);
       if (isServed) open.push(port);
-      failures.push(taken(port, { owner: owner.name, isServed, host: situation.hostName }));
+      failures.push(portConflict(port, { owner: owner.name, isServed, host: situation.hostName }));
     }
     return { open, failures };
   }
@@ -124,9 +124,9 @@ export class FixedPorts implements Pick<PortForwarding, 'canForward' | 'takenBy'
    * respond.
    */
   async hold(ports: readonly OpenPort[], advertise: string): Promise<void> {
-    const places = besideEachOther(
+    const places = withoutConflicts(
       ports.map(({ route, fixed, ways }) => ({
-        place: placeOf(fixed, route.port.protocol, advertise),
+        place: bindingOf(fixed, route.port.protocol, advertise),
         ways,
       })),
     );
@@ -147,7 +147,7 @@ export class FixedPorts implements Pick<PortForwarding, 'canForward' | 'takenBy'
  * Builds a port conflict failure. It is not transient and nothing waits for it, because a port that becomes free is
  * detected anyway.
  */
-function taken(
+function portConflict(
   { route, fixed, key, ways }: OpenPort,
   { owner, isServed, host }: { owner: string; isServed: boolean; host: string },
 ): ItemFailure {
@@ -166,7 +166,7 @@ function taken(
   return { item, code: 'CONFLICT', message, details: { reason, todo }, isTransient: false };
 }
 
-function placeOf(fixed: FixedPort, protocol: 'tcp' | 'udp', advertise: string): PortPlace {
+function bindingOf(fixed: FixedPort, protocol: 'tcp' | 'udp', advertise: string): PortBinding {
   const { number: port, isPublic } = fixed;
   const only = addressOf(fixed);
   if (only !== null) return { protocol, port, address: only, isAlone: true };

@@ -24,7 +24,7 @@ export function openPortsOf(routes: readonly UsableRoute[]): readonly OpenPort[]
     if (fixed === undefined || !isPort(fixed.number)) continue;
     const key = openKey(fixed, protocol);
     if (open.has(key)) continue;
-    const ways = waysOf(route.port);
+    const ways = fixedTargetsOf(route.port);
     if (ways.length > 0) open.set(key, { route, fixed, key, ways });
   }
   const isAnywhere = ({ fixed }: OpenPort): number => Number(addressOf(fixed) === null);
@@ -44,7 +44,7 @@ export function openKey(fixed: FixedPort, protocol: string): string {
 }
 
 /** Returns the targets of a fixed port, or an empty list if there are none. */
-function waysOf(port: RoutePort): readonly Target[] {
+function fixedTargetsOf(port: RoutePort): readonly Target[] {
   const own = inboundTargetsOf(port);
   const reach = port.fixed?.reach;
   const all = reach === 'cluster' || isHostAddress(reach) ? targetsOf(port) : own;
@@ -97,7 +97,7 @@ function entrancesOf(
   { advertise, isAdvertiseLocal, isLoopbackLed }: RuleInputs,
 ): FixedEntrance[] {
   const toLocal = { match: '-m addrtype --dst-type LOCAL', targets: ways };
-  // Trellis has no IPv6 rules (see `held-ports.ts`). The address may come and go, so the kernel checks whether it is
+  // Trellis has no IPv6 rules (see `reserved-ports.ts`). The address may come and go, so the kernel checks whether it is
   // local.
   if (isHostAddress(reach))
     return isIpv4(reach) ? [{ ...toLocal, destination: `-d ${reach}/32` }] : [];
@@ -111,7 +111,7 @@ function entrancesOf(
     const own = isLoopbackLed ? ways.filter(({ isLocal }) => isLocal) : [];
     if (own.length === ways.length) return [{ ...toLocal, destination: '' }];
     // The kernel does not route packets from 127.0.0.1 to other hosts, so only local targets apply (see
-    // `held-ports.ts`).
+    // `reserved-ports.ts`).
     const loopback = { destination: '-d 127.0.0.0/8', match: '', targets: own };
     return [{ ...toLocal, destination: '! -d 127.0.0.0/8' }, ...(own.length > 0 ? [loopback] : [])];
   }

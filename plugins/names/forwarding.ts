@@ -13,8 +13,8 @@ import type { FixedPorts } from './fixed-ports.ts';
 import { isOnLoopback, openKey, openPortsOf } from './fixed-rules.ts';
 import { bridgesOf, hasAddress, type Interface } from './host-network.ts';
 import { applyRules, purgeRules, readTables, type Tables } from './iptables.ts';
-import { byAddress } from './own-address-rules.ts';
-import { routeLines } from './own-addresses.ts';
+import { byAddress } from './service-address-rules.ts';
+import { routeLines } from './service-addresses.ts';
 import {
   restoreRoutesName,
   restoreRules,
@@ -22,8 +22,8 @@ import {
   restoreScript,
   restoreScriptName,
 } from './restore-script.ts';
-import { lookAtNameServers } from './name-servers.ts';
-import { closedNetworks, reachedHere } from './other-networks.ts';
+import { refreshNameServers } from './name-servers.ts';
+import { internalNetworks, withVirtualAddress } from './other-networks.ts';
 import { bridgesWithoutRules } from './project-networks.ts';
 import type { Bridge, OpenPort, RuleInputs } from './rule-inputs.ts';
 import { chainsOf, renderRules } from './rules.ts';
@@ -80,7 +80,7 @@ export class Forwarding {
   async keep(view: DesiredView, found: Found, signal: AbortSignal): Promise<Forwarded> {
     const { interfaces, taken } = found;
     const isAdvertiseLocal = hasAddress(interfaces, view.advertise);
-    const routes = isAdvertiseLocal ? found.routes : reachedHere(found.routes, view);
+    const routes = isAdvertiseLocal ? found.routes : withVirtualAddress(found.routes, view);
     const own = bridgeNameOf(this.#context.self);
     const near = bridgesOf(interfaces, localAddresses(routes), own);
     // A host without services does not need iptables.
@@ -88,15 +88,15 @@ export class Forwarding {
     const tables = await readTables(this.#program, signal);
     const bridges = near.map((one) => ({ ...one, isLetOut: isLetOut(one.name, tables) }));
     const served = new Set(this.#state.now.fixed);
-    const nameServers = await lookAtNameServers(this.#state.now.nameServers);
-    const looked = await this.#fixed.look(openPortsOf(routes), {
+    const nameServers = await refreshNameServers(this.#state.now.nameServers);
+    const checked = await this.#fixed.look(openPortsOf(routes), {
       hostName: view.hostName,
       advertise: view.advertise,
       bridges,
       served,
       engineTarget: (key) => engineTarget(key, tables),
     });
-    const isOpen = new Set(looked.open.map(({ key }) => key));
+    const isOpen = new Set(checked.open.map(({ key }) => key));
     const others = routes.filter(
       (route) =>
         isChosen(route) &&
@@ -110,11 +110,11 @@ export class Forwarding {
       isAdvertiseLocal,
       routes,
       bridges,
-      closed: closedNetworks(tables.filter.rules),
+      closed: internalNetworks(tables.filter.rules),
       projectBridges: this.#bridgesWithoutRules(tables),
       taken: new Set([...taken, ...others.map(keyOf)]),
       isLoopbackLed: this.#fixed.isLoopbackLed,
-      open: looked.open,
+      open: checked.open,
       nameServers,
     };
     await this.#keepRestore(inputs);
@@ -127,22 +127,22 @@ export class Forwarding {
       signal,
     );
     // Enable this only after the rules that keep containers away from loopback-only listeners are in place.
-    for (const name of loopbackBridges(inputs)) await letLoopbackIn(name);
-    await this.#fixed.hold(looked.open, view.advertise);
+    for (const name of loopbackBridges(inputs)) await enableRouteLocalnet(name);
+    await this.#fixed.hold(checked.open, view.advertise);
     const hadEngineRules = this.#state.now.hasEngineRules;
     const isMissing = hadEngineRules && !hasEngineRules(tables);
     const isEngineFlushed = isMissing && !(await hasOwnTables(signal));
     await this.#state.save({
       rules: applied,
-      fixed: looked.open.map(({ key }) => key).toSorted(),
+      fixed: checked.open.map(({ key }) => key).toSorted(),
       nameServers,
       hasEngineRules: isMissing ? isEngineFlushed : hadEngineRules || hasEngineRules(tables),
     });
     this.#watch.start();
     return {
       changes: hasChanged ? [`updated forwarding rules for ${routes.length} ports`] : [],
-      failures: [...looked.failures, ...(isEngineFlushed ? [engineFlushed] : [])],
-      open: looked.open,
+      failures: [...checked.failures, ...(isEngineFlushed ? [engineFlushed] : [])],
+      open: checked.open,
     };
   }
 
@@ -170,7 +170,7 @@ export class Forwarding {
    */
   async #keepRestore(inputs: RuleInputs): Promise<void> {
     const keys = new Set(inputs.open.map(({ key }) => key));
-    const routes = inputs.routes.map(ownFirst);
+    const routes = inputs.routes.map(preferLocal);
     const open = openPortsOf(routes).filter(({ key }) => keys.has(key));
     // After a boot, the engine creates its own rules again.
     const bridges = inputs.bridges.map((bridge) => ({ ...bridge, isLetOut: true }));
@@ -203,7 +203,7 @@ export function localAddresses(routes: readonly UsableRoute[]): string[] {
  * Prefers local instances for the boot rules. A host that boots without its daemon may be isolated, so only its own
  * instances are sure to be reachable.
  */
-function ownFirst(route: UsableRoute): UsableRoute {
+function preferLocal(route: UsableRoute): UsableRoute {
   const own = inboundOf(route.port);
   if (own.length === 0) return route;
   return { ...route, port: { ...route.port, local: own, remote: [] } };
@@ -241,7 +241,7 @@ function loopbackBridges(inputs: RuleInputs): readonly string[] {
   return isNeeded ? bridges.map(({ name }: Bridge) => name) : [];
 }
 
-async function letLoopbackIn(bridge: string): Promise<void> {
+async function enableRouteLocalnet(bridge: string): Promise<void> {
   const path = `/proc/sys/net/ipv4/conf/${bridge}/route_localnet`;
   if ((await readFile(path, 'utf8')).trim() !== '1') await writeFile(path, '1');
 }

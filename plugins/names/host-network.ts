@@ -98,10 +98,10 @@ export async function setHairpin(
   const changed: string[] = [];
   for (const bridge of bridges) {
     const dir = `/sys/class/net/${bridge}/brif`;
-    const ports = await readdir(dir).catch(whereGone<string[]>([]));
+    const ports = await readdir(dir).catch(ifMissing<string[]>([]));
     for (const port of ports) {
       const file = `${dir}/${port}/hairpin_mode`;
-      const mode = await readFile(file, 'utf8').catch(whereGone(''));
+      const mode = await readFile(file, 'utf8').catch(ifMissing(''));
       if (mode.trim() !== '0') continue;
       if (await turnOn(file, port, signal)) changed.push(port);
     }
@@ -133,7 +133,7 @@ export async function listeners(advertise: string): Promise<Set<string>> {
 }
 
 /** Returns a fallback on ENOENT, because containers and bridges may disappear during the scan. */
-function whereGone<T>(otherwise: T): (error: NodeJS.ErrnoException) => T {
+function ifMissing<T>(otherwise: T): (error: NodeJS.ErrnoException) => T {
   return (error) => {
     if (error.code === 'ENOENT') return otherwise;
     throw error;

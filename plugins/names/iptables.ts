@@ -42,7 +42,7 @@ export async function applyRules(
     edits.nat.length === 0 &&
     edits.filter.length === 0 &&
     last?.desired === desired &&
-    last.printed === printOf(rules.chains, tables);
+    last.printed === hashOfSavedRules(rules.chains, tables);
   if (isSame) return { applied: last, hasChanged: false };
   const needed = [rules.chains.nat, rules.chains.post, ...rules.more];
   const write = (now: Tables): Promise<Tables> => {
@@ -51,7 +51,7 @@ export async function applyRules(
     return restoreAndRead(program, text, signal);
   };
   const after = await editTables(program, write, { tables, ...(signal && { signal }) });
-  return { applied: { desired, printed: printOf(rules.chains, after) }, hasChanged: true };
+  return { applied: { desired, printed: hashOfSavedRules(rules.chains, after) }, hasChanged: true };
 }
 
 /**
@@ -183,14 +183,16 @@ export function jumpEdits(
 function forwardEdits(rules: readonly string[], to: string): string[] {
   const ours = rules.indexOf(`-A FORWARD -j ${to}`);
   const user = rules.indexOf('-A FORWARD -j DOCKER-USER');
-  const wall = rules.findIndex((rule) => / -j DOCKER(?!-USER)/.test(rule));
-  const isWalled = (index: number): boolean => wall >= 0 && index > wall;
+  const isolation = rules.findIndex((rule) => / -j DOCKER(?!-USER)/.test(rule));
+  const isAfterIsolation = (index: number): boolean => isolation >= 0 && index > isolation;
   const removal = ours < 0 ? [] : [`-D FORWARD -j ${to}`];
   if (user < 0) {
-    if (ours >= 0 && !isWalled(ours)) return [];
+    if (ours >= 0 && !isAfterIsolation(ours)) return [];
     return [...removal, `-I FORWARD 1 -j ${to}`];
   }
-  const first = isWalled(user) ? ['-D FORWARD -j DOCKER-USER', '-I FORWARD 1 -j DOCKER-USER'] : [];
+  const first = isAfterIsolation(user)
+    ? ['-D FORWARD -j DOCKER-USER', '-I FORWARD 1 -j DOCKER-USER']
+    : [];
   // DOCKER-USER also jumps to the Trellis chain, so any position after it works.
   if (ours > user || (ours >= 0 && first.length > 0)) return first;
   const before = ours >= 0 && ours < user ? 1 : 0;
@@ -217,7 +219,7 @@ async function restoreAndRead(
   return parseTables(await mustRunTool('sh', args, options));
 }
 
-function printOf(chains: Chains, { nat, filter }: Tables): string {
+function hashOfSavedRules(chains: Chains, { nat, filter }: Tables): string {
   const mine = (table: Table): string[] => {
     const ours = new Set(ownChains(chains, table));
     return table.rules.filter((rule) => ours.has(rule.split(' ', 2)[1] ?? ''));

@@ -15,13 +15,13 @@ export interface NameServers {
   readonly former: readonly string[];
 }
 
-const formerMax = 8;
+const previousMax = 8;
 /** The DNS servers that Docker uses if the host has none that a container can reach. */
 const engineDefaults = ['8.8.8.8', '8.8.4.4'];
 
 /** Reads the host's current DNS servers and updates `before`. Returns the same object if nothing changed. */
-export async function lookAtNameServers(before: NameServers | null): Promise<NameServers> {
-  const bootId = (await textOf(bootIdPath(process.env))).trim();
+export async function refreshNameServers(before: NameServers | null): Promise<NameServers> {
+  const bootId = (await readOrEmpty(bootIdPath(process.env))).trim();
   return nextNameServers(before, { bootId, now: await readNameServers() });
 }
 
@@ -33,17 +33,17 @@ export function nextNameServers(
   if (before === null) return { bootId, now, former: [] };
   const isSame = before.now.join() === now.join();
   if (isSame && before.bootId === bootId) return before;
-  const told = before.now.length === 0 ? engineDefaults : before.now;
-  const all = [...(isSame ? [] : told), ...(before.bootId === bootId ? before.former : [])];
-  const former = [...new Set(all)].filter((server) => !now.includes(server)).slice(0, formerMax);
+  const previous = before.now.length === 0 ? engineDefaults : before.now;
+  const all = [...(isSame ? [] : previous), ...(before.bootId === bootId ? before.former : [])];
+  const former = [...new Set(all)].filter((server) => !now.includes(server)).slice(0, previousMax);
   return { bootId, now, former };
 }
 
 /** Reads the host's IPv4 DNS servers the way Docker does, without loopback addresses. */
 async function readNameServers(): Promise<readonly string[]> {
-  const own = serversIn(await textOf('/etc/resolv.conf'));
+  const own = serversIn(await readOrEmpty('/etc/resolv.conf'));
   const isStub = own.length > 0 && own.every(isLoopback);
-  const all = isStub ? serversIn(await textOf('/run/systemd/resolve/resolv.conf')) : own;
+  const all = isStub ? serversIn(await readOrEmpty('/run/systemd/resolve/resolv.conf')) : own;
   return all.filter((server) => !isLoopback(server));
 }
 
@@ -59,7 +59,7 @@ function isLoopback(address: string): boolean {
 }
 
 /** Reads a file, or returns '' if it does not exist, as on a host without DNS servers. */
-async function textOf(path: string): Promise<string> {
+async function readOrEmpty(path: string): Promise<string> {
   return await readFile(path, 'utf8').catch((error: NodeJS.ErrnoException) => {
     if (error.code === 'ENOENT') return '';
     throw error;

@@ -19,7 +19,7 @@ import type {
   RunningPlugin,
 } from '../api.ts';
 import { forgetClosed } from './closed-connections.ts';
-import { endConnections } from './connections.ts';
+import { closeConnections } from './connections.ts';
 import { describeNames, type NamesReport } from './describe.ts';
 import { readShared, replaceShared } from './files.ts';
 import { FixedPorts } from './fixed-ports.ts';
@@ -35,13 +35,13 @@ import {
 import { removeVirtualAddress, setHairpin, type Interface } from './host-network.ts';
 import { renderHostsBlock, replaceHostsBlock } from './hosts-block.ts';
 import { purgeRules, readTables } from './iptables.ts';
-import { leadsOf } from './leads.ts';
-import { byAddress } from './own-address-rules.ts';
-import { keepOwnAddresses } from './own-addresses.ts';
+import { leadsOf } from './target-fingerprints.ts';
+import { byAddress } from './service-address-rules.ts';
+import { syncServiceAddresses } from './service-addresses.ts';
 import { chainsOf } from './rules.ts';
 import { StateFile } from './state.ts';
 import { isChosen, itemOf, keyOf, usableRoutes, type UsableRoute } from './usable-routes.ts';
-import { waysOf, type Way } from './ways.ts';
+import { entryPointsOf, type EntryPoint } from './entry-points.ts';
 import { reasonOf } from '../shared/reason.ts';
 
 export interface NamesConfig {
@@ -93,7 +93,7 @@ export function parseNamesConfig(raw: unknown): NamesConfig {
 const hostsFileCharsMax = 8 << 20;
 
 /** The maximum number of failures in the status fact. */
-const faultsMax = 50;
+const failuresMax = 50;
 /** With more open ports than this, the status fact lists none. */
 const openMax = 500;
 
@@ -106,10 +106,10 @@ class Names implements RunningNames {
   readonly #fixed: FixedPorts;
   readonly #rules: Forwarding;
   /** This host's previous identities, whose rules and names may still exist. */
-  readonly #former = new Set<HostId>();
+  readonly #previousHosts = new Set<HostId>();
   #report: NamesReport | null = null;
   /** The container addresses that the active rules forward to, or null while the rules are an earlier daemon's. */
-  #ledTo: ReadonlySet<string> | null = null;
+  #forwardedTo: ReadonlySet<string> | null = null;
   #leads: ReturnType<typeof leadsOf> = {};
 
   constructor(parts: {
@@ -131,7 +131,7 @@ class Names implements RunningNames {
     return {
       canForward: (port, advertise) => fixed.canForward(port, advertise),
       takenBy: (port, place) => fixed.takenBy(port, place),
-      leadsTo: (address) => this.#ledTo?.has(address) !== false,
+      leadsTo: (address) => this.#forwardedTo?.has(address) !== false,
       forgetClosed,
     };
   }
@@ -141,14 +141,14 @@ class Names implements RunningNames {
   }
 
   forget(host: HostId): void {
-    this.#former.add(host);
+    this.#previousHosts.add(host);
     this.#context.requestReconcile('found a previous identity of this host');
   }
 
   async reconcile(view: DesiredView, signal: AbortSignal): Promise<ReconcileOutcome> {
     const { routes, failures: unusable } = usableRoutes(view);
     const run = new Run(unusable, this.#fixed.hasRight);
-    await run.step('former-rules', () => this.#dropFormer(run, signal), undefined);
+    await run.step('former-rules', () => this.#removePreviousHosts(run, signal), undefined);
     const interfaces = await run.step('address', () => readInterfaces(signal), []);
     const listening = await run.step(
       'listeners',
@@ -170,7 +170,7 @@ class Names implements RunningNames {
       () => this.#rules.keep(view, { routes, interfaces, taken }, signal),
       null,
     );
-    if (kept !== null) this.#ledTo = new Set(localAddresses(routes));
+    if (kept !== null) this.#forwardedTo = new Set(localAddresses(routes));
     if (kept !== null) this.#leads = leadsOf(view);
     run.changes.push(...(kept?.changes ?? []));
     run.failures.push(...(kept?.failures ?? []));
@@ -183,14 +183,14 @@ class Names implements RunningNames {
     // Clear connections only if the new rules are active. Otherwise the next packet would reach the old target again.
     if (kept !== null) {
       const own = interfaces.flatMap((one) => one.addresses.map(({ address }) => address));
-      const ways = waysOf(view, { routes, own, open: kept.open });
+      const ways = entryPointsOf(view, { routes, own, open: kept.open });
       const places = {
         stable: [view.virtualAddress, view.advertise],
         own,
         chosen: new Set(routes.filter(isChosen).map(({ port }) => port.number)),
       };
       await run.step('udp-flows', () => this.#forgetFlows(ways, places, signal), undefined);
-      await run.step('connections', () => this.#endConnections(ways, signal), undefined);
+      await run.step('connections', () => this.#closeStaleConnections(ways, signal), undefined);
     }
     this.#report = describeNames(view, {
       taken,
@@ -203,7 +203,7 @@ class Names implements RunningNames {
       ...this.#leads,
       taken: [...taken].filter((key) => isWanted(key, routes)).toSorted(),
       faults: run.failures
-        .slice(0, faultsMax)
+        .slice(0, failuresMax)
         .map(({ item, code, message }) => ({ item, code, message })),
       // Commands that wait for a service to be reachable everywhere use this list to see that the host has opened its
       // ports.
@@ -257,7 +257,7 @@ class Names implements RunningNames {
       run.changes.push(`address ${view.virtualAddress} added to lo`);
     }
     const source = view.virtualAddress;
-    if (await keepOwnAddresses(wanted, { former, source }, signal))
+    if (await syncServiceAddresses(wanted, { former, source }, signal))
       run.changes.push(`configured ${wanted.length} service addresses`);
     await this.#state.save({ ownAddresses: wanted });
   }
@@ -265,12 +265,12 @@ class Names implements RunningNames {
   /**
    * Removes the rules and names of previous identities, which would keep pointing to containers that no longer exist.
    */
-  async #dropFormer(run: Run, signal: AbortSignal): Promise<void> {
-    for (const host of this.#former) {
+  async #removePreviousHosts(run: Run, signal: AbortSignal): Promise<void> {
+    for (const host of this.#previousHosts) {
       if (await purgeRules(this.#config.iptables, chainsOf(host), signal))
         run.changes.push("removed the forwarding rules of this host's previous identity");
       await this.#keepHostsBlock(run, '', host);
-      this.#former.delete(host);
+      this.#previousHosts.delete(host);
     }
   }
 
@@ -300,7 +300,7 @@ class Names implements RunningNames {
    * stale flows forever.
    */
   async #forgetFlows(
-    ways: readonly Way[],
+    ways: readonly EntryPoint[],
     places: {
       readonly stable: readonly string[];
       readonly own: readonly string[];
@@ -335,7 +335,7 @@ class Names implements RunningNames {
    * Closes connections to an exclusive service's previous host. If that host lost power, clients would otherwise wait
    * until their own timeout.
    */
-  async #endConnections(ways: readonly Way[], signal: AbortSignal): Promise<void> {
+  async #closeStaleConnections(ways: readonly EntryPoint[], signal: AbortSignal): Promise<void> {
     const exclusive: Record<string, readonly string[]> = {};
     for (const { key, protocol, port, addresses, targets, isExclusive } of ways) {
       if (protocol !== 'tcp' || !isExclusive) continue;
@@ -344,7 +344,7 @@ class Names implements RunningNames {
       exclusive[key] = targets.length === 0 ? before : targets;
       if (targets.length === 0) continue;
       for (const gone of before.filter((target) => !targets.includes(target))) {
-        const isDone = await endConnections(addresses, String(port), gone, signal);
+        const isDone = await closeConnections(addresses, String(port), gone, signal);
         if (!isDone) this.#context.log.info('names.conntrack-missing', { ports: 1 });
       }
     }
@@ -363,7 +363,7 @@ class Names implements RunningNames {
     );
     const isShared = (one: string): boolean => rules.some((rule) => rule.includes(` ${one}/32 `));
     const former = ownAddresses.filter((one) => !isShared(one));
-    await keepOwnAddresses([], { former, source: address }, signal);
+    await syncServiceAddresses([], { former, source: address }, signal);
     if (!isShared(address)) await removeVirtualAddress(address, signal);
   }
 }

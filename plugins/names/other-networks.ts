@@ -8,7 +8,7 @@ import type { UsableRoute } from './usable-routes.ts';
  * needed behind 1:1 NAT, as in clouds, where the advertised address is not local and traffic to it would leave the
  * host.
  */
-export function reachedHere(
+export function withVirtualAddress(
   routes: readonly UsableRoute[],
   { advertise, virtualAddress }: Pick<DesiredView, 'advertise' | 'virtualAddress'>,
 ): readonly UsableRoute[] {
@@ -26,7 +26,7 @@ export function reachedHere(
  * Finds Docker's internal networks in the filter table's `rules`. Docker drops their outgoing traffic, but the Trellis
  * rules come first and would accept it.
  */
-export function closedNetworks(rules: readonly string[]): Pick<Bridge, 'name' | 'subnet'>[] {
+export function internalNetworks(rules: readonly string[]): Pick<Bridge, 'name' | 'subnet'>[] {
   return rules.flatMap((rule) => {
     const [, subnet = '', name] = / ! -d (\S+) -i (\S+) -j DROP$/.exec(rule) ?? [];
     return name === undefined || rule.startsWith('-A TRELLIS-') ? [] : [{ name, subnet }];

@@ -8,7 +8,7 @@
  *   link-local source, and containers on one bridge would reply directly and bypass the translation.
  * - FWD, from FORWARD and DOCKER-USER: accepts translated traffic regardless of the engine's policy, unless it comes
  *   from an internal network.
- * - OWN, from NAT: handles service addresses (see `own-address-rules.ts`).
+ * - OWN, from NAT: handles service addresses (see `service-address-rules.ts`).
  * - IN, from INPUT: keeps containers from reaching loopback-only listeners on the host. The kernel would allow that,
  *   because the bridges route 127.0.0.1 for fixed ports.
  *
@@ -18,7 +18,7 @@
 import type { HostId } from '../../crdt/ids.ts';
 import { balance, inboundOf, inboundTargetsOf, probability, targetsOf } from './balance.ts';
 import { fixedRules } from './fixed-rules.ts';
-import { ownAddressRules } from './own-address-rules.ts';
+import { serviceAddressRules } from './service-address-rules.ts';
 import { projectNetworkRules } from './project-networks.ts';
 import type { Bridge, RuleInputs } from './rule-inputs.ts';
 import { isIpv4, isSubnet, type UsableRoute } from './usable-routes.ts';
@@ -72,7 +72,7 @@ export function renderRules(inputs: RuleInputs): RuleSet {
   const chains = chainsOf(inputs.hostId);
   const ours = `-m conntrack --ctstate DNAT --ctorigdst ${virtualAddress}`;
   const fixed = fixedRules(chains, inputs);
-  const own = ownAddressRules(chains, inputs);
+  const own = serviceAddressRules(chains, inputs);
   const nat: string[] = [];
   const forward = [
     ...(inputs.projectBridges ?? []).flatMap((name) => projectNetworkRules(chains.forward, name)),
@@ -98,7 +98,7 @@ export function renderRules(inputs: RuleInputs): RuleSet {
   const post = [
     `-A ${chains.post} ${ours} -j MASQUERADE`,
     ...own.post,
-    ...bridges.flatMap((bridge) => neighbourRules(chains.post, bridge)),
+    ...bridges.flatMap((bridge) => sameBridgeRules(chains.post, bridge)),
     ...fixed.post,
   ];
   return {
@@ -112,7 +112,7 @@ export function renderRules(inputs: RuleInputs): RuleSet {
     filter: [
       ...forward,
       ...fixed.forward,
-      ...bridges.flatMap((bridge) => wayOutRules(chains.forward, bridge)),
+      ...bridges.flatMap((bridge) => egressRules(chains.forward, bridge)),
       ...bridges.map(
         ({ name }) =>
           `-A ${chains.input} -d 127.0.0.0/8 -i ${name} -m conntrack ! --ctstate ESTABLISHED -j DROP`,
@@ -132,7 +132,7 @@ function isUsable({ name, subnet }: Pick<Bridge, 'name' | 'subnet'>): boolean {
  * Masquerades forwarded traffic within a bridge. Containers would otherwise reply directly and bypass the translation,
  * and they cannot reply to 127.0.0.1. The last rule duplicates the engine's.
  */
-function neighbourRules(chain: string, { name, subnet }: Bridge): string[] {
+function sameBridgeRules(chain: string, { name, subnet }: Bridge): string[] {
   const translated = `-d ${subnet} -m conntrack --ctstate DNAT -j MASQUERADE`;
   return [
     `-A ${chain} -s ${subnet} ${translated}`,
@@ -160,7 +160,7 @@ function nameServerRules(
   );
 }
 
-function wayOutRules(chain: string, { name, isLetOut }: Bridge): string[] {
+function egressRules(chain: string, { name, isLetOut }: Bridge): string[] {
   if (isLetOut) return [];
   return [
     `-A ${chain} -i ${name} -j ACCEPT`,

@@ -110,7 +110,7 @@ export function isPort(number: number): boolean {
 /**
  * Sanitizes text for a rule comment, so that it cannot end the quotes or the line and fits the kernel's length limit.
  */
-export function cutOff(text: string): string {
+export function sanitizeComment(text: string): string {
   return text.replaceAll(/[^A-Za-z0-9/._-]/g, '_').slice(0, commentCharsMax);
 }
 
@@ -120,8 +120,8 @@ export function failure(route: UsableRoute, code: string, message: string): Item
 
 function unusable({ port }: UsableRoute): string | null {
   if (!isPort(port.number)) return `${port.number} is not a valid port number`;
-  const strange = [port.container, ...Object.values(port.inside ?? {})].find((one) => !isPort(one));
-  if (strange !== undefined) return `${strange} is not a valid port number`;
+  const invalid = [port.container, ...Object.values(port.inside ?? {})].find((one) => !isPort(one));
+  if (invalid !== undefined) return `${invalid} is not a valid port number`;
   if (port.protocol !== 'tcp' && port.protocol !== 'udp')
     return `unknown protocol ${String(port.protocol)}`;
   return null;

@@ -7,12 +7,12 @@ import { hasEngineJump } from './engine-rules.ts';
 import type { Chains } from './rules.ts';
 import { runTool } from '../shared/tools.ts';
 
-const lookEveryMs = 3_000;
+const pollMs = 3_000;
 /**
  * The longest poll interval. A host without its rules is unreachable, so this must stay short even on a busy host where
  * polls are slow.
  */
-const lookEveryMsMax = 10_000;
+const pollMsMax = 10_000;
 /** Ports are polled more often, because a user may be waiting for one and the check is very cheap. */
 const portsEveryMs = 1_000;
 /** Limits polling to 1% of the time, even if the tables are long. */
@@ -45,8 +45,8 @@ export class Watch {
   /** Starts polling once the first rules are applied. Safe to call more than once. */
   start(): void {
     if (this.#timer !== null) return;
-    this.#wait(lookEveryMs);
-    this.#portsTimer = setInterval(() => void this.#lookAtPorts(), portsEveryMs).unref();
+    this.#wait(pollMs);
+    this.#portsTimer = setInterval(() => void this.#pollPorts(), portsEveryMs).unref();
   }
 
   stop(): void {
@@ -58,22 +58,22 @@ export class Watch {
   #wait(forMs: number): void {
     this.#timer = setTimeout(() => {
       const startMs = performance.now();
-      void this.#look().then(() => {
+      void this.#poll().then(() => {
         // The watch was stopped during the poll.
         if (this.#timer === null) return;
         const restMs = (performance.now() - startMs) / shareMax;
-        this.#wait(Math.min(lookEveryMsMax, Math.max(lookEveryMs, restMs)));
+        this.#wait(Math.min(pollMsMax, Math.max(pollMs, restMs)));
       });
     }, forMs);
     this.#timer.unref();
   }
 
-  async #lookAtPorts(): Promise<void> {
+  async #pollPorts(): Promise<void> {
     if (await this.#isAnyFreed()) this.#onChange('a port became free');
   }
 
   /** Checks one table per poll, since a flush normally clears both. */
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     const [table, from, to] = this.#isFilterNext
       ? ['filter', 'FORWARD', this.#chains.forward]
       : ['nat', 'PREROUTING', this.#chains.nat];

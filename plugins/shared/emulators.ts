@@ -2,9 +2,9 @@
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import path from 'node:path';
-import { processorsOf } from '../../crdt/containers/platforms.ts';
+import { architecturesOf } from '../../crdt/containers/platforms.ts';
 import { isInContainer } from './container.ts';
-import { triedProcessors } from './tried-processors.ts';
+import { probeArchitectures } from './architecture-probe.ts';
 
 const directory = 'proc/sys/fs/binfmt_misc';
 
@@ -24,10 +24,10 @@ const emulators = {
  * Returns the emulated architectures, or null if they cannot be determined. A container cannot see the host's
  * registrations, so there they are found by running test programs.
  */
-export async function emulatedProcessors(
+export async function emulatedArchitectures(
   root = '/',
   tried: () => Promise<readonly string[] | null> = () =>
-    triedProcessors(processorsOf(process.arch)[0]),
+    probeArchitectures(architecturesOf(process.arch)[0]),
 ): Promise<readonly string[] | null> {
   const isSeen = (await stateOf(root, 'status')) !== null;
   if (!isSeen && isInContainer((mark) => existsSync(path.join(root, mark)))) return await tried();

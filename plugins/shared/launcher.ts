@@ -17,7 +17,7 @@ export interface Launch {
   readonly charsMax: number;
 }
 
-export interface Ended {
+export interface CommandResult {
   readonly stdout: string;
   /** The command's stderr, or the reason why there is no exit code. */
   readonly stderr: string;
@@ -36,7 +36,7 @@ export async function launch(
   program: string,
   args: readonly string[],
   options: Launch,
-): Promise<Ended> {
+): Promise<CommandResult> {
   if (options.signal?.aborted === true) return { stdout: '', stderr: 'aborted', code: null };
   const shell = idle.pop() ?? new Shell();
   const ended = await shell.run([program, ...args], options);
@@ -64,7 +64,7 @@ class Shell {
     this.#hold(false);
   }
 
-  async run(words: readonly string[], options: Launch): Promise<Ended> {
+  async run(words: readonly string[], options: Launch): Promise<CommandResult> {
     const { signal, timeoutMs, charsMax } = options;
     const gone = Promise.withResolvers<string>();
     this.#onGone = gone.resolve;
@@ -76,9 +76,9 @@ class Shell {
     const timer = setTimeout(() => stop(`timed out after ${timeoutMs} ms`), timeoutMs);
     const onAbort = (): void => stop('aborted');
     signal?.addEventListener('abort', onAbort, { once: true });
-    const onMuch = (): void => stop(`the output exceeded ${charsMax} characters`);
+    const onOverflow = (): void => stop(`the output exceeded ${charsMax} characters`);
     const outputs = [this.#child.stdout, this.#child.stderr].map((stream) =>
-      untilMark(stream, { mark: this.#mark, charsMax, onMuch }),
+      untilMark(stream, { mark: this.#mark, charsMax, onMuch: onOverflow }),
     );
     this.#hold(true);
     this.#child.stdin.write(scriptOf(words, options.input, this.#mark));
@@ -140,7 +140,7 @@ function scriptOf(words: readonly string[], input: string | undefined, mark: str
 /** Reads a stream up to the end-of-output marker. */
 function untilMark(
   stream: Readable,
-  { mark, charsMax, onMuch }: { mark: string; charsMax: number; onMuch: () => void },
+  { mark, charsMax, onMuch: onOverflow }: { mark: string; charsMax: number; onMuch: () => void },
 ): { text: Promise<string>; stop: () => void } {
   const { promise: text, resolve } = Promise.withResolvers<string>();
   const parts: string[] = [];
@@ -150,7 +150,7 @@ function untilMark(
     length += part.length;
     tail = (tail + part).slice(-mark.length);
     if (tail === mark) resolve(parts.join('').slice(0, -mark.length));
-    else if (length > charsMax) onMuch();
+    else if (length > charsMax) onOverflow();
   };
   stream.on('data', take);
   return { text, stop: () => void stream.off('data', take) };

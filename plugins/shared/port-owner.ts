@@ -36,7 +36,7 @@ export async function listenerOn(
 ): Promise<Listener | null> {
   const sockets = new Set<string>();
   for (const family of ['', '6']) {
-    const text = await readFile(`/proc/self/net/${protocol}${family}`, 'utf8').catch(unseen);
+    const text = await readFile(`/proc/self/net/${protocol}${family}`, 'utf8').catch(emptyOnError);
     for (const inode of socketsOn(text, protocol, port)) sockets.add(`socket:[${inode}]`);
   }
   if (sockets.size === 0) return null;
@@ -54,7 +54,7 @@ async function processWith(sockets: ReadonlySet<string>): Promise<Listener> {
     if (!/^\d+$/.test(pid)) continue;
     const files = await readdir(`/proc/${pid}/fd`).catch(() => []);
     const links = await Promise.all(
-      files.map((file) => readlink(`/proc/${pid}/fd/${file}`).catch(unseen)),
+      files.map((file) => readlink(`/proc/${pid}/fd/${file}`).catch(emptyOnError)),
     );
     if (links.some((link) => sockets.has(link))) return await describe(pid);
   }
@@ -74,8 +74,8 @@ export function socketsOn(text: string, protocol: 'tcp' | 'udp', port: number): 
 }
 
 async function describe(pid: string): Promise<Listener> {
-  const name = (await readFile(`/proc/${pid}/comm`, 'utf8').catch(unseen)).trim();
-  const words = (await readFile(`/proc/${pid}/cmdline`, 'utf8').catch(unseen)).split('\0');
+  const name = (await readFile(`/proc/${pid}/comm`, 'utf8').catch(emptyOnError)).trim();
+  const words = (await readFile(`/proc/${pid}/cmdline`, 'utf8').catch(emptyOnError)).split('\0');
   const at = words.indexOf('-container-ip');
   const container = at < 0 ? '' : (words[at + 1] ?? '');
   if (isIPv4(container)) return { name: `the container at ${container}`, container, words };
@@ -83,6 +83,6 @@ async function describe(pid: string): Promise<Listener> {
 }
 
 /** Ignores read errors, because processes may exit during the scan. */
-function unseen(): string {
+function emptyOnError(): string {
   return '';
 }

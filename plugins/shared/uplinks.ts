@@ -1,7 +1,7 @@
 /** Finds the network interfaces through which a host reaches other machines. */
-import type { Ended } from './launcher.ts';
+import type { CommandResult } from './launcher.ts';
 
-export type RunIp = (args: readonly string[]) => Promise<Ended>;
+export type RunIp = (args: readonly string[]) => Promise<CommandResult>;
 
 /**
  * Returns the interfaces of the IPv4 and IPv6 default routes. Empty if there is no default route or `ip` is not

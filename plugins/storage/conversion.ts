@@ -5,12 +5,12 @@
 import { mkdir, rename, rm } from 'node:fs/promises';
 import { deleteSubvolumes, syncFileSystem } from './btrfs/commands.ts';
 import { setFstabEntry } from './btrfs/fstab.ts';
-import { copyRoughly, copyVerified, prepareImport } from './btrfs/import.ts';
+import { copyFirstPass, copyVerified, prepareImport } from './btrfs/import.ts';
 import { Subvolumes } from './btrfs/subvolumes.ts';
 import { processUsing } from './disks.ts';
 import { bytesIn } from './files.ts';
 import type { StorageParts } from './replicator.ts';
-import { assertRoom } from './room.ts';
+import { assertFreeSpace } from './disk-space.ts';
 
 /** The name under which the files from before the conversion are quarantined. */
 const asideName = 'before-convert';
@@ -32,7 +32,7 @@ export async function toSnapshots(parts: StorageParts): Promise<Conversion> {
   // Live data may be left over from an interrupted conversion, or from a storage whose state file was deleted.
   if (await subvolumes.hasLive()) await subvolumes.removeLive('found-in-pool');
   return {
-    prepare: async () => copyRoughly(parts, path, await prepareImport(path, subvolumes)),
+    prepare: async () => copyFirstPass(parts, path, await prepareImport(path, subvolumes)),
     finish: async () => {
       await assertUnused(path);
       const target = await prepareImport(path, subvolumes);
@@ -61,8 +61,8 @@ export function toRsync(parts: StorageParts, subvolumes: Subvolumes): Conversion
   return {
     prepare: async () => {
       await mkdir(target, { recursive: true, mode: 0o700 });
-      await assertRoom(target, await bytesIn(subvolumes.live));
-      await copyRoughly(parts, subvolumes.live, target);
+      await assertFreeSpace(target, await bytesIn(subvolumes.live));
+      await copyFirstPass(parts, subvolumes.live, target);
     },
     finish: async () => {
       await assertUnused(path);

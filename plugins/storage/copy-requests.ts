@@ -6,10 +6,10 @@ import type { HostId } from '../../crdt/ids.ts';
 import type { DesiredStorage } from '../api.ts';
 import { reasonOf } from '../shared/reason.ts';
 import { CopyError } from './copy-error.ts';
-import { beatEveryMs, limited } from './limited.ts';
-import type { Managed } from './managed.ts';
+import { keepAliveMs, withTimeouts } from './stream-timeouts.ts';
+import type { ManagedStorage } from './managed.ts';
 import type { StorageStream } from './ports.ts';
-import { NoRoomError } from './room.ts';
+import { NoRoomError } from './disk-space.ts';
 import { bytesPart, firstRequest, jsonPart } from './wire.ts';
 
 /**
@@ -19,7 +19,7 @@ const servedMax = 16;
 
 interface Found {
   readonly desired: DesiredStorage;
-  readonly managed: Managed;
+  readonly managed: ManagedStorage;
 }
 
 export class CopyRequests {
@@ -53,9 +53,9 @@ export class CopyRequests {
     const beat = setInterval(() => {
       // Ignore errors here. The next awaited send detects a broken stream.
       stream.send(bytesPart(new Uint8Array())).catch(() => undefined);
-    }, beatEveryMs);
+    }, keepAliveMs);
     try {
-      await found.managed.serve({ from, request, stream: limited(stream), messages });
+      await found.managed.serve({ from, request, stream: withTimeouts(stream), messages });
     } catch (error) {
       const code = error instanceof CopyError ? error.code : 'STORAGE_COPY_FAILED';
       const isLocal = error instanceof NoRoomError || !(error instanceof CopyError);

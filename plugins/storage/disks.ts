@@ -4,7 +4,7 @@
  */
 import { readFile, readdir, readlink, realpath } from 'node:fs/promises';
 import { basename, dirname, join, relative, resolve } from 'node:path';
-import { isThere } from './files.ts';
+import { exists } from './files.ts';
 
 /** Identifies a mounted file system. It stays the same across reboots as long as the disk does. */
 export interface Disk {
@@ -14,7 +14,7 @@ export interface Disk {
   readonly id: string;
 }
 
-export interface Place {
+export interface PathLocation {
   /** The path with symbolic links resolved. */
   readonly path: string;
   readonly isThere: boolean;
@@ -40,7 +40,7 @@ export class Disks {
   }
 
   /** Locates a path. If it cannot be resolved, rejects with a message that completes 'path …'. */
-  async find(path: string, isOwnMount?: (real: string) => Promise<boolean>): Promise<Place> {
+  async find(path: string, isOwnMount?: (real: string) => Promise<boolean>): Promise<PathLocation> {
     const real = await withoutLinks(path);
     // If Trellis mounts a subvolume at the path, use the disk underneath that mount.
     const isOwn = (await isOwnMount?.(real)) === true;
@@ -52,7 +52,7 @@ export class Disks {
     const below = this.#mounts.find(({ point }) => point.startsWith(slashed(real)));
     return {
       path: real,
-      isThere: isOwn || (await isThere(real)),
+      isThere: isOwn || (await exists(real)),
       disk,
       below: below?.point ?? null,
     };
@@ -140,7 +140,7 @@ function isBelow(path: string, directory: string): boolean {
 }
 
 async function uuidsByDevice(): Promise<ReadonlyMap<string, string>> {
-  const names = (await isThere(identifiers)) ? await readdir(identifiers) : [];
+  const names = (await exists(identifiers)) ? await readdir(identifiers) : [];
   const found = names.map(async (name) => {
     const device = resolve(identifiers, await readlink(join(identifiers, name)));
     return [device, name] as const;

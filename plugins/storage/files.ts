@@ -73,7 +73,7 @@ export async function writeFileAtomic(path: string, text: string, mode = 0o600):
 }
 
 /** Whether a path exists. Rejects if that cannot be determined. */
-export async function isThere(path: string): Promise<boolean> {
+export async function exists(path: string): Promise<boolean> {
   try {
     await stat(path);
     return true;
@@ -97,11 +97,11 @@ export async function hasEntries(path: string): Promise<boolean> {
 /** Returns the names of the non-empty directories among the first entries of `path`. */
 export async function fullDirectories(path: string): Promise<string[]> {
   const found: string[] = [];
-  let looked = 0;
+  let examined = 0;
   try {
     for await (const entry of await opendir(path)) {
       if (entry.isDirectory() && (await hasEntries(join(path, entry.name)))) found.push(entry.name);
-      if (++looked === entriesMax) break;
+      if (++examined === entriesMax) break;
     }
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;

@@ -5,9 +5,9 @@
 import { reasonOf } from '../shared/reason.ts';
 import { CopyError } from './copy-error.ts';
 import type { Methods } from './methods.ts';
-import { lostCode } from './recognition.ts';
+import { lostCode } from './directory-identity.ts';
 import type { StorageParts } from './replicator.ts';
-import type { Active } from './standing.ts';
+import type { Active } from './storage-status.ts';
 
 export interface FollowerOptions extends StorageParts {
   readonly methods: Methods;

@@ -15,27 +15,34 @@
 import { lstat, mkdir, readFile, readdir, rename, rm, rmdir } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import type { InheritedVersion, StorageVersion } from '../../crdt/facts/storage-fact.ts';
-import { goneWords } from '../../crdt/storage-path.ts';
-import { Asides, formerCopyName, isAside } from './asides.ts';
+import { missingDirectoryMessage } from '../../crdt/storage-path.ts';
+import { Quarantine, previousReplicaName, isQuarantineName } from './quarantine.ts';
 import { Subvolumes } from './btrfs/subvolumes.ts';
-import { bootId, hasEntries, isThere, makeMovable, oneAtATime } from './files.ts';
+import { bootId, hasEntries, exists, makeMovable, oneAtATime } from './files.ts';
 import { workDirectory, writeFileAtomic } from './files.ts';
-import { isAnother, rootsOf, withoutRoot, type Roots } from './roots.ts';
+import { hasReplacedRoot, rootsOf, withoutRoot, type Roots } from './roots.ts';
 import type { Basis } from './rsync/copy.ts';
 import { scanTree } from './rsync/scan.ts';
-import { copied, freshState, inheritedFrom, parseState, promoted, withHeard } from './state.ts';
+import {
+  copied,
+  freshState,
+  inheritedFrom,
+  parseState,
+  promoted,
+  withKnownVersion,
+} from './state.ts';
 import type { StorageState } from './state.ts';
 
 /** Decides whether a missing primary directory is an error, and how it is reported. */
 export interface Lost {
   readonly elsewhere: number;
-  /** The name of the replicated storage, from `copiedName`. */
+  /** The name of the replicated storage, from `replicatedName`. */
   readonly copied?: string | undefined;
 }
 
 export class Layout {
   readonly path: string;
-  readonly asides: Asides;
+  readonly asides: Quarantine;
   readonly #work: string;
   readonly #id: string;
   /**
@@ -46,12 +53,12 @@ export class Layout {
   /** True once a pass has copied everything to `next`, so that equal timestamps there mean equal content. */
   #isNextProven = false;
   /** Serializes state writes, so that an older state never overwrites a newer one. */
-  readonly #inTurn = oneAtATime();
+  readonly #serialized = oneAtATime();
 
   constructor(path: string, id: string) {
     this.path = path;
     this.#work = workDirectory(path);
-    this.asides = new Asides(this.#work);
+    this.asides = new Quarantine(this.#work);
     this.#id = id;
   }
 
@@ -68,8 +75,8 @@ export class Layout {
   static async isActive(path: string, id: string, epoch: number): Promise<boolean> {
     try {
       const text = await readFile(new Layout(path, id).#stateFile, 'utf8');
-      const said = JSON.parse(text) as Partial<StorageState> | null;
-      return said?.id === id && said.role === 'active' && Number(said.epoch) >= epoch;
+      const stored = JSON.parse(text) as Partial<StorageState> | null;
+      return stored?.id === id && stored.role === 'active' && Number(stored.epoch) >= epoch;
     } catch {
       // A missing or unreadable state does not show that this host is the primary.
       return false;
@@ -106,7 +113,7 @@ export class Layout {
    * one, that host's data counts.
    */
   async open(lost: Lost = { elsewhere: 0 }): Promise<StorageState> {
-    const found = withHeard(await this.#read(), await this.#remembered());
+    const found = withKnownVersion(await this.#read(), await this.#remembered());
     await mkdir(this.#work, { recursive: true, mode: 0o700 });
     if ((await Subvolumes.find(this.path)) !== null) return found;
     const state = found.role === 'adopting' ? await this.#finishAdoption(found) : found;
@@ -121,9 +128,9 @@ export class Layout {
   }
 
   async #assertThere(state: StorageState, copied?: string): Promise<void> {
-    if (state.role !== 'active' || (await isThere(this.path))) return;
+    if (state.role !== 'active' || (await exists(this.path))) return;
     await this.#miss(state);
-    throw new Error(`${this.path} ${goneWords(this.path, copied)}`);
+    throw new Error(`${this.path} ${missingDirectoryMessage(this.path, copied)}`);
   }
 
   async #miss(state: StorageState): Promise<void> {
@@ -144,13 +151,13 @@ export class Layout {
    */
   async miss(): Promise<void> {
     const state = await this.#peek();
-    if (state?.id !== this.#id || state.role !== 'active' || (await isThere(this.path))) return;
+    if (state?.id !== this.#id || state.role !== 'active' || (await exists(this.path))) return;
     await this.#miss(state);
   }
 
   /** Whether the path is missing although its disk is mounted, as shown by the state file next to it. */
   async hasLostPath(): Promise<boolean> {
-    return !(await isThere(this.path)) && (await isThere(this.#stateFile));
+    return !(await exists(this.path)) && (await exists(this.#stateFile));
   }
 
   /**
@@ -163,7 +170,7 @@ export class Layout {
     // A crash may have left the finished replica under another name.
     const state = found.role === 'adopting' ? await this.#finishAdoption(found) : found;
     const name =
-      state.role === 'copy' ? formerCopyName(state.id, state) : `copy-${state.id.slice(0, 8)}`;
+      state.role === 'copy' ? previousReplicaName(state.id, state) : `copy-${state.id.slice(0, 8)}`;
     if (await hasEntries(this.copy)) await this.asides.add(this.copy, name);
     const subvolumes = await Subvolumes.find(this.path);
     if (subvolumes === null) return await this.purge({ isSpare: true });
@@ -222,7 +229,7 @@ export class Layout {
   }
 
   async write(state: StorageState): Promise<void> {
-    await this.#inTurn(() => writeFileAtomic(this.#stateFile, `${JSON.stringify(state)}\n`));
+    await this.#serialized(() => writeFileAtomic(this.#stateFile, `${JSON.stringify(state)}\n`));
   }
 
   /** Makes this host the primary of `epoch`. Anything in the way at the path is quarantined, unless it is empty. */
@@ -235,8 +242,8 @@ export class Layout {
         : { ...before, role: 'copy', epoch: adopted.epoch, version: adopted.version, boot: null };
     const parts = Object.keys(state.roots ?? {});
     const roots = await rootsOf(this.path, parts);
-    const isAnew = state.role === 'active' && isAnother(state.roots ?? {}, roots);
-    const known: StorageState = isAnew ? { ...state, role: 'none' } : state;
+    const isRecreated = state.role === 'active' && hasReplacedRoot(state.roots ?? {}, roots);
+    const known: StorageState = isRecreated ? { ...state, role: 'none' } : state;
     const after = { ...promoted(known, epoch), boot: await bootOfActive(state) };
     if (state.role !== 'copy') {
       const inherited = state.epoch === 0 ? await this.#inherited() : [];
@@ -265,7 +272,7 @@ export class Layout {
     if (before.snapshot !== undefined) {
       // Standbys keep the snapshots of the previous storage, so only a recreated directory needs their replicas set aside.
       const roots = await rootsOf(this.path, Object.keys(before.roots ?? {}));
-      return isAnother(before.roots ?? {}, roots) ? [] : inheritedFrom(before);
+      return hasReplacedRoot(before.roots ?? {}, roots) ? [] : inheritedFrom(before);
     }
     if (before.fingerprint === '') return [];
     const { fingerprint } = await scanTree(this.path);
@@ -286,7 +293,7 @@ export class Layout {
   }
 
   async #finishPromotion(state: StorageState): Promise<StorageState> {
-    if (await isThere(this.copy)) {
+    if (await exists(this.copy)) {
       await this.setAside(`before-${state.epoch}`);
       await rm(this.path, { recursive: true, force: true });
       await rename(this.copy, this.path);
@@ -328,7 +335,7 @@ export class Layout {
   /** Completes a demotion. The demoted data counts as a replica as soon as it has been renamed to `copy`. */
   async #finishDemotion(state: StorageState): Promise<StorageState> {
     await mkdir(this.path, { recursive: true, mode: 0o700 });
-    const isGivenUp = state.role === 'none' && state.epoch > 0 && (await isThere(this.copy));
+    const isGivenUp = state.role === 'none' && state.epoch > 0 && (await exists(this.copy));
     if (!isGivenUp || (await readdir(this.path)).length > 0) return state;
     const after: StorageState = { ...state, role: 'copy' };
     await this.write(after);
@@ -385,7 +392,7 @@ export class Layout {
 
   async #finishAdoption(state: StorageState): Promise<StorageState> {
     // If `whole` is gone, it has already been renamed to the replica.
-    if (await isThere(this.#whole)) {
+    if (await exists(this.#whole)) {
       await this.#retireCopy();
       await rename(this.#whole, this.copy);
     }
@@ -398,7 +405,7 @@ export class Layout {
   /** Renames the replica before it is deleted, so that the `copy` directory is never partially deleted. */
   async #retireCopy(): Promise<void> {
     await rm(this.#old, { recursive: true, force: true });
-    if (await isThere(this.copy)) await rename(this.copy, this.#old);
+    if (await exists(this.copy)) await rename(this.copy, this.#old);
   }
 
   /**
@@ -406,7 +413,7 @@ export class Layout {
    * once.
    */
   async basis(state: StorageState): Promise<Basis | null> {
-    const hasCopy = await isThere(this.copy);
+    const hasCopy = await exists(this.copy);
     if (hasCopy && (await isProven(state)))
       return { path: this.copy, isOurs: true, isProven: true };
     const path = hasCopy ? this.copy : (await this.asides.list())[0]?.path;
@@ -459,7 +466,7 @@ export class Layout {
    */
   async purge({ isSpare: isCopySpare }: { readonly isSpare: boolean }): Promise<void> {
     const state = await this.#peek();
-    const names = (await isThere(this.#work)) ? await readdir(this.#work) : [];
+    const names = (await exists(this.#work)) ? await readdir(this.#work) : [];
     // A replica that is being promoted is the primary's data, and is never deleted.
     if (!isCopySpare || state === null || state.role === 'promoting')
       for (const whole of [this.copy, this.#whole])
@@ -471,9 +478,9 @@ export class Layout {
     // Remove the state first, so that it never refers to a half-deleted replica.
     await rm(this.#stateFile, { force: true });
     await subvolumes?.release();
-    const left = (await isThere(this.#work)) ? await readdir(this.#work) : [];
+    const left = (await exists(this.#work)) ? await readdir(this.#work) : [];
     const isData = (name: string): boolean =>
-      isAside(name) || ['btrfs', 'subvolumes'].includes(name);
+      isQuarantineName(name) || ['btrfs', 'subvolumes'].includes(name);
     const gone = left.filter((name) => !isData(name)).map((name) => join(this.#work, name));
     for (const path of left.some(isData) ? gone : [this.#work])
       await rm(path, { recursive: true, force: true });

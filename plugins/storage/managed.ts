@@ -5,7 +5,7 @@
 import { mkdir } from 'node:fs/promises';
 import type { HostId } from '../../crdt/ids.ts';
 import type { ReplicationMethod, StorageVersion } from '../../crdt/facts/storage-fact.ts';
-import { copiedName } from '../../crdt/storage-path.ts';
+import { replicatedName } from '../../crdt/storage-path.ts';
 import type { DesiredInstance, DesiredStorage, PluginContext } from '../api.ts';
 import { reasonOf } from '../shared/reason.ts';
 import { ImageRecord } from './btrfs/images.ts';
@@ -17,22 +17,27 @@ import { Follower } from './follower.ts';
 import { Layout } from './layout.ts';
 import { Methods, openSubvolumes } from './methods.ts';
 import type { HostParts, IncomingRequest, Replicator, StorageParts } from './replicator.ts';
-import { epochElsewhere, Standing, type Fitness, type StorageRow } from './standing.ts';
-import { freshState, withHeard, type StorageState } from './state.ts';
+import {
+  epochElsewhere,
+  StorageStatus,
+  type Eligibility,
+  type StorageRow,
+} from './storage-status.ts';
+import { freshState, withKnownVersion, type StorageState } from './state.ts';
 
 export interface ManagedOptions extends HostParts {
   readonly desired: DesiredStorage;
   /** The storage's path, with symbolic links resolved. */
   readonly path: string;
   /** The stopped manager of the same storage under its previous path or driver, if any. */
-  readonly former: Managed | null;
+  readonly former: ManagedStorage | null;
 }
 
-export class Managed {
+export class ManagedStorage {
   readonly #context: PluginContext;
   readonly #parts: StorageParts;
   readonly #layout: Layout;
-  readonly #standing: Standing;
+  readonly #standing: StorageStatus;
   readonly #methods: Methods;
   readonly #follower: Follower;
   readonly #images: ImageRecord;
@@ -49,7 +54,7 @@ export class Managed {
     const { context, desired } = options;
     this.#context = context;
     this.#layout = layout;
-    this.#standing = new Standing({ self: context.self.hostId, desired, state });
+    this.#standing = new StorageStatus({ self: context.self.hostId, desired, state });
     const own = { standing: this.#standing, alone: this.#alone, stopped: this.#stop.signal };
     this.#parts = { ...options, ...own, layout };
     this.#images = new ImageRecord(layout.path);
@@ -61,7 +66,7 @@ export class Managed {
     });
   }
 
-  static async open(options: ManagedOptions): Promise<Managed> {
+  static async open(options: ManagedOptions): Promise<ManagedStorage> {
     const { path, desired, context } = options;
     const { id, driver } = desired;
     const layout = new Layout(path, id);
@@ -69,10 +74,10 @@ export class Managed {
     const elsewhere = epochElsewhere(desired, context.self.hostId);
     await openSubvolumes(layout, desired, elsewhere);
     if (driver === 'local') await mkdir(path, { recursive: true, mode: 0o700 });
-    const lost = { elsewhere, copied: copiedName(desired) };
+    const lost = { elsewhere, copied: replicatedName(desired) };
     const state = driver === 'local' ? freshState(id) : await layout.open(lost);
     const heard = options.former?.newest ?? { epoch: 0, version: 0 };
-    const managed = new Managed(options, layout, withHeard(state, heard));
+    const managed = new ManagedStorage(options, layout, withKnownVersion(state, heard));
     if (driver === 'sync') await managed.#methods.use(await Subvolumes.find(path));
     return managed;
   }
@@ -95,7 +100,7 @@ export class Managed {
 
   /** The newest version that this host knows of, its own included. */
   get newest(): StorageVersion {
-    const { knownEpoch, knownVersion } = withHeard(this.#state, this.#standing.newest);
+    const { knownEpoch, knownVersion } = withKnownVersion(this.#state, this.#standing.newest);
     return { epoch: knownEpoch, version: knownVersion };
   }
 
@@ -179,7 +184,7 @@ export class Managed {
     });
   }
 
-  fitness(): Fitness {
+  fitness(): Eligibility {
     this.#learn();
     return this.#standing.fitness();
   }
@@ -268,7 +273,7 @@ export class Managed {
    * Replaces `look` while the path is unusable. If only the directory is missing, it has no newer data, so complete
    * replicas stay in sync and another host may take over.
    */
-  async lookForLoss(): Promise<void> {
+  async checkForLoss(): Promise<void> {
     await this.#alone(async () => {
       this.#standing.isLost = this.#state.role === 'active' && (await this.#layout.hasLostPath());
       if (!this.#standing.isLost) return;
@@ -352,7 +357,7 @@ export class Managed {
    * Runs the final transfer before this host takes over from `holder`, which has stopped its services. The replica must
    * be fully current.
    */
-  async settle(holder: HostId): Promise<Fitness> {
+  async settle(holder: HostId): Promise<Eligibility> {
     if (this.#desired.driver === 'local') return { isFit: true, why: '' };
     if (this.#desired.active?.host !== holder)
       return { isFit: false, why: "this host does not know the storage's primary yet" };

@@ -23,23 +23,23 @@ import type { ListedSnapshot } from './btrfs/replicator.ts';
 import type { Snapshot } from './btrfs/snapshots.ts';
 import { SnapshotSupport } from './btrfs/support.ts';
 import { CopyRequests } from './copy-requests.ts';
-import { CopyTimes } from './copy-times.ts';
+import { ReplicationScheduler } from './replication-scheduler.ts';
 import { oneAtATime } from './files.ts';
-import { Grounds } from './grounds.ts';
-import type { Ground } from './grounds.ts';
-import { Known } from './known.ts';
+import { StoragePaths } from './storage-paths.ts';
+import type { BackingDiskState } from './storage-paths.ts';
+import { VersionTracker } from './version-tracker.ts';
 import { Layout } from './layout.ts';
-import { lostRow } from './lost.ts';
-import { Managed } from './managed.ts';
+import { lostRow } from './lost-primary.ts';
+import { ManagedStorage } from './managed.ts';
 import type { StoragePorts } from './ports.ts';
 import type { HostParts } from './replicator.ts';
 import { CopyTool, toolFailure } from './rsync/copy-tool.ts';
 import { writeRelay } from './rsync/copy.ts';
 import type { RunningStorage } from './running-storage.ts';
-import { pollIntervalMs, type Fitness, type StorageRow } from './standing.ts';
+import { pollIntervalMs, type Eligibility, type StorageRow } from './storage-status.ts';
 import { reasonOf } from '../shared/reason.ts';
 
-const tellEveryMs = 500;
+const publishEveryMs = 500;
 /**
  * A reconcile waits this long for one storage. A longer operation, such as copying files into a pool, continues in the
  * background.
@@ -68,7 +68,7 @@ export function storagePlugin(ports: StoragePorts): StoragePlugin {
       const relay = await writeRelay(join(context.stateDir, 'bin'));
       const file = join(context.stateDir, 'places.json');
       const reserved = [...ports.reserved, defaultPoolDirectory];
-      const grounds = await Grounds.open({ file, context, ports: { ...ports, reserved } });
+      const grounds = await StoragePaths.open({ file, context, ports: { ...ports, reserved } });
       const pipes = join(context.stateDir, 'pipes');
       await rm(pipes, { recursive: true, force: true });
       await mkdir(pipes, { mode: 0o700 });
@@ -87,10 +87,10 @@ class Storage implements RunningStorage {
   readonly #ports: StoragePorts;
   readonly #parts: HostParts;
   readonly #support: SnapshotSupport;
-  readonly #grounds: Grounds;
+  readonly #paths: StoragePaths;
   readonly #tool: CopyTool;
-  readonly #copyTimes: CopyTimes;
-  readonly #managed = new Map<string, Managed>();
+  readonly #scheduler: ReplicationScheduler;
+  readonly #managed = new Map<string, ManagedStorage>();
   readonly #desired = new Map<string, DesiredStorage>();
   /** The storage that the last reconcile failed to open, with the reason. */
   #unopened: ReadonlyMap<string, string> = new Map();
@@ -104,23 +104,23 @@ class Storage implements RunningStorage {
   /** Storage whose poll is in progress. Each polls independently, so that a slow one delays no other. */
   readonly #polling = new Set<string>();
   /** Serializes operations, so that paths are not released while they are being opened. */
-  readonly #inTurn = oneAtATime();
+  readonly #serialized = oneAtATime();
   #isPublishDue = false;
   #timer: NodeJS.Timeout | null = null;
-  #teller: NodeJS.Timeout | null = null;
+  #publishTimer: NodeJS.Timeout | null = null;
   #published = '';
   /** The storage whose data another host had when this host was about to leave the cluster. */
   #spare: ReadonlySet<string> | null = null;
 
-  constructor(options: HostParts, grounds: Grounds, support: SnapshotSupport) {
+  constructor(options: HostParts, grounds: StoragePaths, support: SnapshotSupport) {
     this.#context = options.context;
     this.#ports = options.ports;
     this.#parts = options;
-    this.#grounds = grounds;
+    this.#paths = grounds;
     this.#support = support;
     const { clock, log } = options.context;
     this.#tool = new CopyTool(log);
-    this.#copyTimes = new CopyTimes({
+    this.#scheduler = new ReplicationScheduler({
       clock,
       ports: options.ports,
       tool: this.#tool,
@@ -136,21 +136,21 @@ class Storage implements RunningStorage {
     this.#ports.serve((from, stream) => requests.serve(from, stream));
     this.#timer = setTimeout(() => void this.#round(), pollIntervalMs);
     // Publish on a separate timer, so that other hosts learn about a slow scan while it runs.
-    this.#teller = setInterval(() => {
+    this.#publishTimer = setInterval(() => {
       this.#publish();
       for (const [id, managed] of this.#managed) this.#follow(id, managed);
-    }, tellEveryMs);
+    }, publishEveryMs);
   }
 
   async reconcile(view: DesiredView): Promise<ReconcileOutcome> {
     if (!this.#isReconciling) this.#reconciled = Promise.withResolvers();
     this.#isReconciling = true;
-    const outcome = await this.#inTurn(() => this.#reconcile(view)).finally(() => {
+    const outcome = await this.#serialized(() => this.#reconcile(view)).finally(() => {
       this.#isReconciling = false;
       this.#reconciled.resolve();
     });
     // Clean up after the reconcile has resolved, so that starting services do not wait for a large deletion.
-    await this.#grounds.clear();
+    await this.#paths.clear();
     return outcome;
   }
 
@@ -160,7 +160,7 @@ class Storage implements RunningStorage {
     const wanted = new Map((view.storage ?? []).map((one) => [one.id as string, one]));
     if ([...wanted.values()].some(({ driver }) => driver === 'sync')) await this.#tool.look();
     const former = await this.#stopOthers(wanted);
-    await this.#restOthers();
+    await this.#finalizeRemoved();
     const unopened = new Map<string, string>();
     const lost = new Map<string, StorageRow>();
     this.#desired.clear();
@@ -170,7 +170,7 @@ class Storage implements RunningStorage {
       if (problem !== null) {
         failures.push({ ...failureOf(desired, new Error(problem)), isTransient: false });
         if (!this.#managed.has(id)) {
-          await this.#grounds.miss(id);
+          await this.#paths.miss(id);
           const row = await this.#lostRow(desired);
           if (row !== null) lost.set(id, row);
         }
@@ -186,7 +186,7 @@ class Storage implements RunningStorage {
       }
     };
     await Promise.all([...wanted].map(reconcileOne));
-    await this.#grounds.note([...wanted.values()], view);
+    await this.#paths.note([...wanted.values()], view);
     this.#unopened = unopened;
     this.#lost = lost;
     if (this.#tool.fault !== null) failures.push(toolFailure(this.#tool.fault));
@@ -195,7 +195,7 @@ class Storage implements RunningStorage {
   }
 
   async #reconcileBriefly(
-    managed: Managed,
+    managed: ManagedStorage,
     desired: DesiredStorage,
     view: DesiredView,
   ): Promise<boolean> {
@@ -214,7 +214,7 @@ class Storage implements RunningStorage {
 
   /** Builds the status row of a lost primary. Never rejects, because the path's own failure reports any read error. */
   async #lostRow(desired: DesiredStorage): Promise<StorageRow | null> {
-    const path = this.#grounds.pathOf(desired.id) ?? desired.path;
+    const path = this.#paths.pathOf(desired.id) ?? desired.path;
     try {
       return await lostRow(desired, path, this.#context.self.hostId);
     } catch (error) {
@@ -229,12 +229,12 @@ class Storage implements RunningStorage {
   /** Checks all paths, then stops managing storage that is no longer desired or has moved. */
   async #stopOthers(
     wanted: ReadonlyMap<string, DesiredStorage>,
-  ): Promise<ReadonlyMap<string, Managed>> {
-    const former = new Map<string, Managed>();
-    await this.#grounds.look([...wanted.values()], (place) => this.#isElsewhere(place));
+  ): Promise<ReadonlyMap<string, ManagedStorage>> {
+    const former = new Map<string, ManagedStorage>();
+    await this.#paths.look([...wanted.values()], (place) => this.#isElsewhere(place));
     for (const [id, managed] of this.#managed) {
       const desired = wanted.get(id);
-      if (desired !== undefined && managed.isOf(desired, this.#grounds.pathOf(id))) continue;
+      if (desired !== undefined && managed.isOf(desired, this.#paths.pathOf(id))) continue;
       await managed.stop();
       this.#managed.delete(id);
       former.set(id, managed);
@@ -246,12 +246,12 @@ class Storage implements RunningStorage {
    * Counts a final version of removed storage once its last service has stopped. A new storage at the same path starts
    * from that version.
    */
-  async #restOthers(): Promise<void> {
+  async #finalizeRemoved(): Promise<void> {
     for (const [id, endedMs] of this.#endedMs) {
       if (this.#managed.has(id)) continue;
       this.#endedMs.delete(id);
       try {
-        await this.#grounds.rest(id, endedMs);
+        await this.#paths.rest(id, endedMs);
       } catch (error) {
         // Without the final version, replicas are kept in quarantine if the storage is recreated.
         this.#context.log.warn('storage.last-uncounted', { storage: id, reason: reasonOf(error) });
@@ -277,11 +277,11 @@ class Storage implements RunningStorage {
   }
 
   async #isActive(id: string, epoch: number): Promise<boolean> {
-    const path = this.#grounds.pathOf(id);
+    const path = this.#paths.pathOf(id);
     return path !== undefined && (await Layout.isActive(path, id, epoch));
   }
 
-  async settle(id: ObjectId, holder: HostId): Promise<Fitness> {
+  async settle(id: ObjectId, holder: HostId): Promise<Eligibility> {
     const managed = await this.#ready(id).catch((error: unknown) => reasonOf(error));
     if (typeof managed === 'string') return { isFit: false, why: managed };
     const fitness = (await managed?.settle(holder)) ?? { isFit: true, why: '' };
@@ -293,7 +293,7 @@ class Storage implements RunningStorage {
    * Waits until the storage is open, because a service started earlier would run on an empty directory. Returns
    * undefined if this host does not have the storage, and rejects if it cannot be opened.
    */
-  async #ready(id: string): Promise<Managed | undefined> {
+  async #ready(id: string): Promise<ManagedStorage | undefined> {
     if (!this.#managed.has(id) && this.#isReconciling) await this.#reconciled.promise;
     const problem = this.#pathProblem(id) ?? this.#unopened.get(id) ?? null;
     if (problem !== null) throw new Error(problem);
@@ -301,7 +301,7 @@ class Storage implements RunningStorage {
   }
 
   /** Waits for a storage to appear, because its lease can arrive before the desired state. Rejects on a timeout. */
-  async #expected(id: string): Promise<Managed> {
+  async #expected(id: string): Promise<ManagedStorage> {
     const untilMs = this.#context.clock.monotonicMs() + expectedWaitMs;
     for (;;) {
       const managed = await this.#ready(id);
@@ -316,7 +316,7 @@ class Storage implements RunningStorage {
     return this.#pathProblem(id) ?? this.#unopened.get(id) ?? null;
   }
 
-  fitness(id: ObjectId): Fitness {
+  fitness(id: ObjectId): Eligibility {
     const problem = this.problemOf(id);
     if (problem !== null) return { isFit: false, why: problem };
     const managed = this.#managed.get(id);
@@ -331,11 +331,11 @@ class Storage implements RunningStorage {
   facts(): StorageFact {
     const storage = [...this.#managed].map(([id, managed]) => ({
       ...managed.row(),
-      ...this.#grounds.rowOf(id),
+      ...this.#paths.rowOf(id),
     }));
     storage.push(...this.#lost.values());
-    const asides = this.#grounds.asides();
-    const left = this.#grounds.left();
+    const asides = this.#paths.asides();
+    const left = this.#paths.left();
     return {
       v: 1,
       storage,
@@ -345,32 +345,32 @@ class Storage implements RunningStorage {
     };
   }
 
-  groundOf(id: ObjectId): Ground {
-    return this.#grounds.all()[id] ?? 'unknown';
+  groundOf(id: ObjectId): BackingDiskState {
+    return this.#paths.all()[id] ?? 'unknown';
   }
 
-  grounds(): Readonly<Record<string, Ground>> {
-    return this.#grounds.all();
+  grounds(): Readonly<Record<string, BackingDiskState>> {
+    return this.#paths.all();
   }
 
   async stop(): Promise<void> {
     if (this.#timer !== null) clearTimeout(this.#timer);
-    if (this.#teller !== null) clearInterval(this.#teller);
-    this.#timer = this.#teller = null;
+    if (this.#publishTimer !== null) clearInterval(this.#publishTimer);
+    this.#timer = this.#publishTimer = null;
     this.#support.stop();
     this.#reconciled.resolve();
     await Promise.all([...this.#managed.values()].map((managed) => managed.stop()));
   }
 
   async accept(id: ObjectId): Promise<boolean> {
-    const isAccepted = await this.#grounds.accept(id);
+    const isAccepted = await this.#paths.accept(id);
     if (isAccepted) this.#context.requestReconcile("an operator accepted a storage's disk");
     return isAccepted;
   }
 
   async restoreAside(id: string, name: string): Promise<void> {
     await (await this.#mustHave(id)).restore(name);
-    await this.#grounds.lookForAsides();
+    await this.#paths.scanQuarantine();
     this.#publish();
   }
 
@@ -410,26 +410,25 @@ class Storage implements RunningStorage {
   async convert(id: ObjectId, to: ReplicationMethod): Promise<void> {
     await this.#support.check();
     await (await this.#mustHave(id)).convert(to);
-    await this.#grounds.lookForAsides();
+    await this.#paths.scanQuarantine();
     this.#publish();
   }
 
-  async #mustHave(id: string): Promise<Managed> {
+  async #mustHave(id: string): Promise<ManagedStorage> {
     const managed = await this.#ready(id);
     if (managed === undefined) throw new Error('the storage does not exist on this host');
     return managed;
   }
 
   async removeAside(path: string, name: string): Promise<boolean> {
-    const isRemoved = await this.#grounds.removeAside(path, name);
+    const isRemoved = await this.#paths.removeAside(path, name);
     this.#publish();
     return isRemoved;
   }
 
   async prepareToLeave(): Promise<void> {
     const spare = new Set<string>();
-    for (const place of this.#grounds.inUse)
-      if (await this.#isElsewhere(place)) spare.add(place.id);
+    for (const place of this.#paths.inUse) if (await this.#isElsewhere(place)) spare.add(place.id);
     this.#spare = spare;
   }
 
@@ -437,7 +436,7 @@ class Storage implements RunningStorage {
   async purge(): Promise<void> {
     if (this.#spare === null) await this.prepareToLeave();
     await this.stop();
-    await this.#grounds.purge((id) => this.#spare?.has(id) === true);
+    await this.#paths.purge((id) => this.#spare?.has(id) === true);
     this.#managed.clear();
   }
 
@@ -447,7 +446,7 @@ class Storage implements RunningStorage {
     if (managed !== undefined) return managed.isElsewhere();
     const state = await Layout.find(path, id);
     if (state === null) return false;
-    const known = new Known(state);
+    const known = new VersionTracker(state);
     const nowMs = this.#context.clock.monotonicMs();
     known.learn(id, this.#ports.facts(), nowMs);
     return known.isElsewhere(state, nowMs);
@@ -455,16 +454,16 @@ class Storage implements RunningStorage {
 
   #pathProblem(id: string): string | null {
     const desired = this.#desired.get(id);
-    return desired === undefined ? null : this.#grounds.problemOf(desired);
+    return desired === undefined ? null : this.#paths.problemOf(desired);
   }
 
-  async #manage(desired: DesiredStorage, former: Managed | null): Promise<Managed> {
+  async #manage(desired: DesiredStorage, former: ManagedStorage | null): Promise<ManagedStorage> {
     const known = this.#managed.get(desired.id);
     if (known !== undefined) return known;
-    const managed = await Managed.open({
+    const managed = await ManagedStorage.open({
       ...this.#parts,
       desired,
-      path: this.#grounds.pathOf(desired.id) ?? desired.path,
+      path: this.#paths.pathOf(desired.id) ?? desired.path,
       former,
     });
     this.#managed.set(desired.id, managed);
@@ -476,8 +475,8 @@ class Storage implements RunningStorage {
     const startedMs = this.#context.clock.monotonicMs();
     for (const [id, managed] of this.#managed) void this.#poll(id, managed);
     try {
-      if (!this.#isReconciling) await this.#inTurn(() => this.#grounds.lookForLeft());
-      if (await this.#grounds.isMended([...this.#desired.values()]))
+      if (!this.#isReconciling) await this.#serialized(() => this.#paths.scanLeftovers());
+      if (await this.#paths.isRepaired([...this.#desired.values()]))
         this.#context.requestReconcile('a storage path is usable again');
     } catch (error) {
       this.#context.log.warn('storage.paths-not-checked', { reason: reasonOf(error) });
@@ -487,15 +486,15 @@ class Storage implements RunningStorage {
     this.#timer = setTimeout(() => void this.#round(), Math.max(0, pollIntervalMs - tookMs));
   }
 
-  async #poll(id: string, managed: Managed): Promise<void> {
+  async #poll(id: string, managed: ManagedStorage): Promise<void> {
     if (this.#polling.has(id)) return;
     this.#polling.add(id);
     try {
       // The files at an unusable path are not the storage's data, so do not scan them.
-      if (this.#pathProblem(id) !== null) await managed.lookForLoss();
+      if (this.#pathProblem(id) !== null) await managed.checkForLoss();
       else {
         await managed.look();
-        await this.#grounds.lookAt(id, managed.hasCopy);
+        await this.#paths.lookAt(id, managed.hasCopy);
       }
     } catch (error) {
       this.#context.log.warn('storage.look-failed', { storage: id, reason: String(error) });
@@ -513,9 +512,9 @@ class Storage implements RunningStorage {
     }, publishDelayMs).unref();
   }
 
-  #follow(id: string, managed: Managed): void {
+  #follow(id: string, managed: ManagedStorage): void {
     if (this.#pathProblem(id) !== null) return;
-    this.#copyTimes.follow(id, managed, this.#desired.get(id)?.active?.host);
+    this.#scheduler.follow(id, managed, this.#desired.get(id)?.active?.host);
   }
 
   #publish(): void {

@@ -5,8 +5,8 @@ import type { PluginContext } from '../api.ts';
 import type { Changes } from './btrfs/changes.ts';
 import type { Layout } from './layout.ts';
 import type { StoragePorts, StorageStream } from './ports.ts';
-import type { Recognition } from './recognition.ts';
-import type { Active, Standing } from './standing.ts';
+import type { DirectoryIdentity } from './directory-identity.ts';
+import type { Active, StorageStatus } from './storage-status.ts';
 import type { CopyRequest } from './wire.ts';
 
 /** Dependencies shared by all storage on this host. */
@@ -24,7 +24,7 @@ export interface HostParts {
 
 export interface StorageParts extends HostParts {
   readonly layout: Layout;
-  readonly standing: Standing;
+  readonly standing: StorageStatus;
   /** Runs `work` with the storage's lock held. */
   readonly alone: <T>(work: () => Promise<T>) => Promise<T>;
   /** Aborted when the storage is no longer managed. */
@@ -45,7 +45,7 @@ export interface IncomingRequest {
  */
 export interface Replicator {
   readonly method: ReplicationMethod;
-  readonly recognition: Recognition;
+  readonly recognition: DirectoryIdentity;
   /** Puts the newest local data at the path, as the primary of `epoch`. */
   promote(epoch: number): Promise<void>;
   /** On the primary: assigns a new version if there have been writes. */

@@ -26,7 +26,7 @@ const partsMax = 256;
 /** Returns the creation times of the storage's directory and of those `parts` (relative paths) that exist. */
 export async function rootsOf(path: string, parts: Iterable<string>): Promise<Roots> {
   const places = ['', ...new Set(parts)].slice(0, partsMax + 1);
-  const made = await Promise.all(places.map((place) => madeAt(join(path, place))));
+  const made = await Promise.all(places.map((place) => creationTimeOf(join(path, place))));
   return Object.fromEntries(
     places.flatMap((place, index) => {
       const at = made[index] ?? null;
@@ -36,7 +36,7 @@ export async function rootsOf(path: string, parts: Iterable<string>): Promise<Ro
 }
 
 /** Whether any directory in `before` is now missing or has been replaced. */
-export function isAnother(before: Roots, now: Roots): boolean {
+export function hasReplacedRoot(before: Roots, now: Roots): boolean {
   return Object.entries(before).some(([place, at]) => {
     const found = now[place];
     if (found === undefined || at === missing) return true;
@@ -54,7 +54,7 @@ export function withoutRoot(before: Roots = {}): Roots {
  * Returns a directory's creation time, or null if it is not a directory. Mounted single files and links are replaced
  * routinely, so they are not tracked.
  */
-async function madeAt(path: string): Promise<string | null> {
+async function creationTimeOf(path: string): Promise<string | null> {
   try {
     const found = await lstat(path, { bigint: true });
     return found.isDirectory() ? String(found.birthtimeNs / stepNs) : null;

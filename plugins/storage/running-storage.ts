@@ -4,8 +4,8 @@ import type { HostId, ObjectId } from '../../crdt/ids.ts';
 import type { DesiredView, RunningPlugin } from '../api.ts';
 import type { ListedSnapshot } from './btrfs/replicator.ts';
 import type { Snapshot } from './btrfs/snapshots.ts';
-import type { Ground } from './grounds.ts';
-import type { Fitness } from './standing.ts';
+import type { BackingDiskState } from './storage-paths.ts';
+import type { Eligibility } from './storage-status.ts';
 
 export interface RunningStorage extends RunningPlugin {
   /**
@@ -14,7 +14,7 @@ export interface RunningStorage extends RunningPlugin {
    */
   activate(id: ObjectId, epoch: number): Promise<void>;
   /** Runs the final transfer before this host takes over from `holder`, which has stopped its services. */
-  settle(id: ObjectId, holder: HostId): Promise<Fitness>;
+  settle(id: ObjectId, holder: HostId): Promise<Eligibility>;
   /** Reports that nothing runs under the storage's lease on this host anymore. */
   ended(id: ObjectId): void;
   /**
@@ -25,11 +25,11 @@ export interface RunningStorage extends RunningPlugin {
   /**
    * Whether this host can become the primary without losing data that it knows of. Unknown storage counts as eligible.
    */
-  fitness(id: ObjectId): Fitness;
+  fitness(id: ObjectId): Eligibility;
   facts(): StorageFact;
   /** Returns the state of the storage's backing disk. Checked before starting services that need no lease for it. */
-  groundOf(id: ObjectId): Ground;
-  grounds(): Readonly<Record<string, Ground>>;
+  groundOf(id: ObjectId): BackingDiskState;
+  grounds(): Readonly<Record<string, BackingDiskState>>;
   /**
    * Accepts whatever is at the storage's path now, such as a different disk or an empty directory. Returns false if
    * this host does not have the storage.

@@ -73,7 +73,7 @@ export function isIn({ epoch, version }: StorageVersion, one: StorageVersion): b
 }
 
 /** Returns the state with its known version raised to the newest of its own, the known and the `heard` version. */
-export function withHeard(state: StorageState, heard: StorageVersion | null): StorageState {
+export function withKnownVersion(state: StorageState, heard: StorageVersion | null): StorageState {
   const { epoch, version, knownEpoch, knownVersion } = state;
   const all = [{ epoch: knownEpoch, version: knownVersion }, { epoch, version }, heard ?? state];
   const [newest = state] = all.toSorted((a, b) => b.epoch - a.epoch || b.version - a.version);
@@ -87,7 +87,7 @@ const nothing: StorageVersion = Object.freeze({ epoch: 0, version: 0 });
  * Returns the state after the directory was recreated. It starts a new line of versions that includes nothing
  * replicated so far.
  */
-export function begunAnew(state: StorageState, heardVersion: number, roots: Roots): StorageState {
+export function recreated(state: StorageState, heardVersion: number, roots: Roots): StorageState {
   const { inherited: _inherited, ...rest } = state;
   const version = Math.max(state.version, heardVersion) + 1;
   const before = { from: nothing, past: [nothing] };
@@ -149,7 +149,7 @@ export function copied(
   const { epoch, version, past } = of;
   const { since: _since, roots: _roots, snapshot: _snapshot, ...rest } = state;
   return {
-    ...withHeard({ ...rest, epoch, version }, null),
+    ...withKnownVersion({ ...rest, epoch, version }, null),
     fingerprint: '',
     from: null,
     past,
@@ -162,14 +162,14 @@ export function parseState(text: string): StorageState | null {
   try {
     const raw = JSON.parse(text) as Partial<StorageState> | null;
     const isNumber = (value: unknown): boolean => Number.isSafeInteger(value);
-    const isWhole =
+    const isValid =
       raw?.v === 1 &&
       typeof raw.id === 'string' &&
       roles.some((role) => role === raw.role) &&
       typeof raw.fingerprint === 'string' &&
       (raw.from === null || [raw.from?.epoch, raw.from?.version].every(isNumber)) &&
       [raw.epoch, raw.version, raw.knownEpoch, raw.knownVersion].every(isNumber);
-    if (!isWhole) return null;
+    if (!isValid) return null;
     // Earlier releases do not record `boot`. Their replicas are on disk, but a primary may have lost writes unnoticed.
     const { boot = raw.from === null ? null : '' } = raw;
     const { past, ...state } = raw as StorageState;

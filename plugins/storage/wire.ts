@@ -64,7 +64,7 @@ export const senderOptions: readonly string[] = ['--timeout=20', '--numeric-ids'
  * from earlier Trellis releases. The capabilities follow `e`. Other options could follow links out of the storage or
  * (`s`) read new, unchecked arguments from the stream.
  */
-const senderLetters = /^-[lHogDtpAXrcIS]+e[0-9]*\.[0-9]*[a-zA-Z]*$/;
+const senderFlags = /^-[lHogDtpAXrcIS]+e[0-9]*\.[0-9]*[a-zA-Z]*$/;
 const jsonBytesMax = 16 << 10;
 
 export function bytesPart(...chunks: readonly Uint8Array[]): Uint8Array {
@@ -92,7 +92,7 @@ export function readPart(message: Uint8Array): Part | null {
 
 export function readRequest(value: unknown): CopyRequest | null {
   const raw = value as Partial<CopyRequest> | null;
-  const isWhole =
+  const isValid =
     raw?.v === 1 &&
     typeof raw.id === 'string' &&
     Number.isSafeInteger(raw.epoch) &&
@@ -103,7 +103,7 @@ export function readRequest(value: unknown): CopyRequest | null {
     raw.args.every((one) => typeof one === 'string' && one.length <= 256) &&
     (raw.snapshots === undefined || Array.isArray(raw.snapshots));
   // Earlier releases do not send `isLast`, and false is the safer default.
-  return isWhole ? { ...(raw as CopyRequest), isLast: raw.isLast === true } : null;
+  return isValid ? { ...(raw as CopyRequest), isLast: raw.isLast === true } : null;
 }
 
 /** Reads the first message of a stream. Returns null if it is not a valid request. */
@@ -152,7 +152,7 @@ export function senderArgs(args: readonly string[], path: string): readonly stri
   const isOurs =
     server === '--server' &&
     sender === '--sender' &&
-    senderLetters.test(letters ?? '') &&
+    senderFlags.test(letters ?? '') &&
     rest.slice(0, dot).every((option) => senderOptions.includes(option)) &&
     rest.length === dot + 2;
   return isOurs ? ['--server', '--sender', letters ?? '', ...senderOptions, '.', `${path}/`] : null;

@@ -11,7 +11,7 @@ import { writeFile } from 'node:fs/promises';
 import { parseArgs } from 'node:util';
 import { runCommand } from '../../bootstrap/local-cluster/run-command.ts';
 import { budgets } from './budgets.ts';
-import { BenchContext, loadAverage, type RowFamily } from './context.ts';
+import { BenchContext, loadAverage, type BenchGroup } from './context.ts';
 import { composeFamily } from './compose.ts';
 import { documentFamily } from './document.ts';
 import { engineFamily } from './engines.ts';
@@ -21,15 +21,15 @@ import { lightFamily } from './light.ts';
 import { planningFamily } from './planning.ts';
 import { rollingFamily } from './rolling.ts';
 import { rosterFamily } from './roster.ts';
-import { nothing, type Figure, type Row } from './row.ts';
+import { emptyFigure, type Figure, type Row } from './row.ts';
 import { simulationFamily } from './simulation.ts';
 import { siteFamily } from './sites.ts';
 import { storageDatabaseFamily } from './storage-database.ts';
 import { storageLargeFamily } from './storage-large.ts';
-import { tableOf } from './table.ts';
+import { formatTable } from './table.ts';
 import { webPageFamily } from './web-page.ts';
 
-const families: readonly RowFamily[] = [
+const families: readonly BenchGroup[] = [
   simulationFamily,
   documentFamily,
   rosterFamily,
@@ -76,11 +76,11 @@ async function main(): Promise<number> {
   const context = new BenchContext({
     isQuick: values.quick === true,
     wanted: new Set(asked),
-    cuts: countOf(values.cuts),
-    leaseCuts: countOf(values['lease-cuts']),
+    cuts: parseCutCount(values.cuts),
+    leaseCuts: parseCutCount(values['lease-cuts']),
   });
   const report = await measure(context);
-  process.stdout.write(tableOf(report));
+  process.stdout.write(formatTable(report));
   if (values.json !== undefined)
     await writeFile(values.json, `${JSON.stringify(report, null, 2)}\n`);
   const failed = report.rows.filter((row) => row.ours.n === 0 && !isMissing(row.id));
@@ -98,7 +98,7 @@ export interface Report {
   readonly rows: readonly Row[];
 }
 
-function countOf(text: string | undefined): number | null {
+function parseCutCount(text: string | undefined): number | null {
   if (text === undefined) return null;
   const count = Number(text);
   if (Number.isSafeInteger(count) && count > 0 && count <= cutsMax) return count;
@@ -131,7 +131,7 @@ async function measure(context: BenchContext): Promise<Report> {
     .map(({ id, missing, ...budget }) => {
       const row = context.rows.get(id);
       const note = `not yet measurable: ${missing ?? 'no benchmark is implemented'}`;
-      return row ?? { id, ...budget, ours: nothing, peers: {}, ok: false, note };
+      return row ?? { id, ...budget, ours: emptyFigure, peers: {}, ok: false, note };
     });
   return {
     machine: await machine(),
@@ -145,12 +145,12 @@ async function measure(context: BenchContext): Promise<Report> {
 }
 
 /** Records a failure for the rows of one group, so that the other groups still report their results. */
-function noteFailure(context: BenchContext, family: RowFamily, error: unknown): void {
+function noteFailure(context: BenchContext, family: BenchGroup, error: unknown): void {
   const reason = error instanceof Error ? error.message : String(error);
   const note = `could not be measured: ${reason.slice(0, 600)}`;
   context.say(note);
   const left = family.ids.filter((id) => context.wants(id) && !context.rows.has(id));
-  const ours: Figure = nothing;
+  const ours: Figure = emptyFigure;
   for (const id of left) context.report(id, { ours, ok: false, note });
 }
 
@@ -172,8 +172,8 @@ async function commit(): Promise<string> {
 }
 
 // Keeps this process alive while it waits only for testbed hosts, which do not keep the event loop running.
-const hold = setInterval(() => {}, 60_000);
+const keepAlive = setInterval(() => {}, 60_000);
 process.exitCode = await main();
-clearInterval(hold);
+clearInterval(keepAlive);
 // Exit explicitly, because sockets to stopped hosts may linger. Everything that was started has been stopped.
 process.exit();

@@ -7,15 +7,21 @@ import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 import { dockerCompose } from '../testbed/docker-compose.ts';
 import {
   availableOf,
-  bringProjects,
-  placeOf,
+  copyProjects,
+  projectLocation,
   prepareEngine,
   projectNames,
   type ProjectName,
 } from '../testbed/public-projects.ts';
-import { noted, watchLoad, type BenchContext, type Measured, type RowFamily } from './context.ts';
+import {
+  withNote,
+  watchLoad,
+  type BenchContext,
+  type Measured,
+  type BenchGroup,
+} from './context.ts';
 import { BundleCluster } from './daemons.ts';
-import { untilMadeOnAll, untilRunning } from './engine-api.ts';
+import { untilCreatedOnAll, untilRunning } from './engine-api.ts';
 import { figureOf } from './row.ts';
 
 const id = 'compose-apply';
@@ -23,7 +29,7 @@ const budgetTimes = 1.3;
 const quick: readonly ProjectName[] = ['umami', 'nextcloud', 'penpot'];
 const upMsMax = 300_000;
 
-export const composeFamily: RowFamily = {
+export const composeFamily: BenchGroup = {
   ids: [id],
   run: async (context) => {
     const names = availableOf(context.pick(projectNames, quick));
@@ -33,9 +39,9 @@ export const composeFamily: RowFamily = {
     try {
       const peer = await cluster.bed.grow({ engine: true, hasTrellis: false });
       for (const host of cluster.bed.hosts) await prepareEngine(host, names);
-      for (const host of [cluster.bed.host(0), peer]) await bringProjects(host, names);
+      for (const host of [cluster.bed.host(0), peer]) await copyProjects(host, names);
       const { result, load } = await watchLoad(() => measure(context, { cluster, peer, names }));
-      context.report(id, noted(result, load.words));
+      context.report(id, withNote(result, load.words));
     } finally {
       await cluster.destroy();
     }
@@ -54,7 +60,7 @@ async function measure(context: BenchContext, { cluster, peer, names }: Parts): 
   const hosts = cluster.bed.hosts.slice(0, 3);
   const each: string[] = [];
   for (const name of names) {
-    const { cd, flags } = placeOf(name);
+    const { cd, flags } = projectLocation(name);
     // Docker Compose returns as soon as everything is healthy. Without `--watch 0s`, Trellis would keep monitoring for
     // another 5 s.
     const ours = await timed(
@@ -63,12 +69,12 @@ async function measure(context: BenchContext, { cluster, peer, names }: Parts): 
     );
     const upMs = performance.now();
     // Let the other hosts finish before Docker Compose is measured.
-    await untilMadeOnAll(hosts, `-${name}-`, upMsMax);
+    await untilCreatedOnAll(hosts, `-${name}-`, upMsMax);
     seconds.ready.push((performance.now() - upMs) / 1_000);
     await cluster.json(0, ['down', name, '--yes']);
     await untilRunning(hosts, `-${name}-`, 0, 120_000);
     const command = `${cd} && ${compose} ${flags}`;
-    const theirs = await timed(peer, `${command} up -d --wait --pull never`, doneWords);
+    const theirs = await timed(peer, `${command} up -d --wait --pull never`, jobExitedPattern);
     await peer.mustExec(`${command} down -v -t 1`, { timeoutMs: 120_000 });
     seconds.ours.push(ours);
     seconds.theirs.push(theirs);
@@ -88,14 +94,14 @@ async function measure(context: BenchContext, { cluster, peer, names }: Parts): 
  * Matches the failure that `docker compose up --wait` reports for a job that exited successfully while all other
  * services are healthy.
  */
-const doneWords = /exited \(0\)/;
+const jobExitedPattern = /exited \(0\)/;
 
-async function timed(host: LocalHost, command: string, fineWith?: RegExp): Promise<number> {
+async function timed(host: LocalHost, command: string, allowedFailure?: RegExp): Promise<number> {
   const start = performance.now();
   const { code, stdout, stderr } = await host.exec(command, { timeoutMs: upMsMax });
-  const said = `${stdout}${stderr}`;
-  if (code !== 0 && fineWith?.test(said) !== true)
-    throw new Error(`${command}: exit ${code}: ${said.slice(-500)}`);
+  const output = `${stdout}${stderr}`;
+  if (code !== 0 && allowedFailure?.test(output) !== true)
+    throw new Error(`${command}: exit ${code}: ${output.slice(-500)}`);
   return (performance.now() - start) / 1_000;
 }
 

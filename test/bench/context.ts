@@ -17,7 +17,7 @@ export interface Measured {
   readonly note?: string;
 }
 
-export interface RowFamily {
+export interface BenchGroup {
   readonly ids: readonly string[];
   /** Measures the requested rows of this group, and passes each to `context.report`. */
   run(context: BenchContext): Promise<void>;
@@ -123,7 +123,7 @@ async function removeAbandoned(): Promise<void> {
   }
 }
 
-export interface Watch {
+export interface MachineLoad {
   /** A description of the load, for the row's note. */
   readonly words: string;
   /** Whether other processes overloaded the machine. */
@@ -134,7 +134,9 @@ export interface Watch {
  * Runs a measurement and records the one-minute load average before and after it, which reveals other work on the
  * machine.
  */
-export async function watchLoad<T>(measure: () => Promise<T>): Promise<{ result: T; load: Watch }> {
+export async function watchLoad<T>(
+  measure: () => Promise<T>,
+): Promise<{ result: T; load: MachineLoad }> {
   const before = await loadAverage();
   const result = await measure();
   const after = await loadAverage();
@@ -150,14 +152,14 @@ export async function loadAverage(): Promise<number> {
  * Runs a measurement, and repeats it once if it missed its budget while the machine was overloaded. The second attempt
  * counts, and the note mentions the first.
  */
-export async function measureCalm(measure: () => Promise<Measured>): Promise<Measured> {
+export async function measureWithRetry(measure: () => Promise<Measured>): Promise<Measured> {
   const first = await watchLoad(measure);
-  if (first.result.ok || !first.load.isDisturbed) return noted(first.result, first.load.words);
+  if (first.result.ok || !first.load.isDisturbed) return withNote(first.result, first.load.words);
   const second = await watchLoad(measure);
   const was = `repeated because the first attempt measured ${first.result.ours.median} (p99 ${first.result.ours.p99 ?? '-'}) at ${first.load.words}`;
-  return noted(second.result, `${second.load.words}; ${was}`);
+  return withNote(second.result, `${second.load.words}; ${was}`);
 }
 
-export function noted(measured: Measured, more: string): Measured {
+export function withNote(measured: Measured, more: string): Measured {
   return { ...measured, note: measured.note === undefined ? more : `${measured.note}; ${more}` };
 }

@@ -166,7 +166,7 @@ export interface ProcessUse {
 const ticksPerSecond = 100;
 
 /** Returns the memory and CPU usage of a process inside a host. A megabyte is 1,000,000 bytes. */
-export async function useOf(host: LocalHost, pid: number): Promise<ProcessUse> {
+export async function processUsage(host: LocalHost, pid: number): Promise<ProcessUse> {
   const rollup = await host.mustExec(`cat /proc/${pid}/smaps_rollup`);
   const stat = await host.mustExec(`cat /proc/${pid}/stat`);
   const megabytes = (field: string): number =>

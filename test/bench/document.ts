@@ -2,12 +2,12 @@
 import { performance } from 'node:perf_hooks';
 import { measureFor } from '../await.ts';
 import { runChild } from './child.ts';
-import { measureCalm, type BenchContext, type Measured, type RowFamily } from './context.ts';
-import { BundleCluster, call, untilReady, useOf } from './daemons.ts';
+import { measureWithRetry, type BenchContext, type Measured, type BenchGroup } from './context.ts';
+import { BundleCluster, call, untilReady, processUsage } from './daemons.ts';
 import type { LoadedDocument } from './document-main.ts';
 import { figureOf, isWithin } from './row.ts';
 
-export const documentFamily: RowFamily = {
+export const documentFamily: BenchGroup = {
   ids: ['config-load-10000', 'config-edit-10000'],
   run: async (context) => {
     context.say('a configuration with 10,000 services');
@@ -22,12 +22,12 @@ export const documentFamily: RowFamily = {
       if (context.wants('config-edit-10000'))
         context.report(
           'config-edit-10000',
-          withMemory(await measureCalm(() => editIt(context, cluster)), memory),
+          withMemory(await measureWithRetry(() => measureEdits(context, cluster)), memory),
         );
       if (context.wants('config-load-10000'))
         context.report(
           'config-load-10000',
-          withMemory(await measureCalm(() => loadIt(context, cluster)), memory),
+          withMemory(await measureWithRetry(() => measureLoad(context, cluster)), memory),
         );
     } finally {
       await cluster.destroy();
@@ -76,7 +76,7 @@ async function memoryAfterRestart(cluster: BundleCluster): Promise<Memory> {
   await untilReady(cluster.socket(0));
   const readyMs = Math.round(performance.now() - start);
   await measureFor(5_000);
-  const use = await useOf(cluster.bed.host(0), daemon.pid);
+  const use = await processUsage(cluster.bed.host(0), daemon.pid);
   const megabytes = Math.round(use.pssMegabytes);
   return {
     pssMegabytes: use.pssMegabytes,
@@ -84,35 +84,35 @@ async function memoryAfterRestart(cluster: BundleCluster): Promise<Memory> {
   };
 }
 
-let tries = 0;
+let attempts = 0;
 
 /**
  * Measures edits through the API, including parsing, validation, authorization, signing, applying and writing to disk.
  */
-async function editIt(context: BenchContext, cluster: BundleCluster): Promise<Measured> {
+async function measureEdits(context: BenchContext, cluster: BundleCluster): Promise<Measured> {
   const samples: number[] = [];
   // Use a new value for each attempt, so that every edit is a real change even when the measurement is repeated.
-  tries++;
+  attempts++;
   const count = context.pick(500, 100);
   for (let edit = 0; edit < count + 10; edit++) {
     const start = performance.now();
     const { changed } = await call<{ changed: number }>(cluster.socket(0), 'service/scale', {
       service: `s${(edit * 37) % services}`,
-      count: `1-${2 + tries}`,
+      count: `1-${2 + attempts}`,
       noPlan: true,
     });
     if (changed === 0) throw new Error('an edit changed nothing');
     if (edit >= 10) samples.push(performance.now() - start);
   }
   const ours = figureOf(samples);
-  const use = await useOf(cluster.bed.host(0), cluster.daemon(0).pid);
+  const use = await processUsage(cluster.bed.host(0), cluster.daemon(0).pid);
   const megabytes = Math.round(use.pssMegabytes);
   const note = `using \`service scale\` over the socket, without planning; the daemon uses ${megabytes} MB (PSS) after ${count} edits`;
   return { ours, ok: isWithin(ours, 25) && megabytes < memoryLimitMegabytes, note };
 }
 
 /** Measures loading the configuration in a fresh process each time, as at daemon startup. */
-async function loadIt(context: BenchContext, cluster: BundleCluster): Promise<Measured> {
+async function measureLoad(context: BenchContext, cluster: BundleCluster): Promise<Measured> {
   const { clusterId } = await cluster.json<{ clusterId: string }>(0, ['info']);
   await cluster.stopDaemon(0);
   const samples: number[] = [];

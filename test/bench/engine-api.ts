@@ -39,7 +39,7 @@ export async function runningOn(host: LocalHost): Promise<readonly string[]> {
 }
 
 /** Waits until all hosts have the same number of containers whose name contains `part`, whether running or not. */
-export async function untilMadeOnAll(
+export async function untilCreatedOnAll(
   hosts: readonly LocalHost[],
   part: string,
   withinMs: number,

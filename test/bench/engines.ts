@@ -6,14 +6,14 @@ import { spawnSync } from 'node:child_process';
 import { performance } from 'node:perf_hooks';
 import { eventually, measureFor } from '../await.ts';
 import {
-  measureCalm,
-  noted,
+  measureWithRetry,
+  withNote,
   watchLoad,
   type BenchContext,
   type Measured,
-  type RowFamily,
+  type BenchGroup,
 } from './context.ts';
-import { BundleCluster, call, untilReady, useOf, type ProcessUse } from './daemons.ts';
+import { BundleCluster, call, untilReady, processUsage, type ProcessUse } from './daemons.ts';
 import { startByEngines } from './engine-alone.ts';
 import { hostRunning, image, spreadImage, untilRunning } from './engine-api.ts';
 import { ExclusiveService, failoverExclusive, switchover } from './exclusive.ts';
@@ -25,7 +25,7 @@ import { Swarm } from './swarm.ts';
 const hostCount = 3;
 const indexes = [0, 1, 2];
 
-export const engineFamily: RowFamily = {
+export const engineFamily: BenchGroup = {
   ids: [
     'rss-idle',
     'rss-idle-guard',
@@ -76,9 +76,9 @@ async function idleAndStart(context: BenchContext, cluster: BundleCluster): Prom
   await untilRunning(cluster.bed.hosts, '-idle-', hostCount, 60_000);
   if (isIdleWanted) await idle(context, cluster);
   if (context.wants('status'))
-    context.report('status', await measureCalm(async () => status(context, cluster)));
+    context.report('status', await measureWithRetry(async () => status(context, cluster)));
   if (context.wants('ready'))
-    context.report('ready', await measureCalm(() => ready(context, cluster)));
+    context.report('ready', await measureWithRetry(() => ready(context, cluster)));
 }
 
 /** Measures memory and CPU in the same period, with one container on each host and no requests. */
@@ -86,10 +86,12 @@ async function idle(context: BenchContext, cluster: BundleCluster): Promise<void
   const settleMs = context.pick(30_000, 10_000);
   const windowMs = context.pick(60_000, 20_000);
   const uses = (): Promise<ProcessUse[]> =>
-    Promise.all(indexes.map((index) => useOf(cluster.bed.host(index), cluster.daemon(index).pid)));
+    Promise.all(
+      indexes.map((index) => processUsage(cluster.bed.host(index), cluster.daemon(index).pid)),
+    );
   const guards = await Promise.all(indexes.map((index) => cluster.guardPid(index)));
   const guardUses = (): Promise<ProcessUse[]> =>
-    Promise.all(indexes.map((index) => useOf(cluster.bed.host(index), guards[index] ?? 0)));
+    Promise.all(indexes.map((index) => processUsage(cluster.bed.host(index), guards[index] ?? 0)));
   await measureFor(settleMs);
   const { result, load } = await watchLoad(async () => {
     const before = { daemons: await uses(), guards: await guardUses() };
@@ -165,7 +167,7 @@ const overlayRoundsMax = 2;
 
 async function againstPeers(context: BenchContext, cluster: BundleCluster): Promise<void> {
   if (context.wants('apply-30'))
-    context.report('apply-30', await measureCalm(() => apply(context, cluster)));
+    context.report('apply-30', await measureWithRetry(() => apply(context, cluster)));
   const exclusive = await exclusiveRows(context, cluster);
   const isShared = context.wants('failover-shared');
   if (exclusive === null && !isShared) return;
@@ -184,14 +186,14 @@ async function againstPeers(context: BenchContext, cluster: BundleCluster): Prom
   if (shared !== null) {
     const figures = { ours: figureOf(shared.result), theirs: figureOf(theirs.result) };
     const note = `Trellis at ${shared.load.words}, ${load}`;
-    context.report('failover-shared', noted(judgeFailover(figures), note));
+    context.report('failover-shared', withNote(evaluateFailover(figures), note));
   }
   if (exclusive === null) return;
   const swarm = figureOf(theirs.result.map((seconds) => seconds * 1_000));
   const { peers, words } = await addressPeers(context, cluster);
   const note = `docker swarm as in failover-shared, with one replica; ${words}; ${load}`;
   const measured = { ...exclusive, peers: { [swarmName]: swarm, ...peers } };
-  context.report('failover-exclusive', noted(measured, note));
+  context.report('failover-exclusive', withNote(measured, note));
 }
 
 /**
@@ -204,9 +206,9 @@ async function exclusiveRows(
   if (!context.wants('failover-exclusive') && !context.wants('switchover')) return null;
   const exclusive = await ExclusiveService.start(cluster, 'web');
   if (context.wants('switchover'))
-    context.report('switchover', await measureCalm(() => switchover(context, exclusive)));
+    context.report('switchover', await measureWithRetry(() => switchover(context, exclusive)));
   const measured = context.wants('failover-exclusive')
-    ? await measureCalm(() => failoverExclusive(context, exclusive))
+    ? await measureWithRetry(() => failoverExclusive(context, exclusive))
     : null;
   await exclusive.remove();
   await untilRunning(cluster.bed.hosts, '-writer-', 0, 120_000);
@@ -258,22 +260,24 @@ async function apply(context: BenchContext, cluster: BundleCluster): Promise<Mea
       seconds.overlay.push((await swarm.apply(`o${round}b`, serviceCount, overlay)) / 1_000);
       await swarm.removeAll();
     }
-    const said = Object.entries(seconds).map(([who, all]) => `${who} ${all.at(-1)?.toFixed(1)} s`);
-    context.say(`apply: ${said.join(', ')}`);
+    const summaries = Object.entries(seconds).map(
+      ([who, all]) => `${who} ${all.at(-1)?.toFixed(1)} s`,
+    );
+    context.say(`apply: ${summaries.join(', ')}`);
   }
   await swarm.dissolve();
   const cpu = `the three Trellis daemons used ${figureOf(cpuSeconds).median} s of CPU time per round`;
-  return noted(judgeApply(seconds), cpu);
+  return withNote(evaluateApply(seconds), cpu);
 }
 
 async function cpuOfDaemons(cluster: BundleCluster): Promise<number> {
   const uses = await Promise.all(
-    indexes.map((index) => useOf(cluster.bed.host(index), cluster.daemon(index).pid)),
+    indexes.map((index) => processUsage(cluster.bed.host(index), cluster.daemon(index).pid)),
   );
   return uses.reduce((sum, use) => sum + use.cpuMs, 0) / 1_000;
 }
 
-function judgeApply(
+function evaluateApply(
   seconds: Readonly<Record<'ours' | 'plain' | 'overlay' | 'engines', number[]>>,
 ): Measured {
   const ours = figureOf(seconds.ours);
@@ -294,7 +298,7 @@ function judgeApply(
   };
 }
 
-function judgeFailover({ ours, theirs }: { ours: Figure; theirs: Figure }): Measured {
+function evaluateFailover({ ours, theirs }: { ours: Figure; theirs: Figure }): Measured {
   const note =
     "polled every 50 ms; Trellis by the service's name and cluster port, Swarm at the published port of both remaining hosts; three managers";
   return { ours, peers: { [swarmName]: theirs }, ok: isWithin(ours, 10), note };

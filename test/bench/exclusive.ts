@@ -17,8 +17,8 @@ import { requestLoop, type RequestLoop, type RequestLoopResult } from '../testbe
 import type { BenchContext, Measured } from './context.ts';
 import { ask, call, type BundleCluster } from './daemons.ts';
 import { engineSocket } from './engine-api.ts';
-import { GuardWatch, type Heard } from './guard-watch.ts';
-import { overlapWords } from './leases.ts';
+import { GuardWatch, type ReceivedNotice } from './guard-watch.ts';
+import { formatOverlaps } from './leases.ts';
 import { figureOf, type Figure } from './row.ts';
 
 const service = 'writer';
@@ -59,7 +59,7 @@ export class ExclusiveService {
    * applied before.
    */
   static async start(cluster: BundleCluster, role: string): Promise<ExclusiveService> {
-    const made = new ExclusiveService(cluster, role);
+    const created = new ExclusiveService(cluster, role);
     await writerImage(cluster.bed.host(0), image);
     await cluster.waitVoters(cluster.bed.hosts.length);
     const yaml = writerYaml({ name: service, role, image });
@@ -69,9 +69,9 @@ export class ExclusiveService {
       'service/show',
       { service },
     );
-    made.#url = `http://${shown.address}:${shown.ports[0]?.number}/`;
-    await made.whole();
-    return made;
+    created.#url = `http://${shown.address}:${shown.ports[0]?.number}/`;
+    await created.whole();
+    return created;
   }
 
   async remove(): Promise<void> {
@@ -154,7 +154,7 @@ export class ExclusiveService {
       await cluster.bed.host(holder.index).powerCut();
       const lapsed = await Promise.all(left.map(({ index }) => this.#lapseMs(index)));
       const next = holder.epoch + 1;
-      const openMs = await heardOpen(watch, cutMs, next);
+      const openMs = await waitForGateOpen(watch, cutMs, next);
       const electedMs = watch.find(cutMs, isAcquired(holder.name))?.atMs ?? openMs;
       const writtenMs = await this.#firstLine(offset, next);
       const answeredMs = await answered(loop, next);
@@ -207,7 +207,7 @@ export class ExclusiveService {
       const command = ['lease', 'switch', service, '--to', to.name, '--yes'];
       const done = cluster.json(0, command);
       const next = holder.epoch + 1;
-      const openMs = await heardOpen(watch, startMs, next);
+      const openMs = await waitForGateOpen(watch, startMs, next);
       const stopMs = watch.find(startMs, ({ notice }) => notice.kind === 'stop')?.atMs ?? startMs;
       const emptyMs = watch.find(startMs, isClosed(holder))?.atMs;
       if (emptyMs === undefined)
@@ -261,18 +261,22 @@ interface SwitchTimes {
 
 const isAcquired =
   (name: string) =>
-  ({ notice }: Heard): boolean =>
+  ({ notice }: ReceivedNotice): boolean =>
     notice.kind === 'event' && notice.event === 'lease.acquired' && notice.name === name;
 
 const isClosed =
   ({ index, name }: Holder) =>
-  (heard: Heard): boolean =>
+  (heard: ReceivedNotice): boolean =>
     heard.index === index &&
     heard.notice.kind === 'closed' &&
     heard.notice.name === name &&
     heard.notice.isKilled;
 
-async function heardOpen(watch: GuardWatch, sinceMs: number, epochMin: number): Promise<number> {
+async function waitForGateOpen(
+  watch: GuardWatch,
+  sinceMs: number,
+  epochMin: number,
+): Promise<number> {
   const { atMs } = await eventually(
     () =>
       watch.find(
@@ -294,14 +298,16 @@ function isStorage(name: string): boolean {
 async function answered(loop: RequestLoop, epochMin: number): Promise<number> {
   return eventually(
     () => {
-      const first = goodOnes(loop.peek()).find(({ answer }) => Number.parseInt(answer) >= epochMin);
+      const first = successfulSamples(loop.peek()).find(
+        ({ answer }) => Number.parseInt(answer) >= epochMin,
+      );
       return first === undefined ? null : first.atMs + first.tookMs - wallMinusMonotonicMs();
     },
     { withinMs, everyMs: 50, what: 'a response from the next holder' },
   );
 }
 
-function goodOnes(result: RequestLoopResult): RequestLoopResult['samples'] {
+function successfulSamples(result: RequestLoopResult): RequestLoopResult['samples'] {
   return result.samples
     .filter(({ isOk }) => isOk)
     .toSorted((a, b) => a.atMs + a.tookMs - (b.atMs + b.tookMs));
@@ -322,23 +328,23 @@ export async function failoverExclusive(
   const times: CutTimes[] = [];
   for (let round = 0; round < (context.cuts ?? context.pick(10, 3)); round++) {
     times.push(await exclusive.cutOnce());
-    context.say(`exclusive ${partsOf(times.slice(-1))}`);
+    context.say(`exclusive ${formatFailoverPhases(times.slice(-1))}`);
   }
   const ours = figureOf(times.map((time) => time.answered));
   const { overlaps, falls } = exclusive.proof();
   const isSafe = overlaps.length === 0 && falls.length === 0;
   const isQuick = (ours.median ?? Infinity) <= medianLimitMs && (ours.max ?? 0) <= maximumLimitMs;
   const note = [
-    `polled every ${askEveryMs} ms by the service's name and cluster port; median (maximum) of each phase: ${partsOf(times)}`,
-    `Docker alone starts such a container in ${short(engine)} on an idle machine`,
-    overlapWords([...overlaps, ...falls]),
+    `polled every ${askEveryMs} ms by the service's name and cluster port; median (maximum) of each phase: ${formatFailoverPhases(times)}`,
+    `Docker alone starts such a container in ${formatMs(engine)} on an idle machine`,
+    formatOverlaps([...overlaps, ...falls]),
   ].join('; ');
   return { ours, ok: isSafe && isQuick, note };
 }
 
-function partsOf(times: readonly CutTimes[]): string {
+function formatFailoverPhases(times: readonly CutTimes[]): string {
   const part = (words: string, of: (time: CutTimes) => number): string =>
-    `${words} ${short(figureOf(times.map(of)))}`;
+    `${words} ${formatMs(figureOf(times.map(of)))}`;
   return [
     part('last grant expired', ({ lapsed }) => lapsed),
     part('elected', ({ lapsed, elected }) => elected - lapsed),
@@ -349,7 +355,7 @@ function partsOf(times: readonly CutTimes[]): string {
   ].join(', ');
 }
 
-function short({ median, max, n }: Figure): string {
+function formatMs({ median, max, n }: Figure): string {
   return n === 1 ? `${median} ms` : `${median} (${max}) ms`;
 }
 
@@ -360,22 +366,22 @@ export async function switchover(
   const times: SwitchTimes[] = [];
   for (let round = 0; round < context.pick(10, 3); round++) {
     times.push(await exclusive.switchOnce());
-    context.say(`switch ${switchWords(times.slice(-1))}`);
+    context.say(`switch ${formatSwitchPhases(times.slice(-1))}`);
   }
   const ours = figureOf(times.map(({ without }) => without));
   const { overlaps, falls } = exclusive.proof();
   const isSafe = overlaps.length === 0 && falls.length === 0;
   const note = [
-    `from the old gate being verified empty until the new one opens; median (maximum) of each phase: ${switchWords(times)}`,
+    `from the old gate being verified empty until the new one opens; median (maximum) of each phase: ${formatSwitchPhases(times)}`,
     'Docker Swarm has no planned handover: it can only drain a node, which stops the old container and then starts a new one on any node',
-    overlapWords([...overlaps, ...falls]),
+    formatOverlaps([...overlaps, ...falls]),
   ].join('; ');
   return { ours, ok: isSafe && (ours.median ?? Infinity) <= switchLimitMs, note };
 }
 
-function switchWords(times: readonly SwitchTimes[]): string {
+function formatSwitchPhases(times: readonly SwitchTimes[]): string {
   const part = (words: string, of: (time: SwitchTimes) => number): string =>
-    `${words} ${short(figureOf(times.map(of)))}`;
+    `${words} ${formatMs(figureOf(times.map(of)))}`;
   const failed = times.reduce((sum, time) => sum + time.failed, 0);
   return [
     part('without a holder', ({ without }) => without),

@@ -11,17 +11,18 @@ import {
   manyRules,
   stranger,
 } from '../conformance/firewall/desired.ts';
-import { both, Rig, silenceMs } from '../conformance/firewall/rig.ts';
-import { measureCalm, type Measured, type RowFamily } from './context.ts';
+import { both, Rig, dropTimeoutMs } from '../conformance/firewall/rig.ts';
+import { measureWithRetry, type Measured, type BenchGroup } from './context.ts';
 import { figureOf, isWithin } from './row.ts';
 
 const id = 'firewall-10000';
 /** A dropped SYN is retransmitted after a second, so a timeout just below that detects the loss. */
 const lostAfterMs = 900;
 
-export const firewallFamily: RowFamily = {
+export const firewallFamily: BenchGroup = {
   ids: [id],
-  run: async (context) => context.report(id, await measureCalm(() => measure(context.pick(9, 3)))),
+  run: async (context) =>
+    context.report(id, await measureWithRetry(() => measure(context.pick(9, 3)))),
 };
 
 async function measure(rounds: number): Promise<Measured> {
@@ -43,7 +44,7 @@ async function measure(rounds: number): Promise<Measured> {
     for (const way of both(friend, 8080))
       await rig.lan.ask('hammer', way.from, way, 10, lostAfterMs);
     for (const way of both(stranger, 8080))
-      await rig.lan.ask('hammer', way.from, way, 10, silenceMs);
+      await rig.lan.ask('hammer', way.from, way, 10, dropTimeoutMs);
     const samples: number[] = [];
     for (let round = 1; round <= rounds; round++) {
       const next = wanted(round);

@@ -6,7 +6,7 @@ import { eventually } from '../await.ts';
 import { monotonicMs } from '../testbed/exclusive-proof.ts';
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 
-export interface Heard {
+export interface ReceivedNotice {
   /** When the notice arrived, by this machine's monotonic clock. */
   readonly atMs: number;
   readonly index: number;
@@ -15,11 +15,11 @@ export interface Heard {
 
 const lineBytesMax = 4 << 20;
 /** The maximum number of notices to keep. Older ones are dropped. */
-const heardMax = 4_096;
+const noticesMax = 4_096;
 
 export class GuardWatch {
   readonly #sockets: Socket[] = [];
-  #heard: Heard[] = [];
+  #notices: ReceivedNotice[] = [];
   #greeted = 0;
 
   /** Connects to the guards of these hosts, and resolves when all have responded. */
@@ -38,8 +38,8 @@ export class GuardWatch {
   }
 
   /** Returns the first matching notice since `sinceMs`. */
-  find(sinceMs: number, fits: (heard: Heard) => boolean): Heard | null {
-    return this.#heard.find((heard) => heard.atMs >= sinceMs && fits(heard)) ?? null;
+  find(sinceMs: number, matches: (heard: ReceivedNotice) => boolean): ReceivedNotice | null {
+    return this.#notices.find((heard) => heard.atMs >= sinceMs && matches(heard)) ?? null;
   }
 
   #listen(host: LocalHost): void {
@@ -56,7 +56,10 @@ export class GuardWatch {
         const line = JSON.parse(text) as FromGuard;
         if (line.kind === 'hello') this.#greeted++;
         if (line.kind !== 'notice') continue;
-        this.#heard = [...this.#heard.slice(1 - heardMax), { atMs, index: host.index, ...line }];
+        this.#notices = [
+          ...this.#notices.slice(1 - noticesMax),
+          { atMs, index: host.index, ...line },
+        ];
       }
     });
     // Ignore errors, which mean that the host lost power or its guard was replaced. Callers that wait for this guard's

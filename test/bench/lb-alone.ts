@@ -3,7 +3,7 @@
  * container engines are killed too.
  */
 import { measureFor } from '../await.ts';
-import { lossWords } from '../testbed/visitors.ts';
+import { formatLosses } from '../testbed/site-load.ts';
 import type { BenchContext, Measured } from './context.ts';
 import { figureOf } from './row.ts';
 import { serviceOf, type SiteCluster } from './site-cluster.ts';
@@ -23,7 +23,7 @@ sites: { alone.test: { service: alone, tls: off } }`);
   const visits = await visitors.stop();
   const note = [
     `${seconds} s with two instances; the engines stay down, and their containers keep running as with live-restore`,
-    `${mix.newPerSecond + mix.keptPerSecond} requests per second, with the same mix as site-update: ${lossWords([visits])}, ${visits.closed.length} of ${mix.websockets} WebSockets closed`,
+    `${mix.newPerSecond + mix.keptPerSecond} requests per second, with the same mix as site-update: ${formatLosses([visits])}, ${visits.closed.length} of ${mix.websockets} WebSockets closed`,
   ].join('; ');
   const ok = visits.lost.length + visits.closed.length === 0;
   return { ours: figureOf([visits.lost.length]), ok, note };

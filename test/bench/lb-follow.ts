@@ -3,9 +3,9 @@
  * the service itself, so the result includes neither container startup nor lease timeouts.
  */
 import { eventually, measureFor } from '../await.ts';
-import type { Visitors } from '../testbed/visitors.ts';
+import type { SiteLoad } from '../testbed/site-load.ts';
 import type { BenchContext, Measured } from './context.ts';
-import { figureOf, isWithin, spreadWords } from './row.ts';
+import { figureOf, isWithin, formatRange } from './row.ts';
 import { imageOf, serviceOf, type SiteCluster } from './site-cluster.ts';
 
 const probe = { newPerSecond: 100, isProbe: true };
@@ -45,7 +45,7 @@ export async function lbFollow(context: BenchContext, sites: SiteCluster): Promi
     [taken, alone].every((one) => isWithin(one, 1_000));
   const note = [
     `from the first health check that an additional instance passes; polled ${probe.newPerSecond} times per second`,
-    `from when the next lease holder starts listening: ${spreadWords(switched)} ms after a switchover, ${spreadWords(taken)} ms after a power cut, ${spreadWords(alone)} ms after a power cut with the load balancer's daemon killed`,
+    `from when the next lease holder starts listening: ${formatRange(switched)} ms after a switchover, ${formatRange(taken)} ms after a power cut, ${formatRange(alone)} ms after a power cut with the load balancer's daemon killed`,
   ].join('; ');
   return { ours: healthy, ok, note };
 }
@@ -54,14 +54,14 @@ export async function lbFollow(context: BenchContext, sites: SiteCluster): Promi
  * Returns how many milliseconds the first instance that started listening after `sinceMs` waited for its first request.
  * See site-server.c.
  */
-async function waitsOf(visitors: Visitors, sinceMs: number) {
-  const look = () =>
+async function waitsOf(visitors: SiteLoad, sinceMs: number) {
+  const check = () =>
     visitors
       .peek()
       .answers.map(({ text }) => text.split(' ').slice(2).map(Number))
       .find(([listenedMs = 0]) => listenedMs >= sinceMs);
   const what = 'a response from a new instance';
-  const [listenedMs = 0, askedMs = 0, visitedMs = 0] = await eventually(look, { ...soon, what });
+  const [listenedMs = 0, askedMs = 0, visitedMs = 0] = await eventually(check, { ...soon, what });
   return { listening: visitedMs - listenedMs, checked: visitedMs - askedMs };
 }
 
@@ -76,8 +76,8 @@ async function growOnce(sites: SiteCluster): Promise<number> {
   return checked;
 }
 
-async function switchOnce(sites: SiteCluster, visitors: Visitors): Promise<number> {
-  const { next } = await whole(sites, visitors);
+async function switchOnce(sites: SiteCluster, visitors: SiteLoad): Promise<number> {
+  const { next } = await waitUntilSettled(sites, visitors);
   const startMs = Date.now();
   await sites.cluster.json(0, ['lease', 'switch', 'single', '--to', next.name, '--yes']);
   return (await waitsOf(visitors, startMs)).listening;
@@ -88,9 +88,9 @@ async function switchOnce(sites: SiteCluster, visitors: Visitors): Promise<numbe
  * balancer's daemon is killed first, so only haproxy's health checks can find the next holder. The next holder keeps
  * its daemon, which starts the container.
  */
-async function cutOnce(sites: SiteCluster, visitors: Visitors, isAlone: boolean): Promise<number> {
+async function cutOnce(sites: SiteCluster, visitors: SiteLoad, isAlone: boolean): Promise<number> {
   const { cluster, members, balancer } = sites;
-  const { holder } = await whole(sites, visitors);
+  const { holder } = await waitUntilSettled(sites, visitors);
   if (isAlone) await sites.killDaemons([balancer]);
   const startMs = Date.now();
   await holder.powerCut();
@@ -105,8 +105,8 @@ async function cutOnce(sites: SiteCluster, visitors: Visitors, isAlone: boolean)
 }
 
 /** Waits until one host holds the lease and the other could take over. */
-async function whole({ cluster, web }: SiteCluster, visitors: Visitors) {
-  const look = async () => {
+async function waitUntilSettled({ cluster, web }: SiteCluster, visitors: SiteLoad) {
+  const check = async () => {
     const statuses = await Promise.all(web.map(({ index }) => cluster.leaseStatus(index)));
     const leases = statuses.map((status) => status.leases.find((one) => one.title === title));
     const isReady =
@@ -116,10 +116,10 @@ async function whole({ cluster, web }: SiteCluster, visitors: Visitors) {
     const next = web.find((host) => host !== holder);
     return isReady && holder !== undefined && next !== undefined ? { holder, next } : null;
   };
-  await eventually(look, { ...soon, what: 'a lease holder and a host that can take over' });
+  await eventually(check, { ...soon, what: 'a lease holder and a host that can take over' });
   await cluster.waitAsDesired(0);
   await measureFor(restMs * (1 + Math.random()));
   const before = visitors.peek().whole;
   await eventually(() => visitors.peek().whole > before, { ...soon, what: 'answers' });
-  return eventually(look, soon);
+  return eventually(check, soon);
 }

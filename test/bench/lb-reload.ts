@@ -4,15 +4,15 @@
  */
 import { statSync } from 'node:fs';
 import { measureFor } from '../await.ts';
-import { lossWords, type Visitors, type Visits } from '../testbed/visitors.ts';
+import { formatLosses, type SiteLoad, type SiteLoadResult } from '../testbed/site-load.ts';
 import type { BenchContext, Measured } from './context.ts';
 import { call } from './daemons.ts';
-import { figureOf, isWithin, spreadWords, type Figure } from './row.ts';
+import { figureOf, isWithin, formatRange, type Figure } from './row.ts';
 import { serviceOf, type SiteCluster } from './site-cluster.ts';
 
 const newPerSecond = 1_000;
 const probesPerSecond = 200;
-const coming = 'coming.test';
+const extraSite = 'coming.test';
 const current = '/var/lib/trellis/plugins/balancer/current';
 /** A load balancer delays changes for two seconds after a reload. Wait that long, so that the delay is not measured. */
 const restMs = 2_050;
@@ -26,25 +26,25 @@ interface Reload {
 interface Series {
   readonly siteCount: number;
   readonly reloads: readonly Reload[];
-  readonly visits: Visits;
+  readonly visits: SiteLoadResult;
   /** The time that `haproxy -c` alone takes on the last configuration, under the same load. */
   readonly checkMs: number;
 }
 
 export async function lbReload(context: BenchContext, sites: SiteCluster): Promise<Measured> {
   const few = await seriesOf(sites, 100, context.pick(90, 6));
-  context.say(wordsOf(few));
+  context.say(formatSeries(few));
   const many = await seriesOf(sites, 1_000, context.pick(10, 2));
-  context.say(wordsOf(many));
+  context.say(formatSeries(many));
   const ours = figure(few, 'fromWriting');
   const isQuick = isWithin(ours, 150) && isWithin(figure(many, 'fromWriting'), 1_000);
-  const isWhole = few.visits.lost.length + many.visits.lost.length === 0;
+  const isLossless = few.visits.lost.length + many.visits.lost.length === 0;
   const note = [
     `all sites use one service with two instances, without certificates; ${newPerSecond} new connections per second, plus ${probesPerSecond} that poll the changing site`,
-    wordsOf(few),
-    wordsOf(many),
+    formatSeries(few),
+    formatSeries(many),
   ].join('; ');
-  return { ours, ok: isQuick && isWhole, note };
+  return { ours, ok: isQuick && isLossless, note };
 }
 
 /** Measures `count` reloads. `count` must be even, so that the extra site ends up removed. */
@@ -60,7 +60,7 @@ async function seriesOf(sites: SiteCluster, siteCount: number, count: number): P
     postEvery: 10,
   });
   await using probe = await sites.visitors({
-    url: `http://${coming}/`,
+    url: `http://${extraSite}/`,
     newPerSecond: probesPerSecond,
     isProbe: true,
   });
@@ -72,7 +72,7 @@ async function seriesOf(sites: SiteCluster, siteCount: number, count: number): P
     }
   } catch (error) {
     // Remove the extra site, because it would prevent the next benchmark from removing the service.
-    await sites.cluster.trellis(0, ['site', 'rm', coming, '--yes']);
+    await sites.cluster.trellis(0, ['site', 'rm', extraSite, '--yes']);
     throw error;
   }
   await measureFor(restMs);
@@ -83,14 +83,14 @@ async function seriesOf(sites: SiteCluster, siteCount: number, count: number): P
 
 async function reloadOnce(
   { cluster, balancer }: SiteCluster,
-  probe: Visitors,
-  isComing: boolean,
+  probe: SiteLoad,
+  isAdding: boolean,
 ): Promise<Reload> {
-  const added = { site: coming, service: 'many', tls: 'off', noWait: true };
+  const added = { site: extraSite, service: 'many', tls: 'off', noWait: true };
   const startMs = Date.now();
-  if (isComing) await call(cluster.socket(0), 'site/add', added);
-  else await call(cluster.socket(0), 'site/rm', { site: coming });
-  const { atMs } = await probe.answer(startMs, isComing ? /^1 / : /^HTTP-404$/);
+  if (isAdding) await call(cluster.socket(0), 'site/add', added);
+  else await call(cluster.socket(0), 'site/rm', { site: extraSite });
+  const { atMs } = await probe.answer(startMs, isAdding ? /^1 / : /^HTTP-404$/);
   // haproxy.cfg is the first file that is written for a new configuration.
   const writtenMs = statSync(`${balancer.rootPath}${current}/haproxy.cfg`).mtimeMs;
   if (writtenMs < startMs || writtenMs > atMs)
@@ -102,7 +102,7 @@ function figure({ reloads }: Series, part: keyof Reload): Figure {
   return figureOf(reloads.map((one) => one[part]));
 }
 
-function wordsOf(series: Series): string {
+function formatSeries(series: Series): string {
   const { siteCount, reloads, visits, checkMs } = series;
-  return `${reloads.length} reloads with ${siteCount} sites: ${spreadWords(figure(series, 'fromWriting'))} ms from writing, ${spreadWords(figure(series, 'fromCall'))} ms from the API call, \`haproxy -c\` alone ${checkMs} ms, ${lossWords([visits])}`;
+  return `${reloads.length} reloads with ${siteCount} sites: ${formatRange(figure(series, 'fromWriting'))} ms from writing, ${formatRange(figure(series, 'fromCall'))} ms from the API call, \`haproxy -c\` alone ${checkMs} ms, ${formatLosses([visits])}`;
 }

@@ -5,8 +5,8 @@
  */
 import { eventually } from '../await.ts';
 import type { BenchContext, Measured } from './context.ts';
-import { useOf } from './daemons.ts';
-import { figureOf, spreadWords, type Figure } from './row.ts';
+import { processUsage } from './daemons.ts';
+import { figureOf, formatRange, type Figure } from './row.ts';
 import { mustHave, serviceOf, type SiteCluster } from './site-cluster.ts';
 
 const percentMin = 95;
@@ -69,9 +69,9 @@ export async function lbRps(context: BenchContext, sites: SiteCluster): Promise<
     const found = new Map<Kind, Pair[]>();
     for (const kind of kinds) {
       found.set(kind, await pairsOf(context, sites, kind, pids));
-      context.say(wordsOf(kind, found.get(kind) ?? []));
+      context.say(formatPairs(kind, found.get(kind) ?? []));
     }
-    return judge(found);
+    return evaluate(found);
   } finally {
     await plain.signal('TERM');
   }
@@ -112,16 +112,16 @@ async function pairsOf(
 async function runOnce(
   { balancer, outside }: SiteCluster,
   pid: number,
-  words: readonly string[],
+  args: readonly string[],
 ): Promise<Run> {
-  const before = await useOf(balancer, pid);
-  const said = await outside.host.mustExec(['wrk', '-t1', `-c${connections}`, ...words]);
-  const cpuMs = (await useOf(balancer, pid)).cpuMs - before.cpuMs;
-  const requests = Number(/(\d+) requests in/.exec(said)?.[1]);
-  if (!(requests > 0)) throw new Error(`wrk got no response: ${said}`);
-  const failures = said.matchAll(/(?:connect|read|write|timeout|3xx responses:) (\d+)/g);
+  const before = await processUsage(balancer, pid);
+  const output = await outside.host.mustExec(['wrk', '-t1', `-c${connections}`, ...args]);
+  const cpuMs = (await processUsage(balancer, pid)).cpuMs - before.cpuMs;
+  const requests = Number(/(\d+) requests in/.exec(output)?.[1]);
+  if (!(requests > 0)) throw new Error(`wrk got no response: ${output}`);
+  const failures = output.matchAll(/(?:connect|read|write|timeout|3xx responses:) (\d+)/g);
   return {
-    perSecond: Number(/Requests\/sec:\s+([\d.]+)/.exec(said)?.[1]),
+    perSecond: Number(/Requests\/sec:\s+([\d.]+)/.exec(output)?.[1]),
     microseconds: (cpuMs * 1_000) / requests,
     failed: [...failures].reduce((sum, [, count]) => sum + Number(count), 0),
   };
@@ -131,23 +131,23 @@ function percentOf(pairs: readonly Pair[]): Figure {
   return figureOf(pairs.map(({ ours, plain }) => (100 * ours.perSecond) / plain.perSecond));
 }
 
-function wordsOf({ name }: Kind, pairs: readonly Pair[]): string {
+function formatPairs({ name }: Kind, pairs: readonly Pair[]): string {
   const both = (part: keyof Run): string =>
     (['ours', 'plain'] as const)
       .map((who) => figureOf(pairs.map((pair) => pair[who][part])).median)
       .join(' vs. ');
   const failed = (who: keyof Pair): number =>
     pairs.reduce((sum, pair) => sum + pair[who].failed, 0);
-  return `${name}: ${spreadWords(percentOf(pairs))} %, ${both('perSecond')} requests per second, ${both('microseconds')} µs of haproxy CPU time each, ${failed('ours')} vs. ${failed('plain')} failed`;
+  return `${name}: ${formatRange(percentOf(pairs))} %, ${both('perSecond')} requests per second, ${both('microseconds')} µs of haproxy CPU time each, ${failed('ours')} vs. ${failed('plain')} failed`;
 }
 
-function judge(found: ReadonlyMap<Kind, readonly Pair[]>): Measured {
+function evaluate(found: ReadonlyMap<Kind, readonly Pair[]>): Measured {
   const figures = [...found.values()].map(percentOf);
   const ours = figures.reduce((a, b) => ((a.median ?? 0) <= (b.median ?? 0) ? a : b));
-  const isWhole = [...found.values()].flat().every((pair) => pair.ours.failed === 0);
+  const isLossless = [...found.values()].flat().every((pair) => pair.ours.failed === 0);
   const note = [
     `the worst of three connection types; wrk (${connections} connections), haproxy and the service share the CPUs`,
-    ...[...found].map(([kind, pairs]) => wordsOf(kind, pairs)),
+    ...[...found].map(([kind, pairs]) => formatPairs(kind, pairs)),
   ].join('; ');
-  return { ours, ok: isWhole && (ours.median ?? 0) >= percentMin, note };
+  return { ours, ok: isLossless && (ours.median ?? 0) >= percentMin, note };
 }

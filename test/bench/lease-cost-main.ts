@@ -8,7 +8,7 @@ import { readFileSync, readdirSync } from 'node:fs';
 import { performance } from 'node:perf_hooks';
 import type { LeaseDesired } from '../../daemon/lease/guard-api.ts';
 import { eventually, measureFor } from '../await.ts';
-import { GuardWorld, plannerLease } from '../testbed/guard-hosts.ts';
+import { GuardCluster, plannerLease } from '../testbed/guard-hosts.ts';
 
 /** The cost per held lease per second, summed over all guard processes. */
 export interface LeaseCost {
@@ -35,7 +35,7 @@ async function main(options: {
   const { voters, counts, windowMs } = options;
   // This object is modified later. It is read again each time the guards are sent their desired state.
   const wanted = { count: voters, workload: '/bin/true', moreLeases: 0 };
-  const world = new GuardWorld(wanted);
+  const world = new GuardCluster(wanted);
   process.once('SIGTERM', () => void world.stop().then(() => process.exit(143)));
   const costs: LeaseCost[] = [];
   try {
@@ -72,7 +72,7 @@ function spread(leases: readonly LeaseDesired[]): LeaseDesired[] {
     });
 }
 
-async function held(world: GuardWorld, count: number): Promise<void> {
+async function held(world: GuardCluster, count: number): Promise<void> {
   await eventually(
     () => {
       const active = world.hosts
@@ -94,7 +94,7 @@ interface Reading {
   readonly cpuMs: number;
 }
 
-async function costOf(world: GuardWorld, leases: number, windowMs: number): Promise<LeaseCost> {
+async function costOf(world: GuardCluster, leases: number, windowMs: number): Promise<LeaseCost> {
   const before = await read(world);
   await measureFor(windowMs);
   const after = await read(world);
@@ -115,7 +115,7 @@ async function costOf(world: GuardWorld, leases: number, windowMs: number): Prom
   };
 }
 
-async function read(world: GuardWorld): Promise<Reading> {
+async function read(world: GuardCluster): Promise<Reading> {
   const statuses = await Promise.all(world.hosts.map((host) => host.look()));
   const sum = (name: string): number =>
     statuses.reduce((total, { counters }) => total + (counters[name] ?? 0), 0);

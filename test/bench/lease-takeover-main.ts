@@ -6,7 +6,7 @@
  */
 import { eventually, measureFor } from '../await.ts';
 import { monotonicMs, proofOf, sizeOf } from '../testbed/exclusive-proof.ts';
-import { GuardWorld, webLease, type GuardHost } from '../testbed/guard-hosts.ts';
+import { GuardCluster, webLease, type GuardHost } from '../testbed/guard-hosts.ts';
 
 export interface Takeovers {
   /** The times from the kill until the next holder's gate was open. */
@@ -38,7 +38,7 @@ async function main(options: {
   workload: string;
 }): Promise<Takeovers> {
   const { cuts, secondsMax, workload } = options;
-  const world = new GuardWorld({ count: hosts, workload });
+  const world = new GuardCluster({ count: hosts, workload });
   process.once('SIGTERM', () => void world.stop().then(() => process.exit(143)));
   const found: Cut[] = [];
   const overlaps: string[] = [];
@@ -67,8 +67,8 @@ async function main(options: {
 /** About ten seconds of output from one writer. */
 const overlapBytes = 10 * 1_000 * 30;
 
-async function cutOnce(world: GuardWorld): Promise<Cut> {
-  const holder = await whole(world);
+async function cutOnce(world: GuardCluster): Promise<Cut> {
+  const holder = await waitUntilSettled(world);
   await measureFor(Math.random() * renewMs);
   const epoch = holder.lease()?.epoch ?? 0;
   const before = sizeOf(world.journal);
@@ -86,9 +86,9 @@ async function cutOnce(world: GuardWorld): Promise<Cut> {
 }
 
 /** Waits until every guard is running and voting, and one holds the lease and has renewed it. */
-async function whole(world: GuardWorld): Promise<GuardHost> {
+async function waitUntilSettled(world: GuardCluster): Promise<GuardHost> {
   for (const host of world.hosts) if (!host.isUp) host.reboot();
-  await Promise.all(world.hosts.map((host) => host.greeted()));
+  await Promise.all(world.hosts.map((host) => host.waitUntilConnected()));
   await world.settled(hosts);
   const holder = await world.holding();
   await holder.renewed();

@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import { mustRun } from '../../bootstrap/local-cluster/run-command.ts';
 import { runChild } from './child.ts';
-import { measureCalm, type BenchContext, type Measured, type RowFamily } from './context.ts';
+import { measureWithRetry, type BenchContext, type Measured, type BenchGroup } from './context.ts';
 import type { LeaseCost } from './lease-cost-main.ts';
 import type { SimulatedLeases } from './lease-sim-main.ts';
 import type { Takeovers } from './lease-takeover-main.ts';
@@ -10,16 +10,16 @@ import { figureOf, isWithin } from './row.ts';
 
 const costIds = ['lease-cost-1', 'lease-cost-50', 'lease-cost-500'];
 
-export const leaseFamily: RowFamily = {
+export const leaseFamily: BenchGroup = {
   ids: ['lease-takeover', ...costIds, 'lease-sim'],
   run: async (context) => {
     context.say('guard processes without container engines');
     if (context.wants('lease-takeover'))
-      context.report('lease-takeover', await measureCalm(() => takeovers(context)));
+      context.report('lease-takeover', await measureWithRetry(() => takeovers(context)));
     const wanted = costIds.filter((id) => context.wants(id));
     if (wanted.length > 0) await costs(context, wanted);
     if (context.wants('lease-sim'))
-      context.report('lease-sim', await measureCalm(() => simulated(context)));
+      context.report('lease-sim', await measureWithRetry(() => simulated(context)));
   },
 };
 
@@ -54,7 +54,7 @@ async function takeovers(context: BenchContext): Promise<Measured> {
     "from SIGKILL of the guard and workload until the next holder's gate is open",
     `the dead host's last grant expired after ${lapsed.median} (max ${lapsed.max})`,
     `the next workload first wrote after ${written.median} (p99 ${written.p99 ?? '-'}, max ${written.max})`,
-    overlapWords(overlaps),
+    formatOverlaps(overlaps),
   ].join('; ');
   const ok = isWithin(ours, takeoverLimitMs, 'p99') && overlaps.length === 0;
   return { ours, ok, note };
@@ -67,7 +67,7 @@ async function compiledWorkload(context: BenchContext): Promise<string> {
   return program;
 }
 
-export function overlapWords(overlaps: readonly string[]): string {
+export function formatOverlaps(overlaps: readonly string[]): string {
   return overlaps.length === 0
     ? 'no overlap: no two hosts wrote at the same time, and the epoch never decreased'
     : `OVERLAP: ${overlaps.slice(0, 3).join(', ')}`;
@@ -91,11 +91,11 @@ async function costs(context: BenchContext, ids: readonly string[]): Promise<voi
   for (const [index, id] of ids.entries()) {
     const of = (found: readonly LeaseCost[]): LeaseCost[] =>
       found.filter(({ leases }) => leases === counts[index]);
-    context.report(id, judgeCost(of(three), of(five), windowMs));
+    context.report(id, evaluateCost(of(three), of(five), windowMs));
   }
 }
 
-function judgeCost(
+function evaluateCost(
   three: readonly LeaseCost[],
   five: readonly LeaseCost[],
   windowMs: number,
@@ -103,13 +103,13 @@ function judgeCost(
   const ours = figureOf(three.map(({ bytes }) => bytes));
   const note = [
     `total sent by 3 guards, including all headers and acknowledgments; leases spread over the hosts; ${three.length} windows of ${windowMs / 1_000} s`,
-    `total for 3 voters: ${costWords(three)}`,
-    `total for 5 voters: ${costWords(five)}`,
+    `total for 3 voters: ${formatCosts(three)}`,
+    `total for 5 voters: ${formatCosts(five)}`,
   ].join('; ');
   return { ours, ok: isWithin(ours, bytesLimit), note };
 }
 
-function costWords(found: readonly LeaseCost[]): string {
+function formatCosts(found: readonly LeaseCost[]): string {
   const median = (field: keyof LeaseCost): number | null =>
     figureOf(found.map((one) => one[field])).median;
   return [

@@ -7,11 +7,11 @@ import { join } from 'node:path';
 import { performance } from 'node:perf_hooks';
 import { setTimeout as pause } from 'node:timers/promises';
 import { measureFor } from '../await.ts';
-import { measureCalm, type BenchContext, type Measured, type RowFamily } from './context.ts';
+import { measureWithRetry, type BenchContext, type Measured, type BenchGroup } from './context.ts';
 import { BundleCluster, call } from './daemons.ts';
 import { figureOf, isWithin } from './row.ts';
 
-export const lightFamily: RowFamily = {
+export const lightFamily: BenchGroup = {
   ids: ['edit-visible-5', 'bytes-idle'],
   run: async (context) => {
     context.say('five daemons without container engines');
@@ -23,7 +23,10 @@ export const lightFamily: RowFamily = {
     try {
       if (context.wants('edit-visible-5')) {
         for (let index = 1; index < 5; index++) await cluster.login(index);
-        context.report('edit-visible-5', await measureCalm(() => editVisible5(context, cluster)));
+        context.report(
+          'edit-visible-5',
+          await measureWithRetry(() => editVisible5(context, cluster)),
+        );
       }
       if (!context.wants('bytes-idle')) return;
       context.say('adding five more daemons');
@@ -31,7 +34,7 @@ export const lightFamily: RowFamily = {
       await cluster.waitReady(10);
       // Wait for five voters. Until then, a voter is added and announced every few seconds, which would add traffic.
       await cluster.waitVoters(5);
-      context.report('bytes-idle', await measureCalm(() => bytesIdle(context, cluster)));
+      context.report('bytes-idle', await measureWithRetry(() => bytesIdle(context, cluster)));
     } finally {
       await cluster.destroy();
     }
@@ -42,7 +45,7 @@ const edits = 510;
 const warmUpEdits = 20;
 const spreadWithinMs = 20_000;
 /** The polling interval per host. It is the measurement error, and is long enough not to load the daemons much. */
-const lookEveryMs = 2;
+const pollEveryMs = 2;
 
 interface HostAnswer {
   readonly meta: Readonly<Record<string, string>>;
@@ -71,7 +74,7 @@ async function editVisible5(context: BenchContext, cluster: BundleCluster): Prom
   const disk = await diskSyncs(await context.dir());
   const ours = figureOf(samples);
   const acks = figureOf(acknowledged);
-  const note = `acknowledged after ${acks.median} ms (p99 ${acks.p99}); fdatasync of 4 kB on this disk: ${disk.median} ms, p99 ${disk.p99}; polled every ${lookEveryMs} ms`;
+  const note = `acknowledged after ${acks.median} ms (p99 ${acks.p99}); fdatasync of 4 kB on this disk: ${disk.median} ms, p99 ${disk.p99}; polled every ${pollEveryMs} ms`;
   return { ours, ok: isWithin(ours, 100, 'p99'), note };
 }
 
@@ -82,7 +85,7 @@ async function untilSeen(socket: string, value: string, startMs: number): Promis
     if (host.meta['bench'] === value) return atMs;
     if (atMs > spreadWithinMs)
       throw new Error(`an edit was not visible within ${spreadWithinMs} ms`);
-    await pause(lookEveryMs);
+    await pause(pollEveryMs);
   }
 }
 

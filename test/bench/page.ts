@@ -61,7 +61,7 @@ export function pageWith(page: string, reports: readonly Report[]): string {
   const rows = new Map(reports.flatMap((report) => report.rows.map((row) => [row.id, row])));
   const lines = budgets.flatMap(({ id }) => {
     const row = rows.get(id);
-    return row === undefined || row.ours.n === 0 ? [] : [lineOf(row)];
+    return row === undefined || row.ours.n === 0 ? [] : [formatRow(row)];
   });
   const table = [
     '| Benchmark | Median | Range | Budget | Comparison | Method |',
@@ -71,13 +71,20 @@ export function pageWith(page: string, reports: readonly Report[]): string {
   return `${before}${begin}\n${last.machine}; all hosts share this machine.\n\n${table.join('\n')}\n${end}${after}`;
 }
 
-function lineOf({ id, what, unit, ours, peers, budget, ok }: Row): string {
-  const beside = Object.entries(peers).map(
+function formatRow({ id, what, unit, ours, peers, budget, ok }: Row): string {
+  const comparisons = Object.entries(peers).map(
     ([name, figure]) => `${name}: ${figure.median ?? '-'} ${unit} (${spreadOf(figure)})`,
   );
-  const judged = ok ? budget : `**missed**: ${budget}`;
+  const budgetCell = ok ? budget : `**missed**: ${budget}`;
   const median = `${ours.median} ${unit}`;
-  const cells = [what, median, spreadOf(ours), judged, beside.join('; '), methods[id] ?? ''];
+  const cells = [
+    what,
+    median,
+    spreadOf(ours),
+    budgetCell,
+    comparisons.join('; '),
+    methods[id] ?? '',
+  ];
   return `| ${cells.join(' | ')} |`;
 }
 

@@ -125,8 +125,8 @@ function nodeWith(committed: CommittedPlan | null, inputs: PlanInputs): NodeApi 
   for (const { service, serviceName, slot, host } of committed?.plan.placements ?? []) {
     const own = instances.get(host) ?? [];
     instances.set(host, own);
-    const said = { service: serviceName, serviceId: service, slot, state: 'running' };
-    own.push({ ...said, health: 'healthy', sinceMs: 1, containerId: 'c' });
+    const instance = { service: serviceName, serviceId: service, slot, state: 'running' };
+    own.push({ ...instance, health: 'healthy', sinceMs: 1, containerId: 'c' });
   }
   const known: Partial<NodeApi> = {
     clusterId: 'c'.repeat(32) as NodeApi['clusterId'],
@@ -154,7 +154,7 @@ function timed<T>(work: () => T): { readonly ms: number; readonly result: T } {
 }
 
 /** Simulates a host reading a plan that was committed by itself or by another host. */
-function heard(
+function readCommitted(
   { inputs, plan: made }: Pick<CommittedPlan, 'inputs' | 'plan'>,
   before: CommittedPlan | null,
 ): CommittedPlan {
@@ -178,23 +178,23 @@ for (let round = 0; round < rounds; round++) {
   const fresh = inputsWith('spread');
   firstMs.push(timed(() => propose(nodeWith(null, fresh), fresh)).ms);
 }
-let committed = heard(first, null);
+let committed = readCommitted(first, null);
 for (let round = 0; round <= rounds; round++) {
   const hosts = inputs.hosts.map((host, n) => ({ ...host, isDrained: n === round }));
   const changed = { ...inputs, hosts, previous: committed.plan.placements };
   const node = nodeWith(committed, changed);
   const again = timed(() => propose(node, withPartsOf(changed, committed.inputs)));
   const other = structuredClone(again.result.inputs);
-  const judged = timed(() =>
+  const verified = timed(() =>
     plan(withPartsOf(other, committed.inputs), (bytes) => systemCrypto.sha256(bytes)),
   );
   moved += again.result.answer.steps.filter(({ effect }) => effect === 'move').length;
   movedMin += changed.previous.filter(({ host }) => host === hosts[round]?.id).length;
-  committed = heard(again.result, committed);
+  committed = readCommitted(again.result, committed);
   // Skip the first round, because nothing is cached yet and everything has to be encoded.
   if (round === 0) continue;
   againMs.push(again.ms);
-  judgeMs.push(judged.ms);
+  judgeMs.push(verified.ms);
 }
 const packed = inputsWith('pack');
 const { placements } = propose(nodeWith(null, packed), packed).plan;

@@ -7,7 +7,13 @@ import { eventually, measureFor } from '../await.ts';
 import type { LoadOptions, LoadResult } from '../testbed/load.ts';
 import { siteImage, type SiteOptions } from '../testbed/site-image.ts';
 import { underLoad, type UnderLoad } from '../testbed/under-load.ts';
-import { noted, watchLoad, type BenchContext, type Measured, type RowFamily } from './context.ts';
+import {
+  withNote,
+  watchLoad,
+  type BenchContext,
+  type Measured,
+  type BenchGroup,
+} from './context.ts';
 import { BundleCluster, call } from './daemons.ts';
 import { copyImages, untilRunning } from './engine-api.ts';
 import { figureOf } from './row.ts';
@@ -60,7 +66,7 @@ function allAnsweredMs({ samples }: LoadResult, version: string): number | null 
   return null;
 }
 
-const wordsOf = (rolls: readonly Roll[]): string => {
+const formatRolls = (rolls: readonly Roll[]): string => {
   const sum = (of: (roll: Roll) => number): number =>
     rolls.reduce((all, roll) => all + of(roll), 0);
   const gap = Math.max(...rolls.map(({ load }) => load.longestGapMs));
@@ -70,7 +76,7 @@ const wordsOf = (rolls: readonly Roll[]): string => {
 
 // ---- Trellis ----
 
-export const rollingFamily: RowFamily = {
+export const rollingFamily: BenchGroup = {
   ids: ['rolling-10'],
   run: async (context) => {
     context.say('three hosts with container engines, ten instances');
@@ -89,15 +95,15 @@ export const rollingFamily: RowFamily = {
         await cluster.stopDaemon(index);
       }
       const theirs = [];
-      for (const way of swarmWays) {
+      for (const way of swarmVariants) {
         const { result, load } = await watchLoad(() => swarmRolls(context, hosts, way, rounds));
         theirs.push({ way, rolls: result, load });
       }
-      const measured = judge(ours.result, theirs);
+      const measured = evaluate(ours.result, theirs);
       const loads = theirs.map(({ way, load }) => `${way.name} at ${load.words}`);
       context.report(
         'rolling-10',
-        noted(measured, [`Trellis at ${ours.load.words}`, ...loads].join(', ')),
+        withNote(measured, [`Trellis at ${ours.load.words}`, ...loads].join(', ')),
       );
     } finally {
       await cluster.destroy();
@@ -139,20 +145,20 @@ services:
     const [to, version] = [images[round % 2], String((round % 2) + 1)];
     const load = { url: `http://${shown.address}:${shown.ports[0]?.number}/` };
     rolls.push(await rollUnderLoad(hosts, load, { version, change: () => apply(to) }));
-    context.say(`trellis: ${rolls.at(-1)?.seconds.toFixed(1)} s, ${wordsOf(rolls.slice(-1))}`);
+    context.say(`trellis: ${rolls.at(-1)?.seconds.toFixed(1)} s, ${formatRolls(rolls.slice(-1))}`);
     await untilRunning(hosts, `-${service}-`, instances, 120_000);
   }
   return rolls;
 }
 
-function judge(
+function evaluate(
   ours: readonly Roll[],
-  theirs: readonly { way: SwarmWay; rolls: readonly Roll[] }[],
+  theirs: readonly { way: SwarmVariant; rolls: readonly Roll[] }[],
 ): Measured {
   const figures = (rolls: readonly Roll[]) => figureOf(rolls.map(({ seconds }) => seconds));
   const gapOf = (rolls: readonly Roll[]) => Math.max(...rolls.map(({ load }) => load.longestGapMs));
   const requests = ours.reduce((sum, { load }) => sum + load.ok + load.failed, 0);
-  const isWhole = ours.every(({ load }) => load.lost === 0) && requests >= requestsMin;
+  const isLossless = ours.every(({ load }) => load.lost === 0) && requests >= requestsMin;
   const isAhead = theirs.every(
     ({ rolls }) =>
       (figures(ours).median ?? Infinity) < (figures(rolls).median ?? 0) &&
@@ -160,12 +166,12 @@ function judge(
   );
   const note = [
     'from the command until all ten have responded with the new version, including 5 s of monitoring the first; each host sends 50 new connections per second, one keep-alive connection and one 20 s request',
-    `Trellis: ${wordsOf(ours)}`,
-    ...theirs.map(({ way, rolls }) => `${way.name}: ${wordsOf(rolls)}`),
+    `Trellis: ${formatRolls(ours)}`,
+    ...theirs.map(({ way, rolls }) => `${way.name}: ${formatRolls(rolls)}`),
     'the kernel has no IPVS, so Swarm uses DNS round-robin and clients resolve the name for each connection',
   ].join('; ');
   const peers = Object.fromEntries(theirs.map(({ way, rolls }) => [way.name, figures(rolls)]));
-  return { ours: figures(ours), peers, ok: isWhole && isAhead, note };
+  return { ours: figures(ours), peers, ok: isLossless && isAhead, note };
 }
 
 // ---- Docker Swarm ----
@@ -175,13 +181,13 @@ const consumer = 'consumer';
 /** Docker's embedded DNS server, which is available in every container's network. */
 const nameServer = '127.0.0.11';
 
-interface SwarmWay {
+interface SwarmVariant {
   readonly name: string;
   readonly service: SwarmService;
   readonly image: Omit<SiteOptions, 'version'>;
 }
 
-const swarmWays: readonly SwarmWay[] = [
+const swarmVariants: readonly SwarmVariant[] = [
   { name: 'docker swarm', service: { order: 'stop-first', stopGraceMs: 10_000 }, image: {} },
   {
     name: 'docker swarm, start-first, with a health check and a server that waits for its last connection',
@@ -194,10 +200,10 @@ const swarmWays: readonly SwarmWay[] = [
 async function swarmRolls(
   context: BenchContext,
   hosts: readonly LocalHost[],
-  way: SwarmWay,
+  way: SwarmVariant,
   rounds: number,
 ): Promise<Roll[]> {
-  const index = swarmWays.indexOf(way);
+  const index = swarmVariants.indexOf(way);
   const images = ['1', '2'].map((version) => referenceOf(`swarm${index}-${version}`));
   for (const [i, reference] of images.entries())
     await siteImage(hosts[0] as LocalHost, reference, { ...way.image, version: String(i + 1) });
@@ -225,7 +231,7 @@ async function swarmRolls(
       const change = (): Promise<void> => swarm.update(service, to);
       rolls.push(await rollUnderLoad(hosts, load, { version, change }));
       context.say(
-        `${way.name}: ${rolls.at(-1)?.seconds.toFixed(1)} s, ${wordsOf(rolls.slice(-1))}`,
+        `${way.name}: ${rolls.at(-1)?.seconds.toFixed(1)} s, ${formatRolls(rolls.slice(-1))}`,
       );
       await swarm.untilUpdated(service);
       await untilRunning(hosts, `/${service}.`, instances, 120_000);

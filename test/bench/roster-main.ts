@@ -16,7 +16,7 @@ import { silentLog } from '../../daemon/logger.ts';
 import { systemRandom } from '../../daemon/random.ts';
 import { Replica } from '../../daemon/replication/replica.ts';
 import { Roster } from '../../daemon/replication/roster.ts';
-import { namesOf } from '../../daemon/replication/standing.ts';
+import { packHashes } from '../../daemon/replication/authorization.ts';
 import { decodeMessage } from '../../daemon/replication/wire.ts';
 import { ClusterKit } from '../cluster-kit.ts';
 import type { KitHost, KitSession } from '../cluster-kit.ts';
@@ -101,7 +101,7 @@ const founding = [
   ...hosts.map((host) => kit.member(host)),
 ];
 
-function endOf(session: KitSession, knew: ReturnType<Replica['knownOf']>): SignedBytes {
+function revocationOf(session: KitSession, knew: ReturnType<Replica['knownOf']>): SignedBytes {
   const { id } = session.session;
   const { clusterId } = kit;
   const about = { subject: 'session', id, login: session.login, by: id, reason: 'over' } as const;
@@ -119,8 +119,8 @@ function measureYear(): Pick<RosterFigures, 'yearMegabytes' | 'yearRecords'> {
   for (let login = 0; login < hostsOfYear * daysOfYear; login++) {
     const session = kit.session(hosts[0]);
     const chain = { [session.session.id]: [3, 'ab'.repeat(32)] as [number, string] };
-    const knew = { records: namesOf([]), edits: { [`env/${kit.env}`]: chain } };
-    year.push(session.record, endOf(session, knew));
+    const knew = { records: packHashes([]), edits: { [`env/${kit.env}`]: chain } };
+    year.push(session.record, revocationOf(session, knew));
   }
   const usedBefore = usedBytes();
   const roster = new Roster(kit.clusterId, systemCrypto);
@@ -150,7 +150,7 @@ for (let login = 0; login < logins; login++) {
     const puts = [{ object, pointer: `/env/K${edit}`, value: `${login}` }];
     old.edits.make(session.session, `env/${kit.env}`, { message: 'bench', puts }, () => {});
   }
-  old.addRoster(endOf(session, old.knownOf({ login: hex(session.login) })));
+  old.addRoster(revocationOf(session, old.knownOf({ login: hex(session.login) })));
 }
 
 frames.length = 0;

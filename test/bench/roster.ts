@@ -1,14 +1,14 @@
 /** Benchmarks of the data that logins leave behind: revoked logins, and the edits signed under them. */
 import { runChild } from './child.ts';
-import { measureCalm, type BenchContext, type RowFamily } from './context.ts';
+import { measureWithRetry, type BenchContext, type BenchGroup } from './context.ts';
 import type { RosterFigures } from './roster-main.ts';
 import { figureOf, isWithin } from './row.ts';
 
-export const rosterFamily: RowFamily = {
+export const rosterFamily: BenchGroup = {
   ids: ['join-10000', 'roster-year'],
   run: async (context) => {
     const runs: RosterFigures[] = [];
-    const measured = await measureCalm(async () => {
+    const measured = await measureWithRetry(async () => {
       runs.splice(0, runs.length, ...(await runsOf(context)));
       const ours = figureOf(runs.map(({ joinMs }) => joinMs));
       const [{ edits, records } = { edits: 0, records: 0 }] = runs;

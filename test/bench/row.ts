@@ -24,10 +24,10 @@ export interface Row {
 
 export const p99SamplesMin = 500;
 
-export const nothing: Figure = { median: null, p99: null, n: 0, min: null, max: null };
+export const emptyFigure: Figure = { median: null, p99: null, n: 0, min: null, max: null };
 
 export function figureOf(samples: readonly number[]): Figure {
-  if (samples.length === 0) return nothing;
+  if (samples.length === 0) return emptyFigure;
   const sorted = samples.toSorted((a, b) => a - b);
   const middle = sorted.length >> 1;
   const low = sorted[sorted.length % 2 === 0 ? middle - 1 : middle] as number;
@@ -52,7 +52,7 @@ function round(value: number): number {
 }
 
 /** Formats the median and range for a note, for example '12 (9 to 21)'. */
-export function spreadWords({ median, min, max }: Figure): string {
+export function formatRange({ median, min, max }: Figure): string {
   return `${median} (${min} to ${max})`;
 }
 

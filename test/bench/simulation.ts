@@ -1,13 +1,13 @@
 /** Benchmarks that run in the simulator. */
 import { runChild } from './child.ts';
-import { measureCalm, type BenchContext, type Measured, type RowFamily } from './context.ts';
+import { measureWithRetry, type BenchContext, type Measured, type BenchGroup } from './context.ts';
 import { figureOf, isWithin } from './row.ts';
 import type { SimulatedEdits } from './simulation-main.ts';
 
-export const simulationFamily: RowFamily = {
+export const simulationFamily: BenchGroup = {
   ids: ['edit-visible-100'],
   run: async (context) => {
-    context.report('edit-visible-100', await measureCalm(() => editVisible100(context)));
+    context.report('edit-visible-100', await measureWithRetry(() => editVisible100(context)));
   },
 };
 

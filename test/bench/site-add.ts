@@ -3,13 +3,13 @@
  * response, over both HTTP and HTTPS.
  */
 import type { BenchContext, Measured } from './context.ts';
-import { figureOf, isWithin, spreadWords } from './row.ts';
+import { figureOf, isWithin, formatRange } from './row.ts';
 import { imageOf, type SiteCluster } from './site-cluster.ts';
 
 const httpLimitS = 5;
 const httpsLimitS = 10;
 const probe = { newPerSecond: 20, isProbe: true };
-/** Where `Outside` stores the root certificate of its certificate authority. */
+/** Where `ExternalMachine` stores the root certificate of its certificate authority. */
 const rootFile = '/run/authority/root.pem';
 
 interface Added {
@@ -29,7 +29,7 @@ export async function siteAdd(context: BenchContext, sites: SiteCluster): Promis
   }
   const of = (part: keyof Added) => figureOf(all.map((one) => one[part]));
   const note = [
-    `until the first HTTPS response with a certificate from the certificate authority; HTTP takes ${spreadWords(of('http'))} s; the command returns after ${spreadWords(of('returned'))} s`,
+    `until the first HTTPS response with a certificate from the certificate authority; HTTP takes ${formatRange(of('http'))} s; the command returns after ${formatRange(of('returned'))} s`,
     `each round adds the only site, so it also starts haproxy and a new service on two hosts; the haproxy package, image and DNS record already exist; Pebble is the certificate authority; polled ${probe.newPerSecond} times per second`,
   ].join('; ');
   const ok = isWithin(of('http'), httpLimitS) && isWithin(of('https'), httpsLimitS);

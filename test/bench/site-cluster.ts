@@ -3,9 +3,9 @@
  * sends requests.
  */
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
-import { Outside } from '../testbed/outside.ts';
+import { ExternalMachine } from '../testbed/external-machine.ts';
 import { siteImage } from '../testbed/site-image.ts';
-import { Visitors, type VisitorOptions } from '../testbed/visitors.ts';
+import { SiteLoad, type SiteLoadOptions } from '../testbed/site-load.ts';
 import type { BenchContext } from './context.ts';
 import { BundleCluster } from './daemons.ts';
 
@@ -32,12 +32,12 @@ export async function mustHave(host: LocalHost, program: string): Promise<void> 
 
 export class SiteCluster {
   readonly cluster: BundleCluster;
-  readonly outside: Outside;
+  readonly outside: ExternalMachine;
   readonly members: readonly LocalHost[];
   readonly balancer: LocalHost;
   readonly web: readonly LocalHost[];
 
-  private constructor(cluster: BundleCluster, outside: Outside) {
+  private constructor(cluster: BundleCluster, outside: ExternalMachine) {
     this.cluster = cluster;
     this.outside = outside;
     this.members = cluster.bed.hosts.slice(0, hostCount);
@@ -58,7 +58,7 @@ export class SiteCluster {
         await cluster.json(0, ['image', 'push', imageOf(version)]);
       }
       await cluster.waitVoters(hostCount);
-      const outside = await Outside.beside(cluster);
+      const outside = await ExternalMachine.beside(cluster);
       // One machine simulates many clients, and would otherwise run out of ports.
       await outside.host.mustExec('echo 1 > /proc/sys/net/ipv4/tcp_tw_reuse');
       return new SiteCluster(cluster, outside);
@@ -75,8 +75,8 @@ export class SiteCluster {
   }
 
   /** Starts clients that connect through the load balancer, unless `at` names other hosts. */
-  visitors(options: Omit<VisitorOptions, 'at'> & Partial<VisitorOptions>): Promise<Visitors> {
-    return Visitors.from(this.outside.host, { at: [this.balancer], ...options });
+  visitors(options: Omit<SiteLoadOptions, 'at'> & Partial<SiteLoadOptions>): Promise<SiteLoad> {
+    return SiteLoad.from(this.outside.host, { at: [this.balancer], ...options });
   }
 
   /** Kills the daemons on these hosts. Their guard processes keep running. */

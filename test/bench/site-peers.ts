@@ -101,7 +101,7 @@ async function caddyContender(hosts: Pair): Promise<Contender> {
   let port = 9_000;
   const replace = async (instances: number, version: string, drainMs: number): Promise<void> => {
     const used = [back, front].slice(0, instances);
-    const former = port++;
+    const previousPort = port++;
     const upstreams = used.map(({ ip }) => `${ip}:${port}`);
     for (const host of used)
       await host.mustExec(`docker run -d --name behind-${port} -p ${port}:80 ${imageOf(version)}`);
@@ -111,7 +111,9 @@ async function caddyContender(hosts: Pair): Promise<Contender> {
     await front.mustExec(`caddy reload ${config}`, { timeoutMs: soon.withinMs });
     await measureFor(drainMs);
     for (const host of hosts)
-      await host.mustExec(`docker ps -q --filter name=behind-${former} | xargs -r docker stop`);
+      await host.mustExec(
+        `docker ps -q --filter name=behind-${previousPort} | xargs -r docker stop`,
+      );
   };
   return {
     name: 'caddy',

@@ -5,7 +5,7 @@
  */
 import { updateDefaults } from '../../crdt/kinds/update.ts';
 import { measureFor } from '../await.ts';
-import { lossWords, type Visits } from '../testbed/visitors.ts';
+import { formatLosses, type SiteLoadResult } from '../testbed/site-load.ts';
 import type { BenchContext, Measured } from './context.ts';
 import { untilRunning } from './engine-api.ts';
 import { figureOf } from './row.ts';
@@ -29,7 +29,7 @@ interface Series {
   readonly name: string;
   readonly instances: number;
   readonly updates: readonly Update[];
-  readonly visits: Visits;
+  readonly visits: SiteLoadResult;
 }
 
 export async function siteUpdate(context: BenchContext, sites: SiteCluster): Promise<Measured> {
@@ -43,7 +43,7 @@ export async function siteUpdate(context: BenchContext, sites: SiteCluster): Pro
     const found = await Promise.all(
       contenders.map((contender) => seriesOf(sites, contender, instances, rounds)),
     );
-    for (const series of found) context.say(wordsOf(series));
+    for (const series of found) context.say(formatSeries(series));
     all.push(...found);
   }
   const updatesOf = ({ name }: Contender): Update[] =>
@@ -51,7 +51,7 @@ export async function siteUpdate(context: BenchContext, sites: SiteCluster): Pro
   const lostOf = (one: Contender) => figureOf(updatesOf(one).map(({ lost }) => lost));
   const note = [
     `${mix.newPerSecond + mix.keptPerSecond} requests per second (half with keep-alive, a tenth POST, no retries), plus ${mix.slow} requests of 20 s and ${mix.websockets} WebSockets; the server exits immediately on SIGTERM`,
-    ...all.map(wordsOf),
+    ...all.map(formatSeries),
     peers.words,
   ].join('; ');
   return {
@@ -85,11 +85,11 @@ async function seriesOf(
 ): Promise<Series> {
   await using visitors = await sites.visitors({ url, at, ...mix });
   await measureFor(beforeMs);
-  const made: { version: string; startMs: number; endMs: number }[] = [];
+  const performed: { version: string; startMs: number; endMs: number }[] = [];
   for (let round = 1; round <= rounds; round++) {
     const [version, startMs] = [String((round % 2) + 1), Date.now()];
     await update(instances, version);
-    made.push({ version, startMs, endMs: Date.now() });
+    performed.push({ version, startMs, endMs: Date.now() });
     await visitors.answer(startMs, new RegExp(`^${version} `));
     await measureFor(afterMs);
   }
@@ -98,9 +98,9 @@ async function seriesOf(
   const roundAt = (atMs: number): number =>
     Math.max(
       0,
-      made.findLastIndex(({ startMs }) => startMs <= atMs),
+      performed.findLastIndex(({ startMs }) => startMs <= atMs),
     );
-  const updates = made.map(({ version, startMs, endMs }, round) => ({
+  const updates = performed.map(({ version, startMs, endMs }, round) => ({
     lost: visits.lost.filter(({ atMs }) => roundAt(atMs) === round).length,
     cut: visits.closed
       .filter(({ atMs }) => roundAt(atMs) === round)
@@ -113,8 +113,8 @@ async function seriesOf(
   return { name, instances, updates, visits };
 }
 
-function wordsOf({ name, instances, updates, visits }: Series): string {
+function formatSeries({ name, instances, updates, visits }: Series): string {
   const cut = updates.reduce((sum, one) => sum + one.cut, 0);
   const { median } = figureOf(updates.map(({ seconds }) => seconds));
-  return `${name} with ${instances}: ${lossWords([visits])}, ${cut} WebSockets closed before the drain period ended, ${median} s until no old instance was left`;
+  return `${name} with ${instances}: ${formatLosses([visits])}, ${cut} WebSockets closed before the drain period ended, ${median} s until no old instance was left`;
 }

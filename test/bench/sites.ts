@@ -1,10 +1,16 @@
 /** Runs the site benchmarks sequentially on one cluster. Each replaces the services and sites of the previous one. */
-import { noted, watchLoad, type BenchContext, type Measured, type RowFamily } from './context.ts';
+import {
+  withNote,
+  watchLoad,
+  type BenchContext,
+  type Measured,
+  type BenchGroup,
+} from './context.ts';
 import { lbAlone } from './lb-alone.ts';
 import { lbFollow } from './lb-follow.ts';
 import { lbReload } from './lb-reload.ts';
 import { lbRps } from './lb-rps.ts';
-import { nothing } from './row.ts';
+import { emptyFigure } from './row.ts';
 import { siteAdd } from './site-add.ts';
 import { SiteCluster } from './site-cluster.ts';
 import { siteUpdate } from './site-update.ts';
@@ -21,7 +27,7 @@ const rows: Readonly<
   'lb-alone': lbAlone,
 };
 
-export const siteFamily: RowFamily = {
+export const siteFamily: BenchGroup = {
   ids: Object.keys(rows),
   run: async (context) => {
     context.say('a load balancer, two hosts for services, and external clients');
@@ -32,7 +38,7 @@ export const siteFamily: RowFamily = {
         const { result, load } = await watchLoad(() =>
           measure(context, sites).catch((error: unknown) => unmeasured(context, error)),
         );
-        context.report(id, noted(result, load.words));
+        context.report(id, withNote(result, load.words));
       }
     } finally {
       await sites.cluster.destroy();
@@ -44,5 +50,5 @@ export const siteFamily: RowFamily = {
 function unmeasured(context: BenchContext, error: unknown): Measured {
   const note = `could not be measured: ${String(error).slice(0, 600)}`;
   context.say(note);
-  return { ours: nothing, ok: false, note };
+  return { ours: emptyFigure, ok: false, note };
 }

@@ -7,10 +7,10 @@ import { eventually, measureFor } from '../await.ts';
 import { serverDir } from '../testbed/database.ts';
 import { importImage } from '../testbed/debian-image.ts';
 import { postgresImage } from '../testbed/postgres-image.ts';
-import { watchLoad, type BenchContext, type RowFamily } from './context.ts';
+import { watchLoad, type BenchContext, type BenchGroup } from './context.ts';
 import { BundleCluster } from './daemons.ts';
 import { figureOf, isWithin, type Figure } from './row.ts';
-import { poolBytesWritten, primaryOf, receivedBytes, untilReplicated } from './storage-parts.ts';
+import { poolBytesWritten, primaryOf, receivedBytes, untilReplicated } from './storage-helpers.ts';
 
 const image = 'postgres:15';
 const settings = ['POSTGRES_PASSWORD=bench', 'POSTGRES_INITDB_ARGS=--data-checksums'];
@@ -42,7 +42,7 @@ services:
     stopGrace: 60s
 `;
 
-export const storageDatabaseFamily: RowFamily = {
+export const storageDatabaseFamily: BenchGroup = {
   ids: [
     'storage-tps',
     'storage-latency',

@@ -5,10 +5,10 @@
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 import { eventually, measureFor } from '../await.ts';
 import { makeImage } from '../testbed/image.ts';
-import { watchLoad, type BenchContext, type RowFamily } from './context.ts';
+import { watchLoad, type BenchContext, type BenchGroup } from './context.ts';
 import { BundleCluster } from './daemons.ts';
 import { figureOf, isWithin } from './row.ts';
-import { cpuSeconds, untilReplicated } from './storage-parts.ts';
+import { cpuSeconds, untilReplicated } from './storage-helpers.ts';
 
 const gigabytes = 3;
 const long = { timeoutMs: 900_000 };
@@ -20,7 +20,7 @@ services:
   user-${name}: { role: ${name}, image: 'idle:1', exclusive: true, follows: ${name}, stopGrace: 1s }
 `;
 
-export const storageLargeFamily: RowFamily = {
+export const storageLargeFamily: BenchGroup = {
   ids: ['storage-first-copy', 'storage-transfer-cpu', 'storage-lag-large', 'storage-lag-many'],
   run: async (context) => {
     const cluster = await BundleCluster.make(context, {
@@ -95,9 +95,9 @@ async function firstCopy(
   await standby.mustExec(`mkdir -p /run/sshd && ssh-keygen -q -t ed25519 -N "" -f /run/host-key
     /usr/sbin/sshd -f /dev/null -h /run/host-key -o AuthorizedKeysFile=/run/authorized -o StrictModes=no
     mkdir /var/lib/trellis-pool/mnt/baseline`);
-  const room = `pool=/var/lib/trellis-pool; fallocate -l $(($(stat -c %s $pool/pool.img) + ${gigabytes + 1}000000000)) $pool/pool.img
+  const growPool = `pool=/var/lib/trellis-pool; fallocate -l $(($(stat -c %s $pool/pool.img) + ${gigabytes + 1}000000000)) $pool/pool.img
     losetup -c $(findmnt -nfo SOURCE $pool/mnt); btrfs filesystem resize max $pool/mnt`;
-  await standby.mustExec(room);
+  await standby.mustExec(growPool);
   const ssh = `ssh -F none -i /run/key -o UserKnownHostsFile=/dev/null -o StrictHostKeyChecking=no root@${standby.ip}`;
   const target = '/var/lib/trellis-pool/mnt/baseline';
   const peer = await timed(async () => {

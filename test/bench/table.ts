@@ -2,7 +2,7 @@
 import type { Report } from './bench.ts';
 import type { Figure, Row } from './row.ts';
 
-export function tableOf(report: Report): string {
+export function formatTable(report: Report): string {
   const head = ['row', 'unit', 'median', 'spread', 'p99', 'n', 'budget', '', 'peers'];
   const lines = [head, ...report.rows.map(cells)];
   const widths = head.map((_, column) =>

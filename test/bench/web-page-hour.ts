@@ -47,10 +47,10 @@ async function megabytesOf(page: Page): Promise<number> {
 /** Intercepts the web UI's live stream and replays an hour of changes. */
 class Hour {
   readonly over: Promise<void>;
-  readonly #whole: LiveMessage;
+  readonly #snapshot: LiveMessage;
   #end = (): void => {};
-  #hasBegun = false;
-  #told = 0;
+  #hasStarted = false;
+  #sentCount = 0;
 
   constructor(world: PageWorld) {
     this.over = new Promise((resolve) => (this.#end = resolve));
@@ -58,38 +58,50 @@ class Hour {
     const rows = snapshotOf(node, situationOf(node, world.clock.wallMs(), leaseApi));
     const topics = Object.entries(rows).map(([topic, of]) => [topic, Object.fromEntries(of)]);
     const at = new Date().toISOString();
-    this.#whole = { mark: 'hour.0', isWhole: true, at, set: Object.fromEntries(topics), gone: {} };
+    this.#snapshot = {
+      mark: 'hour.0',
+      isWhole: true,
+      at,
+      set: Object.fromEntries(topics),
+      gone: {},
+    };
   }
 
   begin(): void {
-    this.#hasBegun = true;
+    this.#hasStarted = true;
   }
 
   async answer(route: Route): Promise<void> {
     const { after } = route.request().postDataJSON();
-    if (after === undefined) return tell(route, [this.#whole]);
-    if (!this.#hasBegun) return tell(route, [this.#beat()]);
-    if (this.#told < messages)
-      return tell(
+    if (after === undefined) return sendMessages(route, [this.#snapshot]);
+    if (!this.#hasStarted) return sendMessages(route, [this.#beat()]);
+    if (this.#sentCount < messages)
+      return sendMessages(
         route,
         Array.from({ length: messagesPerStream }, () => this.#next()),
       );
     this.#end();
-    return tell(route, [this.#beat()]);
+    return sendMessages(route, [this.#beat()]);
   }
 
   #beat(): LiveMessage {
-    return { mark: `hour.${this.#told}`, isWhole: false, at: this.#whole.at, set: {}, gone: {} };
+    return {
+      mark: `hour.${this.#sentCount}`,
+      isWhole: false,
+      at: this.#snapshot.at,
+      set: {},
+      gone: {},
+    };
   }
 
   #next(): LiveMessage {
-    const number = ++this.#told;
-    const { at, set } = this.#whole;
+    const number = ++this.#sentCount;
+    const { at, set } = this.#snapshot;
     const services = Object.entries(set.services ?? {});
     const [name, row] = services[number % services.length] as [string, LiveService];
-    const isIll = Math.floor(number / services.length) % 2 === 0;
-    const condition = isIll ? 'unhealthy' : 'running';
-    const cause = isIll ? `the check of ${name}-0 fails: 503 for / (${number})` : null;
+    const isUnhealthy = Math.floor(number / services.length) % 2 === 0;
+    const condition = isUnhealthy ? 'unhealthy' : 'running';
+    const cause = isUnhealthy ? `the check of ${name}-0 fails: 503 for / (${number})` : null;
     const marks = row.marks.map((mark) => ({ ...mark, condition }));
     const event: EventRow = {
       at,
@@ -110,7 +122,7 @@ class Hour {
   }
 }
 
-function tell(route: Route, told: readonly LiveMessage[]): Promise<void> {
-  const lines = told.map((data) => JSON.stringify({ type: 'data', data }));
+function sendMessages(route: Route, batch: readonly LiveMessage[]): Promise<void> {
+  const lines = batch.map((data) => JSON.stringify({ type: 'data', data }));
   return route.fulfill({ contentType: 'application/x-ndjson', body: `${lines.join('\n')}\n` });
 }

@@ -1,7 +1,7 @@
 /** Benchmarks of the web UI with 1,000 services on 100 simulated hosts. */
 import { runChild } from './child.ts';
-import { noted, watchLoad } from './context.ts';
-import type { Measured, RowFamily } from './context.ts';
+import { withNote, watchLoad } from './context.ts';
+import type { Measured, BenchGroup } from './context.ts';
 import { figureOf, isWithin } from './row.ts';
 import type { WebPageFigures } from './web-page-main.ts';
 
@@ -36,7 +36,7 @@ const rows: Readonly<Record<string, (figures: WebPageFigures) => Measured>> = {
   },
 };
 
-export const webPageFamily: RowFamily = {
+export const webPageFamily: BenchGroup = {
   ids: Object.keys(rows),
   run: async (context) => {
     const measure = () =>
@@ -44,9 +44,9 @@ export const webPageFamily: RowFamily = {
         timeoutMs: 900_000,
       });
     let { result, load } = await watchLoad(measure);
-    const isMissed = Object.values(rows).some((judge) => !judge(result).ok);
+    const isMissed = Object.values(rows).some((evaluate) => !evaluate(result).ok);
     if (isMissed && load.isDisturbed) ({ result, load } = await watchLoad(measure));
-    for (const [id, judge] of Object.entries(rows))
-      if (context.wants(id)) context.report(id, noted(judge(result), load.words));
+    for (const [id, evaluate] of Object.entries(rows))
+      if (context.wants(id)) context.report(id, withNote(evaluate(result), load.words));
   },
 };

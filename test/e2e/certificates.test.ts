@@ -8,11 +8,11 @@ import type { AlertRow } from '../../daemon/operations/overview/overview-answers
 import type { CertificateRow, SiteAddAnswer } from '../../daemon/operations/sites/site-answers.ts';
 import { eventually } from '../await.ts';
 import { TestCluster } from '../testbed/cluster.ts';
-import { Outside } from '../testbed/outside.ts';
+import { ExternalMachine } from '../testbed/external-machine.ts';
 import { siteImage } from '../testbed/site-image.ts';
 
 let cluster: TestCluster;
-let outside: Outside;
+let outside: ExternalMachine;
 let [h1, h2, h3]: LocalHost[] = [];
 const soon = { withinMs: 120_000, everyMs: 250 };
 const keys = '/var/lib/trellis/plugins/certificates';
@@ -20,7 +20,7 @@ const keys = '/var/lib/trellis/plugins/certificates';
 beforeAll(async () => {
   cluster = await TestCluster.create({ hosts: 3, roles: [['web'], ['web'], []] });
   [h1, h2, h3] = cluster.bed.hosts;
-  outside = await Outside.beside(cluster);
+  outside = await ExternalMachine.beside(cluster);
   await siteImage(h1!, 'demo/site:1', { version: '1' });
   await cluster.json(0, ['env', 'set', 'acme.directory', await outside.startAuthority(86_400)]);
 }, 600_000);

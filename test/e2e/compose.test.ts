@@ -9,9 +9,9 @@ import type { InstanceRow } from '../../daemon/operations/services/service-answe
 import type { StorageRow } from '../../daemon/operations/storage/storage-answers.ts';
 import { eventually } from '../await.ts';
 import { TestCluster, type CliResult } from '../testbed/cluster.ts';
-import { haveCopies } from '../testbed/copies.ts';
+import { areReplicasCurrent } from '../testbed/replicas.ts';
 import { makeImage } from '../testbed/image.ts';
-import { bringStandIns, trapNames } from '../testbed/stand-in/images.ts';
+import { loadStandIns, trapNames } from '../testbed/stand-in/images.ts';
 
 /** `prepare` is a job. Like many applications, `app` exits if its database is not responding yet. */
 const shop = `
@@ -119,7 +119,7 @@ describe('Compose projects with unusual requirements', { timeout: 240_000 }, () 
 
   beforeAll(async () => {
     const host = cluster.bed.host(0);
-    await bringStandIns(host, trapNames);
+    await loadStandIns(host, trapNames);
     await cluster.bed.host(1).mustExec('ip route add blackhole 172.30.9.0/24');
     host.writeFile('/root/base/db/init.sql', 'select 1;\n');
     for (const name of names) {
@@ -272,7 +272,9 @@ describe('Compose projects with unusual requirements', { timeout: 240_000 }, () 
       const askedMs = performance.now();
       const rows = await cluster.ask<StorageRow[]>(0, 'storage/ls');
       const of = (name: string) => rows.find((row) => row.name === name);
-      return withData.every((name) => haveCopies(of(name), { count: 2, writtenMs, askedMs }));
+      return withData.every((name) =>
+        areReplicasCurrent(of(name), { count: 2, writtenMs, askedMs }),
+      );
     };
     await eventually(areCopied, { withinMs: 120_000, everyMs: 250, what: 'all data is copied' });
     await cluster.bed.switch.cut(0);
@@ -375,7 +377,7 @@ describe(
         const askedMs = performance.now();
         const rows = await cluster.json<StorageRow[]>(from, ['storage', 'ls']);
         const row = rows.find(({ name }) => name === 'shop');
-        return haveCopies(row, { count: 2, writtenMs, askedMs });
+        return areReplicasCurrent(row, { count: 2, writtenMs, askedMs });
       };
       await eventually(hasCopies, { withinMs: 60_000, everyMs: 250, what: 'its data is copied' });
       await cluster.login(from);

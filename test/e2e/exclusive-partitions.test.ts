@@ -26,7 +26,7 @@ async function healed(): Promise<void> {
   await rig.cluster.bed.switch.healAll();
   await rig.cluster.waitReady(5);
   await rig.waitReady();
-  rig.expectNeverTwo();
+  rig.expectNoOverlap();
   const { host, epoch } = await rig.waitWriting();
   // After the partition there is still only one workload, and it has not been restarted.
   const later = await rig.waitWriting();
@@ -44,7 +44,7 @@ describe('a power cut', { timeout: 240_000 }, () => {
     expect(takeoverMs).toBeLessThan(takeoverMsMax);
     await rig.restore(index);
     expect(await rig.waitWriting()).toMatchObject({ host: next.host, epoch: next.epoch });
-    rig.expectNeverTwo();
+    rig.expectNoOverlap();
   });
 });
 

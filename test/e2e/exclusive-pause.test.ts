@@ -8,7 +8,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { eventually } from '../await.ts';
 import { monotonicMs } from '../testbed/exclusive-proof.ts';
 import { ExclusiveRig } from '../testbed/exclusive-rig.ts';
-import { keepersOf, processesOf, signalAll } from '../testbed/process-tree.ts';
+import { externalParentsOf, processesOf, signalAll } from '../testbed/process-tree.ts';
 
 const probeOn = 3;
 const pausedMs = 10_000;
@@ -57,7 +57,7 @@ describe('a lease holder whose processes were all paused', { timeout: 120_000 },
     signalAll(pids.toReversed(), 'SIGCONT');
     // Processes that entered the host from outside were stopped along with those inside. Resume them too, or they would
     // outlive the host.
-    signalAll(keepersOf(host.initPid ?? 0), 'SIGCONT');
+    signalAll(externalParentsOf(host.initPid ?? 0), 'SIGCONT');
     await rig.cluster.waitReady(4);
     await rig.waitReady();
     const stale = rig

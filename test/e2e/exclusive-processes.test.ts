@@ -6,7 +6,7 @@
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { eventually } from '../await.ts';
-import { extent } from '../run/extent.ts';
+import { testSize } from '../run/test-size.ts';
 import { guardBackMsMax } from '../testbed/cluster.ts';
 import { monotonicMs } from '../testbed/exclusive-proof.ts';
 import { ExclusiveRig, lease } from '../testbed/exclusive-rig.ts';
@@ -14,7 +14,7 @@ import { ExclusiveRig, lease } from '../testbed/exclusive-rig.ts';
 type Part = 'daemon' | 'guard' | 'engine';
 
 let rig: ExclusiveRig;
-const rounds = extent({ quick: 3, full: 3, soak: 12 });
+const rounds = testSize({ quick: 3, full: 3, soak: 12 });
 /** A round takes about eight seconds on an otherwise idle machine. */
 const roundMsMax = 60_000;
 const report: Record<string, number> = { rounds, moves: 0 };
@@ -51,7 +51,7 @@ async function round(parts: readonly Part[]): Promise<{ isSame: boolean }> {
   await rig.cluster.login(index);
   await rig.waitReady();
   const after = await rig.waitWriting();
-  rig.expectNeverTwo();
+  rig.expectNoOverlap();
   expect(rig.proof(offset).falls).toEqual([]);
   if (after.epoch !== before.epoch) report['moves'] = (report['moves'] ?? 0) + 1;
   return { isSame: after.epoch === before.epoch };
@@ -80,7 +80,7 @@ describe("on the lease holder's host", { timeout: 600_000 }, () => {
     await rig.cluster.json(index, back);
     expect(await rig.holder()).toBe(index);
     await rig.waitReady();
-    rig.expectNeverTwo();
+    rig.expectNoOverlap();
   });
 
   it('if the daemon dies, the workload neither moves nor restarts', async () => {
@@ -103,13 +103,13 @@ describe("on the lease holder's host", { timeout: 600_000 }, () => {
         what: 'the guard answers again',
       });
       await rig.waitWriting();
-      rig.expectNeverTwo();
+      rig.expectNoOverlap();
     } finally {
       await rig.cluster.signalDaemon(index, 'CONT');
     }
     await rig.waitReady();
     expect(rig.proof(offset).falls).toEqual([]);
-    rig.expectNeverTwo();
+    rig.expectNoOverlap();
   });
 
   it('if the daemon and the guard die together, two workloads never run at once', async () => {
@@ -126,14 +126,14 @@ describe("on the lease holder's host", { timeout: 600_000 }, () => {
       await rig.cluster.bed.switch.cut(index);
       const next = await rig.waitWriting({ notBy: host.name });
       expect(next.epoch).toBeGreaterThan(before.epoch);
-      rig.expectNeverTwo();
+      rig.expectNoOverlap();
     } finally {
       await rig.cluster.bed.switch.healAll();
       await rig.cluster.signalEngine(index, 'CONT');
     }
     await rig.cluster.waitReady(3);
     await rig.waitReady();
-    rig.expectNeverTwo();
+    rig.expectNoOverlap();
   });
 
   it(
@@ -176,7 +176,7 @@ describe('on all hosts', { timeout: 600_000 }, () => {
       const after = await rig.waitWriting();
       expect([after.host, after.epoch]).toEqual([between.host, between.epoch]);
     }
-    rig.expectNeverTwo();
+    rig.expectNoOverlap();
   });
 
   it('stopping the daemons and guards with the lease parked leaves the workload running, and no host takes over', async () => {
@@ -211,6 +211,6 @@ describe('on all hosts', { timeout: 600_000 }, () => {
     await rig.waitReady();
     const after = await rig.waitWriting();
     expect([after.host, after.epoch]).toEqual([before.host, before.epoch]);
-    rig.expectNeverTwo();
+    rig.expectNoOverlap();
   });
 });

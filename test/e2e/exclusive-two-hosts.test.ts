@@ -116,7 +116,7 @@ describe('a workload with no quorum and no other candidate host', { timeout: 120
     expect((await leaseOn(first))?.state).toBe('active');
     expect(await rig.startOn(first)).toBe(start);
     expect((await rig.waitWriting()).epoch).toBe(before.epoch);
-    rig.expectNeverTwo();
+    rig.expectNoOverlap();
   });
 });
 
@@ -143,7 +143,7 @@ describe('an exclusive workload on two hosts', { timeout: 120_000 }, () => {
     await rig.waitReady();
     expect(await rig.startOn(second)).toBe(start);
     expect(await rig.waitWriting()).toMatchObject({ host: next.host, epoch: next.epoch });
-    rig.expectNeverTwo();
+    rig.expectNoOverlap();
   });
 
   it('stays on its host during a partition when the two hosts are the only voters', async () => {
@@ -172,6 +172,6 @@ describe('an exclusive workload on two hosts', { timeout: 120_000 }, () => {
     const { tenures } = rig.proof(offset);
     expect(tenures).toMatchObject([{ host: before.host, epoch: before.epoch }]);
     expect(await rig.startOn(index)).toBe(start);
-    rig.expectNeverTwo();
+    rig.expectNoOverlap();
   });
 });

@@ -97,6 +97,6 @@ describe('a fence command', { timeout: 120_000 }, () => {
     expect(after.firstMs).toBeGreaterThan(last?.atMs ?? Infinity);
     const off = rig.cluster.bed.hosts.findIndex(({ isOn }) => !isOn);
     await rig.restore(off);
-    rig.expectNeverTwo();
+    rig.expectNoOverlap();
   });
 });

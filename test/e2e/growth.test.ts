@@ -6,7 +6,7 @@ import type { ServiceDetails } from '../../daemon/operations/services/service-an
 import { eventually } from '../await.ts';
 import { TestCluster } from '../testbed/cluster.ts';
 import { webImage } from '../testbed/image.ts';
-import { patientMs, requestLoop } from '../testbed/request-loop.ts';
+import { longTimeoutMs, requestLoop } from '../testbed/request-loop.ts';
 import { Testbed } from '../testbed/testbed.ts';
 
 const timings: Record<string, number> = {};
@@ -46,7 +46,7 @@ it('a cluster grows from one host to two without a failed request', async () => 
     withinMs: 20_000,
     what: url,
   });
-  const loop = await requestLoop(h1, { url, everyMs: 20, timeoutMs: patientMs });
+  const loop = await requestLoop(h1, { url, everyMs: 20, timeoutMs: longTimeoutMs });
   await eventually(() => loop.peek().ok > 20, { withinMs: 10_000 });
   await cluster.bed.grow({ engine: true });
   const start = performance.now();

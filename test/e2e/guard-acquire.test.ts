@@ -7,15 +7,15 @@ import { GuardConnection } from '../../daemon/cli/guard-connection.ts';
 import type { GuardReply, LeaseDesired, LeaseStatus } from '../../daemon/lease/guard-api.ts';
 import { eventually } from '../await.ts';
 import { leaseOf } from '../unit/lease/bench-world.ts';
-import { GuardWorld, type GuardHost } from '../testbed/guard-hosts.ts';
+import { GuardCluster, type GuardHost } from '../testbed/guard-hosts.ts';
 
-let world: GuardWorld;
+let world: GuardCluster;
 let host: GuardHost;
 const open: Tool[] = [];
 const name = 'lock/x';
 
 beforeAll(async () => {
-  world = new GuardWorld({ count: 1 });
+  world = new GuardCluster({ count: 1 });
   host = world.hosts[0] as GuardHost;
   await world.start();
   await world.settled(1);
@@ -111,7 +111,7 @@ test('a second tool is refused a lease that is already held, and the lease still
   // A restarted guard must still know about the lease and its cgroup gate.
   await host.killGuard();
   host.start();
-  await host.greeted();
+  await host.waitUntilConnected();
   await free();
   expect(await (await Tool.open()).acquire()).toMatchObject({ isOk: true });
 });

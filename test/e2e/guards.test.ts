@@ -9,20 +9,20 @@ import path from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { LeaseDesired } from '../../daemon/lease/guard-api.ts';
 import { eventually, measureFor } from '../await.ts';
-import { extent } from '../run/extent.ts';
+import { testSize } from '../run/test-size.ts';
 import {
-  GuardWorld,
+  GuardCluster,
   lockLease,
   plannerLease,
   webLease,
   type GuardHost,
 } from '../testbed/guard-hosts.ts';
 
-let world: GuardWorld;
-const cuts = extent({ quick: 2, full: 3, soak: 10 });
+let world: GuardCluster;
+const cuts = testSize({ quick: 2, full: 3, soak: 10 });
 
 beforeAll(async () => {
-  world = new GuardWorld({ count: 3 });
+  world = new GuardCluster({ count: 3 });
   await world.start();
   await world.holding();
   await world.settled(3);
@@ -55,7 +55,7 @@ async function isWriting(host: GuardHost, withinMs = 20_000): Promise<void> {
 /** Waits until every guard is running and voting again. */
 async function whole(): Promise<GuardHost> {
   for (const host of world.hosts) if (!host.isUp) host.reboot();
-  await Promise.all(world.hosts.map((host) => host.greeted()));
+  await Promise.all(world.hosts.map((host) => host.waitUntilConnected()));
   const holder = await world.holding();
   await world.settled(3);
   await isWriting(holder);

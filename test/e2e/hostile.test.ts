@@ -9,7 +9,7 @@ import { repoDir } from '../../bootstrap/local-cluster/local-host.ts';
 import { eventually } from '../await.ts';
 import { TestCluster } from '../testbed/cluster.ts';
 import { Testbed } from '../testbed/testbed.ts';
-import type { Attack, AttackResult } from '../testbed/stranger.ts';
+import type { Attack, AttackResult } from '../testbed/unauthenticated-client.ts';
 
 /** h1 and h2 form the cluster, h3 is a separate cluster, and h4 belongs to no cluster. */
 const [first, second, foreign, bare] = [0, 1, 2, 3] as const;
@@ -56,7 +56,11 @@ async function metrics(index: number): Promise<Map<string, number>> {
 
 async function attack(what: Omit<Attack, 'host' | 'port'> & { port?: number }) {
   const given: Attack = { host: memberIp, port: peerPort, ...what };
-  const command = ['node', `${repoDir}/test/testbed/stranger.ts`, JSON.stringify(given)];
+  const command = [
+    'node',
+    `${repoDir}/test/testbed/unauthenticated-client.ts`,
+    JSON.stringify(given),
+  ];
   const text = await cluster.bed.host(foreign).mustExec(command, { timeoutMs: 40_000 });
   return JSON.parse(text) as AttackResult;
 }

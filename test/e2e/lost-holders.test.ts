@@ -65,7 +65,7 @@ describe('an exclusive workload', { timeout: 240_000 }, () => {
     await rig.cluster.waitReady(3);
     await rig.waitReady();
     expect((await rig.waitWriting()).epoch).toBe(next.epoch);
-    rig.expectNeverTwo();
+    rig.expectNoOverlap();
   });
 
   it('raises an alert that can be acknowledged when it moves repeatedly', async () => {
@@ -85,7 +85,7 @@ describe('an exclusive workload', { timeout: 240_000 }, () => {
     expect((await rig.cluster.trellis(0, ['status'])).stdout).toContain(`alert ${id}`);
     await rig.cluster.json(0, ['alert', 'ack', id]);
     expect((await alertOf(id, 0))?.acknowledged?.operator).not.toBe(null);
-    rig.expectNeverTwo();
+    rig.expectNoOverlap();
   });
 
   it('can be forced off a permanently lost host where it was parked, and that host does not run it again', async () => {
@@ -140,6 +140,6 @@ describe('an exclusive workload', { timeout: 240_000 }, () => {
     const later = await rig.waitWriting({ sinceMs: monotonicMs() + 4_000 });
     expect(later).toMatchObject({ host: nameOf(taker), epoch: taken.epoch });
     await rig.cluster.bed.switch.healAll();
-    rig.expectNeverTwo();
+    rig.expectNoOverlap();
   });
 });

@@ -13,7 +13,7 @@ import type { DoctorAnswer } from '../../daemon/operations/doctor/doctor-answers
 import type { ServiceDetails } from '../../daemon/operations/services/service-answers.ts';
 import type { StorageRow } from '../../daemon/operations/storage/storage-answers.ts';
 import { eventually } from '../await.ts';
-import { extent } from '../run/extent.ts';
+import { testSize } from '../run/test-size.ts';
 import { BareCluster } from '../testbed/bare-cluster.ts';
 import { counterImage, counterService, counterStorage, Tenures } from '../testbed/counter.ts';
 import { webImage } from '../testbed/image.ts';
@@ -44,7 +44,7 @@ afterAll(() => rmSync(dir, { recursive: true, force: true }));
 
 /** Other tests already cover Debian 12 and 13 with the classic image store. */
 const differing = machines.filter(({ imageStore }) => imageStore === 'containerd').slice(0, 1);
-const tried = extent({ quick: differing, full: differing, soak: machines });
+const tried = testSize({ quick: differing, full: differing, soak: machines });
 
 describe.each(tried)('on $name', { timeout: 600_000 }, (machine) => {
   let cluster: BareCluster;
@@ -172,7 +172,7 @@ describe.each(tried)('on $name', { timeout: 600_000 }, (machine) => {
     );
     expect(next.host).not.toBe(before?.host);
     expect(next.from).toBeGreaterThan(1);
-    tenures.expectNeverTwo();
+    tenures.expectNoOverlap();
     await cluster.powerOn(victim);
     await cluster.waitReady(3);
   });

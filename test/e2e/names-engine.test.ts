@@ -8,7 +8,7 @@ import { eventually } from '../await.ts';
 import { makeImage, webImage } from '../testbed/image.ts';
 import { callNames, portOf, tablesOf, viewOf, virtualAddress } from '../testbed/names-calls.ts';
 import { namesStateDir } from '../testbed/names-runner.ts';
-import { patientMs, requestLoop } from '../testbed/request-loop.ts';
+import { longTimeoutMs, requestLoop } from '../testbed/request-loop.ts';
 import { Testbed } from '../testbed/testbed.ts';
 
 let bed: Testbed;
@@ -79,7 +79,11 @@ describe('service addresses alongside Docker', { timeout: 90_000 }, () => {
       async () => (await h1.mustExec('docker info -f {{.LiveRestoreEnabled}}')).trim() === 'true',
       { withinMs: 30_000, what: 'containers outlive the engine' },
     );
-    const whileEngineRestarts = await requestLoop(h2, { url, everyMs: 20, timeoutMs: patientMs });
+    const whileEngineRestarts = await requestLoop(h2, {
+      url,
+      everyMs: 20,
+      timeoutMs: longTimeoutMs,
+    });
     await h1.stopEngine('kill');
     await h1.startEngine();
     await expectReachable({ isRepaired: false });

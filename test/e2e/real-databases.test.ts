@@ -6,15 +6,15 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { StorageRow } from '../../daemon/operations/storage/storage-answers.ts';
 import { eventually } from '../await.ts';
-import { extent } from '../run/extent.ts';
+import { testSize } from '../run/test-size.ts';
 import { BankProject } from '../testbed/bank-project.ts';
 import { BlogProject } from '../testbed/blog-project.ts';
 import { SystemdCluster } from '../testbed/systemd-cluster.ts';
 import { WriteLoad, type Write } from '../testbed/write-load.ts';
 
 const all = [0, 1, 2];
-const powerCuts = extent({ quick: 1, full: 2, soak: 10 });
-const moves = extent({ quick: 1, full: 1, soak: 3 });
+const powerCuts = testSize({ quick: 1, full: 2, soak: 10 });
+const moves = testSize({ quick: 1, full: 1, soak: 3 });
 /** The load runs at least this long before each event. */
 const loadMs = 2_000;
 

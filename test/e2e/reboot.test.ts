@@ -8,7 +8,7 @@ import type { ServiceDetails } from '../../daemon/operations/services/service-an
 import { eventually } from '../await.ts';
 import { TestCluster } from '../testbed/cluster.ts';
 import { makeImage } from '../testbed/image.ts';
-import { patientMs, requestLoop } from '../testbed/request-loop.ts';
+import { longTimeoutMs, requestLoop } from '../testbed/request-loop.ts';
 
 const timings: Record<string, number> = {};
 let cluster: TestCluster;
@@ -117,7 +117,7 @@ describe('a disconnected host', { timeout: 120_000 }, () => {
     await expectWork();
     timings['power back to work, no daemon'] = Math.round(performance.now() - start);
     // The other host is unreachable, so all requests must go to the local instance.
-    const loop = await requestLoop(h2, { url, everyMs: 20, timeoutMs: patientMs });
+    const loop = await requestLoop(h2, { url, everyMs: 20, timeoutMs: longTimeoutMs });
     await eventually(() => loop.peek().samples.length > 50, { withinMs: 20_000 });
     expect((await loop.stop()).lost).toBe(0);
   });
@@ -128,7 +128,7 @@ describe('a disconnected host', { timeout: 120_000 }, () => {
     // No request may fail while the daemon starts up and finds that it cannot reach the cluster.
     await eventually(async () => (await get(h2, url)) === 'site', { withinMs: 10_000, what: url });
     const started = await startedOn(h2);
-    const loop = await requestLoop(h2, { url, everyMs: 50, timeoutMs: patientMs });
+    const loop = await requestLoop(h2, { url, everyMs: 50, timeoutMs: longTimeoutMs });
     await cluster.startDaemon(1);
     await expectWork();
     timings['power back to work, with daemon'] = Math.round(performance.now() - start);
@@ -167,7 +167,7 @@ describe('a disconnected host', { timeout: 120_000 }, () => {
     // This service's host was unreachable until just now, so wait for it.
     const isReached = async () => (await h2.exec(`curl -sf -m 2 ${loneUrl}`)).code === 0;
     await eventually(isReached, { withinMs: 20_000, what: loneUrl });
-    const loop = await requestLoop(h2, { url: loneUrl, everyMs: 50, timeoutMs: patientMs });
+    const loop = await requestLoop(h2, { url: loneUrl, everyMs: 50, timeoutMs: longTimeoutMs });
     await eventually(() => loop.peek().ok > 10, { withinMs: 20_000 });
     await cluster.signalDaemon(0, 'TERM');
     await eventually(
@@ -211,7 +211,7 @@ describe('a disconnected host', { timeout: 120_000 }, () => {
     const then = await state();
     const loops = await Promise.all(
       hosts.map((index) =>
-        requestLoop(cluster.bed.host(index), { url, everyMs: 50, timeoutMs: patientMs }),
+        requestLoop(cluster.bed.host(index), { url, everyMs: 50, timeoutMs: longTimeoutMs }),
       ),
     );
     // Stop all daemons at once. Otherwise the last one would remove the routes to the hosts whose daemons stopped

@@ -9,11 +9,11 @@ import { eventually } from '../await.ts';
 import { TestCluster } from '../testbed/cluster.ts';
 import { Load } from '../testbed/load.ts';
 import type { LoadResult } from '../testbed/load.ts';
-import { Outside } from '../testbed/outside.ts';
+import { ExternalMachine } from '../testbed/external-machine.ts';
 import { siteImage } from '../testbed/site-image.ts';
 
 let cluster: TestCluster;
-let outside: Outside;
+let outside: ExternalMachine;
 let balancers: readonly LocalHost[];
 const web = [2, 3, 4];
 const soon = { withinMs: 90_000, everyMs: 200 };
@@ -43,7 +43,7 @@ beforeAll(async () => {
     roles: [['lb'], ['lb'], ['web'], ['web'], ['web']],
   });
   balancers = cluster.bed.hosts.slice(0, 2);
-  outside = await Outside.beside(cluster);
+  outside = await ExternalMachine.beside(cluster);
   for (const name of ['shop.test', 'www.shop.test', 'db.test'])
     await outside.point(name, balancers);
   for (const version of ['1', '2'])

@@ -9,7 +9,7 @@ import type { RevertAnswer } from '../../daemon/operations/history/history-answe
 import type { AlertRow } from '../../daemon/operations/overview/overview-answers.ts';
 import { eventually } from '../await.ts';
 import { TestCluster } from '../testbed/cluster.ts';
-import type { Loot } from '../testbed/thief.ts';
+import type { StolenKeys } from '../testbed/thief.ts';
 
 const later = 'copper-lantern-7-willow-tide';
 let cluster: TestCluster;
@@ -26,7 +26,7 @@ const operators = async (index: number): Promise<string[]> =>
 describe('stolen host and login keys', { timeout: 180_000 }, () => {
   const loot = { hostKey: '/root/host.key', login: '/root/login.json' };
 
-  async function steal(): Promise<Loot> {
+  async function steal(): Promise<StolenKeys> {
     const host = cluster.bed.host(1);
     await cluster.login(1);
     await cluster.json(1, ['host', 'set', 'h2', 'seen=yes', '--wait']);
@@ -48,7 +48,7 @@ describe('stolen host and login keys', { timeout: 180_000 }, () => {
     };
   }
 
-  async function use(stolen: Loot): Promise<boolean> {
+  async function use(stolen: StolenKeys): Promise<boolean> {
     const command = ['node', `${repoDir}/test/testbed/thief.ts`, JSON.stringify(stolen)];
     const text = await cluster.bed.host(1).mustExec(command, { timeoutMs: 40_000 });
     return (JSON.parse(text) as { isLetIn: boolean }).isLetIn;

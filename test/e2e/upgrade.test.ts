@@ -111,7 +111,7 @@ describe('an upgrade to another release', { timeout: 240_000 }, () => {
     });
     expect(Date.parse(since ?? '')).toBeLessThan(Date.parse(storyBefore.since ?? '') + 1_000);
     expect(rig.proof(offset).tenures).toHaveLength(1);
-    rig.expectNeverTwo();
+    rig.expectNoOverlap();
   });
 
   it('can be reverted in the same way', async () => {

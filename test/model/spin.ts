@@ -90,14 +90,14 @@ function readReport(run: ModelRun, report: string): ModelResult {
     depth: number(/depth reached (\d+)/),
     memoryMb: Math.round(number(/([\d.]+)\s+total actual memory usage/)),
     seconds: number(/elapsed time ([\d.e-]+) seconds/),
-    violation: errors === 0 ? null : nameOf(broken),
+    violation: errors === 0 ? null : describeAssertion(broken),
     isComplete,
     isAsExpected: expectsViolation ? errors > 0 && broken !== null : errors === 0 && !isCut,
   };
 }
 
 /** Maps an assertion from lease.pml, as Spin prints it, to a readable name. */
-function nameOf(assertion: string | null): string {
+function describeAssertion(assertion: string | null): string {
   if (assertion === null) return 'error of another kind';
   if (assertion.includes('&&')) return 'two holders';
   if (assertion.includes('>newest')) return 'epoch does not rise';

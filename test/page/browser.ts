@@ -1,7 +1,7 @@
 /** Opens the web UI of a simulated cluster in Chromium, with an operator logged in. */
 import { chromium } from 'playwright-core';
 import type { Browser, BrowserContextOptions } from 'playwright-core';
-import { chromiumPath, openPage, quiet } from '../testbed/browser.ts';
+import { chromiumPath, openPage, chromiumFlags } from '../testbed/browser.ts';
 import type { WatchedPage } from '../testbed/browser.ts';
 import type { Actor, PageWorld } from './world.ts';
 
@@ -9,7 +9,7 @@ import type { Actor, PageWorld } from './world.ts';
 const waiting = /Connecting…|Loading…|Loading (?:the plan|instances|activity)|Computing the plan/;
 
 export function launch(): Promise<Browser> {
-  return chromium.launch({ executablePath: chromiumPath(), args: quiet });
+  return chromium.launch({ executablePath: chromiumPath(), args: chromiumFlags });
 }
 
 export interface LoggedInPage extends WatchedPage {

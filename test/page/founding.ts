@@ -6,7 +6,7 @@ import type { HostId } from '../../crdt/ids.ts';
 import { openAs } from '../../crdt/records.ts';
 import type { SignedBytes } from '../../crdt/records.ts';
 import { systemCrypto } from '../../daemon/crypto.ts';
-import { foundCluster } from '../../daemon/trust/authority.ts';
+import { bootstrapCluster } from '../../daemon/trust/authority.ts';
 import type { CertificateAuthority } from '../../daemon/trust/certificates.ts';
 import { unlockOperator } from '../../daemon/trust/operators.ts';
 import { parseRecovery } from '../../daemon/trust/recovery.ts';
@@ -27,7 +27,7 @@ export async function foundPageCluster(
   operator: string,
   nowWallMs: number,
 ): Promise<FoundedCluster> {
-  const founding = await foundCluster({
+  const founding = await bootstrapCluster({
     name,
     env: 'prod',
     operator,

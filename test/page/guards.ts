@@ -15,11 +15,11 @@ import type {
 import { majorityOf } from '../../daemon/lease/model.ts';
 import type { ChosenConfig, Epoch, LeaseName } from '../../daemon/lease/model.ts';
 import { candidatesFor } from '../../daemon/plan/candidates.ts';
-import { quietDynamics } from '../../daemon/plan/candidate-dynamics.ts';
+import { emptyDynamics } from '../../daemon/plan/candidate-dynamics.ts';
 import { leaseSubjects, plannerLeaseOf } from '../../daemon/plan/leases.ts';
 import type { LeaseSubject } from '../../daemon/plan/leases.ts';
 import type { Scheduler } from '../sim/scheduler.ts';
-import { chosenOf } from '../unit/operations/fake-leases.ts';
+import { createChosenConfig } from '../unit/operations/fake-leases.ts';
 
 const lookEveryMs = 1_000;
 /** How long a holder must be unreachable before another host takes over. */
@@ -73,7 +73,7 @@ export class PageGuards {
 
   constructor(options: GuardsOptions) {
     this.#options = options;
-    this.#chosen = chosenOf(options.voters);
+    this.#chosen = createChosenConfig(options.voters);
     this.#lookAgain();
   }
 
@@ -153,7 +153,7 @@ export class PageGuards {
     const subjects = [...leaseSubjects(committed).values()].map((subject): Known => {
       const lastHolder = this.#held.get(subject.lease)?.host ?? null;
       const { hosts: candidates } = candidatesFor(subject, committed, {
-        ...quietDynamics,
+        ...emptyDynamics,
         lastHolder,
       });
       return { name: subject.lease, subject, candidates };

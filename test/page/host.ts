@@ -32,14 +32,18 @@ import { plannerLeaseOf } from '../../daemon/plan/leases.ts';
 import type { PlanningLeases } from '../../daemon/plan/planning-leases.ts';
 import type { Clock } from '../../daemon/ports.ts';
 import { rosterView } from '../../daemon/member/roster-view.ts';
-import { SessionEnds } from '../../daemon/member/session-ends.ts';
+import { SessionWatch } from '../../daemon/member/session-watch.ts';
 import { Displays } from '../../daemon/trust/displays.ts';
 import { provenKeyOf } from '../../daemon/trust/codes.ts';
-import { endOf, endOfLogin, loginsToEnd } from '../../daemon/trust/ends.ts';
+import {
+  createRevocation,
+  createLoginRevocation,
+  loginsToRevoke,
+} from '../../daemon/trust/revocations.ts';
 import { Logins } from '../../daemon/trust/login.ts';
 import type { RosterAccess } from '../../daemon/trust/roster-access.ts';
 import type { KitHost } from '../cluster-kit.ts';
-import type { Around } from '../sim/trellis-node.ts';
+import type { DaemonComponents } from '../sim/trellis-node.ts';
 import type { PageEngine } from './engine.ts';
 import { addressOf, guardPort, hostFactOf, inventoryOf, sizeOf, version } from './facts.ts';
 import type { PageGuards } from './guards.ts';
@@ -68,8 +72,8 @@ export interface PageHostOptions {
   readonly clock: Clock;
 }
 
-export class PageHost implements Around {
-  readonly signer: Around['signer'];
+export class PageHost implements DaemonComponents {
+  readonly signer: DaemonComponents['signer'];
   readonly leases: PlanningLeases;
   readonly tokens: TokenTable;
   readonly leaseApi: LeaseApi;
@@ -204,7 +208,7 @@ class Daemon {
   readonly bus: Bus;
   readonly logins: Logins;
   readonly access: ClusterAccess;
-  readonly ends: SessionEnds;
+  readonly ends: SessionWatch;
 
   constructor(host: PageHost, { shared, engine, index }: PageHostOptions) {
     const { node, roster, tokens } = host;
@@ -220,7 +224,7 @@ class Daemon {
     const runDir = `${dir}/${node.self.host.slice(0, 8)}`;
     mkdirSync(runDir, { recursive: true });
     const wallMs = (): number => clock.wallMs();
-    this.ends = new SessionEnds({
+    this.ends = new SessionWatch({
       clock,
       isOver: ({ id, expiresAtWallMs }) => {
         if (expiresAtWallMs <= clock.wallMs() || roster.endOf(id) !== null) return true;
@@ -324,9 +328,9 @@ function toolsOf({ node, roster }: PageHost, logins: Logins, load: LoadHistory):
     removeMember: async (session, member, reason) => {
       const sign = (bytes: Uint8Array): Uint8Array => logins.sessions.sign(session.id, bytes);
       const ending = { by: session.id, reason, sign };
-      for (const one of loginsToEnd(roster, session.id, ({ host }) => host === member.host))
-        node.addRecord(endOfLogin(roster, one, ending));
-      node.addRecord(endOf(roster, { subject: 'member', id: member.node }, ending));
+      for (const one of loginsToRevoke(roster, session.id, ({ host }) => host === member.host))
+        node.addRecord(createLoginRevocation(roster, one, ending));
+      node.addRecord(createRevocation(roster, { subject: 'member', id: member.node }, ending));
     },
     rescanInventory: notSimulated,
     acceptStorage: notSimulated,

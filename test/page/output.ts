@@ -2,7 +2,7 @@
  * Generates the log output of simulated containers. The configured lines repeat at one per second, and start over after
  * each restart.
  */
-import { exactMomentOf } from '../../plugins/shared/moments.ts';
+import { timestampFromMs } from '../../plugins/shared/timestamps.ts';
 import type { InstanceRun, OutputLine } from '../../plugins/api.ts';
 
 const lineEveryMs = 1_000;
@@ -29,7 +29,7 @@ export function linesOf(
     atMs -= lineEveryMs
   ) {
     const text = textAt(program, atMs);
-    if (text !== null) found.push({ stream: 'stdout', at: exactMomentOf(atMs), text });
+    if (text !== null) found.push({ stream: 'stdout', at: timestampFromMs(atMs), text });
   }
   return found.toReversed();
 }
@@ -37,15 +37,15 @@ export function linesOf(
 export function runsOf(program: Program, nowMs: number): readonly InstanceRun[] {
   const { sinceMs, lines, again } = program;
   if (again === undefined)
-    return [{ startedAt: exactMomentOf(sinceMs), endedAt: null, exitCode: null, text: 'runs' }];
+    return [{ startedAt: timestampFromMs(sinceMs), endedAt: null, exitCode: null, text: 'runs' }];
   const { everyMs, exitCode } = again;
   const newest = Math.floor((nowMs - sinceMs) / everyMs);
   return Array.from({ length: Math.min(runsMax, newest + 1) }, (_, i): InstanceRun => {
     const startMs = sinceMs + (newest - i) * everyMs;
     const endMs = startMs + lines.length * lineEveryMs;
-    const startedAt = exactMomentOf(startMs);
+    const startedAt = timestampFromMs(startMs);
     if (endMs > nowMs) return { startedAt, endedAt: null, exitCode: null, text: 'runs' };
-    return { startedAt, endedAt: exactMomentOf(endMs), exitCode, text: `exit code ${exitCode}` };
+    return { startedAt, endedAt: timestampFromMs(endMs), exitCode, text: `exit code ${exitCode}` };
   }).toReversed();
 }
 

@@ -3,7 +3,7 @@ import type { Browser } from 'playwright-core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { balancerTopic } from '../../crdt/facts/balancer-fact.ts';
 import { certificatesTopic } from '../../crdt/facts/certificates-fact.ts';
-import { originOf } from '../../daemon/certificates/standing.ts';
+import { originOf } from '../../daemon/certificates/status.ts';
 import { launch, pageOf, rowOf } from './browser.ts';
 import { hostile, smallWorld } from './small.ts';
 import type { PageWorld } from './world.ts';

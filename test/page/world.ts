@@ -24,11 +24,11 @@ import type {
   LoginAnswer,
   LoginLinkAnswer,
 } from '../../daemon/operations/operators/operator-answers.ts';
-import { breathe } from '../../daemon/operations/turns.ts';
+import { yieldToEventLoop } from '../../daemon/operations/yielding.ts';
 import { describeLogin } from '../../daemon/operations/operators/login-link.ts';
 import type { Clock } from '../../daemon/ports.ts';
 import { issueCertificate } from '../../daemon/trust/certificates.ts';
-import { makeLogin } from '../../daemon/trust/login.ts';
+import { createLogin } from '../../daemon/trust/login.ts';
 import { wallStartMs } from '../sim/sim-clock.ts';
 import { TrellisWorld } from '../sim/trellis-world.ts';
 import { DistantHost } from './distant-host.ts';
@@ -222,7 +222,12 @@ export class PageWorld {
     const operatorKeys =
       operator === this.#founded.operator ? kit.operator : kit.otherOperator(operator);
     const { clusterId } = kit;
-    const login = makeLogin({ clusterId, operator, operatorKeys, nowWallMs: this.clock.wallMs() });
+    const login = createLogin({
+      clusterId,
+      operator,
+      operatorKeys,
+      nowWallMs: this.clock.wallMs(),
+    });
     const made = logins.begin(login);
     this.#sessions.set(key, made);
     return made;
@@ -234,7 +239,7 @@ export class PageWorld {
     promise.then(end, end);
     while (!isDone) {
       if (this.#timer === null) this.pass(stepMs);
-      await breathe();
+      await yieldToEventLoop();
     }
     return promise;
   }

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { camelCase, parseArgs } from '../../daemon/cli/args.ts';
-import { whatNext } from '../../daemon/cli/complete.ts';
+import { completionAtCursor } from '../../daemon/cli/complete.ts';
 import { globalFlags } from '../../daemon/cli/spec.ts';
 import { editDistance, suggest } from '../../daemon/cli/suggest.ts';
 import { commands } from '../../daemon/cli/table.ts';
@@ -31,7 +31,7 @@ test('parses any command line or rejects it with USAGE, and always offers comple
         expect(error).toBeInstanceOf(ClusterError);
         expect((error as ClusterError).code).toBe('USAGE');
       }
-      expect(whatNext(commands, argv)).toHaveProperty('typed');
+      expect(completionAtCursor(commands, argv)).toHaveProperty('typed');
     }),
     { numRuns: 2_000 },
   );

@@ -11,7 +11,7 @@ import { ClusterError } from '../../daemon/errors.ts';
 import type { ApplyAnswer } from '../../daemon/operations/desired/desired-answers.ts';
 import type { EditAnswer } from '../../daemon/operations/edit-answers.ts';
 import { applyOperations } from '../../daemon/operations/desired/apply.ts';
-import { breathe } from '../../daemon/operations/turns.ts';
+import { yieldToEventLoop } from '../../daemon/operations/yielding.ts';
 import { envOperations } from '../../daemon/operations/environments/env.ts';
 import { historyOperations } from '../../daemon/operations/history/history.ts';
 import { hostOperations } from '../../daemon/operations/hosts/host.ts';
@@ -20,16 +20,16 @@ import { roleOperations } from '../../daemon/operations/hosts/role.ts';
 import { serviceOperations } from '../../daemon/operations/services/service.ts';
 import { storageOperations } from '../../daemon/operations/storage/storage.ts';
 import type { HostTools } from '../../daemon/operations/tools.ts';
-import { endOf } from '../../daemon/trust/ends.ts';
+import { createRevocation } from '../../daemon/trust/revocations.ts';
 import type { KitSession } from '../cluster-kit.ts';
-import { extent } from '../run/extent.ts';
+import { testSize } from '../run/test-size.ts';
 import { TrellisWorld } from '../sim/trellis-world.ts';
 import { runOperation } from '../unit/operations/fake-node.ts';
 import type { RunOptions } from '../unit/operations/fake-node.ts';
 
 const hostCount = 5;
 
-interface Wish {
+interface OperatorRequest {
   readonly name: string;
   readonly params: Readonly<Record<string, unknown>>;
 }
@@ -94,7 +94,7 @@ class Cluster {
           };
           const sign = (bytes: Uint8Array): Uint8Array => this.#login().keys.sign(bytes);
           const ending = { by: session.id, reason, sign };
-          const record = endOf(roster, { subject: 'member', id }, ending);
+          const record = createRevocation(roster, { subject: 'member', id }, ending);
           this.node.addRecord(record, (error) => (error === undefined ? resolve() : reject(error)));
         }),
       acceptStorage: () => Promise.resolve(),
@@ -152,7 +152,7 @@ class Cluster {
     );
     for (let turn = 0; turn < 2_000; turn++) {
       if (outcome.now !== null) return outcome.now;
-      await breathe();
+      await yieldToEventLoop();
       this.world.run({ forMs: 1 });
     }
     throw new Error(`${name} does not answer`);
@@ -186,40 +186,43 @@ const service = fc.constantFrom('site', 'mail', 'agent', 'lone', 'wiki', 'shop',
 const role = fc.constantFrom('web', 'db', 'spare');
 const flag = fc.boolean();
 
-function wish(name: string, params: Readonly<Record<string, fc.Arbitrary<unknown>>>) {
-  return fc.record(params).map((given): Wish => ({ name, params: given }));
+function request(name: string, params: Readonly<Record<string, fc.Arbitrary<unknown>>>) {
+  return fc.record(params).map((given): OperatorRequest => ({ name, params: given }));
 }
 
 const host = ofHost.map((index) => ({ index }));
 const hosts = fc.uniqueArray(ofHost, { minLength: 1, maxLength: 3 }).map((all) => ({ all }));
 const pair = fc.constantFrom('zone=a', 'zone=b', 'zone=', 'rack=4');
 
-const wishes: fc.Arbitrary<Wish | 'crash' | 'start'> = fc.oneof(
+const requests: fc.Arbitrary<OperatorRequest | 'crash' | 'start'> = fc.oneof(
   fc.constantFrom('crash' as const, 'start' as const),
-  wish('service/scale', {
+  request('service/scale', {
     service,
     count: fc.nat({ max: 6 }),
     noPlan: fc.constantFrom(false, false, true),
   }),
-  wish('service/start', { service }),
-  wish('service/stop', { service }),
-  wish('service/restart', { service }),
-  wish('host/set', { host, pairs: fc.array(pair, { maxLength: 2 }) }),
-  wish('host/set', { host, frozen: fc.constantFrom('on', 'off') }),
-  wish('host/rename', { host, name: fc.constantFrom('h1', 'h2', 'alpha', 'beta') }),
-  wish('host/drain', { host, partly: flag }),
-  wish('host/undrain', { host }),
-  wish('host/remove', { host, force: flag }),
-  wish('role/add', { hosts, roles: fc.array(role, { minLength: 1, maxLength: 2 }) }),
-  wish('role/rm', { hosts, roles: fc.array(role, { minLength: 1, maxLength: 2 }) }),
-  wish('role/create', { role, isDedicated: flag }),
-  wish('role/delete', { role }),
-  wish('env/set', { key: fc.constant('frozen'), value: fc.constantFrom('on', 'off') }),
-  wish('env/set', { key: fc.constant('voters'), value: fc.constantFrom('auto', 'h1', 'h1 h3 h4') }),
-  wish('lease/freeze', { name: fc.constantFrom('lone', 'goods') }),
-  wish('lease/unfreeze', { name: fc.constantFrom('lone', 'goods') }),
-  wish('history/undo', { hash: fc.nat({ max: 5 }).map((newest) => ({ newest })) }),
-  wish('storage/begin', { name: fc.constantFrom('docs', 'goods'), on: host }),
+  request('service/start', { service }),
+  request('service/stop', { service }),
+  request('service/restart', { service }),
+  request('host/set', { host, pairs: fc.array(pair, { maxLength: 2 }) }),
+  request('host/set', { host, frozen: fc.constantFrom('on', 'off') }),
+  request('host/rename', { host, name: fc.constantFrom('h1', 'h2', 'alpha', 'beta') }),
+  request('host/drain', { host, partly: flag }),
+  request('host/undrain', { host }),
+  request('host/remove', { host, force: flag }),
+  request('role/add', { hosts, roles: fc.array(role, { minLength: 1, maxLength: 2 }) }),
+  request('role/rm', { hosts, roles: fc.array(role, { minLength: 1, maxLength: 2 }) }),
+  request('role/create', { role, isDedicated: flag }),
+  request('role/delete', { role }),
+  request('env/set', { key: fc.constant('frozen'), value: fc.constantFrom('on', 'off') }),
+  request('env/set', {
+    key: fc.constant('voters'),
+    value: fc.constantFrom('auto', 'h1', 'h1 h3 h4'),
+  }),
+  request('lease/freeze', { name: fc.constantFrom('lone', 'goods') }),
+  request('lease/unfreeze', { name: fc.constantFrom('lone', 'goods') }),
+  request('history/undo', { hash: fc.nat({ max: 5 }).map((newest) => ({ newest })) }),
+  request('storage/begin', { name: fc.constantFrom('docs', 'goods'), on: host }),
   fc
     .record({
       image: fc.constantFrom('site:1', 'site:2'),
@@ -238,7 +241,7 @@ const wishes: fc.Arbitrary<Wish | 'crash' | 'start'> = fc.oneof(
     })),
 );
 
-const beginning: readonly Wish[] = [
+const beginning: readonly OperatorRequest[] = [
   { name: 'env/set', params: { key: 'level', value: String(knownLevel) } },
   { name: 'role/add', params: { hosts: { all: [0, 1, 2] }, roles: ['db'] } },
   { name: 'role/rm', params: { hosts: { all: [0] }, roles: ['web'] } },
@@ -246,7 +249,7 @@ const beginning: readonly Wish[] = [
 ];
 
 /** Converts generated parameters to the form that an operator would pass. */
-function paramsOf(cluster: Cluster, { params }: Wish): object {
+function paramsOf(cluster: Cluster, { params }: OperatorRequest): object {
   const named = (value: unknown): unknown => {
     if (typeof value !== 'object' || value === null) return value;
     if ('index' in value) return cluster.hostId(value.index as number);
@@ -256,7 +259,7 @@ function paramsOf(cluster: Cluster, { params }: Wish): object {
   return Object.fromEntries(Object.entries(params).map(([key, value]) => [key, named(value)]));
 }
 
-async function check(cluster: Cluster, one: Wish): Promise<void> {
+async function check(cluster: Cluster, one: OperatorRequest): Promise<void> {
   const params = paramsOf(cluster, one);
   const { node } = cluster;
   const before = cluster.state();
@@ -267,7 +270,7 @@ async function check(cluster: Cluster, one: Wish): Promise<void> {
   // A dry run of undo lists what cannot be reverted and why, whereas the real undo fails.
   if (one.name === 'history/undo' && 'answer' in seen && seen.answer.changed === 0) return;
   if ('error' in seen || 'error' in done) {
-    expect(wordsOf(seen)).toEqual(wordsOf(done));
+    expect(describeOutcome(seen)).toEqual(describeOutcome(done));
     expect(cluster.state()).toEqual(before);
     return;
   }
@@ -281,14 +284,14 @@ async function check(cluster: Cluster, one: Wish): Promise<void> {
     expect(planOf(a)).toHaveProperty('inputHash', now?.plan.inputHash);
 }
 
-function wordsOf(outcome: Outcome): unknown {
+function describeOutcome(outcome: Outcome): unknown {
   if ('answer' in outcome) return 'it was done';
   const { error } = outcome;
   return error instanceof ClusterError ? [error.code, error.message] : error;
 }
 
 /** Creates a cluster with running services. */
-async function begun(seed: number): Promise<Cluster> {
+async function createRunningCluster(seed: number): Promise<Cluster> {
   const cluster = new Cluster(seed);
   cluster.world.converge({ withinMs: 10_000 });
   cluster.settle(1_000);
@@ -298,13 +301,13 @@ async function begun(seed: number): Promise<Cluster> {
 }
 
 test('performs exactly the changes that the dry run reported', async () => {
-  const runs = extent({ quick: 6, full: 15, soak: 100 });
+  const runs = testSize({ quick: 6, full: 15, soak: 100 });
   await fc.assert(
     fc.asyncProperty(
       fc.nat(),
-      fc.array(wishes, { minLength: 15, maxLength: 25 }),
+      fc.array(requests, { minLength: 15, maxLength: 25 }),
       async (seed, all) => {
-        const cluster = await begun(seed);
+        const cluster = await createRunningCluster(seed);
         for (const one of all) {
           const { world } = cluster;
           if (one === 'crash' && world.up().length > 2) world.crash(world.up().at(-1) ?? 1);
@@ -320,7 +323,7 @@ test('performs exactly the changes that the dry run reported', async () => {
 }, 600_000);
 
 test('keeps dry runs accurate while hosts with data are removed one by one', async () => {
-  const cluster = await begun(1);
+  const cluster = await createRunningCluster(1);
   cluster.settle(10_000);
   const homes = cluster.node.effectivePlacements();
   const home = homes.find(({ serviceName }) => serviceName === 'mail')?.host;
@@ -337,8 +340,8 @@ test('keeps dry runs accurate while hosts with data are removed one by one', asy
 });
 
 test('shows the new rollback target in a dry run as soon as a rollout completes, before the plan records it', async () => {
-  const cluster = await begun(1);
-  const apply = (image: string): Wish => ({
+  const cluster = await createRunningCluster(1);
+  const apply = (image: string): OperatorRequest => ({
     name: 'desired/apply',
     params: { text: file(image, 1, ''), source: 'site.yaml' },
   });

@@ -6,15 +6,15 @@ import { posix } from 'node:path';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { parseDesiredFile } from '../../crdt/file/desired-file.ts';
-import type { GivenFile } from '../../crdt/files/model.ts';
-import { contentOf } from '../../daemon/plan/files/fill-files.ts';
-import type { Content } from '../../daemon/plan/files/fill-files.ts';
+import type { ResolvedFile } from '../../crdt/files/model.ts';
+import { contentOf } from '../../daemon/plan/files/file-content.ts';
+import type { Content } from '../../daemon/plan/files/file-content.ts';
 import { namesIn } from '../../daemon/plan/files/liquid.ts';
 
 const making = { onChange: 'restart', mode: '0644', owner: 'root', drift: 'restore' } as const;
 
 function filled(template: string, value = 'v', meta: Record<string, string> = {}): Content {
-  const file: GivenFile = { name: 'one', template, ...making };
+  const file: ResolvedFile = { name: 'one', template, ...making };
   const given = { values: [['a.b', value] as const], services: [], files: [file] };
   return contentOf(file, given, { env: 'prod', name: 'h1', meta });
 }

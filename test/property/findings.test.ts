@@ -3,11 +3,11 @@ import fc from 'fast-check';
 import { beforeAll, expect, test } from 'vitest';
 import { findingsIn } from '../../daemon/live/findings.ts';
 import { snapshotOf } from '../../daemon/live/snapshot.ts';
-import { RowMemory } from '../../daemon/operations/row-memory.ts';
+import { RowCache } from '../../daemon/operations/row-cache.ts';
 import { situationOf } from '../../daemon/operations/overview/situation.ts';
 import { differencesIn } from '../../daemon/operations/overview/status.ts';
-import { hostNames, Trouble } from '../unit/live/troubled.ts';
-import { extent } from '../run/extent.ts';
+import { hostNames, FakeCluster } from '../unit/live/fake-cluster.ts';
+import { testSize } from '../run/test-size.ts';
 
 const services = ['site', 'agent', 'db', 'shop', 'queue', 'wiki', 'mail'];
 const host = fc.constantFrom(...hostNames);
@@ -48,48 +48,48 @@ const alerts = fc.constantFrom(
   ['of-a-later-release', 'something'],
 );
 
-type Blow = (world: Trouble) => void;
+type Failure = (world: FakeCluster) => void;
 
 /** Generates one failure. */
-const blow: fc.Arbitrary<Blow> = fc.oneof(
+const failure: fc.Arbitrary<Failure> = fc.oneof(
   other.map(
-    (name): Blow =>
+    (name): Failure =>
       ({ node }) =>
         node.kill(name),
   ),
-  other.map((name): Blow => ({ node }) => {
+  other.map((name): Failure => ({ node }) => {
     node.host(name).liveness = 'suspect';
     node.silentForMs.set(name, 3_000);
   }),
   host.map(
-    (name): Blow =>
+    (name): Failure =>
       ({ node }) =>
         node.setHostFact(name, { isReady: false }),
   ),
   host.map(
-    (name): Blow =>
+    (name): Failure =>
       ({ node }) =>
         node.setHostFact(name, { isLeaving: true }),
   ),
-  host.map((name): Blow => ({ node }) => {
+  host.map((name): Failure => ({ node }) => {
     node.host(name).roles = [];
   }),
   fc.tuple(service, saying, host).map(
-    ([name, said, where]): Blow =>
+    ([name, said, where]): Failure =>
       (world) =>
         world.say(name, said, where),
   ),
   fc.tuple(service, saying).map(
-    ([name, said]): Blow =>
+    ([name, said]): Failure =>
       (world) =>
         world.say(name, said),
   ),
   host.map(
-    (name): Blow =>
+    (name): Failure =>
       ({ node }) =>
         node.setInstances(name, []),
   ),
-  host.map((name): Blow => ({ node }) => {
+  host.map((name): Failure => ({ node }) => {
     node.setInstances(name, [
       { instance: 'ghost-0' },
       { instance: 'db-0' },
@@ -97,31 +97,31 @@ const blow: fc.Arbitrary<Blow> = fc.oneof(
     ]);
   }),
   fc.tuple(fc.constantFrom('db', 'shopdata', 'vault'), fc.option(host)).map(
-    ([lease, holder]): Blow =>
+    ([lease, holder]): Failure =>
       (world) =>
         world.hold(lease, holder),
   ),
   fc.tuple(alerts, host, fc.nat(100_000)).map(
-    ([[kind = '', subject = ''], by, sinceMs]): Blow =>
+    ([[kind = '', subject = ''], by, sinceMs]): Failure =>
       (world) =>
         world.alert(kind, subject, sinceMs, by),
   ),
   other.map(
-    (name): Blow =>
+    (name): Failure =>
       ({ leases, node }) =>
-        void leases.deaf.add(node.host(name).id),
+        void leases.unreachableVoters.add(node.host(name).id),
   ),
-  fc.constant<Blow>(({ leases, node }) => {
-    for (const name of hostNames.slice(1)) leases.deaf.add(node.host(name).id);
+  fc.constant<Failure>(({ leases, node }) => {
+    for (const name of hostNames.slice(1)) leases.unreachableVoters.add(node.host(name).id);
   }),
-  fc.constant<Blow>((world) => world.conflict('service site', '/image')),
+  fc.constant<Failure>((world) => world.conflict('service site', '/image')),
   host.map(
-    (name): Blow =>
+    (name): Failure =>
       (world) =>
         world.event({ kind: 'plugin.disabled', text: 'plugin names is off' }, name),
   ),
   host.map(
-    (name): Blow =>
+    (name): Failure =>
       (world) =>
         world.event(
           {
@@ -135,10 +135,10 @@ const blow: fc.Arbitrary<Blow> = fc.oneof(
 );
 
 /** Writing documents is slow, so each cluster is created once and its status facts are restored after each run. */
-const worlds: Trouble[] = [];
+const worlds: FakeCluster[] = [];
 beforeAll(async () => {
   const [plain, edited, frozen, stopped, tight] = await Promise.all(
-    Array.from({ length: 5 }, () => Trouble.make()),
+    Array.from({ length: 5 }, () => FakeCluster.make()),
   );
   if (!plain || !edited || !frozen || !stopped || !tight) throw new Error('five were made');
   const mail = 'apiVersion: trellis/v1\nservices: { mail: { role: web, image: demo/mail:1 } }\n';
@@ -151,16 +151,16 @@ beforeAll(async () => {
   worlds.push(plain, edited, frozen, stopped, tight);
 });
 
-const blows = fc.tuple(fc.nat(4), fc.array(blow, { maxLength: 6 }));
+const failures = fc.tuple(fc.nat(4), fc.array(failure, { maxLength: 6 }));
 
 test('has a finding for every difference in `status`, with a stable ID and text while nothing changes', () => {
   const met = new Set<string>();
   fc.assert(
-    fc.property(blows, ([at, all]) => {
-      const world = worlds[at] as Trouble;
+    fc.property(failures, ([at, all]) => {
+      const world = worlds[at] as FakeCluster;
       const restore = world.keep();
       try {
-        for (const strike of all) strike(world);
+        for (const inject of all) inject(world);
         const seen = world.look();
         const findings = findingsIn(seen);
         const told = new Set(
@@ -184,8 +184,8 @@ test('has a finding for every difference in `status`, with a stable ID and text 
     }),
     // Quick runs use a fixed seed, because so few random cases would not always cover every kind.
     {
-      numRuns: extent({ quick: 300, full: 1_000, soak: 3_000 }),
-      seed: extent({ quick: 1, full: Date.now() }),
+      numRuns: testSize({ quick: 300, full: 1_000, soak: 3_000 }),
+      seed: testSize({ quick: 1, full: Date.now() }),
     },
   );
   // Every kind of difference that `status` can report was covered.
@@ -205,24 +205,24 @@ test('has a finding for every difference in `status`, with a stable ID and text 
 });
 
 test('produces the same snapshot with and without cached rows', () => {
-  const memories = worlds.map(() => new RowMemory());
+  const memories = worlds.map(() => new RowCache());
   fc.assert(
-    fc.property(blows, ([at, all]) => {
-      const world = worlds[at] as Trouble;
+    fc.property(failures, ([at, all]) => {
+      const world = worlds[at] as FakeCluster;
       const { node, leases } = world;
       const restore = world.keep();
       try {
-        for (const strike of all) {
-          strike(world);
-          const memory = memories[at] as RowMemory;
+        for (const inject of all) {
+          inject(world);
+          const memory = memories[at] as RowCache;
           const seen = situationOf(node, node.wallMs, leases, memory);
-          const anew = snapshotOf(node, situationOf(node, node.wallMs, leases));
-          expect(snapshotOf(node, seen, memory)).toEqual(anew);
+          const uncached = snapshotOf(node, situationOf(node, node.wallMs, leases));
+          expect(snapshotOf(node, seen, memory)).toEqual(uncached);
         }
       } finally {
         restore();
       }
     }),
-    { numRuns: extent({ quick: 60, full: 200, soak: 1_000 }) },
+    { numRuns: testSize({ quick: 60, full: 200, soak: 1_000 }) },
   );
 });

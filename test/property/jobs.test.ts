@@ -12,7 +12,7 @@ import { JobScheduler, jobsTopic } from '../../daemon/exclusive/jobs.ts';
 import type { HoldOptions, WithLease } from '../../daemon/exclusive/hold.ts';
 import type { FactEntry } from '../../daemon/node-api.ts';
 import type { Clock, Timer } from '../../daemon/ports.ts';
-import { extent } from '../run/extent.ts';
+import { testSize } from '../run/test-size.ts';
 import { SimRandom } from '../sim/sim-random.ts';
 import { settled } from '../unit/reconcile/manual-clock.ts';
 
@@ -292,7 +292,7 @@ test('never starts a scheduled run twice or overlaps runs, and resumes after the
       expect(new Set(ticks).size).toBe(ticks.length);
       expect(world.started.length - before).toBeGreaterThanOrEqual(4);
     }),
-    { numRuns: extent({ quick: 40, full: 200, soak: 1_000 }) },
+    { numRuns: testSize({ quick: 40, full: 200, soak: 1_000 }) },
   );
 }, 300_000);
 

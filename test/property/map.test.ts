@@ -2,22 +2,22 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { HostState } from '../../daemon/operations/hosts/host-answers.ts';
 import type { WorkState } from '../../daemon/operations/services/service-answers.ts';
-import type { MapAnswer, MapPlace } from '../../daemon/map/answer.ts';
+import type { MapAnswer, MapBounds } from '../../daemon/map/response.ts';
 import { widthOnScreen } from '../../daemon/map/helvetica.ts';
-import type { Known, KnownHost, KnownService, KnownStorage } from '../../daemon/map/known.ts';
-import { formats, pdfOf } from '../../daemon/map/pdf.ts';
-import { mapOf, mapPages } from '../../daemon/map/places.ts';
+import type { MapInput, KnownHost, KnownService, KnownStorage } from '../../daemon/map/input.ts';
+import { formats, renderPdf } from '../../daemon/map/pdf.ts';
+import { layoutMap, mapPages } from '../../daemon/map/layout.ts';
 import {
   nameFont,
   nameLine,
   padding,
-  signWidth,
+  iconWidth,
   stateLine,
   textFont,
   textLine,
   textWidth,
 } from '../../daemon/map/sizes.ts';
-import { svgOf } from '../../daemon/map/svg.ts';
+import { renderSvg } from '../../daemon/map/svg.ts';
 import { madeAt } from '../unit/map/clusters.ts';
 
 const name = fc.oneof(
@@ -61,10 +61,10 @@ const host: fc.Arbitrary<KnownHost> = fc.record({
 });
 
 /** Generates the dynamic part of the map: where services run, who holds their leases and their status. */
-function stirred(
+function dynamicState(
   hosts: readonly string[],
   work: { services: readonly KnownService[]; storage: readonly KnownStorage[] },
-): fc.Arbitrary<Pick<Known, 'services' | 'storage'>> {
+): fc.Arbitrary<Pick<MapInput, 'services' | 'storage'>> {
   const some = fc.subarray([...hosts]);
   const one = hosts.length === 0 ? fc.constant(null) : fc.constantFrom(null, ...hosts);
   const lease = fc.record({ holder: one, next: some });
@@ -84,7 +84,7 @@ function stirred(
   return fc.record({ services: fc.tuple(...services), storage: fc.tuple(...storage) });
 }
 
-const known: fc.Arbitrary<Known> = fc
+const known: fc.Arbitrary<MapInput> = fc
   .record({
     hosts: fc.uniqueArray(host, {
       minLength: 1,
@@ -118,7 +118,7 @@ const known: fc.Arbitrary<Known> = fc
       services: services.map((one) => ({ ...one, condition: 'down' as const, running: 0, on: [] })),
       storage: storage.map((one) => ({ ...one, activeOn: null, others: [] })),
     };
-    return stirred(namesOf(hosts), still).map((work) => ({
+    return dynamicState(namesOf(hosts), still).map((work) => ({
       cluster: 'shop',
       env: 'prod',
       at: madeAt,
@@ -136,13 +136,13 @@ function shuffled<T>(items: readonly T[]): fc.Arbitrary<T[]> {
   return fc.shuffledSubarray([...items], { minLength: items.length });
 }
 
-function isApart(a: MapPlace, b: MapPlace): boolean {
+function isApart(a: MapBounds, b: MapBounds): boolean {
   return (
     a.x + a.width <= b.x || b.x + b.width <= a.x || a.y + a.height <= b.y || b.y + b.height <= a.y
   );
 }
 
-function isInside(inner: MapPlace, outer: MapPlace): boolean {
+function isInside(inner: MapBounds, outer: MapBounds): boolean {
   return (
     inner.x >= outer.x &&
     inner.y >= outer.y &&
@@ -170,14 +170,14 @@ function expectOrder({ lanes, boxes, width, height }: MapAnswer): void {
 test('draws every host once, without overlapping boxes or overflowing text', () => {
   fc.assert(
     fc.property(known, fc.boolean(), (given, isWhole) => {
-      const map = mapOf(given, { isWhole });
+      const map = layoutMap(given, { isWhole });
       expectOrder(map);
       for (const { title, state, facts } of map.boxes) {
         for (const line of title)
           expect(widthOnScreen(line.trimEnd(), nameFont)).toBeLessThanOrEqual(textWidth);
         for (const line of facts.flat())
           expect(widthOnScreen(line.trimEnd(), textFont)).toBeLessThanOrEqual(textWidth);
-        expect(widthOnScreen(state, textFont)).toBeLessThanOrEqual(textWidth - signWidth);
+        expect(widthOnScreen(state, textFont)).toBeLessThanOrEqual(textWidth - iconWidth);
       }
       const hosts = map.boxes.filter(({ kind }) => kind === 'host');
       const folded = map.boxes.filter(({ kind }) => kind === 'hosts');
@@ -221,10 +221,10 @@ test('produces identical output for any order of its input', () => {
   );
   fc.assert(
     fc.property(orders, ([one, other]) => {
-      expect(svgOf(mapOf(other))).toBe(svgOf(mapOf(one)));
-      expect(JSON.stringify(mapOf(other))).toBe(JSON.stringify(mapOf(one)));
+      expect(renderSvg(layoutMap(other))).toBe(renderSvg(layoutMap(one)));
+      expect(JSON.stringify(layoutMap(other))).toBe(JSON.stringify(layoutMap(one)));
       const [a, b] = [one, other].map((given) =>
-        pdfOf(mapPages(given, {}, formats.a4), formats.a4),
+        renderPdf(mapPages(given, {}, formats.a4), formats.a4),
       );
       expect(b).toBe(a);
     }),
@@ -240,7 +240,7 @@ test('keeps the layout unchanged when hosts die and services move', () => {
   ];
   const later = known.chain((before) =>
     fc
-      .tuple(stirred(namesOf(before.hosts), before), fc.infiniteStream(hostState))
+      .tuple(dynamicState(namesOf(before.hosts), before), fc.infiniteStream(hostState))
       .map(([work, states]) => {
         const hosts = before.hosts.map((one) => {
           const { value: state } = states.next();
@@ -251,7 +251,9 @@ test('keeps the layout unchanged when hosts die and services move', () => {
   );
   fc.assert(
     fc.property(later, fc.boolean(), ([before, after], isWhole) => {
-      expect(placesOf(mapOf(after, { isWhole }))).toEqual(placesOf(mapOf(before, { isWhole })));
+      expect(placesOf(layoutMap(after, { isWhole }))).toEqual(
+        placesOf(layoutMap(before, { isWhole })),
+      );
     }),
     { numRuns: 100 },
   );

@@ -3,22 +3,22 @@ import { expect, test } from 'vitest';
 import type { NodeId } from '../../crdt/ids.ts';
 import { defaultConfig } from '../../daemon/config.ts';
 import { Membership, type StatusChange } from '../../daemon/membership/membership.ts';
-import { parseBody, toBody, type Message, type Rumour } from '../../daemon/membership/messages.ts';
+import { parseBody, toBody, type Message, type Rumor } from '../../daemon/membership/messages.ts';
 import { SimRandom } from '../sim/sim-random.ts';
 
 const self = '00'.repeat(32) as NodeId;
 const roster = ['aa', 'bb', 'cc', 'dd'].map((pair) => pair.repeat(32) as NodeId);
-const stranger = 'ee'.repeat(32) as NodeId;
+const nonMember = 'ee'.repeat(32) as NodeId;
 const quiet = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} };
 
-const node = fc.constantFrom(self, ...roster, stranger);
-const rumour: fc.Arbitrary<Rumour> = fc.record({
+const node = fc.constantFrom(self, ...roster, nonMember);
+const rumor: fc.Arbitrary<Rumor> = fc.record({
   node,
   status: fc.constantFrom('alive', 'suspect', 'dead', 'left'),
   incarnation: fc.nat(4),
   from: fc.option(node),
 });
-const r = fc.array(rumour, { maxLength: 4 });
+const r = fc.array(rumor, { maxLength: 4 });
 const q = fc.nat(20);
 const i = fc.nat(5);
 const message: fc.Arbitrary<Message> = fc.oneof(
@@ -91,9 +91,9 @@ test('respects incarnation numbers and schedules finitely many ticks for any inc
 
 test('parses or rejects any message from a peer without throwing', () => {
   fc.assert(
-    fc.property(fc.anything(), fc.anything(), (body, rumours) => {
+    fc.property(fc.anything(), fc.anything(), (body, rumors) => {
       parseBody(body);
-      parseBody({ k: 'gossip', r: rumours });
+      parseBody({ k: 'gossip', r: rumors });
     }),
   );
 });

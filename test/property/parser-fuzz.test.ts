@@ -16,11 +16,11 @@ import { parseWindows } from '../../crdt/window-text.ts';
 import { FrameDecoder } from '../../daemon/lease/wire/codec.ts';
 import { FramedStream } from '../../daemon/net/framed-stream.ts';
 import { decodeHello } from '../../daemon/net/hello.ts';
-import { fill, namesIn } from '../../daemon/plan/files/liquid.ts';
+import { renderTemplate, namesIn } from '../../daemon/plan/files/liquid.ts';
 import { nextTime } from '../../daemon/plan/schedule-times.ts';
 import { decodeMessage } from '../../daemon/replication/wire.ts';
 import { withinBudget } from '../fuzz-budget.ts';
-import { extent } from '../run/extent.ts';
+import { testSize } from '../run/test-size.ts';
 import { read, service } from '../unit/compose/project.ts';
 
 const frameBytesMax = 4 << 20;
@@ -213,7 +213,10 @@ const parsers: Readonly<Record<string, Parser>> = {
       ' or ',
     ],
     charsMax: inlineBytesMax,
-    parse: (input) => [...faultsOf(namesIn(input)), ...faultsOf(fill(input, { a: 'a' }).content)],
+    parse: (input) => [
+      ...faultsOf(namesIn(input)),
+      ...faultsOf(renderTemplate(input, { a: 'a' }).content),
+    ],
   },
   'peer messages': {
     pieces: cborPieces,
@@ -285,13 +288,13 @@ describe.each(Object.entries(parsers))('parser for %s', (_name, parser) => {
   };
 
   test('handles short inputs within the time budget', () => {
-    const numRuns = extent({ quick: 50, full: 1_000, soak: 30_000 });
+    const numRuns = testSize({ quick: 50, full: 1_000, soak: 30_000 });
     fc.assert(fc.property(few(12), check), { seed: 33, numRuns });
   });
 
   test('handles repetitive inputs of the maximum size within the time budget', () => {
     const input = fc.tuple(few(3), few(3), few(2)).map((parts) => repeated(parts, charsMax));
-    const numRuns = extent({ quick: 2, full: 60, soak: 600 });
+    const numRuns = testSize({ quick: 2, full: 60, soak: 600 });
     fc.assert(fc.property(fc.noBias(input), check), { seed: 33, numRuns, endOnFailure: true });
     for (const parts of known) check(repeated(parts, charsMax));
   }, 900_000);

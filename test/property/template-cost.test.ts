@@ -2,18 +2,18 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { inlineBytesMax } from '../../crdt/files/model.ts';
-import type { GivenFile } from '../../crdt/files/model.ts';
-import { fileFaults } from '../../daemon/plan/files/file-faults.ts';
-import { fill, namesIn } from '../../daemon/plan/files/liquid.ts';
+import type { ResolvedFile } from '../../crdt/files/model.ts';
+import { fileErrors } from '../../daemon/plan/files/file-errors.ts';
+import { renderTemplate, namesIn } from '../../daemon/plan/files/liquid.ts';
 import { withinBudget } from '../fuzz-budget.ts';
-import { extent } from '../run/extent.ts';
+import { testSize } from '../run/test-size.ts';
 import { hostOf, inputsOf, serviceOf } from './plan/plan-arbitraries.ts';
 
 const config = Object.fromEntries(Array.from({ length: 2_000 }, (_, at) => [`v${at}`, `${at}`]));
 
 function render(template: string): string {
   withinBudget(template, () => namesIn(template));
-  const { content } = withinBudget(template, () => fill(template, { config }));
+  const { content } = withinBudget(template, () => renderTemplate(template, { config }));
   return 'text' in content ? content.text : `error: ${content.fault}`;
 }
 
@@ -82,7 +82,7 @@ test('renders a large ordinary template within the limits', () => {
 
 test('rejects a plan whose templates are too expensive in total', () => {
   const making = { onChange: 'restart', mode: '0644', owner: 'root', drift: 'restore' } as const;
-  const file: GivenFile = { name: 'one', template: '{% assign a = (1..400000) %}', ...making };
+  const file: ResolvedFile = { name: 'one', template: '{% assign a = (1..400000) %}', ...making };
   const faults = (services: number, hosts: number): readonly string[] => {
     const inputs = inputsOf(
       Array.from({ length: services }, (_, at) => ({
@@ -91,7 +91,7 @@ test('rejects a plan whose templates are too expensive in total', () => {
       })),
       Array.from({ length: hosts }, (_, at) => hostOf(at)),
     );
-    return withinBudget(`${services} services`, () => fileFaults(inputs));
+    return withinBudget(`${services} services`, () => fileErrors(inputs));
   };
   expect(faults(1, 100)).toEqual([]);
   expect(faults(100, 1)).toEqual([expect.stringContaining('exceed the work limit')]);
@@ -131,6 +131,6 @@ test('renders generated templates over large values in time and with the same re
       const template = list + text + pattern + blanks + loop(body);
       expect(render(template)).toBe(render(template));
     }),
-    { seed: 33, numRuns: extent({ quick: 5, full: 100, soak: 3_000 }), endOnFailure: true },
+    { seed: 33, numRuns: testSize({ quick: 5, full: 100, soak: 3_000 }), endOnFailure: true },
   );
 }, 900_000);

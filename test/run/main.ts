@@ -27,7 +27,7 @@ const isSoak = typed.includes('--soak');
 const { revision, isFull, args } = parse(
   typed.map((word) => (word === '--soak' ? '--full' : word)),
 );
-const jobs = choose();
+const jobs = selectJobs();
 needPackages(packagesOf(jobs), 'the tests');
 const isRoot = process.getuid?.() === 0;
 const interrupt = new AbortController();
@@ -36,7 +36,7 @@ const startMs = performance.now();
 const results = await runAll(jobs, runOne, machineLimits);
 // Clean up the files and cgroups left by the shared cluster and by interrupted jobs.
 if (isRoot && jobs.some(isE2e)) await cleanUpAbandoned();
-process.exitCode = summarise(results);
+process.exitCode = summarize(results);
 
 function parse(words: readonly string[]): {
   revision: string | null;
@@ -56,7 +56,7 @@ function parse(words: readonly string[]): {
   };
 }
 
-function choose(): Job[] {
+function selectJobs(): Job[] {
   const all = globSync('test/**/*.test.ts', { cwd: root }).toSorted();
   if (args.length > 0)
     return args.every((word) => all.includes(word))
@@ -109,7 +109,7 @@ function elapsed(): string {
 }
 
 /** Prints the summary of a test run and returns the exit code. A run without any tests counts as a failure. */
-function summarise(all: readonly Result[]): number {
+function summarize(all: readonly Result[]): number {
   const passed = all.reduce((sum, result) => sum + result.passed, 0);
   const failed = all.reduce((sum, result) => sum + result.failed, 0);
   const durations = all.flatMap((result) => result.durations).toSorted((a, b) => b.ms - a.ms);

@@ -17,18 +17,18 @@ export type Sources = ReadonlyMap<string, string>;
 export type Areas = Readonly<Record<string, readonly string[]>>;
 
 /** Changes to these files affect every test. */
-const concernsAll =
+const affectsAll =
   /^(package(-lock)?\.json|tsconfig\.json|vitest\.config\.ts|\.npmrc|test\/testbed\/(use|work-tree)-build\.ts)$/;
 
 /** These tests check all files in the project, whatever they import. */
-const concernedByAll = /^test\/unit\/house\//;
+const alwaysAffected = /^test\/unit\/house\//;
 
 const isE2e = (file: string): boolean => file.startsWith('test/e2e/');
 
 export function testsSince(changed: readonly string[], sources: Sources, areas: Areas): string[] {
   const tests = [...sources.keys()].filter((file) => file.endsWith('.test.ts')).toSorted();
-  if (changed.some((file) => concernsAll.test(file))) return tests;
-  const named = namedBy(sources);
+  if (changed.some((file) => affectsAll.test(file))) return tests;
+  const named = referencesByFile(sources);
   const concerned = new Set(changed.flatMap((file) => e2eOf(file, areas) ?? tests.filter(isE2e)));
   const isReached = (test: string): boolean => {
     if (!isE2e(test)) return reaches(test, changed, (file) => named.get(file) ?? []);
@@ -36,7 +36,7 @@ export function testsSince(changed: readonly string[], sources: Sources, areas: 
       (named.get(file) ?? []).filter((one) => one.startsWith('test/'));
     return concerned.has(test) || reaches(test, changed, inTests);
   };
-  return tests.filter((test) => concernedByAll.test(test) || isReached(test));
+  return tests.filter((test) => alwaysAffected.test(test) || isReached(test));
 }
 
 /** Returns the end-to-end tests that a file affects, or null if none of its parent folders is in the table. */
@@ -65,7 +65,7 @@ function reaches(
 }
 
 /** Maps each file to the files that it references. A reference to a folder covers everything in it. */
-function namedBy(sources: Sources): Map<string, string[]> {
+function referencesByFile(sources: Sources): Map<string, string[]> {
   const inDir = new Map<string, string[]>();
   for (const file of sources.keys())
     for (let dir = path.dirname(file); dir !== '.'; dir = path.dirname(dir))

@@ -147,12 +147,12 @@ function hasFailedOutsideTests(file: FileReport): boolean {
  */
 function failuresOf(file: FileReport): string[] {
   const name = path.relative(root, file.name);
-  if (hasFailedOutsideTests(file)) return [`${name}: ${begin(file.message)}`];
+  if (hasFailedOutsideTests(file)) return [`${name}: ${firstLine(file.message)}`];
   return file.assertionResults
     .filter((result) => result.status === 'failed')
-    .map((result) => `${name} > ${result.fullName}: ${begin(result.failureMessages[0])}`);
+    .map((result) => `${name} > ${result.fullName}: ${firstLine(result.failureMessages[0])}`);
 }
 
-function begin(message = ''): string {
+function firstLine(message = ''): string {
   return (message.split('\n', 1)[0] ?? '').slice(0, 300);
 }

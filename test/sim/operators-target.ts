@@ -6,7 +6,7 @@ import { seal } from '../../crdt/records.ts';
 import type { AnyRecord } from '../../crdt/records.ts';
 import type { TrellisNode } from '../../daemon/node.ts';
 import type { KeyPair } from '../../daemon/ports.ts';
-import type { Signer } from '../../daemon/replication/standing.ts';
+import type { Signer } from '../../daemon/replication/authorization.ts';
 import { hex } from '../../crdt/ids.ts';
 import { documentsDifference } from './checkers/equal-documents.ts';
 import type { SimRandom } from './sim-random.ts';
@@ -59,7 +59,7 @@ class Workload {
       this.#world.scheduler.after(this.#random.between(0, 2 * everyMs), next);
     };
     this.#world.scheduler.after(everyMs, next);
-    this.#world.scheduler.after(forMs, () => this.#decide());
+    this.#world.scheduler.after(forMs, () => this.#resolveDisputes());
   }
 
   #act(): void {
@@ -102,12 +102,12 @@ class Workload {
   }
 
   /** Keeps resolving disputes between operators with the recovery key until none remain. */
-  #decide(): void {
+  #resolveDisputes(): void {
     const [index] = this.#world.up();
     const replica = index === undefined ? null : this.#world.node(index).node.replica;
-    const standing = replica?.roster.standing();
-    if (index !== undefined && replica !== null && standing !== undefined) {
-      const whom = names.toReversed().find((name) => standing.isDisputed(this.#idOf(name)));
+    const authorization = replica?.roster.standing();
+    if (index !== undefined && replica !== null && authorization !== undefined) {
+      const whom = names.toReversed().find((name) => authorization.isDisputed(this.#idOf(name)));
       if (whom !== undefined) {
         const id = this.#idOf(whom);
         const knew = replica.knownOf({ operator: id });
@@ -115,7 +115,7 @@ class Workload {
         this.#world.node(index).node.addRecord(signed(record, this.#world.kit.authority));
       }
     }
-    this.#world.scheduler.after(settleEveryMs, () => this.#decide());
+    this.#world.scheduler.after(settleEveryMs, () => this.#resolveDisputes());
   }
 
   judge(): void {

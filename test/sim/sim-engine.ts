@@ -8,7 +8,7 @@
 import type { ObjectId } from '../../crdt/ids.ts';
 import type { InstanceFact, InstancesFact } from '../../crdt/facts/instances-fact.ts';
 import type { DesiredInstance, Replacement } from '../../plugins/api.ts';
-import { qualityOf } from './sim-image.ts';
+import { imageBehavior } from './sim-image.ts';
 import type { SimRandom } from './sim-random.ts';
 import type { Scheduler } from './scheduler.ts';
 
@@ -25,12 +25,12 @@ interface Container {
   sinceMs: number;
 }
 
-/** The phase of replacing an outdated instance (see `#look`). */
-type Work = 'beside' | 'leaving' | 'trial';
+/** The phase of replacing an outdated instance (see `#reconcile`). */
+type ReplacementPhase = 'beside' | 'leaving' | 'trial';
 
-type Refusal = NonNullable<InstanceFact['refused']>;
+type RejectedRevision = NonNullable<InstanceFact['refused']>;
 
-interface Place {
+interface Slot {
   wanted: DesiredInstance;
   /** The container that receives traffic. */
   main: Container;
@@ -39,9 +39,9 @@ interface Place {
    * trial (stop-first).
    */
   other: Container | null;
-  work: Work | null;
+  work: ReplacementPhase | null;
   workSinceMs: number;
-  refused: Refusal | null;
+  refused: RejectedRevision | null;
   /** Whether the instance was ready before its replacement started. */
   hasServed: boolean;
   /** Whether the instance was ready and is now unavailable because it is being replaced. */
@@ -57,7 +57,7 @@ export interface EngineChange {
 }
 
 /** The actual state of an instance, regardless of what its host has reported. */
-export interface TrueInstance {
+export interface ActualInstance {
   readonly instance: string;
   readonly serviceId: ObjectId;
   readonly slot: string;
@@ -118,9 +118,9 @@ export class SimEngine implements Engine {
   readonly #options: EngineOptions;
   readonly #scheduler: Scheduler;
   readonly #random: SimRandom;
-  readonly #places = new Map<string, Place>();
+  readonly #slots = new Map<string, Slot>();
   #containers = 0;
-  #truth: readonly TrueInstance[] | null = null;
+  #truth: readonly ActualInstance[] | null = null;
   #boots = 0;
   isOn = true;
   listener: (() => void) | null = null;
@@ -133,22 +133,22 @@ export class SimEngine implements Engine {
 
   running(): readonly string[] {
     if (!this.isOn) return [];
-    return [...this.#places].filter(([, place]) => isRunning(place)).map(([name]) => name);
+    return [...this.#slots].filter(([, place]) => isRunning(place)).map(([name]) => name);
   }
 
   names(): readonly string[] {
-    return [...this.#places.keys()];
+    return [...this.#slots.keys()];
   }
 
   start(name: string, wanted: DesiredInstance): void {
-    const place = this.#places.get(name);
+    const place = this.#slots.get(name);
     if (place !== undefined) {
       place.wanted = wanted;
-      this.#look(name);
+      this.#reconcile(name);
       return;
     }
     const main = this.#make(wanted);
-    this.#places.set(name, {
+    this.#slots.set(name, {
       wanted,
       main,
       other: null,
@@ -162,14 +162,14 @@ export class SimEngine implements Engine {
   }
 
   remove(name: string): void {
-    const place = this.#places.get(name);
+    const place = this.#slots.get(name);
     if (place === undefined) return;
-    this.#change(name, () => void this.#places.delete(name));
+    this.#change(name, () => void this.#slots.delete(name));
   }
 
   /** Restarts the process in an instance's container. It passes its health check after `forMs`. */
   warmUp(name: string, forMs: number): void {
-    const main = this.#places.get(name)?.main;
+    const main = this.#slots.get(name)?.main;
     if (main === undefined) throw new Error(`no instance ${name}`);
     const start = ++main.starts;
     const set = (isWell: boolean): void => {
@@ -186,7 +186,7 @@ export class SimEngine implements Engine {
     const before = this.running();
     this.#boots++;
     this.isOn = false;
-    for (const place of this.#places.values()) {
+    for (const place of this.#slots.values()) {
       // Without the replacement, the instance would have been ready until this power loss.
       if (place.work === 'leaving') place.isMissing = false;
       const { main, other } = place;
@@ -195,13 +195,13 @@ export class SimEngine implements Engine {
         container.isWell = false;
       }
     }
-    for (const name of before) this.#tell(name, false);
+    for (const name of before) this.#notify(name, false);
     this.#truthChanged();
   }
 
   /** Called when a daemon starts. After a power loss, also restarts the containers. */
   powerOn(): void {
-    for (const place of this.#places.values()) {
+    for (const place of this.#slots.values()) {
       if (place.work === 'leaving') place.work = null;
       place.workSinceMs = this.#scheduler.nowMs;
       if (place.main.isWell) place.isMissing = false;
@@ -209,14 +209,14 @@ export class SimEngine implements Engine {
     this.#truthChanged();
     if (this.isOn) return;
     this.isOn = true;
-    for (const [name, { main, other, work }] of this.#places) {
+    for (const [name, { main, other, work }] of this.#slots) {
       this.#runSoon(name, main);
       if (other !== null && work === 'beside') this.#runSoon(name, other);
     }
   }
 
   fact(): InstancesFact {
-    const instances = [...this.#places].map(([instance, place]): InstanceFact => {
+    const instances = [...this.#slots].map(([instance, place]): InstanceFact => {
       const { main, wanted, work, refused } = place;
       const { service, serviceId, slot, image, spec, revision } = main.of;
       return {
@@ -242,7 +242,7 @@ export class SimEngine implements Engine {
     return { engine: { state: 'ok' }, instances };
   }
 
-  truth(): readonly TrueInstance[] {
+  truth(): readonly ActualInstance[] {
     this.#truth ??= this.#trueInstances();
     return this.#truth;
   }
@@ -252,8 +252,8 @@ export class SimEngine implements Engine {
     this.#options.onTruth?.();
   }
 
-  #trueInstances(): readonly TrueInstance[] {
-    return [...this.#places].map(([instance, { main, other, work, isMissing, refused }]) => ({
+  #trueInstances(): readonly ActualInstance[] {
+    return [...this.#slots].map(([instance, { main, other, work, isMissing, refused }]) => ({
       instance,
       serviceId: main.of.serviceId,
       slot: main.of.slot,
@@ -268,8 +268,8 @@ export class SimEngine implements Engine {
   }
 
   /** Advances an instance toward its newest spec, and schedules another check for the next timeout. */
-  #look(name: string): void {
-    const place = this.#places.get(name);
+  #reconcile(name: string): void {
+    const place = this.#slots.get(name);
     if (place === undefined || this.listener === null || !this.isOn) return;
     const before = JSON.stringify([place.main.number, place.work, place.refused]);
     this.#change(name, () => {
@@ -279,10 +279,10 @@ export class SimEngine implements Engine {
     });
     if (before === JSON.stringify([place.main.number, place.work, place.refused])) return;
     this.listener();
-    this.#look(name);
+    this.#reconcile(name);
   }
 
-  #begin(name: string, place: Place): void {
+  #begin(name: string, place: Slot): void {
     const { main, wanted, refused } = place;
     if (main.of.spec === wanted.spec) return;
     const { mayBegin, isNewFirst } = wanted.replacement ?? atOnce;
@@ -302,8 +302,8 @@ export class SimEngine implements Engine {
   }
 
   /** Stops the old container after its connections have drained or the drain has timed out. */
-  #stopFirst(name: string, place: Place): void {
-    if (this.#places.get(name) !== place || place.work !== 'leaving') return;
+  #stopFirst(name: string, place: Slot): void {
+    if (this.#slots.get(name) !== place || place.work !== 'leaving') return;
     const { wanted, main } = place;
     const { mayBegin } = wanted.replacement ?? atOnce;
     this.#change(name, () => {
@@ -321,7 +321,7 @@ export class SimEngine implements Engine {
   }
 
   /** Creates the new container and keeps the previous one for rollback. */
-  #try(name: string, place: Place): void {
+  #try(name: string, place: Slot): void {
     place.main = this.#make(place.wanted);
     this.#work(place, 'trial');
     this.#runSoon(name, place.main);
@@ -331,14 +331,14 @@ export class SimEngine implements Engine {
    * In a start-first update, promotes the new container once it has been ready for the monitoring period, or discards
    * it if it fails.
    */
-  #watchNext(name: string, place: Place): void {
+  #watchNext(name: string, place: Slot): void {
     const { wanted, other } = place;
     if (other === null || other.of.spec !== wanted.spec) {
       [place.other, place.work] = [null, null];
       return;
     }
     if (this.#isRefused(name, place, other)) {
-      place.refused = refusalOf(other);
+      place.refused = rejectRevision(other);
       [place.other, place.work] = [null, null];
     } else if (other.isWell && this.#isOver(name, other.sinceMs, wanted.replacement?.watchMs)) {
       [place.main, place.other, place.work] = [other, null, null];
@@ -349,27 +349,27 @@ export class SimEngine implements Engine {
    * In a stop-first update, monitors the new container, which receives all traffic, and restores the previous one if it
    * fails.
    */
-  #watchTrial(name: string, place: Place): void {
+  #watchTrial(name: string, place: Slot): void {
     const { wanted, main, other } = place;
     if (main.of.spec !== wanted.spec) {
-      const isFormer = other?.of.spec === wanted.spec && place.hasServed;
-      if (other !== null && isFormer) this.#return(name, place, other);
+      const isPrevious = other?.of.spec === wanted.spec && place.hasServed;
+      if (other !== null && isPrevious) this.#return(name, place, other);
       else if (main.isWell) place.work = null;
       else this.#try(name, place);
     } else if (this.#isRefused(name, place, main)) {
-      place.refused = refusalOf(main);
+      place.refused = rejectRevision(main);
       if (other !== null) this.#return(name, place, other);
     } else if (main.isWell && this.#isOver(name, main.sinceMs, wanted.replacement?.watchMs)) {
       [place.other, place.work] = [null, null];
     }
   }
 
-  #return(name: string, place: Place, former: Container): void {
-    [place.main, place.other, place.work] = [former, null, null];
-    this.#runSoon(name, former);
+  #return(name: string, place: Slot, previous: Container): void {
+    [place.main, place.other, place.work] = [previous, null, null];
+    this.#runSoon(name, previous);
   }
 
-  #isRefused(name: string, place: Place, container: Container): boolean {
+  #isRefused(name: string, place: Slot, container: Container): boolean {
     if (container.hasFailed) return true;
     const { healthTimeoutMs } = place.wanted.replacement ?? atOnce;
     return !container.isWell && this.#isOver(name, place.workSinceMs, healthTimeoutMs);
@@ -379,11 +379,11 @@ export class SimEngine implements Engine {
   #isOver(name: string, sinceMs: number, forMs = 0): boolean {
     const leftMs = sinceMs + forMs - this.#scheduler.nowMs;
     if (leftMs <= 0.001) return true;
-    this.#later(leftMs, () => this.#look(name));
+    this.#later(leftMs, () => this.#reconcile(name));
     return false;
   }
 
-  #work(place: Place, work: Work): void {
+  #work(place: Slot, work: ReplacementPhase): void {
     place.work = work;
     place.workSinceMs = this.#scheduler.nowMs;
   }
@@ -396,11 +396,11 @@ export class SimEngine implements Engine {
 
   #runSoon(name: string, container: Container): void {
     const { slowness = 1 } = this.#options;
-    const quality = qualityOf(container.of.image);
+    const quality = imageBehavior(container.of.image);
     const start = ++container.starts;
     const set = (afterMs: number, how: Partial<Container>): void =>
       this.#inThisBoot(afterMs, () => {
-        const place = this.#places.get(name);
+        const place = this.#slots.get(name);
         if (place?.main !== container && place?.other !== container) return;
         if (container.starts !== start) return;
         const wasWell = container.isWell;
@@ -411,7 +411,7 @@ export class SimEngine implements Engine {
           else if (wasWell && place.work === 'trial') place.isMissing = place.hasServed;
         });
         this.listener?.();
-        this.#look(name);
+        this.#reconcile(name);
       });
     const startMs = this.#random.between(100, 800) * slowness;
     set(startMs, { state: 'running', isWell: quality === 'good' || quality === 'turns' });
@@ -436,23 +436,23 @@ export class SimEngine implements Engine {
   }
 
   #change(name: string, act: () => void): void {
-    const wasRunning = isRunning(this.#places.get(name));
+    const wasRunning = isRunning(this.#slots.get(name));
     act();
-    const isNow = isRunning(this.#places.get(name));
-    if (wasRunning !== isNow) this.#tell(name, isNow);
+    const isNow = isRunning(this.#slots.get(name));
+    if (wasRunning !== isNow) this.#notify(name, isNow);
     this.#truthChanged();
   }
 
-  #tell(instance: string, isNow: boolean): void {
+  #notify(instance: string, isNow: boolean): void {
     const { host } = this.#options;
     this.#options.onChange({ atMs: this.#scheduler.nowMs, host, instance, isRunning: isNow });
   }
 }
 
-function isRunning(place: Place | undefined): boolean {
+function isRunning(place: Slot | undefined): boolean {
   return place?.main.state === 'running' || place?.other?.state === 'running';
 }
 
-function refusalOf({ of: { revision = '' } }: Container): Refusal {
+function rejectRevision({ of: { revision = '' } }: Container): RejectedRevision {
   return { revision, reason: 'it does not serve' };
 }

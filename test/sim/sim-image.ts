@@ -1,5 +1,5 @@
 /** The behavior of a simulated container image, which is encoded in the image name. */
-export type Quality =
+export type ImageBehavior =
   | 'good'
   /** The container exits repeatedly. */
   | 'exits'
@@ -8,12 +8,12 @@ export type Quality =
   /** The container is ready for less than a second and then fails. */
   | 'turns';
 
-export const badQualities = ['exits', 'deaf', 'turns'] as const satisfies readonly Quality[];
+export const badBehaviors = ['exits', 'deaf', 'turns'] as const satisfies readonly ImageBehavior[];
 
-export function imageNamed(version: number, quality: Quality): string {
+export function imageNamed(version: number, quality: ImageBehavior): string {
   return quality === 'good' ? `demo:${version}` : `demo:${version}-${quality}`;
 }
 
-export function qualityOf(image: string): Quality {
-  return badQualities.find((quality) => image.endsWith(`-${quality}`)) ?? 'good';
+export function imageBehavior(image: string): ImageBehavior {
+  return badBehaviors.find((quality) => image.endsWith(`-${quality}`)) ?? 'good';
 }

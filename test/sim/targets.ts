@@ -1,16 +1,16 @@
-import { changesTarget } from './turns/changes-target.ts';
+import { fullRolloutTarget } from './turns/full-rollout-target.ts';
 import { membershipTarget } from './membership-target.ts';
 import { operatorsTarget } from './operators-target.ts';
 import type { Target } from './target.ts';
-import { turnsTarget } from './turns/turns-target.ts';
+import { rolloutTarget } from './turns/rollout-target.ts';
 import { trellisTarget } from './trellis-target.ts';
 
 export const targets: readonly Target[] = [
   membershipTarget,
   trellisTarget,
   operatorsTarget,
-  changesTarget,
-  turnsTarget,
+  fullRolloutTarget,
+  rolloutTarget,
 ];
 
 export function targetNamed(name: string): Target {

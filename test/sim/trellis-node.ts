@@ -21,7 +21,7 @@ import type { SimNode, SimPorts } from './world.ts';
 
 /** Delay between a change of the desired state and the next reconciliation. */
 const reconcileMs = 50;
-const lookAgainMs = 5_000;
+const recheckMs = 5_000;
 
 export interface TrellisSimOptions {
   readonly ports: SimPorts;
@@ -36,12 +36,12 @@ export interface TrellisSimOptions {
   readonly engine: Engine;
   plannerLease(): number | null;
   /** Optional additional daemon components to run with the node. */
-  readonly around?: Around;
+  readonly around?: DaemonComponents;
   /** The feature level of the node's release. Defaults to the current level. */
   readonly level?: number;
 }
 
-export interface Around {
+export interface DaemonComponents {
   /** Signs for logged-in users. The simulation signs for its own sessions. */
   readonly signer: SessionSigner;
   readonly leases: PlanningLeases;
@@ -95,7 +95,7 @@ export class TrellisSimNode implements SimNode {
     engine.listener = () => this.#requestReconcile(0);
     this.#publishHost();
     this.node.onChange(() => this.#requestReconcile(reconcileMs));
-    this.#lookAgain();
+    this.#recheck();
     around?.started(this.node);
   }
 
@@ -185,9 +185,9 @@ export class TrellisSimNode implements SimNode {
     ports.log.debug('sim.started', { life });
   }
 
-  #lookAgain(): void {
+  #recheck(): void {
     this.#requestReconcile(0);
-    this.#options.ports.clock.setTimer(lookAgainMs, () => this.#lookAgain());
+    this.#options.ports.clock.setTimer(recheckMs, () => this.#recheck());
   }
 
   #requestReconcile(delayMs: number): void {

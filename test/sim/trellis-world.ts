@@ -16,7 +16,7 @@ import type { Engine, EngineChange, EngineOptions } from './sim-engine.ts';
 import { SimRandom } from './sim-random.ts';
 import type { Target } from './target.ts';
 import { TrellisSimNode } from './trellis-node.ts';
-import type { Around, TrellisSimOptions } from './trellis-node.ts';
+import type { DaemonComponents, TrellisSimOptions } from './trellis-node.ts';
 import { World } from './world.ts';
 import type { SimNode, SimPorts, WorldOptions } from './world.ts';
 
@@ -51,7 +51,7 @@ export interface TrellisWorldOptions extends Omit<
    */
   readonly unsettled?: (world: TrellisWorld) => string | null;
   /** Creates additional daemon components each time a daemon starts. */
-  around?(host: KitHost, index: number, ports: SimPorts): Around;
+  around?(host: KitHost, index: number, ports: SimPorts): DaemonComponents;
 }
 
 export class TrellisWorld extends World<TrellisSimNode> {
@@ -98,7 +98,9 @@ export class TrellisWorld extends World<TrellisSimNode> {
         });
       },
       pending: (world) =>
-        pendingOf(world as TrellisWorld) ?? options.unsettled?.(world as TrellisWorld) ?? null,
+        describePending(world as TrellisWorld) ??
+        options.unsettled?.(world as TrellisWorld) ??
+        null,
     });
     for (const [index, node] of this.ids.entries()) {
       const keys = crypto.keyPair(this.keySeed(index));
@@ -199,7 +201,7 @@ export function serviceLeaves(
   ];
 }
 
-function pendingOf(world: TrellisWorld): string | null {
+function describePending(world: TrellisWorld): string | null {
   const up = world.up();
   for (const by of up) {
     for (const member of world.node(by).node.members()) {

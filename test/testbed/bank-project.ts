@@ -6,7 +6,7 @@ import { spawn, type ChildProcessWithoutNullStreams } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { mustRun } from '../../bootstrap/local-cluster/run-command.ts';
 import { eventually } from '../await.ts';
-import { extent } from '../run/extent.ts';
+import { testSize } from '../run/test-size.ts';
 import { serverDir } from './database.ts';
 import { importImage } from './debian-image.ts';
 import { postgresImage } from './postgres-image.ts';
@@ -30,8 +30,8 @@ volumes:
   data:
 `;
 
-const scale = extent({ quick: 2, full: 2, soak: 20 });
-const transactionsPerSecond = extent({ quick: 50, full: 50, soak: 200 });
+const scale = testSize({ quick: 2, full: 2, soak: 20 });
+const transactionsPerSecond = testSize({ quick: 50, full: 50, soak: 200 });
 
 /** Clients need timeouts, because a server that has lost power does not close its connections. */
 const timeouts = 'connect_timeout=2 keepalives_idle=1 keepalives_interval=1 tcp_user_timeout=2000';

@@ -11,7 +11,7 @@ import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 import type { Testbed } from './testbed.ts';
 
 /** Flags that stop Chromium from contacting Google's servers at every start. */
-export const quiet = [
+export const chromiumFlags = [
   '--disable-background-networking',
   '--disable-component-update',
   // Chromium would otherwise preload its menus, which are web pages, for every window.
@@ -34,7 +34,7 @@ export async function browserOn(
   const keys = trusted.map(keyHashOf).join(',');
   return chromium.launch({
     executablePath: program,
-    args: [...quiet, `--ignore-certificate-errors-spki-list=${keys}`],
+    args: [...chromiumFlags, `--ignore-certificate-errors-spki-list=${keys}`],
   });
 }
 

@@ -11,7 +11,7 @@ import type { HostRow } from '../../daemon/operations/hosts/host-answers.ts';
 import type { InstanceRow } from '../../daemon/operations/services/service-answers.ts';
 import type { StatusAnswer } from '../../daemon/operations/overview/overview-answers.ts';
 import { eventually } from '../await.ts';
-import { keepersOf, signalAll } from './process-tree.ts';
+import { externalParentsOf, signalAll } from './process-tree.ts';
 import { Testbed } from './testbed.ts';
 import type { TestbedOptions } from './testbed.ts';
 
@@ -146,7 +146,7 @@ export class TestCluster {
    */
   async replaceGuard(index: number, signal: 'TERM' | 'KILL'): Promise<number> {
     const { pid } = await this.leaseStatus(index);
-    const beganMs = performance.now();
+    const startMs = performance.now();
     await this.signalGuard(index, signal);
     await eventually(
       async () => {
@@ -155,7 +155,7 @@ export class TestCluster {
       },
       { withinMs: 30_000, everyMs: 10, what: `another guard on h${index + 1}` },
     );
-    return performance.now() - beganMs;
+    return performance.now() - startMs;
   }
 
   /**
@@ -167,7 +167,7 @@ export class TestCluster {
     const script = `kill -s ${signal} $(cat /run/docker.pid)`;
     await host.mustExec(script);
     // Processes that entered the host from outside were stopped along with the engine, but are not resumed with it.
-    if (signal === 'CONT') signalAll(keepersOf(host.initPid ?? 0), 'SIGCONT');
+    if (signal === 'CONT') signalAll(externalParentsOf(host.initPid ?? 0), 'SIGCONT');
   }
 
   /** Queries the guard process on its own socket, so it works even if the daemon is dead or paused. */
@@ -195,10 +195,10 @@ export class TestCluster {
    * Waits until the guard on every running host reports `count` voters. The cluster adds one voter every few seconds.
    */
   async waitVoters(count: number): Promise<void> {
-    const isSo = async ({ index }: LocalHost): Promise<boolean> =>
+    const isMet = async ({ index }: LocalHost): Promise<boolean> =>
       (await this.leaseStatus(index)).chosen?.config.voters.length === count;
     for (const host of this.bed.hosts.filter(({ isOn }) => isOn))
-      await eventually(() => isSo(host), {
+      await eventually(() => isMet(host), {
         withinMs: 90_000,
         everyMs: 100,
         what: `${host.name} knows ${count} voters`,
@@ -275,13 +275,13 @@ export class TestCluster {
 
   /** Waits until the host reports that everything matches the desired state and nothing needs attention. */
   async waitAsDesired(index: number, withinMs = 60_000): Promise<void> {
-    const isSo = async (): Promise<boolean> => {
+    const isMet = async (): Promise<boolean> => {
       const status = await this.ask<StatusAnswer>(index, 'cluster/status');
       if (!status.ok) throw new Error(JSON.stringify(status));
       return true;
     };
     const what = `all is as desired on h${index + 1}`;
-    await eventually(isSo, { withinMs, everyMs: 100, what });
+    await eventually(isMet, { withinMs, everyMs: 100, what });
   }
 
   /** Returns the sorted names of the running containers on a host. */

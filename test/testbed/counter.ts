@@ -86,7 +86,7 @@ export class Tenures {
   }
 
   /** Expects that no tenures overlap, and that each has a higher epoch than the previous one. */
-  expectNeverTwo(): void {
+  expectNoOverlap(): void {
     const all = this.look();
     for (const [index, next] of all.slice(1).entries()) {
       const one = all[index] as Tenure;

@@ -165,7 +165,7 @@ export class ExclusiveRig {
   }
 
   /** Expects that no two hosts wrote at the same time, and that the epoch never decreased. */
-  expectNeverTwo(offset = 0): void {
+  expectNoOverlap(offset = 0): void {
     const { overlaps, falls } = this.proof(offset);
     expect(overlaps).toEqual([]);
     expect(falls).toEqual([]);

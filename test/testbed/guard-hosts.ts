@@ -38,7 +38,7 @@ import type {
 } from '../../daemon/lease/guard-api.ts';
 import { guardMallocSettings, guardNodeFlags } from '../../daemon/lease/guard-start.ts';
 import { cgroupsOf } from '../../daemon/guard/gates/freezer.ts';
-import { keeperCommand } from '../../daemon/guard/keeper.ts';
+import { supervisorCommand } from '../../daemon/guard/supervisor.ts';
 import { LineSplitter } from '../../daemon/guard/lines.ts';
 import { eventually } from '../await.ts';
 import { cgroupRoots } from '../conformance/lease/scratch-gates.ts';
@@ -48,7 +48,7 @@ const env = 'prod';
 export const webLease = `service/${env}/aaaa000011112222`;
 export const plannerLease = `planner/${env}`;
 
-export interface WorldOptions {
+export interface GuardClusterOptions {
   readonly count: number;
   readonly isCareful?: boolean;
   /** The number of leases in addition to the planner and web leases. */
@@ -60,7 +60,7 @@ export interface WorldOptions {
   readonly isKept?: boolean;
 }
 
-export class GuardWorld {
+export class GuardCluster {
   readonly dir = mkdtempSync(path.join(tmpdir(), 'trellis-guards-'));
   /** The run directory is on tmpfs, like /run. */
   readonly runDir = mkdtempSync('/dev/shm/trellis-guards-');
@@ -68,11 +68,11 @@ export class GuardWorld {
   readonly cgroup: string;
   readonly clusterId = hex(randomBytes(16)) as ClusterId;
   readonly hosts: GuardHost[] = [];
-  readonly options: WorldOptions;
+  readonly options: GuardClusterOptions;
   readonly journal: string;
   program = '';
 
-  constructor(options: WorldOptions) {
+  constructor(options: GuardClusterOptions) {
     this.options = options;
     this.journal = path.join(this.dir, 'journal');
     const [tree] = cgroupRoots();
@@ -95,7 +95,7 @@ export class GuardWorld {
     this.program = path.join(this.dir, 'guard.mjs');
     await buildProgram('guard', this.program);
     for (const host of this.hosts) host.start();
-    await Promise.all(this.hosts.map((host) => host.greeted()));
+    await Promise.all(this.hosts.map((host) => host.waitUntilConnected()));
   }
 
   /** Waits until every running guard reports the given number of voters and a quorum. */
@@ -176,7 +176,7 @@ export class GuardWorld {
 }
 
 export class GuardHost {
-  readonly world: GuardWorld;
+  readonly world: GuardCluster;
   readonly index: number;
   readonly name: string;
   readonly host = hex(randomBytes(16)) as HostId;
@@ -199,7 +199,7 @@ export class GuardHost {
   restarts = true;
   starts = 0;
 
-  constructor(world: GuardWorld, index: number) {
+  constructor(world: GuardCluster, index: number) {
     this.world = world;
     this.index = index;
     this.name = `h${index + 1}`;
@@ -226,17 +226,17 @@ export class GuardHost {
 
   /** The PID of the guard process, or 0 if it is not running or has not reported its PID yet. */
   get pid(): number {
-    if (this.#isKept) return this.#guardPid;
+    if (this.#isSupervised) return this.#guardPid;
     return this.#process?.pid ?? 0;
   }
 
-  get #isKept(): boolean {
+  get #isSupervised(): boolean {
     return this.world.options.isKept === true;
   }
 
   /** The PID of the guard's supervisor, or 0 if it has none. */
   get keeperPid(): number {
-    return this.#isKept ? (this.#process?.pid ?? 0) : 0;
+    return this.#isSupervised ? (this.#process?.pid ?? 0) : 0;
   }
 
   get runDir(): string {
@@ -284,12 +284,12 @@ export class GuardHost {
       ...traffic,
     ];
     const guard = [process.execPath, ...guardNodeFlags, this.world.program, ...args];
-    const kept = keeperCommand(this.runDir, guard);
-    const command = this.#isKept ? [kept.program, ...kept.args] : guard;
+    const supervised = supervisorCommand(this.runDir, guard);
+    const command = this.#isSupervised ? [supervised.program, ...supervised.args] : guard;
     return spawn('nsenter', [`--net=/run/netns/${this.world.namespace}`, ...command], {
       stdio: ['ignore', 'inherit', 'inherit'],
       // Use a process group, so that the supervisor and the guard can be killed together, even during a restart.
-      detached: this.#isKept,
+      detached: this.#isSupervised,
       env: {
         ...guardMallocSettings,
         PATH: process.env['PATH'],
@@ -298,7 +298,7 @@ export class GuardHost {
     });
   }
 
-  async greeted(): Promise<void> {
+  async waitUntilConnected(): Promise<void> {
     await eventually(() => (this.status?.env === env ? this.status : null), {
       withinMs: 20_000,
       what: `${this.name} answers`,
@@ -312,7 +312,7 @@ export class GuardHost {
   /** Kills the guard process and its workload immediately, as a power cut would. */
   kill(): void {
     this.workload?.kill('SIGKILL');
-    if (this.#isKept) killGroup(this.keeperPid);
+    if (this.#isSupervised) killGroup(this.keeperPid);
     else this.#process?.kill('SIGKILL');
   }
 
@@ -453,7 +453,7 @@ export class GuardHost {
       if (this.#socket === socket) {
         this.#socket = null;
         this.#guardPid = 0;
-        if (this.#isKept) this.status = null;
+        if (this.#isSupervised) this.status = null;
       }
       setTimeout(() => this.#connect(child), 10);
     });

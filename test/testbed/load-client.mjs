@@ -32,34 +32,35 @@ let isEnding = false;
 
 let tickedMs = performance.now();
 let waitedMs = waitedNow();
-let stoodMs = 0;
+let stalledMs = 0;
 
 /** Returns how long this process has been runnable but waiting for a CPU, according to the kernel. */
 function waitedNow() {
   return Number(readFileSync('/proc/self/schedstat', 'latin1').split(' ')[1]) / 1e6;
 }
 
-function stoodAt(nowMs) {
+function stalledMsAt(nowMs) {
   const late = nowMs - tickedMs - tickMs;
   // The kernel does not count time in which the process was stopped as waiting, so also check how late the timer is.
-  return stoodMs + Math.max(waitedNow() - waitedMs, late > stoppedMsMin ? late : 0);
+  return stalledMs + Math.max(waitedNow() - waitedMs, late > stoppedMsMin ? late : 0);
 }
 
 function tick() {
   // Read the clock only once. Otherwise a stop between two readings would count as running time.
   const nowMs = performance.now();
-  const stood = stoodAt(nowMs) - stoodMs;
-  if (stood >= 1) console.log(`stood ${Date.now()} ${stood.toFixed(1)}`);
-  stoodMs += stood;
+  const stalled = stalledMsAt(nowMs) - stalledMs;
+  if (stalled >= 1) console.log(`stood ${Date.now()} ${stalled.toFixed(1)}`);
+  stalledMs += stalled;
   tickedMs = nowMs;
   waitedMs = waitedNow();
   for (const one of open)
-    if (runMs() - one.heardMs > patienceMs) one.finish('failed', `SILENT${kernelOn(one.socket)}`);
+    if (runMs() - one.heardMs > patienceMs)
+      one.finish('failed', `SILENT${describeConnection(one.socket)}`);
 }
 
 function runMs() {
   const nowMs = performance.now();
-  return nowMs - stoodAt(nowMs);
+  return nowMs - stalledMsAt(nowMs);
 }
 
 // ---- Requests ----
@@ -125,7 +126,7 @@ function ask(kind, path, options) {
       if (!socket.connecting) return;
       socket.once('connect', () => {
         one.heardMs = runMs();
-        isAgain = Date.now() - atMs >= againMs && wasSentAgain(socket);
+        isAgain = Date.now() - atMs >= againMs && wasRetransmitted(socket);
       });
     });
     request.on('error', (error) => {
@@ -143,7 +144,7 @@ function ask(kind, path, options) {
  * Whether the kernel has retransmitted on this connection. Timing alone cannot distinguish a lost packet from a busy
  * machine.
  */
-function wasSentAgain({ localPort }) {
+function wasRetransmitted({ localPort }) {
   const { stdout } = spawnSync('ss', ['-tinH', 'sport', '=', `:${localPort}`], {
     encoding: 'utf8',
   });
@@ -154,14 +155,14 @@ function wasSentAgain({ localPort }) {
  * Returns the kernel's socket and conntrack state for an unresponsive connection, which would be gone later. Only the
  * first few are examined, because this blocks all requests.
  */
-function kernelOn(socket) {
+function describeConnection(socket) {
   const port = socket?.localPort;
   if (port === undefined || explained++ >= explainedMax) return '';
-  const said = [
+  const outputs = [
     ['ss', '-tinH', 'sport', '=', `:${port}`],
     ['conntrack', '-L', '-p', 'tcp', '--orig-port-src', String(port)],
-  ].map(([tool, ...words]) => spawnSync(tool, words, { encoding: 'utf8' }).stdout ?? '');
-  return ` (${said.join(' ').replaceAll(/\s+/g, ' ').trim()})`;
+  ].map(([tool, ...args]) => spawnSync(tool, args, { encoding: 'utf8' }).stdout ?? '');
+  return ` (${outputs.join(' ').replaceAll(/\s+/g, ' ').trim()})`;
 }
 
 // ---- Clients ----

@@ -105,7 +105,7 @@ export class Load {
 
   /** Returns the results so far. */
   peek(): LoadResult {
-    return joined(this.#clients.map((one) => readLoad(one.log())));
+    return mergeResults(this.#clients.map((one) => readLoad(one.log())));
   }
 
   async stop(): Promise<LoadResult> {
@@ -132,15 +132,16 @@ export function loadCommand(options: LoadOptions): string[] {
 /** Parses the output of one client, ignoring an incomplete last line. */
 export function readLoad(log: string): LoadResult {
   const samples: LoadSample[] = [];
-  const stood: { readonly untilMs: number; readonly ms: number }[] = [];
+  const stalls: { readonly untilMs: number; readonly ms: number }[] = [];
   const marks: number[] = [];
   let resent = 0;
   for (const line of log.slice(0, log.lastIndexOf('\n') + 1).split('\n')) {
-    const [kind, ...words] = line.split(' ');
-    if (kind === 'start' || kind === 'end') marks.push(Number(words[0]));
-    if (kind === 'stood') stood.push({ untilMs: Number(words[0]), ms: Number(words[1]) });
+    const [kind, ...fields] = line.split(' ');
+    if (kind === 'start' || kind === 'end') marks.push(Number(fields[0]));
+    if (kind === 'stood') stalls.push({ untilMs: Number(fields[0]), ms: Number(fields[1]) });
     if (kind === 'resent') resent++;
-    if (kind === 'new' || kind === 'kept' || kind === 'slow') samples.push(sampleOf(kind, words));
+    if (kind === 'new' || kind === 'kept' || kind === 'slow')
+      samples.push(parseSample(kind, fields));
   }
   for (const { kind, isOk, answeredMs } of samples)
     if (isOk && kind === 'new') marks.push(answeredMs);
@@ -151,15 +152,15 @@ export function readLoad(log: string): LoadResult {
     failed: samples.length - good.length,
     lost: bad.length,
     resent,
-    longestGapMs: longestGap(marks, stood),
-    slowestMs: most(good.filter(({ kind }) => kind !== 'slow').map(({ tookMs }) => tookMs)),
-    stoodMs: most(stood.map(({ ms }) => ms)),
+    longestGapMs: longestGap(marks, stalls),
+    slowestMs: maxOf(good.filter(({ kind }) => kind !== 'slow').map(({ tookMs }) => tookMs)),
+    stoodMs: maxOf(stalls.map(({ ms }) => ms)),
     samples,
-    complaints: bad.slice(0, complaintsMax).map(wordsOf),
+    complaints: bad.slice(0, complaintsMax).map(describeFailure),
   };
 }
 
-function sampleOf(
+function parseSample(
   kind: Kind,
   [result, at, answered, took, ...answer]: readonly string[],
 ): LoadSample {
@@ -176,18 +177,18 @@ function sampleOf(
 
 function longestGap(
   marks: readonly number[],
-  stood: readonly { readonly untilMs: number; readonly ms: number }[],
+  stalls: readonly { readonly untilMs: number; readonly ms: number }[],
 ): number {
   const sorted = marks.toSorted((a, b) => a - b);
   const gaps = sorted.slice(1).map((mark, i) => {
     const since = sorted[i] as number;
-    const within = stood.filter(({ untilMs }) => untilMs > since && untilMs <= mark);
+    const within = stalls.filter(({ untilMs }) => untilMs > since && untilMs <= mark);
     return mark - since - within.reduce((sum, { ms }) => sum + ms, 0);
   });
-  return most(gaps);
+  return maxOf(gaps);
 }
 
-function joined(all: readonly LoadResult[]): LoadResult {
+function mergeResults(all: readonly LoadResult[]): LoadResult {
   const sum = (of: (one: LoadResult) => number): number =>
     all.reduce((total, one) => total + of(one), 0);
   return {
@@ -195,19 +196,19 @@ function joined(all: readonly LoadResult[]): LoadResult {
     failed: sum(({ failed }) => failed),
     lost: sum(({ lost }) => lost),
     resent: sum(({ resent }) => resent),
-    longestGapMs: most(all.map(({ longestGapMs }) => longestGapMs)),
-    slowestMs: most(all.map(({ slowestMs }) => slowestMs)),
-    stoodMs: most(all.map(({ stoodMs }) => stoodMs)),
+    longestGapMs: maxOf(all.map(({ longestGapMs }) => longestGapMs)),
+    slowestMs: maxOf(all.map(({ slowestMs }) => slowestMs)),
+    stoodMs: maxOf(all.map(({ stoodMs }) => stoodMs)),
     samples: all.flatMap(({ samples }) => samples).toSorted((a, b) => a.answeredMs - b.answeredMs),
     complaints: all.flatMap(({ complaints }) => complaints).slice(0, complaintsMax),
   };
 }
 
-function wordsOf({ kind, isOk, atMs, tookMs, answer }: LoadSample): string {
+function describeFailure({ kind, isOk, atMs, tookMs, answer }: LoadSample): string {
   const how = isOk ? 'its first packet was lost' : `${answer} after ${tookMs} ms`;
   return `${new Date(atMs).toISOString().slice(11, 23)} ${kind}: ${how}`;
 }
 
-function most(all: readonly number[]): number {
+function maxOf(all: readonly number[]): number {
   return all.reduce((highest, one) => Math.max(highest, one), 0);
 }

@@ -8,7 +8,7 @@ import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
  * Returns the PIDs of the host's processes, except its init process. Processes that exit during the scan are omitted.
  */
 export function processesOf(initPid: number): readonly number[] {
-  const space = spaceOf(initPid);
+  const space = pidNamespaceOf(initPid);
   const children = new Map<number, number[]>();
   const found = new Set<number>();
   for (const name of readdirSync('/proc')) {
@@ -16,7 +16,7 @@ export function processesOf(initPid: number): readonly number[] {
     if (!Number.isInteger(pid)) continue;
     const parent = parentOf(pid);
     if (parent !== null) children.set(parent, [...(children.get(parent) ?? []), pid]);
-    if (space !== null && spaceOf(pid) === space) found.add(pid);
+    if (space !== null && pidNamespaceOf(pid) === space) found.add(pid);
   }
   const open = [...found];
   for (let pid = open.pop(); pid !== undefined; pid = open.pop()) {
@@ -34,7 +34,7 @@ export function processesOf(initPid: number): readonly number[] {
  * Returns the processes outside the host that have a child inside it, which are those that entered it from this
  * machine.
  */
-export function keepersOf(initPid: number): readonly number[] {
+export function externalParentsOf(initPid: number): readonly number[] {
   const inside = new Set([...processesOf(initPid), initPid]);
   const parents = [...inside].map(parentOf).filter((pid) => pid !== null && pid > 1);
   return [...new Set(parents)].filter(
@@ -53,7 +53,7 @@ export function signalAll(pids: readonly number[], signal: NodeJS.Signals): void
   }
 }
 
-function spaceOf(pid: number): string | null {
+function pidNamespaceOf(pid: number): string | null {
   try {
     return readlinkSync(`/proc/${pid}/ns/pid`);
   } catch {

@@ -13,11 +13,16 @@ import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 import type { InstanceRow } from '../../daemon/operations/services/service-answers.ts';
 import type { StorageRow } from '../../daemon/operations/storage/storage-answers.ts';
 import { eventually } from '../await.ts';
-import { differences, type ComposeService } from './as-written.ts';
+import { differences, type ComposeService } from './compose-comparison.ts';
 import type { TestCluster } from './cluster.ts';
-import { haveCopies } from './copies.ts';
+import { areReplicasCurrent } from './replicas.ts';
 import { dockerCompose } from './docker-compose.ts';
-import { bringProjects, placeOf, prepareEngine, type ProjectName } from './public-projects.ts';
+import {
+  copyProjects,
+  projectLocation,
+  prepareEngine,
+  type ProjectName,
+} from './public-projects.ts';
 
 const applyMsMax = 240_000;
 const worksMsMax = 120_000;
@@ -32,13 +37,13 @@ export class PublicProjects {
   /** Puts the projects' files and images on the first host, as a user who starts there would. */
   static async bring(cluster: TestCluster, names: readonly ProjectName[]): Promise<PublicProjects> {
     await Promise.all(cluster.bed.hosts.map((host) => prepareEngine(host, names)));
-    await bringProjects(cluster.bed.host(0), names);
+    await copyProjects(cluster.bed.host(0), names);
     return new PublicProjects(cluster);
   }
 
   /** Applies the project and returns the command's output. */
   async apply(name: ProjectName): Promise<string> {
-    const { cd, flags } = placeOf(name);
+    const { cd, flags } = projectLocation(name);
     const { code, stdout, stderr } = await this.#cluster.bed
       .host(0)
       .exec(`${cd} && trellis apply ${flags} --wait`, { timeoutMs: applyMsMax });
@@ -52,7 +57,7 @@ export class PublicProjects {
 
   /** Returns the index of the single host that runs the whole project, as reported by the host `from`. */
   async runsOn(name: ProjectName, from = 0): Promise<number> {
-    const rows = (await this.#cluster.ps(from)).filter((row) => isOf(name, row));
+    const rows = (await this.#cluster.ps(from)).filter((row) => belongsTo(name, row));
     const hosts = [...new Set(rows.map(({ host }) => host))];
     expect(hosts, JSON.stringify(rows)).toHaveLength(1);
     return this.#cluster.bed.hosts.findIndex((host) => host.name === hosts[0]);
@@ -63,14 +68,14 @@ export class PublicProjects {
    * successfully.
    */
   async work(name: ProjectName, at: number): Promise<void> {
-    const look = async (): Promise<boolean> => {
+    const check = async (): Promise<boolean> => {
       const containers = await containersOf(this.#cluster.bed.host(at), name);
-      const lines = await Promise.all(containers.map(lastWords));
+      const lines = await Promise.all(containers.map(containerProblem));
       const wrong = lines.filter((line) => line !== '');
       if (wrong.length > 0) throw new Error(wrong.join('\n'));
       return containers.length > 0;
     };
-    await eventually(look, { withinMs: worksMsMax, everyMs: 500, what: `${name} works` });
+    await eventually(check, { withinMs: worksMsMax, everyMs: 500, what: `${name} works` });
   }
 
   /**
@@ -81,7 +86,7 @@ export class PublicProjects {
     const at = await this.runsOn(name);
     await this.work(name, at);
     const host = this.#cluster.bed.host(at);
-    const services = await this.#asComposeReads(name);
+    const services = await this.#composeConfig(name);
     const containers = await containersOf(host, name);
     const found: string[] = [];
     for (const [service, wanted] of Object.entries(services)) {
@@ -109,7 +114,7 @@ export class PublicProjects {
       await this.work(name, before);
       starts.set(name, startsOf(bed.host(before), name));
     }
-    await this.#haveCopies(names, performance.now());
+    await this.#waitForReplicas(names, performance.now());
     await bed.switch.cut(before);
     const from = (before + 1) % bed.hosts.length;
     const isElsewhere = async (name: ProjectName): Promise<number> => {
@@ -133,8 +138,8 @@ export class PublicProjects {
     }
   }
 
-  async #asComposeReads(name: ProjectName): Promise<Readonly<Record<string, ComposeService>>> {
-    const { cd, flags } = placeOf(name);
+  async #composeConfig(name: ProjectName): Promise<Readonly<Record<string, ComposeService>>> {
+    const { cd, flags } = projectLocation(name);
     const text = await this.#cluster.bed
       .host(0)
       .mustExec(`${cd} && ${await dockerCompose()} ${flags} config --format json`);
@@ -152,22 +157,22 @@ export class PublicProjects {
     const { bed } = this.#cluster;
     const other = bed.host((at + 1) % bed.hosts.length);
     const ports = Object.values(services).flatMap((service) => service.ports ?? []);
-    const isOwn = (port: (typeof ports)[number]): boolean => port.host_ip === '127.0.0.1';
+    const isLoopback = (port: (typeof ports)[number]): boolean => port.host_ip === '127.0.0.1';
     const closed = async (host: LocalHost, of: typeof ports): Promise<string[]> => {
       if (of.length === 0) return [];
       const numbers = of.map(({ published: number }) => number).join(' ');
       const ask = 'curl -fs -m 5 -o /dev/null http://127.0.0.1:$port/cgi-bin/login';
-      const said = await host.mustExec(`for port in ${numbers}; do ${ask} || echo $port; done`);
-      return said.split('\n').filter((line) => line !== '');
+      const output = await host.mustExec(`for port in ${numbers}; do ${ask} || echo $port; done`);
+      return output.split('\n').filter((line) => line !== '');
     };
     const wrong = [
-      ...(await closed(bed.host(at), ports.filter(isOwn))),
+      ...(await closed(bed.host(at), ports.filter(isLoopback))),
       ...(await closed(
         other,
-        ports.filter((port) => !isOwn(port)),
+        ports.filter((port) => !isLoopback(port)),
       )),
     ];
-    const own = ports.filter(isOwn);
+    const own = ports.filter(isLoopback);
     const open = own.length - (await closed(other, own)).length;
     return [
       ...wrong.map((port) => `port ${port} does not answer`),
@@ -175,22 +180,22 @@ export class PublicProjects {
     ];
   }
 
-  async #haveCopies(names: readonly ProjectName[], writtenMs: number): Promise<void> {
-    const look = async (): Promise<boolean> => {
+  async #waitForReplicas(names: readonly ProjectName[], writtenMs: number): Promise<void> {
+    const check = async (): Promise<boolean> => {
       const askedMs = performance.now();
       const rows = await this.#cluster.ask<StorageRow[]>(0, 'storage/ls');
       return names.every((project) =>
-        haveCopies(
+        areReplicasCurrent(
           rows.find(({ name }) => name === project),
           { count: 2, writtenMs, askedMs },
         ),
       );
     };
-    await eventually(look, { withinMs: 120_000, everyMs: 250, what: 'their data is copied' });
+    await eventually(check, { withinMs: 120_000, everyMs: 250, what: 'their data is copied' });
   }
 }
 
-function isOf(project: ProjectName, { service, state }: InstanceRow): boolean {
+function belongsTo(project: ProjectName, { service, state }: InstanceRow): boolean {
   return service.startsWith(`${project}-`) && ['running', 'done', 'starting'].includes(state);
 }
 
@@ -223,7 +228,7 @@ async function containersOf(host: LocalHost, project: ProjectName): Promise<Cont
 }
 
 /** Returns '' if the container is working or has finished successfully, and otherwise its state and last log line. */
-async function lastWords({ name, state, handle }: Container): Promise<string> {
+async function containerProblem({ name, state, handle }: Container): Promise<string> {
   if (state === 'exited') {
     const { State } = await handle.inspect();
     if (State.ExitCode === 0) return '';

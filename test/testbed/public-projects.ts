@@ -2,8 +2,8 @@
 import { cpSync, existsSync } from 'node:fs';
 import path from 'node:path';
 import { repoDir, type LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
-import { makeModest } from './modest-engine.ts';
-import { bringStandIns, standInNames } from './stand-in/images.ts';
+import { installLimitedRuntime } from './limited-runtime.ts';
+import { loadStandIns, standInNames } from './stand-in/images.ts';
 
 interface Project {
   readonly dir: string;
@@ -90,7 +90,7 @@ const sourceOf = (name: ProjectName): string =>
   path.join(published, projects[name].dir.split('/')[0] ?? '');
 
 /** Copies the projects' files and images to a host. */
-export async function bringProjects(host: LocalHost, names: readonly ProjectName[]): Promise<void> {
+export async function copyProjects(host: LocalHost, names: readonly ProjectName[]): Promise<void> {
   for (const name of names) {
     const { dir, scripts = {} }: Project = projects[name];
     const source = sourceOf(name);
@@ -101,16 +101,16 @@ export async function bringProjects(host: LocalHost, names: readonly ProjectName
       host.writeFile(`/root/${dir}/${file}`, text, 0o755);
   }
   const isPinned = names.includes('local');
-  await bringStandIns(
+  await loadStandIns(
     host,
     standInNames.filter((image) => isPinned || !image.includes('@')),
   );
 }
 
-/** Prepares Docker for the projects. Call this on every host that may run them, before `bringProjects`. */
+/** Prepares Docker for the projects. Call this on every host that may run them, before `copyProjects`. */
 export async function prepareEngine(host: LocalHost, names: readonly ProjectName[]): Promise<void> {
-  const asksMuch = names.includes('dockprom') || names.includes('zulip');
-  if (!asksMuch || !(await makeModest(host))) return;
+  const needsHighLimits = names.includes('dockprom') || names.includes('zulip');
+  if (!needsHighLimits || !(await installLimitedRuntime(host))) return;
   await host.stopEngine();
   await host.startEngine();
 }
@@ -119,7 +119,10 @@ export async function prepareEngine(host: LocalHost, names: readonly ProjectName
  * Returns the `cd` command for the project's directory, and the flags that select its Compose file as its instructions
  * do.
  */
-export function placeOf(name: ProjectName): { readonly cd: string; readonly flags: string } {
+export function projectLocation(name: ProjectName): {
+  readonly cd: string;
+  readonly flags: string;
+} {
   const { dir, file }: Project = projects[name];
   return { cd: `cd /root/${dir}`, flags: file === undefined ? '' : `-f ${file}` };
 }

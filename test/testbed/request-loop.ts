@@ -7,7 +7,7 @@ import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
  * The timeout for tests in which no request may be lost. It is long because a stalled machine delays all requests but
  * loses none.
  */
-export const patientMs = 5_000;
+export const longTimeoutMs = 5_000;
 /** A client retransmits a lost packet after a second, during which later requests are answered. */
 const lostMs = 900;
 
@@ -76,7 +76,7 @@ export async function requestLoop(
       ? program
       : await inContainer(host, options.fromContainer, program);
   const started = await host.spawn(command, { label: 'requests' });
-  const read = () => summarise(started.log());
+  const read = () => summarize(started.log());
   return {
     peek: read,
     stop: async () => {
@@ -104,7 +104,7 @@ export async function inContainer(
 }
 
 /** Parses the client's log, ignoring a last line that is still being written. */
-export function summarise(log: string): RequestLoopResult {
+export function summarize(log: string): RequestLoopResult {
   const samples: Sample[] = [];
   let startMs = 0;
   let endMs = 0;

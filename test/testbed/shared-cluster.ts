@@ -26,27 +26,31 @@ export async function sharedCluster(): Promise<TestCluster> {
     const before = shared;
     shared = null;
     try {
-      await tidy(before);
+      await resetCluster(before);
       return (shared = before);
     } catch (error) {
       console.log(`the shared cluster is made again: ${(error as Error).message}`);
       await before.destroy();
     }
   }
-  const made = await TestCluster.create({ hosts: count, roles: indexes.map(() => roles) });
-  shared = made;
-  for (const index of indexes.slice(1)) await made.login(index);
-  await webImage(made.bed.host(0), 'demo/site:1', 'site');
-  await made.mustApply(0, base, ['--source', 'base']);
-  return made;
+  const created = await TestCluster.create({ hosts: count, roles: indexes.map(() => roles) });
+  shared = created;
+  for (const index of indexes.slice(1)) await created.login(index);
+  await webImage(created.bed.host(0), 'demo/site:1', 'site');
+  await created.mustApply(0, base, ['--source', 'base']);
+  return created;
 }
 
 /** Applies the objects and waits until they are all running. */
-export async function begin(cluster: TestCluster, index: number, objects: string): Promise<void> {
+export async function applyAndWait(
+  cluster: TestCluster,
+  index: number,
+  objects: string,
+): Promise<void> {
   await cluster.mustApply(index, `apiVersion: trellis/v1\n${objects}`, [...source, '--wait']);
 }
 
-async function tidy(cluster: TestCluster): Promise<void> {
+async function resetCluster(cluster: TestCluster): Promise<void> {
   await cluster.bed.switch.healAll();
   await cluster.bed.switch.partition([]);
   for (const index of indexes) {

@@ -8,12 +8,12 @@ const binary = '/run/testbed/site-server';
 /**
  * How the server behaves; see site-server.c. A number is the time in milliseconds after which it fails every request.
  */
-export type Conduct = 'serves' | 'exits' | 'refuses' | 'lingers' | number;
+export type ServerBehavior = 'serves' | 'exits' | 'refuses' | 'lingers' | number;
 
 export interface SiteOptions {
   readonly version: string;
   /** Defaults to 'serves', an ordinary server that exits immediately on SIGTERM. */
-  readonly conduct?: Conduct;
+  readonly conduct?: ServerBehavior;
   /** Whether the image has a Docker health check, which runs every second. */
   readonly isChecked?: boolean;
 }
@@ -29,11 +29,11 @@ export async function siteImage(
     `mkdir -p /run/testbed && test -x ${binary} || gcc -O2 -static -o ${binary} ${source}`,
     { timeoutMs: 60_000 },
   );
-  const words = typeof conduct === 'number' ? ['turns', String(conduct)] : [conduct];
+  const args = typeof conduct === 'number' ? ['turns', String(conduct)] : [conduct];
   const check = `HEALTHCHECK --interval=1s --timeout=3s --retries=3 CMD ["${binary}", "check"]`;
   await makeImage(host, reference, {
     programs: [binary],
-    command: [binary, version, ...words],
+    command: [binary, version, ...args],
     changes: ['EXPOSE 80', ...(isChecked ? [check] : [])],
   });
 }

@@ -39,7 +39,7 @@ export class Testbed {
   }
 
   static async create(options: TestbedOptions): Promise<Testbed> {
-    listenForEnd();
+    installExitHandlers();
     const lan = await LocalLan.create({
       name: options.name ?? `t${randomBytes(3).toString('hex')}`,
       hosts: options.hosts,
@@ -95,7 +95,7 @@ let isListening = false;
  * Makes sure that the hosts stop whenever this process exits. These handlers stop them cleanly, and the kernel kills
  * them with their parent even after SIGKILL. In that case, cleanup.ts later removes what is left on disk.
  */
-function listenForEnd(): void {
+function installExitHandlers(): void {
   if (isListening) return;
   isListening = true;
   process.on('exit', () => {

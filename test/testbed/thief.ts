@@ -16,10 +16,10 @@ import { createNetwork } from '../../daemon/net/create-network.ts';
 import type { KeyPair } from '../../daemon/ports.ts';
 import { systemRandom } from '../../daemon/random.ts';
 import { encodeMessage } from '../../daemon/replication/wire.ts';
-import { makeInvite } from '../../daemon/trust/invites.ts';
+import { createInvite } from '../../daemon/trust/invites.ts';
 import { sessionIdOf } from '../../daemon/trust/identity.ts';
 
-export interface Loot {
+export interface StolenKeys {
   readonly clusterId: string;
   /** The ID of the host that the keys belong to. */
   readonly hostId: string;
@@ -36,12 +36,12 @@ export interface Loot {
   readonly invite: string;
 }
 
-const loot = JSON.parse(process.argv[2] ?? '{}') as Loot;
-const clusterId = loot.clusterId as ClusterId;
+const stolen = JSON.parse(process.argv[2] ?? '{}') as StolenKeys;
+const clusterId = stolen.clusterId as ClusterId;
 const head = { v: 1, clusterId };
-const seed = unhex(readFileSync(loot.hostKey, 'utf8').split(' ')[0] ?? '') ?? new Uint8Array();
+const seed = unhex(readFileSync(stolen.hostKey, 'utf8').split(' ')[0] ?? '') ?? new Uint8Array();
 const hostKeys = systemCrypto.keyPair(seed);
-const kept = JSON.parse(readFileSync(loot.login, 'utf8')) as { seed: string; record: string };
+const kept = JSON.parse(readFileSync(stolen.login, 'utf8')) as { seed: string; record: string };
 const loginKeys = systemCrypto.keyPair(unhex(kept.seed) ?? new Uint8Array());
 const sessionKeys = systemCrypto.keyPair(systemRandom.bytes(32));
 const session = sessionIdOf(sessionKeys.publicKey);
@@ -54,7 +54,7 @@ function signed(record: AnyRecord, keys: KeyPair): SignedBytes {
 function admission(): SignedBytes {
   const keys = systemCrypto.keyPair(systemRandom.bytes(32));
   const hostId = hex(systemRandom.bytes(16));
-  const invite = loot.invite;
+  const invite = stolen.invite;
   const record: AnyRecord = {
     ...head,
     kind: 'member',
@@ -101,12 +101,12 @@ const sessionRecord = signed(
     kind: 'session',
     login: new Uint8Array(Buffer.from(kept.record, 'base64')),
     sessionKey: sessionKeys.publicKey,
-    host: loot.hostId,
+    host: stolen.hostId,
     startedAt: Date.now(),
   },
   loginKeys,
 );
-const invitation = makeInvite({
+const invitation = createInvite({
   clusterId,
   session,
   sign: (bytes) => sessionKeys.sign(bytes),
@@ -120,7 +120,7 @@ const removal = { ...head, kind: 'removal', by: session, reason: 'mallory' } as 
 const records = [
   sessionRecord,
   invitation.record,
-  signed({ ...removal, subject: 'member', id: loot.victim }, sessionKeys),
+  signed({ ...removal, subject: 'member', id: stolen.victim }, sessionKeys),
   signed(
     {
       ...head,
@@ -142,9 +142,9 @@ const network = createNetwork({
   clusterId,
   listen: ['/ip4/0.0.0.0/tcp/0'],
   isMember: () => true,
-  addressesOf: () => [`/ip4/${loot.host}/tcp/${loot.port}`],
+  addressesOf: () => [`/ip4/${stolen.host}/tcp/${stolen.port}`],
   nameOf: () => null,
-  roster: () => [loot.node as NodeId],
+  roster: () => [stolen.node as NodeId],
   log: silentLog,
   config: defaultConfig,
   random: systemRandom,
@@ -159,11 +159,11 @@ const isLetIn = await connected.promise;
 clearInterval(timer);
 if (isLetIn) {
   network.send(
-    loot.node as NodeId,
+    stolen.node as NodeId,
     encodeMessage(clusterId, { t: 'push', r: records, e: [edit()] }),
   );
   // The response to this call confirms that everything sent before it has arrived.
-  await network.call(loot.node as NodeId, new Uint8Array(1)).catch(() => null);
+  await network.call(stolen.node as NodeId, new Uint8Array(1)).catch(() => null);
 }
 process.stdout.write(`${JSON.stringify({ isLetIn })}\n`);
 process.exit(0);

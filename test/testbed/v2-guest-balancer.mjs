@@ -5,7 +5,7 @@
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { createServer } from 'node:net';
-import { Administrator, usualFile } from '../../plugins/balancer/administrator.ts';
+import { AdoptedHaproxy, defaultConfigFile } from '../../plugins/balancer/adopted-haproxy.ts';
 import { Control } from '../../plugins/balancer/control.ts';
 import { Generations } from '../../plugins/balancer/generations.ts';
 import { BalancerProcess, cannotBind, unitName } from '../../plugins/balancer/process.ts';
@@ -44,8 +44,8 @@ export async function proveBalancer({ say, until, shell }) {
   await balancer.markLog();
   await balancer.start();
   const alert = await until('the port is named', async () => {
-    const said = await balancer.lastAlert();
-    return said.includes(cannotBind) && said;
+    const message = await balancer.lastAlert();
+    return message.includes(cannotBind) && message;
   });
   say('lb-port-taken', { ok: alert.includes(String(port)), alert });
   squatter.close();
@@ -75,10 +75,10 @@ export async function proveBalancer({ say, until, shell }) {
   shell('systemctl', 'enable', '--now', 'haproxy.service');
   const theirs = () =>
     shell('systemctl', 'show', '--value', '-p', 'ActiveState', 'haproxy.service');
-  const administrator = new Administrator(stateDir);
+  const administrator = new AdoptedHaproxy(stateDir);
   const states = [];
-  for (const path of ['/srv/other.cfg', usualFile]) {
-    await administrator.makeWay(path);
+  for (const path of ['/srv/other.cfg', defaultConfigFile]) {
+    await administrator.stopExisting(path);
     states.push(theirs());
   }
   await administrator.giveBack();

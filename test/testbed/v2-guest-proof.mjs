@@ -38,13 +38,13 @@ const dir = gates.dirOf(gate);
 
 try {
   await run();
-  say('end', { ok: true, warnings });
+  reportStep('end', { ok: true, warnings });
 } catch (error) {
-  say('end', { ok: false, error: error.stack, warnings, scene: scene() });
+  reportStep('end', { ok: false, error: error.stack, warnings, scene: diagnostics() });
 }
 
 async function run() {
-  await world();
+  await checkEnvironment();
   await gateAlone();
   await image();
   await unit();
@@ -56,17 +56,17 @@ async function run() {
   await openStart();
   await killWhileFrozen();
   await leave();
-  await proveBalancer({ say, until, shell });
+  await proveBalancer({ say: reportStep, until, shell });
 }
 
-async function world() {
+async function checkEnvironment() {
   await until(
     'the engine answers',
     async () => (await call('GET', '/_ping', 5_000)).status === 200,
   );
   const { body } = await call('GET', '/info');
   const info = JSON.parse(body);
-  say('world', {
+  reportStep('world', {
     ok: info.CgroupVersion === '2' && info.CgroupDriver === 'systemd' && tree.version === 'v2',
     cgroup: info.CgroupVersion,
     driver: info.CgroupDriver,
@@ -80,7 +80,7 @@ async function world() {
 /** Runs the same cgroup gate test that `doctor` runs on every host. */
 async function gateAlone() {
   const result = await testGate(gates, 'trellis-x-0a1b2c3d-test1-abcdef', '/run');
-  say('gate-alone', { ok: result.fault === null, ...result });
+  reportStep('gate-alone', { ok: result.fault === null, ...result });
 }
 
 async function image() {
@@ -97,14 +97,14 @@ async function image() {
     tar,
     'application/x-tar',
   );
-  say('image', { ok: answer.status === 200, status: answer.status });
+  reportStep('image', { ok: answer.status === 200, status: answer.status });
 }
 
 /** Creates a frozen cgroup, and checks that systemd does not thaw it when it takes it over as a unit. */
 async function unit() {
   const answer = await gates.freeze(gate);
   await until('the slice is a unit', () => unitState() === 'active');
-  say('unit', {
+  reportStep('unit', {
     ok: answer === 'frozen' && isFrozen() && existsSync(dir),
     answer,
     unit: unitState(),
@@ -124,7 +124,7 @@ async function create(name) {
       Binds: [`${marks}:/marks`],
     },
   });
-  say('create', {
+  reportStep('create', {
     ok: answer.status === 201,
     status: answer.status,
     body: answer.status === 201 ? '' : answer.body,
@@ -138,18 +138,18 @@ async function frozenStart() {
   await until('the start has put a process into the gate', () => gates.look(gate) === 'populated');
   await pause(stillMs);
   const listMs = await timed(() => call('GET', '/containers/json?all=1'));
-  say('frozen-start', {
-    ok: start.status === null && marked() === 0 && isFrozen(),
+  reportStep('frozen-start', {
+    ok: start.status === null && markerBytes() === 0 && isFrozen(),
     start: start.status ?? `no answer in ${hangMs} ms`,
-    lines: marked(),
+    lines: markerBytes(),
     isFrozen: isFrozen(),
     listMs,
   });
   const startMs = performance.now();
   const answer = await gates.thaw(gate);
   const thawMs = round(performance.now() - startMs);
-  await until('the container runs after the thaw', () => marked() > 0);
-  say('thaw-runs', {
+  await until('the container runs after the thaw', () => markerBytes() > 0);
+  reportStep('thaw-runs', {
     ok: answer === 'open',
     answer,
     thawMs,
@@ -162,21 +162,21 @@ async function freezeAndReload() {
   const startMs = performance.now();
   const answer = await gates.freeze(gate);
   const freezeMs = round(performance.now() - startMs);
-  const before = marked();
+  const before = markerBytes();
   await pause(stillMs);
-  say('freeze', {
-    ok: answer === 'frozen' && marked() === before,
+  reportStep('freeze', {
+    ok: answer === 'frozen' && markerBytes() === before,
     answer,
     freezeMs,
-    linesWhileFrozen: marked() - before,
+    linesWhileFrozen: markerBytes() - before,
   });
   for (const verb of ['daemon-reload', 'daemon-reexec']) {
     shell('systemctl', verb);
     await pause(stillMs);
-    say(verb, {
-      ok: isFrozen() && marked() === before,
+    reportStep(verb, {
+      ok: isFrozen() && markerBytes() === before,
       isFrozen: isFrozen(),
-      linesWhileFrozen: marked() - before,
+      linesWhileFrozen: markerBytes() - before,
       unit: unitState(),
     });
   }
@@ -184,16 +184,16 @@ async function freezeAndReload() {
 
 async function killWhileRunning() {
   await gates.thaw(gate);
-  const before = marked();
-  await until('it goes on after the thaw', () => marked() > before);
-  await clearAndSee('kill-running');
+  const before = markerBytes();
+  await until('it goes on after the thaw', () => markerBytes() > before);
+  await clearAndCheck('kill-running');
 }
 
-async function clearAndSee(step) {
+async function clearAndCheck(step) {
   const startMs = performance.now();
   const answer = await gates.clear(gate);
   const clearMs = round(performance.now() - startMs);
-  const before = marked();
+  const before = markerBytes();
   const isStill = isFrozen();
   await until('the engine sees the end', async () => !(await state('late')).Running);
   // Docker removes its own scope. The gate's cgroup must remain, empty and frozen, even when systemd garbage-collects
@@ -201,8 +201,8 @@ async function clearAndSee(step) {
   await until('the scope is gone', () => shell('find', dir, '-mindepth', '1', '-type', 'd') === '');
   shell('systemctl', 'daemon-reload');
   await pause(stillMs);
-  say(step, {
-    ok: answer === 'empty' && isStill && existsSync(dir) && isFrozen() && marked() === before,
+  reportStep(step, {
+    ok: answer === 'empty' && isStill && existsSync(dir) && isFrozen() && markerBytes() === before,
     answer,
     clearMs,
     isThere: existsSync(dir),
@@ -219,7 +219,7 @@ async function lateStart() {
   if (start.status !== null)
     throw new Error(`the start was answered: ${start.status} ${start.body}`);
   await until('the start has put a process into the gate', () => gates.look(gate) === 'populated');
-  const isBlocked = start.status === null && marked() === 0 && isFrozen();
+  const isBlocked = start.status === null && markerBytes() === 0 && isFrozen();
   const startMs = performance.now();
   const answer = await gates.clear(gate);
   const clearMs = round(performance.now() - startMs);
@@ -227,12 +227,12 @@ async function lateStart() {
     const { Running, Status } = await state('late');
     return Running ? null : Status;
   });
-  say('late-start', {
-    ok: isBlocked && answer === 'empty' && marked() === 0 && isFrozen(),
+  reportStep('late-start', {
+    ok: isBlocked && answer === 'empty' && markerBytes() === 0 && isFrozen(),
     start: start.status ?? `no answer in ${hangMs} ms`,
     answer,
     clearMs,
-    lines: marked(),
+    lines: markerBytes(),
     isFrozen: isFrozen(),
     containers,
   });
@@ -242,15 +242,15 @@ async function openStart() {
   await gates.thaw(gate);
   // The container that was killed in the frozen gate must not start after the thaw.
   await pause(stillMs);
-  say('thaw-after-clear', {
-    ok: marked() === 0 && gates.look(gate) === 'empty',
-    lines: marked(),
+  reportStep('thaw-after-clear', {
+    ok: markerBytes() === 0 && gates.look(gate) === 'empty',
+    lines: markerBytes(),
     look: gates.look(gate),
   });
   const startMs = performance.now();
   const start = await call('POST', '/containers/late/start', limitMs);
-  await until('it runs', () => marked() > 0);
-  say('open-start', {
+  await until('it runs', () => markerBytes() > 0);
+  reportStep('open-start', {
     ok: start.status === 204,
     status: start.status,
     firstLineMs: round(performance.now() - startMs),
@@ -259,18 +259,18 @@ async function openStart() {
 
 async function killWhileFrozen() {
   await gates.freeze(gate);
-  await clearAndSee('kill-frozen');
+  await clearAndCheck('kill-frozen');
 }
 
 async function leave() {
   await call('DELETE', '/containers/late?force=1');
   gates.remove(gate);
   await until('the unit is gone', () => unitState() !== 'active' && !existsSync(dir));
-  say('remove', { ok: true, unit: unitState() });
+  reportStep('remove', { ok: true, unit: unitState() });
 }
 
 /** Collects diagnostics about the machine for a failure report. */
-function scene() {
+function diagnostics() {
   // The cgroup no longer exists once the gate steps have finished.
   const isThere = existsSync(dir);
   return {
@@ -281,7 +281,7 @@ function scene() {
   };
 }
 
-function marked() {
+function markerBytes() {
   const file = `${marks}/ran`;
   return existsSync(file) ? statSync(file).size : 0;
 }
@@ -353,6 +353,6 @@ function call(method, target, timeoutMs = limitMs, body = null, type = 'applicat
   });
 }
 
-function say(step, fields) {
+function reportStep(step, fields) {
   console.log(`PROOF ${JSON.stringify({ step, ...fields })}`);
 }

@@ -12,8 +12,8 @@ const memoryMax = 4 << 10;
 if (typeof argon2 === 'function' && argon2.name === 'argon2') {
   crypto.argon2 = function lightArgon2(algorithm, parameters, done) {
     const { memory, passes } = parameters;
-    const isOfPeople = memory > memoryMax;
-    const light = isOfPeople ? { memory: memoryMax, passes: 1 } : { memory, passes };
+    const isPassphraseHash = memory > memoryMax;
+    const light = isPassphraseHash ? { memory: memoryMax, passes: 1 } : { memory, passes };
     argon2(algorithm, { ...parameters, ...light }, done);
   };
   syncBuiltinESMExports();

@@ -18,10 +18,10 @@ import {
 } from '../../plugins/names/iptables.ts';
 import { nextNameServers, serversIn } from '../../plugins/names/name-servers.ts';
 import { parseNamesConfig } from '../../plugins/names/names.ts';
-import { linkLocalIn } from '../../plugins/names/own-addresses.ts';
+import { linkLocalIn } from '../../plugins/names/service-addresses.ts';
 import { probability } from '../../plugins/names/balance.ts';
 import { restoreScript } from '../../plugins/names/restore-script.ts';
-import { closedNetworks, reachedHere } from '../../plugins/names/other-networks.ts';
+import { internalNetworks, withVirtualAddress } from '../../plugins/names/other-networks.ts';
 import { chainsOf, jumpsOf, renderRules } from '../../plugins/names/rules.ts';
 import { parseState } from '../../plugins/names/state.ts';
 import { isIpv4, isSubnet, usableRoutes } from '../../plugins/names/usable-routes.ts';
@@ -292,7 +292,7 @@ describe('name servers', () => {
 
 test('keeps internal networks isolated despite the rules that route to services', () => {
   const drop = '! -d 10.214.0.0/24 -i br-1 -j DROP';
-  const closed = closedNetworks([
+  const closed = internalNetworks([
     `-A DOCKER-ISOLATION-STAGE-1 ${drop}`,
     `-A ${chains.forward} ! -d 10.214.1.0/24 -i br-2 -j DROP`,
     '-A DOCKER-ISOLATION-STAGE-1 -i docker0 ! -o docker0 -j DOCKER-ISOLATION-STAGE-2',
@@ -321,7 +321,7 @@ test('keeps internal networks isolated despite the rules that route to services'
 test('routes to a host-network service through an address that is assigned to the local host', () => {
   const port = { container: 80, local: ['10.213.0.2', '52.1.2.3'], inbound: ['52.1.2.3'] };
   const view = { advertise: '52.1.2.3', virtualAddress: '169.254.1.2' };
-  const [route] = reachedHere([{ port } as never], view);
+  const [route] = withVirtualAddress([{ port } as never], view);
   expect(route?.port).toMatchObject({
     local: ['10.213.0.2', '169.254.1.2'],
     inbound: ['169.254.1.2'],

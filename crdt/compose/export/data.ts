@@ -9,7 +9,7 @@ import { defaultNetwork } from '../top-networks.ts';
 type Fields = Readonly<Record<string, unknown>>;
 
 /** Project-level state that is collected while the services are exported. */
-export interface Surroundings {
+export interface ExportContext {
   readonly project: string;
   /** Maps a service's cluster name to its name in the Compose file. */
   readonly keyOf: (name: string) => string;
@@ -18,22 +18,22 @@ export interface Surroundings {
   readonly networks: Map<string, Fields>;
 }
 
-export function volumesIn(service: Service, around: Surroundings): readonly unknown[] {
+export function volumesIn(service: Service, context: ExportContext): readonly unknown[] {
   const { hostPaths = {}, mounts = {} } = service;
   return [
-    ...Object.entries(mounts).flatMap(([target, text]) => mountIn(target, text, around) ?? []),
+    ...Object.entries(mounts).flatMap(([target, text]) => mountIn(target, text, context) ?? []),
     ...Object.entries(hostPaths).map(([target, text]) => {
       const [source = '', options] = text.split(':');
       return [source, target, ...(options === undefined ? [] : [options])].join(':');
     }),
-    ...networkVolumesOf(service).map((volume) => networkMountIn(volume, around)),
+    ...networkVolumesOf(service).map((volume) => networkMountIn(volume, context)),
   ];
 }
 
 /** Exports a network volume under a generated name, because the cluster does not store the original volume name. */
 function networkMountIn(
   { target, type, device, options, isReadOnly, isNoCopy }: NetworkVolume & { target: string },
-  { volumes }: Surroundings,
+  { volumes }: ExportContext,
 ): string {
   const name = `${type}-${hash32(`${device} ${options}`).toString(16)}`;
   const escaped = (text: string): string => text.replaceAll('$', () => '$$');
@@ -44,7 +44,7 @@ function networkMountIn(
 }
 
 /** Exports a storage mount. Returns null for a storage part that cannot come from a Compose file. */
-function mountIn(target: string, text: string, { volumes }: Surroundings): unknown {
+function mountIn(target: string, text: string, { volumes }: ExportContext): unknown {
   const part = parseStoragePart(text);
   const [kind, name = '', ...inner] = part?.part.split('/') ?? [];
   if (part === null) return null;
@@ -71,19 +71,19 @@ function mountIn(target: string, text: string, { volumes }: Surroundings): unkno
   };
 }
 
-export function networksIn(service: Service, around: Surroundings): Fields {
+export function networksIn(service: Service, context: ExportContext): Fields {
   const { networks = {}, networkMode, addresses = {} } = service;
   const all = Object.entries(networks);
-  const names = ownNames(service, around);
+  const names = ownNames(service, context);
   const joined = all.map(([network, aliases]) => {
-    const key = declare(network, service, around);
+    const key = declare(network, service, context);
     const more = aliases.filter((alias) => !names.known.includes(alias));
     const address = addresses[network];
-    const said = {
+    const declared = {
       ...(more.length === 0 ? {} : { aliases: more }),
       ...(address === undefined ? {} : { ipv4_address: address }),
     };
-    return [key, Object.keys(said).length === 0 ? null : said] as const;
+    return [key, Object.keys(declared).length === 0 ? null : declared] as const;
   });
   const [first] = joined;
   const isUsual = joined.length === 1 && first?.[0] === defaultNetwork && first[1] === null;
@@ -112,7 +112,7 @@ interface OwnNames {
  * Recovers a service's names from its network aliases, which are in this order: service name, `container_name`,
  * `hostname`, and hostname with domain.
  */
-function ownNames({ name, hostname, networks = {} }: Service, { keyOf }: Surroundings): OwnNames {
+function ownNames({ name, hostname, networks = {} }: Service, { keyOf }: ExportContext): OwnNames {
   const key = keyOf(name);
   const [aliases = []] = Object.values(networks);
   const names = aliases.filter((alias) => alias !== key);
@@ -135,7 +135,7 @@ function ownNames({ name, hostname, networks = {} }: Service, { keyOf }: Surroun
 function declare(
   network: string,
   { subnets = {}, internal }: Service,
-  { project, networks }: Surroundings,
+  { project, networks }: ExportContext,
 ): string {
   const isOwn = network.startsWith(`${project}.`);
   const key = isOwn ? network.slice(project.length + 1) : network.replaceAll('.', '_');

@@ -9,7 +9,7 @@ export interface FileObjects {
   readonly storage: readonly Storage[];
 }
 
-const nobody = '' as ObjectId;
+const placeholderId = '' as ObjectId;
 
 /** Returns the services and storage in a desired-state file, skipping anything invalid. */
 export function objectsIn(text: string): FileObjects {
@@ -18,11 +18,11 @@ export function objectsIn(text: string): FileObjects {
   const { services, storage = [] } = parsed.ok;
   return {
     services: services.flatMap((spec) => {
-      const service = objectFromLeaves('service', nobody, objectToLeaves('service', spec));
+      const service = objectFromLeaves('service', placeholderId, objectToLeaves('service', spec));
       return isProblem(service) ? [] : [service];
     }),
     storage: storage.flatMap((spec) => {
-      const one = objectFromLeaves('storage', nobody, objectToLeaves('storage', spec));
+      const one = objectFromLeaves('storage', placeholderId, objectToLeaves('storage', spec));
       return isProblem(one) ? [] : [one];
     }),
   };

@@ -4,13 +4,13 @@
  */
 import { stringify } from 'yaml';
 import type { Service, Storage } from '../../objects.ts';
-import { ours } from '../one-file.ts';
+import { extensionKey } from '../parse-file.ts';
 import { clusterName } from '../project-name.ts';
 import { printReplication } from '../replication.ts';
 import { readCompose } from '../read.ts';
-import type { Surroundings } from './data.ts';
+import type { ExportContext } from './data.ts';
 import { objectsIn } from './objects.ts';
-import { composeService, plain } from './service.ts';
+import { composeService, withoutUndefined } from './service.ts';
 
 export interface Exported {
   readonly project: string;
@@ -22,33 +22,33 @@ export interface Exported {
 export function composeText(exported: Exported): string {
   const { project, services, storage } = exported;
   const keys = keysOf(exported);
-  const around: Surroundings = {
+  const context: ExportContext = {
     project,
     keyOf: (name) => keys.get(name) ?? name,
     volumes: new Map(),
     networks: new Map(),
   };
   const written = services.flatMap((service) => {
-    if (isCopy(service, services)) return [];
-    const copies = 1 + services.filter((other) => isCopyOf(other, service)).length;
-    return [[around.keyOf(service.name), composeService(service, around, copies)] as const];
+    if (isReplica(service, services)) return [];
+    const copies = 1 + services.filter((other) => isReplicaOf(other, service)).length;
+    return [[context.keyOf(service.name), composeService(service, context, copies)] as const];
   });
-  const networks = [...around.networks].filter(([, fields]) => Object.keys(fields).length > 0);
-  const others = [...around.networks].filter(([key]) => key !== 'default');
+  const networks = [...context.networks].filter(([, fields]) => Object.keys(fields).length > 0);
+  const others = [...context.networks].filter(([key]) => key !== 'default');
   const declared = new Map([...others, ...networks]);
   const isCopied = storage === undefined || storage.driver === 'sync' || !storage.isExclusive;
   const scopes = services.flatMap(({ pathScopes = {} }) => Object.entries(pathScopes));
-  const own = plain({
+  const own = withoutUndefined({
     copies: isCopied ? undefined : 0,
     ...printReplication(storage),
     paths: scopes.length === 0 ? undefined : Object.fromEntries(scopes),
   });
-  const file = plain({
+  const file = withoutUndefined({
     name: project,
-    [ours]: Object.keys(own).length === 0 ? undefined : own,
+    [extensionKey]: Object.keys(own).length === 0 ? undefined : own,
     services: Object.fromEntries(written),
     networks: declared.size === 0 ? undefined : Object.fromEntries(declared),
-    volumes: around.volumes.size === 0 ? undefined : Object.fromEntries(around.volumes),
+    volumes: context.volumes.size === 0 ? undefined : Object.fromEntries(context.volumes),
   });
   // Docker Compose reads an unquoted `1_000` or `2024-01-01` as YAML 1.1 does.
   const text = stringify(file, {
@@ -76,23 +76,23 @@ function keysOf({ project, services }: Exported): ReadonlyMap<string, string> {
  * Whether a service is an extra replica of another: 'shop-worker-2' is a replica of 'shop-worker' if their
  * configuration is identical.
  */
-function isCopyOf(one: Service, first: Service): boolean {
+function isReplicaOf(one: Service, first: Service): boolean {
   const number = one.name.startsWith(`${first.name}-`) ? one.name.slice(first.name.length + 1) : '';
   return /^([2-9]|[12]\d|3[0-2])$/.test(number) && contentOf(one) === contentOf(first);
 }
 
-function isCopy(service: Service, all: readonly Service[]): boolean {
-  return all.some((first) => isCopyOf(service, first));
+function isReplica(service: Service, all: readonly Service[]): boolean {
+  return all.some((first) => isReplicaOf(service, first));
 }
 
 function contentOf(service: Service): string {
   const content = Object.entries(service).filter(
-    ([field]) => field === 'source' || !ofNobody.includes(field),
+    ([field]) => field === 'source' || !bookkeepingFields.includes(field),
   );
   return JSON.stringify(content);
 }
 
-const nowhere = { hash: '0'.repeat(64) };
+const placeholderBlob = { hash: '0'.repeat(64) };
 
 function readBack(text: string, { project, storage }: Exported): ReturnType<typeof readCompose> {
   return readCompose({
@@ -103,8 +103,8 @@ function readBack(text: string, { project, storage }: Exported): ReturnType<type
       text: () => null,
       inside: () => null,
       kind: (path) => (path.startsWith('.') ? 'empty directory' : 'other'),
-      pack: () => nowhere,
-      packText: () => nowhere,
+      pack: () => placeholderBlob,
+      packText: () => placeholderBlob,
     },
     variables: {},
     profiles: ['*'],
@@ -139,7 +139,7 @@ function commentsOn(exported: Exported, read: ReturnType<typeof readCompose>): r
     ...(carried.length === 0
       ? []
       : [
-          `Files mounted by ${carried.join(', ')} are stored in the cluster and referenced by hash under \`${ours}\`: Docker Compose cannot access them.`,
+          `Files mounted by ${carried.join(', ')} are stored in the cluster and referenced by hash under \`${extensionKey}\`: Docker Compose cannot access them.`,
         ]),
     ...(lost.length === 0
       ? []
@@ -151,7 +151,7 @@ function commentsOn(exported: Exported, read: ReturnType<typeof readCompose>): r
  * Fields whose defaults differ between Trellis files and Compose files. They are not reported as lost for services that
  * did not come from Compose.
  */
-const ofOthers: readonly string[] = [
+const formatSpecificFields: readonly string[] = [
   'count',
   'follows',
   'imageVolumes',
@@ -160,7 +160,7 @@ const ofOthers: readonly string[] = [
   'needs',
   'role',
 ];
-const ofNobody: readonly string[] = [
+const bookkeepingFields: readonly string[] = [
   'id',
   'name',
   'source',
@@ -181,12 +181,13 @@ function differences(
     (one) => (one ?? {}) as Readonly<Record<string, unknown>>,
   );
   return [...fields].filter((field) => {
-    if (ofNobody.includes(field) || (isOther && ofOthers.includes(field))) return false;
-    return textOf(before?.[field]) !== textOf(after?.[field]);
+    if (bookkeepingFields.includes(field) || (isOther && formatSpecificFields.includes(field)))
+      return false;
+    return comparableJson(before?.[field]) !== comparableJson(after?.[field]);
   });
 }
 
 /** Serializes a value for comparison, ignoring the hash of a directory's initial contents. */
-function textOf(value: unknown): string {
+function comparableJson(value: unknown): string {
   return JSON.stringify(value ?? null).replaceAll(/[:,]begin=[0-9a-f]{64}/g, '');
 }

@@ -2,40 +2,41 @@
 import { bracketed, isHostAddress } from '../../addresses/host-address.ts';
 import { parseTemplate } from '../../file/templates.ts';
 import type { HealthCheck, Service, ServicePort } from '../../objects.ts';
-import { ours } from '../one-file.ts';
+import { extensionKey } from '../parse-file.ts';
 import { networksIn, volumesIn } from './data.ts';
-import type { Surroundings } from './data.ts';
+import type { ExportContext } from './data.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 
 /** Converts a service to a Compose service. `copies` is its number of replicas on the project's host. */
-export function composeService(service: Service, around: Surroundings, copies: number): Fields {
+export function composeService(service: Service, context: ExportContext, copies: number): Fields {
   const { command, entrypoint, env, resources, stopGraceMs } = service;
-  return plain({
-    image: dollars(service.image),
-    entrypoint: entrypoint?.length === 1 && entrypoint[0] === '' ? [] : entrypoint?.map(dollars),
-    command: unlessEmpty(command.map(textOf)),
-    environment: mapped(env, textOf),
+  return withoutUndefined({
+    image: escapeDollars(service.image),
+    entrypoint:
+      entrypoint?.length === 1 && entrypoint[0] === '' ? [] : entrypoint?.map(escapeDollars),
+    command: unlessEmpty(command.map(escapeTemplate)),
+    environment: mapped(env, escapeTemplate),
     ...portsIn(service),
-    volumes: unlessEmpty(volumesIn(service, around)),
-    ...networksIn(service, around),
+    volumes: unlessEmpty(volumesIn(service, context)),
+    ...networksIn(service, context),
     depends_on: mapped(
       service.waitFor,
       (progress) => ({ condition: conditions[progress] }),
-      (name) => around.keyOf(name),
+      (name) => context.keyOf(name),
     ),
-    restart: restartWords(service.restart),
+    restart: composeRestartPolicy(service.restart),
     healthcheck: healthIn(service),
-    ...settingsIn(service, around),
+    ...settingsIn(service, context),
     cpus: resources.cpu,
     mem_limit: resources.memoryBytes,
     stop_grace_period: stopGraceMs === 10_000 ? undefined : seconds(stopGraceMs),
-    ...copiesIn(service, around, copies),
+    ...deployFieldsOf(service, context, copies),
   });
 }
 
 /** Removes undefined fields. */
-export function plain(fields: Fields): Fields {
+export function withoutUndefined(fields: Fields): Fields {
   return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined));
 }
 
@@ -54,16 +55,16 @@ function mapped<T, U>(
 }
 
 /** Escapes dollar signs, which would start a variable in a Compose file. */
-function dollars(text: string): string {
+function escapeDollars(text: string): string {
   return text.replaceAll('$', () => '$$');
 }
 
 /** Escapes text for Compose. Trellis template references are left unchanged and are reported as lost. */
-function textOf(text: string): string {
+function escapeTemplate(text: string): string {
   const parts = parseTemplate(text).parts.map((part) =>
     typeof part !== 'string' && part.kind === 'braces' ? '{{' : part,
   );
-  return dollars(parts.every((part) => typeof part === 'string') ? parts.join('') : text);
+  return escapeDollars(parts.every((part) => typeof part === 'string') ? parts.join('') : text);
 }
 
 const conditions: Readonly<Record<string, string>> = {
@@ -72,7 +73,7 @@ const conditions: Readonly<Record<string, string>> = {
   done: 'service_completed_successfully',
 };
 
-function restartWords(restart: string | undefined): string | undefined {
+function composeRestartPolicy(restart: string | undefined): string | undefined {
   if (restart === undefined || restart === 'always') return 'unless-stopped';
   if (restart === 'never') return 'no';
   return restart === 'on-error' ? undefined : restart.replace('on-error', 'on-failure');
@@ -97,7 +98,7 @@ function healthIn({ health, imageHealth }: Service): Fields | undefined {
 function testIn({ command = [] }: HealthCheck): readonly string[] {
   const [shell, flag, script, ...rest] = command;
   const isShell = shell === '/bin/sh' && flag === '-c' && script !== undefined && rest.length === 0;
-  return isShell ? ['CMD-SHELL', dollars(script)] : ['CMD', ...command.map(dollars)];
+  return isShell ? ['CMD-SHELL', escapeDollars(script)] : ['CMD', ...command.map(escapeDollars)];
 }
 
 /** Exports published ports as `ports` and cluster-internal ports as `expose`. */
@@ -124,15 +125,15 @@ function portsIn({ ports, publish = {}, networkMode }: Service): Fields {
 }
 
 /** Exports the settings that are passed to the container engine unchanged. */
-function settingsIn(service: Service, { keyOf }: Surroundings): Fields {
+function settingsIn(service: Service, { keyOf }: ExportContext): Fields {
   const with_ = (mode: string | undefined): string | undefined =>
     mode?.startsWith('with:') === true ? `service:${keyOf(mode.slice('with:'.length))}` : mode;
   const { labels, logSize, logFiles, noNewPrivileges, securityOptions = [], gpus } = service;
   const security = [
     ...(noNewPrivileges === false ? [] : ['no-new-privileges:true']),
-    ...securityOptions.map(dollars),
+    ...securityOptions.map(escapeDollars),
   ];
-  const options = plain({
+  const options = withoutUndefined({
     'max-size': logSize === undefined ? undefined : String(logSize),
     'max-file': logFiles === undefined ? undefined : String(logFiles),
   });
@@ -149,7 +150,7 @@ function settingsIn(service: Service, { keyOf }: Surroundings): Fields {
     shm_size: service.shmSize,
     ulimits: mapped(service.ulimits, limitOf),
     sysctls: service.sysctls,
-    labels: mapped(labels, dollars),
+    labels: mapped(labels, escapeDollars),
     cap_add: service.capAdd,
     cap_drop: service.capDrop,
     security_opt: unlessEmpty(security),
@@ -191,7 +192,7 @@ function gpusOf(text: string): unknown {
 function updateIn({ update }: Service): Fields | undefined {
   if (update === undefined) return undefined;
   const { maxUnavailable, order, onFailure, watchMs } = update;
-  const config = plain({
+  const config = withoutUndefined({
     // Compose cannot express percentages, except 100%, which it writes as 0.
     parallelism:
       typeof maxUnavailable === 'number'
@@ -207,7 +208,7 @@ function updateIn({ update }: Service): Fields | undefined {
 }
 
 /** Exports the replica count, placement, and references to files stored in the cluster. */
-function copiesIn(service: Service, { project }: Surroundings, copies: number): Fields {
+function deployFieldsOf(service: Service, { project }: ExportContext, copies: number): Fields {
   const { carries, count, follows, keeps, placement } = service;
   const { perRole, perHost } = count;
   const constraints = Object.entries(placement.where).map(
@@ -215,13 +216,13 @@ function copiesIn(service: Service, { project }: Surroundings, copies: number): 
   );
   const isSpread = follows !== project;
   const isGlobal = isSpread && perRole === undefined;
-  const deploy = plain({
+  const deploy = withoutUndefined({
     mode: isGlobal ? 'global' : undefined,
     replicas: isSpread && perRole !== undefined && perRole.min !== 1 ? perRole.min : undefined,
     placement:
       constraints.length === 0 && (perRole === undefined || perHost === undefined)
         ? undefined
-        : plain({
+        : withoutUndefined({
             constraints: unlessEmpty(constraints),
             max_replicas_per_node: perRole === undefined ? undefined : perHost?.max,
           }),
@@ -230,7 +231,7 @@ function copiesIn(service: Service, { project }: Surroundings, copies: number): 
   const hasSharedStorage =
     service.networkVolumes !== undefined ||
     Object.values(service.pathScopes ?? {}).includes('shared');
-  const own = plain({
+  const own = withoutUndefined({
     carries,
     keeps,
     spread: isSpread && (perRole?.min === 1 || hasSharedStorage) ? true : undefined,
@@ -238,6 +239,6 @@ function copiesIn(service: Service, { project }: Surroundings, copies: number): 
   return {
     scale: copies > 1 ? copies : undefined,
     deploy: Object.keys(deploy).length === 0 ? undefined : deploy,
-    [ours]: Object.keys(own).length === 0 ? undefined : own,
+    [extensionKey]: Object.keys(own).length === 0 ? undefined : own,
   };
 }

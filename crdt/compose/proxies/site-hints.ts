@@ -6,7 +6,7 @@ import { readSiteName } from '../../sites/site-name.ts';
 import type { DesiredFields, ServiceReading } from '../reading.ts';
 import { warnAt } from '../warnings.ts';
 import type { ComposeWarning } from '../warnings.ts';
-import { shellWord } from '../words.ts';
+import { shellWord } from '../shell-words.ts';
 import { labelsIn } from '../jobs.ts';
 import { entryOf } from '../nodes.ts';
 import { caddyRoutes } from './caddy.ts';

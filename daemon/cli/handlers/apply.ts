@@ -3,12 +3,17 @@
  * another location.
  */
 import type { ApplyAnswer } from '../../operations/desired/desired-answers.ts';
-import { doAsSeen } from '../as-seen.ts';
+import { applyConfirmedPlan } from '../confirmed-plan.ts';
 import { withAskedValues } from '../ask-values.ts';
-import { askFirst } from '../confirm.ts';
+import { askForConfirmation } from '../confirm.ts';
 import { desiredInput } from '../desired-input.ts';
 import type { DesiredInput } from '../../compose/file-input.ts';
-import { callWithFile, looksBefore, withBuilds, withoutSaid } from '../file-call.ts';
+import {
+  callWithFile,
+  imageLookupsBeforeBuild,
+  withBuilds,
+  withoutPrintedWarnings,
+} from '../file-call.ts';
 import { plainText } from '../plain-text.ts';
 import { show } from '../show.ts';
 import type { Params } from '../client.ts';
@@ -45,21 +50,21 @@ async function applyInput(run: Run, input: DesiredInput): Promise<number> {
       ...params,
       dryRun: true,
     })) as Partial<ApplyAnswer>;
-    await askFirst(run, [
+    await askForConfirmation(run, [
       ...(isOthers ? changedObjects(dry) : []),
       ...(dry.pruned ?? []).map((name) => `delete ${name}`),
     ]);
     seen = dry.plan?.id;
   }
   if (!isDry) await send();
-  const said = new Set<string>();
-  const data = await doAsSeen(seen, (more) =>
-    callWithFile(run, input, call, { ...params, ...more }, said),
+  const printed = new Set<string>();
+  const data = await applyConfirmedPlan(seen, (more) =>
+    callWithFile(run, input, call, { ...params, ...more }, printed),
   );
-  const told = isDry
+  const response = isDry
     ? await withBuilds(input, data as Partial<ApplyAnswer>)
-    : withoutSaid(run, data, said);
-  await show({ ...run, command: { ...run.command, view: 'applied' } }, told);
+    : withoutPrintedWarnings(run, data, printed);
+  await show({ ...run, command: { ...run.command, view: 'applied' } }, response);
   return 0;
 }
 
@@ -69,14 +74,14 @@ async function applyInput(run: Run, input: DesiredInput): Promise<number> {
  */
 async function withImages(run: Run, input: DesiredInput, params: Params): Promise<Params> {
   const { images } = input;
-  const before = looksBefore(input);
+  const before = imageLookupsBeforeBuild(input);
   if (images === undefined || params['dryRun'] === true || images.builds.length === 0)
     return before;
   const looks: Record<string, unknown> = Object.fromEntries(images.looks);
   // Builds can be slow, so validate the file with a dry run first.
   await callWithFile(run, input, run.command.call ?? '', { ...params, ...before, dryRun: true });
-  const { makeImages } = await import('../../compose/make-images.ts');
-  for (const image of await makeImages(run, images)) looks[image] = 'built';
+  const { buildImages } = await import('../../compose/build-images.ts');
+  for (const image of await buildImages(run, images)) looks[image] = 'built';
   return Object.keys(looks).length === 0 ? {} : { looks };
 }
 

@@ -30,9 +30,9 @@ async function examine(run: Run): Promise<DoctorAnswer> {
   try {
     return (await client.call('cluster/doctor', params, progressHooks(run))) as DoctorAnswer;
   } catch (error) {
-    const fault = asClusterError(error);
-    if (fault.code !== 'DAEMON_UNREACHABLE' || params['host'] !== undefined) throw fault;
-    const [detail = '', todo = ''] = fault.message.split('; ');
+    const failure = asClusterError(error);
+    if (failure.code !== 'DAEMON_UNREACHABLE' || params['host'] !== undefined) throw failure;
+    const [detail = '', todo = ''] = failure.message.split('; ');
     const daemon: CheckRow = { name: 'daemon', result: 'fail', detail, todo };
     const others = await Promise.all([engine(terminal.env), iptables(), nftables(), programs()]);
     return { ok: false, host: 'this host', checks: [daemon, ...others, disk(terminal.env)] };
@@ -44,7 +44,7 @@ async function engine(env: Run['terminal']['env']): Promise<CheckRow> {
   const url = endpoint.startsWith('unix://')
     ? { socketPath: endpoint.slice('unix://'.length), path: '/_ping' }
     : new URL('/_ping', endpoint.replace(/^tcp:/, 'http:'));
-  const trouble = await new Promise<string | null>((resolve) => {
+  const problem = await new Promise<string | null>((resolve) => {
     const asked = request(url, (response) => {
       response.resume();
       resolve(
@@ -55,26 +55,26 @@ async function engine(env: Run['terminal']['env']): Promise<CheckRow> {
     asked.on('error', (error) => resolve(error.message));
     asked.end();
   });
-  const isHere = trouble === null || (await tryProgram('dockerd', ['--version'])) === null;
+  const isHere = problem === null || (await tryProgram('dockerd', ['--version'])) === null;
   const todo = isHere
     ? 'start the container engine, or set DOCKER_HOST'
     : `${installCommand(['dockerd'])}, or set DOCKER_HOST`;
-  return checked('engine', trouble, { good: `reachable at ${endpoint}`, todo });
+  return checked('engine', problem, { good: `reachable at ${endpoint}`, todo });
 }
 
 async function iptables(): Promise<CheckRow> {
-  const trouble = await tryProgram('iptables', ['-w', '2', '-t', 'nat', '-S']);
+  const problem = await tryProgram('iptables', ['-w', '2', '-t', 'nat', '-S']);
   const isMissing = (await tryProgram('iptables', ['--version'])) !== null;
   const todo = isMissing
     ? installCommand(['iptables'])
     : 'run the daemon as root: service discovery requires iptables rules';
-  return checked('iptables', trouble, { good: 'rules are readable', todo });
+  return checked('iptables', problem, { good: 'rules are readable', todo });
 }
 
 /** Checks for nftables, which the daemon uses to block the traffic of exclusive services. */
 async function nftables(): Promise<CheckRow> {
-  const trouble = await tryProgram('nft', ['--version']);
-  return checked('traffic gate', trouble, {
+  const problem = await tryProgram('nft', ['--version']);
+  return checked('traffic gate', problem, {
     good: 'nft is installed',
     todo: installCommand(['nft']),
   });
@@ -104,9 +104,9 @@ function disk(env: Run['terminal']['env']): CheckRow {
 
 function checked(
   name: string,
-  trouble: string | null,
+  problem: string | null,
   { good, todo }: { readonly good: string; readonly todo: string },
 ): CheckRow {
-  if (trouble === null) return { name, result: 'ok', detail: good, todo: '' };
-  return { name, result: 'fail', detail: trouble, todo };
+  if (problem === null) return { name, result: 'ok', detail: good, todo: '' };
+  return { name, result: 'fail', detail: problem, todo };
 }

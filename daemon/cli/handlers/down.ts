@@ -5,23 +5,23 @@
  */
 import { ClusterError } from '../../errors.ts';
 import type { ApplyAnswer } from '../../operations/desired/desired-answers.ts';
-import { sourcesCalled } from '../../operations/projects/called-sources.ts';
+import { findSources } from '../../operations/projects/find-sources.ts';
 import type { ProjectRow } from '../../operations/projects/project-answers.ts';
 import type { StorageRow } from '../../operations/storage/storage-answers.ts';
-import { doAsSeen } from '../as-seen.ts';
-import { askFirst } from '../confirm.ts';
+import { applyConfirmedPlan } from '../confirmed-plan.ts';
+import { askForConfirmation } from '../confirm.ts';
 import { desiredInput } from '../desired-input.ts';
 import type { DesiredInput } from '../../compose/file-input.ts';
-import { callWithFile, withoutSaid } from '../file-call.ts';
+import { callWithFile, withoutPrintedWarnings } from '../file-call.ts';
 import { plainText } from '../plain-text.ts';
 import { progressHooks, show } from '../show.ts';
 import type { Params } from '../client.ts';
 import type { Run } from '../spec.ts';
 
 /** An empty desired-state file. Applying it with pruning removes every object of the source. */
-const nothing = 'apiVersion: trellis/v1\n';
+const emptyFile = 'apiVersion: trellis/v1\n';
 
-interface Left {
+interface RemainingState {
   /** A desired-state file that contains the objects to keep. */
   readonly text: string;
   readonly services: readonly string[];
@@ -30,20 +30,21 @@ interface Left {
 export async function run(run: Run): Promise<number> {
   const { file, project } = run.params;
   const named = run.params['source'] ?? (file === undefined ? project : undefined);
-  if (typeof named === 'string') return await takeAway(run, await wholeNameOf(run, named), null);
+  if (typeof named === 'string')
+    return await removeSource(run, await resolveSourceName(run, named), null);
   const input = await desiredInput(run, { isNeeded: true });
-  return await takeAway(run, String(input.params['source']), input);
+  return await removeSource(run, String(input.params['source']), input);
 }
 
 /** Removes the objects of a source. `input` is null if the user gave the source's name instead of a file. */
-async function takeAway(run: Run, source: string, input: DesiredInput | null): Promise<number> {
+async function removeSource(run: Run, source: string, input: DesiredInput | null): Promise<number> {
   const { overwrite = false } = run.params;
   const scope = scopeOf(run);
   const services = input?.project?.services;
   const left =
     services === undefined
-      ? { text: nothing, services: [] }
-      : await leftOf(run, { ...scope, source }, services);
+      ? { text: emptyFile, services: [] }
+      : await remainingState(run, { ...scope, source }, services);
   const params = { ...scope, source, fileName: source, text: left.text, prune: true, overwrite };
   const { call = '' } = run.command;
   const dry = (await run.client.call(call, { ...params, dryRun: true })) as Partial<ApplyAnswer>;
@@ -80,7 +81,7 @@ async function takeAway(run: Run, source: string, input: DesiredInput | null): P
   }
   const rows = (await run.client.call('storage/ls', scope)) as StorageRow[];
   const kept = rows.filter(({ name, id }) => id !== '' && pruned.includes(`storage ${name}`));
-  await askFirst(
+  await askForConfirmation(
     run,
     pruned.map((object) => {
       const storage = kept.find(({ name }) => object === `storage ${name}`);
@@ -88,11 +89,11 @@ async function takeAway(run: Run, source: string, input: DesiredInput | null): P
     }),
   );
   const seen = run.options.isConfirmed ? undefined : dry.plan?.id;
-  const said = new Set<string>();
-  const data = await doAsSeen(seen, (more) =>
-    callWithFile(run, {}, call, { ...params, ...more }, said),
+  const printed = new Set<string>();
+  const data = await applyConfirmedPlan(seen, (more) =>
+    callWithFile(run, {}, call, { ...params, ...more }, printed),
   );
-  await show(shown, withoutSaid(run, data, said));
+  await show(shown, withoutPrintedWarnings(run, data, printed));
   for (const { active, path } of kept)
     run.terminal.note(
       plainText(
@@ -101,7 +102,7 @@ async function takeAway(run: Run, source: string, input: DesiredInput | null): P
     );
   // Wait until the containers have stopped, because the user may back up or move the data next. Applying an empty file
   // avoids waiting for anything else.
-  const ended = { ...params, text: nothing, prune: false, wait: true, watchMs: 0 };
+  const ended = { ...params, text: emptyFile, prune: false, wait: true, watchMs: 0 };
   await run.client.call(call, ended, progressHooks(run));
   return 0;
 }
@@ -114,20 +115,24 @@ function scopeOf({ params: { env } }: Run): Params {
  * Resolves a project or file name to the full source name, which for a file is its path. A source without services is
  * not listed, so its name is returned unchanged. Throws AMBIGUOUS if several sources match.
  */
-async function wholeNameOf(run: Run, name: string): Promise<string> {
+async function resolveSourceName(run: Run, name: string): Promise<string> {
   const rows = (await run.client.call('project/ls', scopeOf(run))) as readonly ProjectRow[];
   const names = rows.map((row) => row.name);
-  const choices = sourcesCalled(name, names);
+  const choices = findSources(name, names);
   if (choices.length > 1) throw new ClusterError('AMBIGUOUS', { name, kind: 'project', choices });
   return choices[0] ?? name;
 }
 
 /** Returns the project's desired state without the given services, or an empty file if no service remains. */
-async function leftOf(run: Run, project: Params, gone: readonly string[]): Promise<Left> {
+async function remainingState(
+  run: Run,
+  project: Params,
+  gone: readonly string[],
+): Promise<RemainingState> {
   const params = { ...project, format: 'json' };
   const applied = (await run.client.call('desired/export', params)) as { services?: object };
   const others = Object.entries(applied.services ?? {}).filter(([name]) => !gone.includes(name));
-  if (others.length === 0) return { text: nothing, services: [] };
+  if (others.length === 0) return { text: emptyFile, services: [] };
   const text = JSON.stringify({ ...applied, services: Object.fromEntries(others) });
   return { text, services: others.map(([name]) => name) };
 }

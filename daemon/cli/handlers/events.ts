@@ -12,7 +12,7 @@ import type { Style } from '../terminal.ts';
 
 export async function run(run: Run): Promise<number> {
   const { terminal, options, params } = run;
-  if (params['around'] !== undefined) return showMoment(run);
+  if (params['around'] !== undefined) return showEventsAround(run);
   const isFollowing = params['follow'] === true;
   const events: EventRow[] = [];
   await run.client.call('events/ls', params, {
@@ -29,7 +29,7 @@ export async function run(run: Run): Promise<number> {
   return 0;
 }
 
-async function showMoment(run: Run): Promise<number> {
+async function showEventsAround(run: Run): Promise<number> {
   const { terminal, options, client } = run;
   const { around: at, env, ...others } = run.params;
   const [other] = Object.keys(others);

@@ -7,7 +7,7 @@
  */
 import type { OutputChunk, ServerLine } from '../../operations/wire.ts';
 import { ClusterError } from '../../errors.ts';
-import type { TwoWay } from '../client.ts';
+import type { DuplexCall } from '../client.ts';
 import type { Run } from '../spec.ts';
 import { terminalSize } from '../terminal.ts';
 
@@ -25,7 +25,9 @@ export async function run(run: Run): Promise<number> {
   }
   const link = await run.client.open('service/exec', {
     ...rest,
-    ...(environment === undefined ? {} : { environment: withOwn(run, environment as Said) }),
+    ...(environment === undefined
+      ? {}
+      : { environment: withLocalValues(run, environment as VariableFlags) }),
     cmd: isShell ? shellCommand : cmd,
     isTty,
     ...(isTty ? terminalSize(process.stdout) : {}),
@@ -39,15 +41,18 @@ export async function run(run: Run): Promise<number> {
   }
 }
 
-type Said = Readonly<Record<string, string | null>>;
+type VariableFlags = Readonly<Record<string, string | null>>;
 
 /**
  * Fills in variables that were given without a value from the caller's environment, and drops those that are not set
  * there.
  */
-function withOwn({ terminal }: Run, said: Said): Readonly<Record<string, string>> {
+function withLocalValues(
+  { terminal }: Run,
+  variables: VariableFlags,
+): Readonly<Record<string, string>> {
   return Object.fromEntries(
-    Object.entries(said).flatMap(([name, value]) => {
+    Object.entries(variables).flatMap(([name, value]) => {
       const known = value ?? terminal.env[name];
       return known === undefined ? [] : [[name, known]];
     }),
@@ -55,7 +60,7 @@ function withOwn({ terminal }: Run, said: Said): Readonly<Record<string, string>
 }
 
 /** Forwards the remote command's output and returns its exit code. */
-async function passOutput(run: Run, link: TwoWay): Promise<number> {
+async function passOutput(run: Run, link: DuplexCall): Promise<number> {
   const kept = { stdout: new KeptOutput(), stderr: new KeptOutput() };
   for await (const line of link.lines) {
     if (line.type === 'progress') run.terminal.note(run.terminal.style.dim(line.text));
@@ -113,7 +118,7 @@ function finish(run: Run, line: ServerLine & { type: 'result' }, kept: Kept): nu
  * Forwards standard input and terminal resizes to the remote command. Returns a function that detaches and restores the
  * terminal.
  */
-function attachInput(link: TwoWay, isRaw: boolean): () => void {
+function attachInput(link: DuplexCall, isRaw: boolean): () => void {
   const { stdin, stdout } = process;
   const onData = (bytes: Buffer) => {
     if (link.send({ type: 'input', bytes: bytes.toString('base64') })) return;

@@ -4,19 +4,19 @@
  * a database.
  */
 import { ClusterError } from '../../errors.ts';
-import { askFirst, dryRun } from '../confirm.ts';
+import { askForConfirmation, dryRun } from '../confirm.ts';
 import { progressHooks, show } from '../show.ts';
 import type { Run } from '../spec.ts';
 
 export async function run(run: Run): Promise<number> {
   const { command, params, terminal } = run;
-  const told = await dryRun(run);
+  const preview = await dryRun(run);
   if (params['dryRun'] === true) {
-    await show(run, told);
+    await show(run, preview);
     return 0;
   }
-  const { plan = [], from } = told;
-  await askFirst(run, plan);
+  const { plan = [], from } = preview;
+  await askForConfirmation(run, plan);
   const { name, confirm } = params;
   const expected = Array.isArray(name) ? name.join(' ') : null;
   const what = expected === null ? 'the environment name' : `"${expected}"`;

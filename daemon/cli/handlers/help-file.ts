@@ -44,7 +44,7 @@ export async function helpFile(
   terminal.out(
     options.isJson
       ? asJson(found)
-      : alike(found)
+      : groupByDescription(found)
           .map((own) => explain(own, style))
           .join('\n'),
   );
@@ -127,7 +127,9 @@ function firstSentence(text: string): string {
 const changes = { nothing: 'containers keep running', restart: 'containers are recreated' };
 
 /** Groups fields that have the same description, because services and storage share some fields. */
-function alike(found: readonly FieldReference[]): readonly (readonly FieldReference[])[] {
+function groupByDescription(
+  found: readonly FieldReference[],
+): readonly (readonly FieldReference[])[] {
   const groups = new Map<string, FieldReference[]>();
   for (const field of found) groups.set(field.about, [...(groups.get(field.about) ?? []), field]);
   return [...groups.values()];
@@ -147,12 +149,14 @@ function explain(same: readonly FieldReference[], style: Style): string {
     ],
     ['example', field.example],
   ];
-  const said = rows.flatMap(([name, value]) => (value === null ? [] : [[name, value] as const]));
+  const shownRows = rows.flatMap(([name, value]) =>
+    value === null ? [] : [[name, value] as const],
+  );
   const parts = field.fields.map((part) => [part.name, firstSentence(part.about)] as const);
   return [
     `${style.bold(same.map(({ path }) => path).join(', '))}: ${field.about}`,
     '',
-    ...columns(said),
+    ...columns(shownRows),
     ...(parts.length === 0
       ? []
       : ['', style.bold(field.isList ? 'Fields of each item' : 'Fields')]),

@@ -2,7 +2,7 @@
 import { ClusterError } from '../../errors.ts';
 import { findCommand, parseArgs } from '../args.ts';
 import { commandHelp, groupHelp, overview } from '../help.ts';
-import { refuseLater } from '../later-commands.ts';
+import { rejectReservedCommand } from '../reserved-commands.ts';
 import type { Run } from '../spec.ts';
 
 export async function run(run: Run): Promise<number> {
@@ -14,7 +14,7 @@ export async function run(run: Run): Promise<number> {
     const { helpFile } = await import('./help-file.ts');
     return await helpFile(run, words.slice(1));
   }
-  refuseLater(words);
+  rejectReservedCommand(words);
   terminal.out(helpText(run, words));
   return 0;
 }

@@ -26,12 +26,12 @@ export async function run(run: Run): Promise<number> {
   );
   await show({ ...run, command: { ...run.command, view: 'init' } }, data);
   // Print the login link only on a terminal, so that this secret does not end up in a log.
-  if (run.terminal.isOutTty && !run.options.isJson) await showPage(run);
+  if (run.terminal.isOutTty && !run.options.isJson) await showLoginLink(run);
   return 0;
 }
 
 /** Prints a login link for the web UI. A failure is only a warning, because the cluster has already been created. */
-async function showPage(run: Run): Promise<void> {
+async function showLoginLink(run: Run): Promise<void> {
   try {
     const link = await run.client.call('operator/link', {});
     run.terminal.out('\n');

@@ -13,7 +13,7 @@ export async function run(run: Run): Promise<number> {
   await show({ ...run, command: { ...run.command, view: 'invite' } }, made);
   if (wait !== true) return 0;
   const { terminal } = run;
-  terminal.sayOnInterrupt('the invitation is still valid; check it with `trellis invite ls`');
+  terminal.setInterruptMessage('the invitation is still valid; check it with `trellis invite ls`');
   terminal.note(terminal.style.dim('waiting for the host to join'));
   // Print nothing more to stdout, because scripts expect exactly one result and already have it.
   await run.client.call('invite/watch', { id: made.id }, progressHooks(run));

@@ -7,34 +7,37 @@ import type { Run } from '../spec.ts';
 import { resultText } from '../views-jobs.ts';
 
 /** Delay between attempts to open the log stream while the job's container is being created. */
-const againMs = 250;
+const retryMs = 250;
 
 export async function run(run: Run): Promise<number> {
   const { client, params, terminal, options } = run;
   const { follow, ...asked } = params;
-  const begun = (await client.call('job/run', asked, progressHooks(run))) as RunRow;
+  const startedRun = (await client.call('job/run', asked, progressHooks(run))) as RunRow;
   const job = String(params['job']);
   if (follow !== true) {
-    if (options.isJson) await show(run, begun);
+    if (options.isJson) await show(run, startedRun);
     else
       terminal.out(
-        `started ${job} on ${begun.host}; run \`trellis logs ${job}\` to see its output\n`,
+        `started ${job} on ${startedRun.host}; run \`trellis logs ${job}\` to see its output\n`,
       );
     return 0;
   }
-  const isOver = client.call('job/wait', { ...asked, number: begun.number }) as Promise<RunRow>;
-  const ended = await followed(run, begun, isOver);
+  const isOver = client.call('job/wait', {
+    ...asked,
+    number: startedRun.number,
+  }) as Promise<RunRow>;
+  const ended = await followRun(run, startedRun, isOver);
   if (options.isJson) await show(run, ended);
   else terminal.note(`${job} on ${ended.host}: ${resultText(ended, terminal.style)}`);
   return ended.exitCode ?? (ended.state === 'done' ? 0 : 1);
 }
 
 /** Streams a job's output until the run finishes, and returns the result of the run. */
-async function followed(run: Run, begun: RunRow, isOver: Promise<RunRow>): Promise<RunRow> {
+async function followRun(run: Run, startedRun: RunRow, isOver: Promise<RunRow>): Promise<RunRow> {
   const { client, params, terminal, options } = run;
-  const which = { service: params['job'], host: begun.host, text: true };
-  let after = begun.started;
-  const tell = (data: unknown): void => {
+  const which = { service: params['job'], host: startedRun.host, text: true };
+  let after = startedRun.started;
+  const printLine = (data: unknown): void => {
     const { text, at } = data as Partial<OutputText>;
     if (text === undefined || at === undefined) return;
     after = at;
@@ -47,7 +50,7 @@ async function followed(run: Run, begun: RunRow, isOver: Promise<RunRow>): Promi
     if (over.signal.aborted) return close();
     over.signal.addEventListener('abort', close);
     try {
-      for await (const line of output.lines) if (line.type === 'data') tell(line.data);
+      for await (const line of output.lines) if (line.type === 'data') printLine(line.data);
     } finally {
       over.signal.removeEventListener('abort', close);
       close();
@@ -58,16 +61,16 @@ async function followed(run: Run, begun: RunRow, isOver: Promise<RunRow>): Promi
   const keepListening = async (): Promise<void> => {
     while (!over.signal.aborted) {
       await Promise.allSettled([listen()]);
-      if (!over.signal.aborted) await pause(againMs);
+      if (!over.signal.aborted) await pause(retryMs);
     }
   };
   const [ended] = await Promise.all([isOver.finally(() => over.abort()), keepListening()]);
   // Fetch the remaining output, since a short job can finish before the stream opens. If the host no longer has the
   // output, still report the job's result.
   await client
-    .call('service/logs', { ...which, after }, { onData: tell })
+    .call('service/logs', { ...which, after }, { onData: printLine })
     .catch(() =>
-      terminal.note(`the last lines may be missing: could not fetch them from ${begun.host}`),
+      terminal.note(`the last lines may be missing: could not fetch them from ${startedRun.host}`),
     );
   return ended;
 }

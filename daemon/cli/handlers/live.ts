@@ -13,7 +13,8 @@ export async function run(run: Run): Promise<number> {
     ...progressHooks(run),
     onData: (data) => {
       if (options.isJson) terminal.out(`${JSON.stringify(data)}\n`);
-      else for (const line of linesOf(plainData(data) as LiveMessage)) terminal.out(`${line}\n`);
+      else
+        for (const line of formatMessage(plainData(data) as LiveMessage)) terminal.out(`${line}\n`);
     },
   });
   return 0;
@@ -32,10 +33,10 @@ const texts: { readonly [T in Topic]: (row: LiveRows[T]) => string } = {
     `instance ${instance} on ${host}: ${cause ?? condition}`,
 };
 
-function linesOf({ at, set, gone }: LiveMessage): string[] {
+function formatMessage({ at, set, gone }: LiveMessage): string[] {
   // Use each event's own timestamp, because the first message also contains old events.
   const happened = Object.values(set.events ?? {}).map((event) =>
-    lineOf(event.at, texts.events(event)),
+    withTime(event.at, texts.events(event)),
   );
   const changed = (Object.keys(set) as Topic[]).flatMap((topic) =>
     topic === 'events'
@@ -47,9 +48,9 @@ function linesOf({ at, set, gone }: LiveMessage): string[] {
   const over = (Object.keys(gone) as Topic[]).flatMap((topic) =>
     topic === 'events' ? [] : (gone[topic] ?? []).map((id) => `${topic}: ${id} was removed`),
   );
-  return [...happened, ...[...changed, ...over].map((line) => lineOf(at, line))];
+  return [...happened, ...[...changed, ...over].map((line) => withTime(at, line))];
 }
 
-function lineOf(at: string, text: string): string {
+function withTime(at: string, text: string): string {
   return `${at.slice(11, 19)}  ${text}`;
 }

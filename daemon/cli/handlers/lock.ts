@@ -28,16 +28,16 @@ const answerSlackMs = 10_000;
  * Maximum time to wait for the lease to be released. If the guard cannot empty the cgroup gate by then, it keeps the
  * lease and the CLI exits anyway.
  */
-const giveBackMsMax = 15_000;
+const releaseMsMax = 15_000;
 /**
  * How long to wait for the guard's notice that the lease was lost, which can arrive shortly after it kills the command.
  */
-const lossNewsMs = 1_000;
+const lossNoticeMs = 1_000;
 const waitingNoteMs = 1_000;
 const outputCharsMax = 16 << 20;
 /** How long to wait for remaining output after the command exits. */
 const lastOutputMs = 500;
-const askAgainMs = 200;
+const retryMs = 200;
 const newGuardMsMax = 5_000;
 const notEntered = 125;
 /** Message ID of the release request. Acquire requests use the IDs above it. */
@@ -55,7 +55,7 @@ const enterGate = [
   'exec "$@"',
 ].join('; ');
 
-const passedOn = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR1', 'SIGUSR2'] as const;
+const forwardedSignals = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR1', 'SIGUSR2'] as const;
 
 type Granted = GuardReply & { readonly isOk: true };
 
@@ -100,9 +100,9 @@ class Lock {
     this.#run = run;
     this.#ticket = ticket;
     this.#guard = guard;
-    guard.onMessage((message) => this.#hear(message));
+    guard.onMessage((message) => this.#onMessage(message));
     void guard.closed.then(() => this.#lost.resolve('the guard process exited'));
-    for (const signal of passedOn) process.on(signal, this.#onSignal);
+    for (const signal of forwardedSignals) process.on(signal, this.#onSignal);
   }
 
   /**
@@ -114,7 +114,7 @@ class Lock {
     this.#deadlineMs = performance.now() + waitMs;
     this.#newUntilMs = performance.now() + newGuardMsMax;
     this.#guard.send({ kind: 'hello', v: guardApiVersion, version });
-    this.#ask(waitMs);
+    this.#requestLease(waitMs);
     const note = setTimeout(
       () => this.#run.terminal.note(`waiting for ${lease.title}`),
       waitingNoteMs,
@@ -172,7 +172,7 @@ class Lock {
       await killAll(child, ended, () => (isOurs() ? pidsIn(gateProcs) : []));
     const code = await ended;
     this.#child = null;
-    const reason = typeof first === 'string' ? first : await this.#lossBehind(code);
+    const reason = typeof first === 'string' ? first : await this.#lossReason(code);
     if (reason !== null)
       throw new ClusterError('LEASE_LOST', { name: this.#ticket.lease.title, reason });
     if (code === notEntered && !isInside(gateProcs))
@@ -194,7 +194,7 @@ class Lock {
 
   /** Releases the lease and waits, up to a timeout, for the guard to empty the cgroup gate and confirm. */
   async giveBack(): Promise<void> {
-    for (const signal of passedOn) process.off(signal, this.#onSignal);
+    for (const signal of forwardedSignals) process.off(signal, this.#onSignal);
     // If the lease was never granted, there is no release to wait for.
     if (!this.#isGranted) return this.#guard.destroy();
     const { name } = this.#ticket.lease;
@@ -205,15 +205,15 @@ class Lock {
       command: { kind: 'release', name, reason },
     });
     const timeout = Promise.withResolvers<void>();
-    const timer = setTimeout(() => timeout.resolve(), giveBackMsMax);
+    const timer = setTimeout(() => timeout.resolve(), releaseMsMax);
     await Promise.race([this.#released.promise, this.#guard.closed, timeout.promise]);
     clearTimeout(timer);
     this.#guard.destroy();
   }
 
-  #hear(message: FromGuard): void {
+  #onMessage(message: FromGuard): void {
     if (message.kind === 'reply' && message.id === releaseId) this.#released.resolve();
-    else if (message.kind === 'reply') this.#take(message.reply);
+    else if (message.kind === 'reply') this.#onAcquireReply(message.reply);
     if (message.kind !== 'notice') return;
     const { notice } = message;
     if (notice.kind !== 'closed' || notice.name !== this.#ticket.lease.name) return;
@@ -224,7 +224,7 @@ class Lock {
     if (notice.isKilled) this.#lost.resolve(notice.why === '' ? 'it expired' : notice.why);
   }
 
-  #ask(waitMs: number): void {
+  #requestLease(waitMs: number): void {
     const { lease } = this.#ticket;
     this.#askId += 1;
     const command = { kind: 'acquire', lease, waitMs } as const;
@@ -235,18 +235,18 @@ class Lock {
    * Handles the guard's reply to an acquire request. Retries if another command on this host holds the lock, which the
    * guard reports immediately, or if the guard has just started and is not configured yet.
    */
-  #take(reply: GuardReply): void {
+  #onAcquireReply(reply: GuardReply): void {
     const now = performance.now();
     const leftMs = this.#deadlineMs - now;
     if (reply.isOk) this.#epoch = reply.epoch ?? 0;
-    const isBusy = !reply.isOk && reply.code === 'LEASE_BUSY' && leftMs > askAgainMs;
+    const isBusy = !reply.isOk && reply.code === 'LEASE_BUSY' && leftMs > retryMs;
     const isNew = !reply.isOk && reply.code === 'GUARD_UNREACHABLE' && now < this.#newUntilMs;
     if (!isBusy && !isNew) {
       this.#reply.resolve(reply);
       return;
     }
-    const waitMs = Math.max(0, Math.round(leftMs - askAgainMs));
-    this.#again = setTimeout(() => this.#ask(waitMs), askAgainMs);
+    const waitMs = Math.max(0, Math.round(leftMs - retryMs));
+    this.#again = setTimeout(() => this.#requestLease(waitMs), retryMs);
   }
 
   #signalled(signal: NodeJS.Signals): void {
@@ -264,9 +264,9 @@ class Lock {
    * Returns why the lease was lost, or null if it was not. An unexpected SIGKILL most likely came from the guard, so
    * this waits briefly for its notice.
    */
-  async #lossBehind(code: number): Promise<string | null> {
+  async #lossReason(code: number): Promise<string | null> {
     if (code !== 128 + constants.signals.SIGKILL) return null;
-    return Promise.race([this.#lost.promise, sleep(lossNewsMs).then(() => null)]);
+    return Promise.race([this.#lost.promise, sleep(lossNoticeMs).then(() => null)]);
   }
 
   #refused(reply: GuardReply & { isOk: false }, waitMs: number): ClusterError {
@@ -274,8 +274,10 @@ class Lock {
     const { hosts, lease } = this.#ticket;
     const { holder } = details;
     const host = typeof holder === 'string' ? (hosts[holder] ?? 'another host') : null;
-    const said = host === null ? (details['reason'] ?? details['why']) : `it is held by ${host}`;
-    const reason = typeof said === 'string' ? said : (reasons[code] ?? 'the request was rejected');
+    const reported =
+      host === null ? (details['reason'] ?? details['why']) : `it is held by ${host}`;
+    const reason =
+      typeof reported === 'string' ? reported : (reasons[code] ?? 'the request was rejected');
     if (Object.hasOwn(reasons, code)) return this.#timedOut(waitMs, reason);
     if (!Object.hasOwn(errorTable, code))
       return new ClusterError('INTERNAL', {

@@ -4,7 +4,7 @@
  */
 import { writeFileSync } from 'node:fs';
 import { ClusterError, reasonOf } from '../../errors.ts';
-import type { MapFile } from '../../map/answer.ts';
+import type { MapFile } from '../../map/response.ts';
 import { count } from '../layout.ts';
 import { progressHooks, show } from '../show.ts';
 import type { Run } from '../spec.ts';
@@ -15,7 +15,7 @@ export async function run(run: Run): Promise<number> {
   const data = await run.client
     .call('cluster/map', { ...params, format }, progressHooks(run))
     .catch((error: unknown) => {
-      throw inWords(error);
+      throw explainOlderDaemon(error);
     });
   if (typeof output !== 'string') {
     await show({ ...run, command: { ...run.command, view: 'map' } }, data);
@@ -55,7 +55,7 @@ function formatOf({ params, options }: Run): MapFile['format'] | 'json' {
  * Explains the "unknown operation" error that occurs when Trellis was upgraded but the daemon has not been restarted
  * yet.
  */
-function inWords(error: unknown): unknown {
+function explainOlderDaemon(error: unknown): unknown {
   if (!(error instanceof ClusterError) || error.details['kind'] !== 'operation') return error;
   const older = new ClusterError('NOT_FOUND', error.details, error);
   older.message =

@@ -6,7 +6,7 @@ import { ClusterError } from '../../errors.ts';
 
 export async function run(run: Run): Promise<number> {
   const { passphraseFile: _, codeFile, ...params } = run.params;
-  const code = (await codeOf(run, codeFile)).trim();
+  const code = (await readCode(run, codeFile)).trim();
   const fromFile = passphraseFromFile(run);
   const passphrase = fromFile ?? (run.terminal.isInTty ? await newPassphrase(run, null) : null);
   const data = await run.client.call(
@@ -19,7 +19,7 @@ export async function run(run: Run): Promise<number> {
 }
 
 /** Reads the enrollment code. It is never a command-line argument, because other users of the machine could read it. */
-async function codeOf(run: Run, file: unknown): Promise<string> {
+async function readCode(run: Run, file: unknown): Promise<string> {
   if (typeof file === 'string') {
     const found = firstLine(readTextFile(file).trimStart());
     if (found === '')

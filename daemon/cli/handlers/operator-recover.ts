@@ -6,7 +6,7 @@ import type { Run } from '../spec.ts';
 
 export async function run(run: Run): Promise<number> {
   const { passphraseFile: _, keyFile, ...params } = run.params;
-  const recovery = recoveryIn(await textOf(run, keyFile));
+  const recovery = recoveryIn(await readRecoveryInput(run, keyFile));
   const isCheck = params['check'] === true;
   const fromFile = passphraseFromFile(run);
   const canAsk = run.terminal.isInTty && !isCheck;
@@ -20,7 +20,7 @@ export async function run(run: Run): Promise<number> {
   return 0;
 }
 
-async function textOf(run: Run, file: unknown): Promise<string> {
+async function readRecoveryInput(run: Run, file: unknown): Promise<string> {
   if (typeof file === 'string') return readTextFile(file);
   if (run.terminal.isInTty) return run.terminal.askSecret('Recovery key: ');
   return (await run.terminal.readInput()).toString('utf8');

@@ -4,7 +4,7 @@
  */
 import type { ApplyNotes } from '../../operations/desired/apply-answers.ts';
 import { composeDirectory, desiredInput } from '../desired-input.ts';
-import { callWithFile, looksBefore, withBuilds } from '../file-call.ts';
+import { callWithFile, imageLookupsBeforeBuild, withBuilds } from '../file-call.ts';
 import { plainText } from '../plain-text.ts';
 import { show } from '../show.ts';
 import type { Run } from '../spec.ts';
@@ -18,8 +18,11 @@ export async function run(run: Run): Promise<number> {
       `note: this plan is for the current desired state; run \`trellis plan -f ${directory}\` to see what the local Compose file would change`,
     );
   for (const note of notes) run.terminal.note(`note: ${plainText(note)}`);
-  const data = await callWithFile(run, input, 'plan/show', { ...params, ...looksBefore(input) });
-  const told = await withBuilds(input, data as Partial<ApplyNotes>);
-  await show({ ...run, command: { ...run.command, view: 'plan' } }, told);
+  const data = await callWithFile(run, input, 'plan/show', {
+    ...params,
+    ...imageLookupsBeforeBuild(input),
+  });
+  const response = await withBuilds(input, data as Partial<ApplyNotes>);
+  await show({ ...run, command: { ...run.command, view: 'plan' } }, response);
   return 0;
 }

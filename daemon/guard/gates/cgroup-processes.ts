@@ -1,7 +1,7 @@
 /** Lists the processes in a cgroup and kills them with SIGKILL. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { isAbsent } from '../../store/durable.ts';
+import { isNotFound } from '../../store/durable.ts';
 import { cgroupsOf } from './freezer.ts';
 
 /**
@@ -12,7 +12,7 @@ import { cgroupsOf } from './freezer.ts';
  * only in cgroup v1.
  */
 export function processesIn(dir: string): number[] {
-  const text = textOf(join(dir, 'cgroup.procs')) || textOf(join(dir, 'tasks'));
+  const text = readCgroupFile(join(dir, 'cgroup.procs')) || readCgroupFile(join(dir, 'tasks'));
   return text.split('\n').filter(Boolean).map(Number);
 }
 
@@ -36,7 +36,7 @@ export function ignoreGone(act: () => void): void {
   }
 }
 
-function textOf(path: string): string {
+function readCgroupFile(path: string): string {
   try {
     return readFileSync(path, 'latin1');
   } catch (error) {
@@ -50,7 +50,7 @@ function textOf(path: string): string {
  * is an exited process.
  */
 function isGone(error: unknown): boolean {
-  return isAbsent(error) || ['ENODEV', 'ESRCH'].includes(codeOf(error));
+  return isNotFound(error) || ['ENODEV', 'ESRCH'].includes(codeOf(error));
 }
 
 /** Whether the error comes from a threaded cgroup, whose processes cgroup v2 lists only in the parent. */

@@ -5,7 +5,7 @@
  */
 import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { isAbsent } from '../../store/durable.ts';
+import { isNotFound } from '../../store/durable.ts';
 import { ignoreGone, killBelow, processesIn } from './cgroup-processes.ts';
 import { cgroupsOf, type Freezer } from './freezer.ts';
 
@@ -50,7 +50,7 @@ export class CgroupV1 implements Freezer {
    * at the next thaw.
    */
   expel(dir: string): void {
-    const place = dyingPlace(dir);
+    const place = dyingCgroup(dir);
     if (!existsSync(place)) mkdirSync(place);
     this.kill(dir);
     for (const cgroup of cgroupsOf(dir)) {
@@ -59,11 +59,11 @@ export class CgroupV1 implements Freezer {
     }
   }
 
-  tidyExpelled(dir: string): boolean {
+  cleanUpExpelled(dir: string): boolean {
     try {
-      rmdirSync(dyingPlace(dir));
+      rmdirSync(dyingCgroup(dir));
     } catch (error) {
-      if (!isAbsent(error)) return false;
+      if (!isNotFound(error)) return false;
     }
     return true;
   }
@@ -73,7 +73,7 @@ export class CgroupV1 implements Freezer {
   }
 }
 
-function dyingPlace(dir: string): string {
+function dyingCgroup(dir: string): string {
   return `${dir}-dying`;
 }
 

@@ -44,7 +44,7 @@ export class CgroupV2 implements Freezer {
     this.kill(dir);
   }
 
-  tidyExpelled(): boolean {
+  cleanUpExpelled(): boolean {
     return true;
   }
 

@@ -92,15 +92,15 @@ export class Deadman {
     const lines = entries.map(({ gate, deadlineMs }) => `${Math.floor(deadlineMs / 10)} ${gate}\n`);
     const text = lines.join('');
     if (text === this.#text && this.starts > 0) return;
-    const whole = `${this.#generation}\n${text}`;
-    const hasRoom = this.#draft(whole);
+    const content = `${this.#generation}\n${text}`;
+    const hasSpace = this.#draft(content);
     // Start the new shell first, because replacing the file ends the previous one and this guard could be killed in
     // between.
     if (entries.length > 0) this.#start();
     // If there is no space for a temporary file, overwrite in place. At worst, the shell reads a partial file and
     // closes a gate for a second, until the next write.
-    if (hasRoom) renameSync(this.#draftPath, this.#path);
-    else overwriteSync(this.#path, whole);
+    if (hasSpace) renameSync(this.#draftPath, this.#path);
+    else overwriteSync(this.#path, content);
     this.#text = text;
   }
 
@@ -108,9 +108,9 @@ export class Deadman {
    * Writes the temporary file. Returns false if the file system is full, which must not cause the gates of held leases
    * to close.
    */
-  #draft(whole: string): boolean {
+  #draft(content: string): boolean {
     try {
-      writeFileSync(this.#draftPath, whole);
+      writeFileSync(this.#draftPath, content);
       return true;
     } catch (error) {
       rmSync(this.#draftPath, { force: true });

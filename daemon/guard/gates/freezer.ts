@@ -31,7 +31,7 @@ export interface Freezer {
    */
   expel(dir: string): void;
   /** Removes the helper cgroup that `expel` created. Returns false if it still contains processes. */
-  tidyExpelled(dir: string): boolean;
+  cleanUpExpelled(dir: string): boolean;
   isPopulated(dir: string): boolean;
 }
 

@@ -58,25 +58,25 @@ async function runTest(
   children: ChildProcess[],
   times: { freezeMs: number | null; thawMs: number | null; killMs: number | null },
 ): Promise<string | null> {
-  const place = gates.dirOf(gate);
+  const cgroupDir = gates.dirOf(gate);
   if ((await gates.thaw(gate)) !== 'open')
-    return lackOf(gates, place) ?? 'cannot create and thaw a test cgroup';
-  const procs = join(place, 'cgroup.procs');
+    return missingFreezerError(gates, cgroupDir) ?? 'cannot create and thaw a test cgroup';
+  const procs = join(cgroupDir, 'cgroup.procs');
   children.push(spawnInto(procs, 'while :; do :; done & while :; do :; done'));
-  if (!(await until(() => pidsIn(place).length >= 2))) {
+  if (!(await until(() => pidsIn(cgroupDir).length >= 2))) {
     return 'cannot move processes into a test cgroup';
   }
-  if (!(await until(isRunning(place)))) return 'processes in a thawed cgroup do not run';
+  if (!(await until(isRunning(cgroupDir)))) return 'processes in a thawed cgroup do not run';
 
   times.freezeMs = await timed(async () => (await gates.freeze(gate)) === 'frozen');
   if (times.freezeMs === null) return 'cannot freeze a cgroup that has busy processes';
-  const before = cpuTime(place);
+  const before = cpuTime(cgroupDir);
   await pause(stillMs);
-  if (cpuTime(place) !== before) return 'processes in a frozen cgroup keep running';
+  if (cpuTime(cgroupDir) !== before) return 'processes in a frozen cgroup keep running';
 
   const mark = join(dir, 'late');
   children.push(spawnInto(procs, `: > '${mark}'; while :; do :; done`));
-  if (!(await until(() => pidsIn(place).length >= 3))) {
+  if (!(await until(() => pidsIn(cgroupDir).length >= 3))) {
     return 'cannot move a process into a frozen cgroup';
   }
   await pause(stillMs);
@@ -98,9 +98,9 @@ async function runTest(
  * Returns an error message if the kernel lacks the cgroup freezer. Returns null if it has one, or if there is no cgroup
  * to check.
  */
-function lackOf({ tree }: Gates, place: string): string | null {
+function missingFreezerError({ tree }: Gates, cgroupDir: string): string | null {
   const { name } = tree.freezer.closing;
-  if (!existsSync(place) || existsSync(join(place, name))) return null;
+  if (!existsSync(cgroupDir) || existsSync(join(cgroupDir, name))) return null;
   const since = tree.version === 'v2' ? ', which cgroup v2 provides since Linux 5.2' : '';
   return `this kernel does not support ${name}${since}`;
 }
@@ -112,9 +112,9 @@ function spawnInto(procs: string, script: string): ChildProcess {
   return child;
 }
 
-function isRunning(place: string): () => boolean {
-  const start = cpuTime(place);
-  return () => cpuTime(place) > start;
+function isRunning(cgroupDir: string): () => boolean {
+  const start = cpuTime(cgroupDir);
+  return () => cpuTime(cgroupDir) > start;
 }
 
 async function until(check: () => boolean): Promise<boolean> {
@@ -132,13 +132,13 @@ async function timed(act: () => Promise<boolean>): Promise<number | null> {
   return (await act()) ? Math.round((performance.now() - startMs) * 10) / 10 : null;
 }
 
-function pidsIn(place: string): number[] {
-  return cgroupsOf(place).flatMap((dir) => processesIn(dir).filter((pid) => pid > 0));
+function pidsIn(cgroupDir: string): number[] {
+  return cgroupsOf(cgroupDir).flatMap((dir) => processesIn(dir).filter((pid) => pid > 0));
 }
 
 /** Returns the total CPU time of all processes in the cgroup, in the finest unit that the kernel offers. */
-function cpuTime(place: string): number {
-  return pidsIn(place).reduce((sum, pid) => sum + cpuTimeOf(pid), 0);
+function cpuTime(cgroupDir: string): number {
+  return pidsIn(cgroupDir).reduce((sum, pid) => sum + cpuTimeOf(pid), 0);
 }
 
 function cpuTimeOf(pid: number): number {

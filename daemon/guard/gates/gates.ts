@@ -20,7 +20,7 @@ import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { GateResult } from '../../lease/core-api.ts';
 import type { Log } from '../../ports.ts';
-import { isAbsent } from '../../store/durable.ts';
+import { isNotFound } from '../../store/durable.ts';
 import { CgroupV1 } from './cgroup-v1.ts';
 import { CgroupV2 } from './cgroup-v2.ts';
 import { cgroupsOf, type Freezer } from './freezer.ts';
@@ -94,7 +94,7 @@ export class Gates {
   readonly tree: CgroupTree;
   readonly #log: Log;
   #driver: CgroupDriver;
-  readonly #turns = new Map<string, number>();
+  readonly #operations = new Map<string, number>();
 
   constructor(tree: CgroupTree, options: { readonly log: Log; readonly driver: CgroupDriver }) {
     this.tree = tree;
@@ -133,13 +133,13 @@ export class Gates {
     try {
       this.tree.freezer.freeze(this.dirOf(gate));
     } catch (error) {
-      if (!isAbsent(error))
+      if (!isNotFound(error))
         this.#log.error('gate.failed', { act: 'shut', gate, error: String(error) });
     }
   }
 
   async freeze(gate: string): Promise<GateResult> {
-    const turn = this.#newTurn(gate);
+    const turn = this.#startOperation(gate);
     const dir = this.dirOf(gate);
     return this.#guarded('freeze', gate, async () => {
       this.ensure(gate);
@@ -153,7 +153,7 @@ export class Gates {
   }
 
   async thaw(gate: string): Promise<GateResult> {
-    const turn = this.#newTurn(gate);
+    const turn = this.#startOperation(gate);
     const dir = this.dirOf(gate);
     return this.#guarded('thaw', gate, async () => {
       this.ensure(gate);
@@ -165,7 +165,7 @@ export class Gates {
 
   /** Kills all processes in the gate. Returns 'empty' only after verifying that the gate is frozen and empty. */
   async clear(gate: string): Promise<GateResult> {
-    const turn = this.#newTurn(gate);
+    const turn = this.#startOperation(gate);
     const dir = this.dirOf(gate);
     const { freezer } = this.tree;
     return this.#guarded('clear', gate, async () => {
@@ -212,7 +212,7 @@ export class Gates {
       const isDone = await this.#until(
         () => true,
         dyingMs,
-        () => freezer.tidyExpelled(dir),
+        () => freezer.cleanUpExpelled(dir),
       );
       return isDone ? 'empty' : 'populated';
     });
@@ -226,7 +226,7 @@ export class Gates {
     try {
       return this.tree.freezer.isThawed(this.dirOf(gate)) ? 'open' : 'closed';
     } catch (error) {
-      if (isAbsent(error)) return 'absent';
+      if (isNotFound(error)) return 'absent';
       throw error;
     }
   }
@@ -236,7 +236,7 @@ export class Gates {
     try {
       return this.tree.freezer.isPopulated(dir) ? 'populated' : 'empty';
     } catch (error) {
-      if (isAbsent(error)) return 'empty';
+      if (isNotFound(error)) return 'empty';
       this.#log.warn('gate.look-failed', { gate, error: String(error) });
       return 'failed';
     }
@@ -247,11 +247,11 @@ export class Gates {
    * hierarchies.
    */
   remove(gate: string): void {
-    this.#newTurn(gate);
-    this.tree.freezer.tidyExpelled(this.dirOf(gate));
+    this.#startOperation(gate);
+    this.tree.freezer.cleanUpExpelled(this.dirOf(gate));
     const name = this.#driver === 'systemd' ? sliceName(gate) : gate;
     for (const root of [this.tree.root, ...this.tree.others]) removeTree(join(root, name));
-    this.#turns.delete(gate);
+    this.#operations.delete(gate);
     if (this.#driver === 'systemd') this.#dropSlice(gate);
   }
 
@@ -263,10 +263,10 @@ export class Gates {
       .toSorted();
   }
 
-  #newTurn(gate: string): () => boolean {
-    const turn = (this.#turns.get(gate) ?? 0) + 1;
-    this.#turns.set(gate, turn);
-    return () => this.#turns.get(gate) === turn;
+  #startOperation(gate: string): () => boolean {
+    const turn = (this.#operations.get(gate) ?? 0) + 1;
+    this.#operations.set(gate, turn);
+    return () => this.#operations.get(gate) === turn;
   }
 
   /**
@@ -275,11 +275,11 @@ export class Gates {
    */
   async #until(isMine: () => boolean, limitMs: number, check: () => boolean): Promise<boolean> {
     const endMs = performance.now() + limitMs;
-    for (let looks = 0; ; looks += 1) {
+    for (let polls = 0; ; polls += 1) {
       if (!isMine()) return false;
       if (check()) return true;
       if (performance.now() >= endMs) return false;
-      if (looks > 2) await pause(pollMs);
+      if (polls > 2) await pause(pollMs);
       else await new Promise((resolve) => setImmediate(resolve));
     }
   }
@@ -332,7 +332,7 @@ function removeTree(dir: string): void {
     for (const place of cgroupsOf(dir).toReversed()) rmdirSync(place);
   } catch (error) {
     // The directory is missing or still used by the container engine. A leftover empty directory is harmless.
-    if (!isAbsent(error) && !isBusy(error)) throw error;
+    if (!isNotFound(error) && !isBusy(error)) throw error;
   }
 }
 

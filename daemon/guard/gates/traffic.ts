@@ -41,7 +41,7 @@ export class TrafficGate {
   readonly #leases = new Map<string, TrafficState>();
   #child: ChildProcess | null = null;
   #restart: NodeJS.Timeout | null = null;
-  #mend: NodeJS.Timeout | null = null;
+  #repairTimer: NodeJS.Timeout | null = null;
   /** The number of errors that nft has reported so far. */
   #faults = 0;
   #isClosed = false;
@@ -121,7 +121,7 @@ export class TrafficGate {
   close(): void {
     this.#isClosed = true;
     if (this.#restart !== null) clearTimeout(this.#restart);
-    if (this.#mend !== null) clearTimeout(this.#mend);
+    if (this.#repairTimer !== null) clearTimeout(this.#repairTimer);
     this.#child?.stdin?.end();
   }
 
@@ -139,16 +139,16 @@ export class TrafficGate {
     const child = spawn(program, [...args, '-i'], { stdio: ['pipe', 'ignore', 'pipe'], env });
     this.#child = child;
     this.fault = null;
-    child.on('error', (error) => this.#ended(child, `cannot start nft: ${error.message}`));
-    child.on('exit', (status, signal) => this.#ended(child, `nft exited (${signal ?? status})`));
-    child.stdin?.on('error', (error) => this.#ended(child, reasonOf(error)));
+    child.on('error', (error) => this.#onExit(child, `cannot start nft: ${error.message}`));
+    child.on('exit', (status, signal) => this.#onExit(child, `nft exited (${signal ?? status})`));
+    child.stdin?.on('error', (error) => this.#onExit(child, reasonOf(error)));
     child.stderr?.on('data', (bytes: Buffer) => {
       const text = bytes.toString('utf8').trim().slice(0, errorCharsMax);
       if (text === '') return;
       this.fault = text.split('\n')[0] ?? text;
       this.#faults += 1;
       this.#log.warn('guard.traffic-gate', { error: text });
-      this.#mendSoon();
+      this.#scheduleRepair();
     });
     this.#writeAll();
   }
@@ -157,22 +157,22 @@ export class TrafficGate {
    * Recreates the table, retrying periodically until it succeeds. Restarting a firewall service flushes all tables,
    * including this one.
    */
-  #mendSoon(): void {
-    if (this.#mend !== null || this.#isClosed) return;
-    this.#mend = setTimeout(() => {
+  #scheduleRepair(): void {
+    if (this.#repairTimer !== null || this.#isClosed) return;
+    this.#repairTimer = setTimeout(() => {
       this.#writeAll();
       const before = this.#faults;
-      this.#mend = setTimeout(() => {
-        this.#mend = null;
-        if (this.#faults !== before) this.#mendSoon();
+      this.#repairTimer = setTimeout(() => {
+        this.#repairTimer = null;
+        if (this.#faults !== before) this.#scheduleRepair();
         else if (this.#child !== null) this.fault = null;
       }, restartMs);
-      this.#mend.unref();
+      this.#repairTimer.unref();
     }, restartMs);
-    this.#mend.unref();
+    this.#repairTimer.unref();
   }
 
-  #ended(child: ChildProcess, why: string): void {
+  #onExit(child: ChildProcess, why: string): void {
     if (this.#child !== child) return;
     this.#child = null;
     child.kill('SIGKILL');
@@ -249,7 +249,7 @@ export class TrafficGate {
     this.lines += lines.length;
     stdin.write(lines.map((line) => `${line}\n`).join(''));
     if (stdin.writableLength > unreadBytesMax && this.#child !== null) {
-      this.#ended(this.#child, 'nft is not reading its input');
+      this.#onExit(this.#child, 'nft is not reading its input');
     }
   }
 }

@@ -62,7 +62,7 @@ export class Watchdog {
   constructor(options: WatchdogOptions) {
     this.#options = options;
     const { path, markPath, sysDir = '/sys/class/watchdog' } = options;
-    const shown = (name: string): number => numberIn(join(sysDir, deviceOf(path), name));
+    const shown = (name: string): number => readNumber(join(sysDir, deviceOf(path), name));
     const seconds = shown('timeout');
     this.#timerMs = seconds > 0 ? seconds * 1_000 : null;
     this.#isStoppable = shown('nowayout') !== 1;
@@ -71,7 +71,7 @@ export class Watchdog {
 
   /** Returns the reason why leases with this profile cannot rely on the watchdog, or null if they can. */
   faultFor(profile: Profile): string | null {
-    return this.#unfitFor(profile) ?? this.#failure;
+    return this.#incompatibilityWith(profile) ?? this.#failure;
   }
 
   /** Returns the watchdog's status for display, or null if it is neither needed nor running. */
@@ -97,7 +97,7 @@ export class Watchdog {
   setLeases(leases: readonly Pick<LeaseDesired, 'name' | 'fence' | 'gate' | 'profile'>[]): void {
     this.#armed = leases
       .filter(({ fence, gate }) => fence === 'watchdog' && gate !== null)
-      .filter(({ profile }) => this.#unfitFor(profiles[profile]) === null)
+      .filter(({ profile }) => this.#incompatibilityWith(profiles[profile]) === null)
       .map(({ name }) => name);
     if (this.#armed.length > 0) this.#open();
     else if (this.#isStoppable) this.close();
@@ -177,12 +177,12 @@ export class Watchdog {
   }
 
   /** Checks that the watchdog's timeout fits the profile, without opening the device, which would start it. */
-  #unfitFor({ name, authorityMs, renewMs }: Profile): string | null {
+  #incompatibilityWith({ name, authorityMs, renewMs }: Profile): string | null {
     const { path } = this.#options;
     if (this.#timerMs === null) return `${path} is not a hardware watchdog`;
-    const roomMs = authorityMs - renewMs - petMs;
-    if (this.#timerMs <= roomMs) return null;
-    return `the timeout of ${path} is ${this.#timerMs / 1_000} s, but the ${name} profile allows at most ${roomMs / 1_000} s`;
+    const timeoutMsMax = authorityMs - renewMs - petMs;
+    if (this.#timerMs <= timeoutMsMax) return null;
+    return `the timeout of ${path} is ${this.#timerMs / 1_000} s, but the ${name} profile allows at most ${timeoutMsMax / 1_000} s`;
   }
 }
 
@@ -192,7 +192,7 @@ function deviceOf(path: string): string {
 }
 
 /** Reads a number from a sysfs file, or returns NaN if it is unavailable. */
-function numberIn(path: string): number {
+function readNumber(path: string): number {
   try {
     return Number(readFileSync(path, 'utf8'));
   } catch {

@@ -13,11 +13,11 @@ import type { Effects } from '../effects.ts';
 import type { Gates } from '../gates/gates.ts';
 import type { LeaseEntry, LeaseTable } from '../lease-table.ts';
 import { openUntil } from '../open-leases.ts';
-import type { Core } from '../turn-loop.ts';
+import type { Core } from '../event-loop.ts';
 import type { VolatileStore } from './volatile-store.ts';
 
 /** The state that a guard saves on tmpfs for its successor. */
-export interface Kept {
+export interface SavedState {
   readonly v: 1;
   readonly bootId: string;
   readonly self: HostId;
@@ -50,14 +50,14 @@ export class Continuity {
    * Returns the previous guard's state, or null if it cannot be trusted. In that case the voter abstains for a while
    * and a new session starts.
    */
-  read(desired: GuardDesired): Kept | null {
+  read(desired: GuardDesired): SavedState | null {
     const { bootId, clocks, store, log } = this.#parts;
     try {
-      const kept = store.read() as Kept | null;
-      if (kept === null || kept.v !== 1 || kept.bootId !== bootId) return null;
-      if (kept.self !== desired.self || kept.env !== desired.env) return null;
-      const slept = Math.abs(clocks.bootAheadMs - kept.bootAheadMs) > jumpMs;
-      return slept ? null : kept;
+      const saved = store.read() as SavedState | null;
+      if (saved === null || saved.v !== 1 || saved.bootId !== bootId) return null;
+      if (saved.self !== desired.self || saved.env !== desired.env) return null;
+      const slept = Math.abs(clocks.bootAheadMs - saved.bootAheadMs) > jumpMs;
+      return slept ? null : saved;
     } catch (error) {
       log.error('guard.state-damaged', { error: reasonOf(error) });
       return null;
@@ -72,7 +72,7 @@ export class Continuity {
   /** Saves the state for the next guard. Throws if the file system is full. */
   keep(core: Core, desired: GuardDesired): void {
     const { bootId, clocks, store, table } = this.#parts;
-    const kept: Kept = {
+    const saved: SavedState = {
       v: 1,
       bootId,
       self: desired.self,
@@ -81,7 +81,7 @@ export class Continuity {
       acquired: table.acquired(),
       core: core.volatileState(),
     };
-    store.write(kept);
+    store.write(saved);
   }
 
   /** Closes and empties the gates left by a previous guard, except those of leases with `onLoss: keep`. */
@@ -132,7 +132,7 @@ export class Continuity {
   }
 
   /** Removes the empty gates of leases that no longer involve this host, and returns their names. */
-  removeFormer(desired: GuardDesired, open: ReadonlySet<string>): string[] {
+  removeUnused(desired: GuardDesired, open: ReadonlySet<string>): string[] {
     const { gates, table } = this.#parts;
     if (gates === null) return [];
     const wanted = new Set(table.all().map(({ gate }) => gate));

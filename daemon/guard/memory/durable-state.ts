@@ -28,14 +28,14 @@ import type { Log } from '../../ports.ts';
 import {
   privateDirMode,
   privateFileMode,
-  setAside,
+  quarantineFile,
   syncDirectory,
   writeFileDurably,
   writeFileDurablySync,
 } from '../../store/durable.ts';
 import { LatestFile, readText } from '../../store/latest-file.ts';
-import { faultOf } from '../desired-fault.ts';
-import { withKnownProfiles } from '../known-words.ts';
+import { validateDesired } from '../validation.ts';
+import { withKnownProfiles } from '../known-profiles.ts';
 
 /**
  * A separate file that records the newest voter configuration, so that it survives log corruption. It is written after
@@ -88,10 +88,11 @@ export class DurableLog {
     this.#mark = readMark(this.#markPath);
     const known = newestMark(this.#newest, null);
     if (damage === 'corrupt' || isBehind(known, this.#mark))
-      this.#noteLoss(bytes.subarray(0, goodBytes));
+      this.#recordLoss(bytes.subarray(0, goodBytes));
     else {
       const mark = newestMark(this.#newest, this.#mark);
-      if (mark !== null && mark !== this.#mark) writeFileDurablySync(this.#markPath, bytesOf(mark));
+      if (mark !== null && mark !== this.#mark)
+        writeFileDurablySync(this.#markPath, encodeMark(mark));
       this.#mark = mark;
     }
   }
@@ -100,8 +101,8 @@ export class DurableLog {
    * Rewrites the log with the intact records and a 'forgotten' marker in one atomic write, so that the next start also
    * knows about the loss.
    */
-  #noteLoss(good: Uint8Array): void {
-    const aside = existsSync(this.#path) ? setAside(this.#path) : null;
+  #recordLoss(good: Uint8Array): void {
+    const aside = existsSync(this.#path) ? quarantineFile(this.#path) : null;
     const kept = this.#newest.length;
     this.#log.error('guard.log-damaged', { setAside: aside, kept, beyond: this.#mark });
     const lost: DurableRecord = { kind: 'forgotten', isOn: true, beyond: this.#mark };
@@ -168,7 +169,7 @@ export class DurableLog {
   async #raiseMark(records: readonly DurableRecord[]): Promise<void> {
     const mark = newestMark(records, this.#mark);
     if (mark === null || mark === this.#mark) return;
-    await writeFileDurably(this.#markPath, [bytesOf(mark)]);
+    await writeFileDurably(this.#markPath, [encodeMark(mark)]);
     this.#mark = mark;
   }
 
@@ -194,7 +195,7 @@ export class DurableLog {
   }
 }
 
-function bytesOf(mark: LinkMark): Uint8Array {
+function encodeMark(mark: LinkMark): Uint8Array {
   return Buffer.from(JSON.stringify(mark));
 }
 
@@ -267,11 +268,14 @@ export class DesiredFile {
     if (text === null) return null;
     try {
       const desired = withKnownProfiles(JSON.parse(text), null);
-      const fault = faultOf(desired);
+      const fault = validateDesired(desired);
       if (fault !== null) throw new Malformed(fault);
       return desired as GuardDesired;
     } catch (error) {
-      log.warn('guard.desired-damaged', { setAside: setAside(this.#path), error: String(error) });
+      log.warn('guard.desired-damaged', {
+        setAside: quarantineFile(this.#path),
+        error: String(error),
+      });
       return null;
     }
   }
@@ -285,8 +289,8 @@ export class DesiredFile {
   }
 
   /** Retries saving the desired state if the last write failed. */
-  keepAgain(log: Log): void {
-    this.#file.keepAgain(log);
+  retrySave(log: Log): void {
+    this.#file.retrySave(log);
   }
 
   settled(): Promise<void> {

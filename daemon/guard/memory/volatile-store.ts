@@ -57,7 +57,7 @@ export class VolatileStore {
     slot.writeUInt32LE(length, 8);
     // The checksum covers the sequence number and length before it and the body after it.
     slot.fill(0, 12, headBytes);
-    sumOf(slot).copy(slot, 12);
+    checksum(slot).copy(slot, 12);
     writeAll(this.#fd, slot, (this.#sequence % 2) * this.#slotBytesMax);
   }
 
@@ -101,12 +101,12 @@ function readSlot(
   if (whole === null) return null;
   const sum = Buffer.from(whole.subarray(12, headBytes));
   whole.fill(0, 12, headBytes);
-  if (!sumOf(whole).equals(sum)) return null;
+  if (!checksum(whole).equals(sum)) return null;
   return { sequence: head.readDoubleLE(0), body: whole.subarray(headBytes) };
 }
 
 /** Computes the checksum of a slot whose checksum field is zeroed. */
-function sumOf(slot: Buffer): Buffer {
+function checksum(slot: Buffer): Buffer {
   return hash('sha256', slot, 'buffer');
 }
 

@@ -42,7 +42,7 @@ export interface LinkEvents {
   onMessages(link: Link, messages: readonly Message[], bytes: number): void;
   /** Called when a frame cannot be decoded. The connection is closed. */
   onRejected(link: Link, why: string): void;
-  onStranger(link: Link): void;
+  onUnauthenticated(link: Link): void;
   onClose(link: Link): void;
   onDrain(link: Link): void;
 }
@@ -59,9 +59,9 @@ export class Link {
   /**
    * The number of timer ticks since a request was sent without anything being received, or null if none is outstanding.
    */
-  #unansweredLooks: number | null = null;
+  #unansweredTicks: number | null = null;
   /** The number of timer ticks since anything was received. */
-  #idleLooks = 0;
+  #idleTicks = 0;
   /** The monotonic time at which the last frame was received, on the transport's clock. */
   lastHeardMs: number;
   readonly #nowMs: () => number;
@@ -110,7 +110,7 @@ export class Link {
   ): { readonly frames: number; readonly bytes: number } {
     const frames = this.#encoder.encode(messages);
     for (const body of frames) this.#send(frameKinds.messages, body);
-    if (!isAnswer) this.#unansweredLooks ??= 0;
+    if (!isAnswer) this.#unansweredTicks ??= 0;
     return { frames: frames.length, bytes: frames.reduce((sum, body) => sum + body.length, 0) };
   }
 
@@ -124,18 +124,18 @@ export class Link {
     readonly closeAfter: number;
     readonly idle: number;
   }): boolean {
-    this.#idleLooks += 1;
-    if (this.#unansweredLooks === null) {
-      if (this.#idleLooks >= limits.idle && this.#host !== null) {
+    this.#idleTicks += 1;
+    if (this.#unansweredTicks === null) {
+      if (this.#idleTicks >= limits.idle && this.#host !== null) {
         this.#send(frameKinds.ping, empty);
-        this.#unansweredLooks = 0;
-        this.#idleLooks = 0;
+        this.#unansweredTicks = 0;
+        this.#idleTicks = 0;
       }
       return true;
     }
-    this.#unansweredLooks += 1;
-    if (this.#unansweredLooks === limits.pingAfter) this.#send(frameKinds.ping, empty);
-    if (this.#unansweredLooks < limits.closeAfter) return true;
+    this.#unansweredTicks += 1;
+    if (this.#unansweredTicks === limits.pingAfter) this.#send(frameKinds.ping, empty);
+    if (this.#unansweredTicks < limits.closeAfter) return true;
     this.close();
     return false;
   }
@@ -147,8 +147,8 @@ export class Link {
 
   #onFrame(frame: Frame): void {
     if (this.#isClosed) return;
-    this.#unansweredLooks = null;
-    this.#idleLooks = 0;
+    this.#unansweredTicks = null;
+    this.#idleTicks = 0;
     this.lastHeardMs = this.#nowMs();
     if (this.#host === null) {
       this.#onFirst(frame);
@@ -174,7 +174,7 @@ export class Link {
     const host =
       certificate === null ? null : this.#events.admit(certificate, this.#channel.leaseKey);
     if (host === null) {
-      this.#events.onStranger(this);
+      this.#events.onUnauthenticated(this);
       this.close();
       return;
     }

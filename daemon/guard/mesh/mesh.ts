@@ -8,11 +8,11 @@ import { hex, unhex, type HostId } from '../../../crdt/ids.ts';
 import { keyPairFromSeed, systemCrypto } from '../../crypto.ts';
 import { reasonOf } from '../../errors.ts';
 import type { Log, Random } from '../../ports.ts';
-import { isAbsent } from '../../store/durable.ts';
+import { isNotFound } from '../../store/durable.ts';
 import { readLeaseCertificate, type LeaseCertificate } from '../../lease/wire/certificate.ts';
 import type { GuardDesired } from '../../lease/guard-api.ts';
 import { guardStateFiles } from '../../lease/guard-start.ts';
-import { answerKinds, type Message } from '../../lease/wire/messages.ts';
+import { responseKinds, type Message } from '../../lease/wire/messages.ts';
 import { channelOpener } from './secure-channel.ts';
 import { Transport } from './transport.ts';
 
@@ -84,7 +84,7 @@ export class Mesh {
 
   send(to: HostId, messages: readonly Message[]): void {
     this.#messagesOut += messages.length;
-    const isAnswer = messages.every(({ kind }) => answerKinds.has(kind));
+    const isAnswer = messages.every(({ kind }) => responseKinds.has(kind));
     this.#transport?.send(to, messages, { isAnswer });
   }
 
@@ -124,7 +124,7 @@ function readIdentity(stateDir: string, log: Log): Identity | null {
     }
     return { seed, certificate };
   } catch (error) {
-    if (!isAbsent(error)) log.error('guard.identity', { error: reasonOf(error) });
+    if (!isNotFound(error)) log.error('guard.identity', { error: reasonOf(error) });
     return null;
   }
 }

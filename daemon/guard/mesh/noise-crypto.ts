@@ -24,26 +24,26 @@ const pkcs8Prefix = Buffer.from('302e020100300506032b656e04220420', 'hex');
 const spkiPrefix = Buffer.from('302a300506032b656e032100', 'hex');
 
 export const noiseCrypto: ICryptoInterface = {
-  hashSHA256: (data) => hash('sha256', whole(data), 'buffer'),
+  hashSHA256: (data) => hash('sha256', toBytes(data), 'buffer'),
   // Derives three 32-byte keys. Noise uses the HKDF of RFC 5869, with the chaining key as salt and no context.
   getHKDF: (chainingKey, material) => {
     const keys = new Uint8Array(hkdfSync('sha256', material, chainingKey, '', 96));
     return [keys.subarray(0, 32), keys.subarray(32, 64), keys.subarray(64, 96)];
   },
-  generateX25519KeyPair: () => pairOf(randomBytes(32)),
-  generateX25519KeyPairFromSeed: pairOf,
+  generateX25519KeyPair: () => x25519KeyPair(randomBytes(32)),
+  generateX25519KeyPairFromSeed: x25519KeyPair,
   generateX25519SharedKey: (privateKey, publicKey) =>
     diffieHellman({
-      privateKey: privateKeyObject(whole(privateKey)),
+      privateKey: privateKeyObject(toBytes(privateKey)),
       publicKey: createPublicKey({
-        key: Buffer.concat([spkiPrefix, whole(publicKey)]),
+        key: Buffer.concat([spkiPrefix, toBytes(publicKey)]),
         format: 'der',
         type: 'spki',
       }),
     }),
   chaCha20Poly1305Encrypt: (plaintext, nonce, ad, key) => {
     const encryption = createCipheriv(cipher, key, nonce, { authTagLength: tagBytes });
-    const bytes = whole(plaintext);
+    const bytes = toBytes(plaintext);
     encryption.setAAD(ad, { plaintextLength: bytes.length });
     // ChaCha20 is a stream cipher, so `final` produces no more output.
     const sealed = encryption.update(bytes);
@@ -51,7 +51,7 @@ export const noiseCrypto: ICryptoInterface = {
     return Buffer.concat([sealed, encryption.getAuthTag()]);
   },
   chaCha20Poly1305Decrypt: (ciphertext, nonce, ad, key) => {
-    const bytes = whole(ciphertext);
+    const bytes = toBytes(ciphertext);
     const length = bytes.length - tagBytes;
     if (length < 0) throw new Error('the message is shorter than its authentication tag');
     const decryption = createDecipheriv(cipher, key, nonce, { authTagLength: tagBytes });
@@ -64,7 +64,7 @@ export const noiseCrypto: ICryptoInterface = {
   },
 };
 
-function pairOf(seed: Uint8Array): { publicKey: Uint8Array; privateKey: Uint8Array } {
+function x25519KeyPair(seed: Uint8Array): { publicKey: Uint8Array; privateKey: Uint8Array } {
   const spki = createPublicKey(privateKeyObject(seed)).export({ format: 'der', type: 'spki' });
   return { publicKey: new Uint8Array(spki.subarray(spkiPrefix.length)), privateKey: seed };
 }
@@ -78,6 +78,6 @@ function privateKeyObject(raw: Uint8Array): KeyObject {
 }
 
 /** Returns the bytes as one contiguous array. */
-function whole(bytes: Bytes): Uint8Array {
+function toBytes(bytes: Bytes): Uint8Array {
   return bytes instanceof Uint8Array ? bytes : bytes.subarray();
 }

@@ -7,7 +7,7 @@ import type { MessageStream, StreamMessageEvent } from '@libp2p/interface';
 import { hex } from '../../../crdt/ids.ts';
 import { keyPairFromSeed } from '../../crypto.ts';
 import { noiseCrypto } from './noise-crypto.ts';
-import { SocketStream, silent } from './socket-stream.ts';
+import { SocketStream, noopLogger } from './socket-stream.ts';
 
 /** The first frame has the same header in every wire version: one byte for the kind and four for the length. */
 const firstHeadBytes = 5;
@@ -61,7 +61,7 @@ export function channelOpener(seed: Uint8Array): OpenChannel {
   const encrypter = noise({ crypto: noiseCrypto })({
     privateKey,
     peerId: peerIdFromPrivateKey(privateKey),
-    logger: { forComponent: () => silent },
+    logger: { forComponent: () => noopLogger },
     // There is only one stream per connection, so stub out libp2p's upgrader, which negotiates multiplexers.
     upgrader: { getStreamMuxers: () => new Map() } as never,
   });
@@ -105,7 +105,7 @@ function channelOver(
     leaseKey,
     send: ({ kind, body }) => {
       if (stream.status !== 'open') return;
-      const head = isFirst ? firstHeadOf(kind, body.length) : headOf(kind, body.length);
+      const head = isFirst ? encodeFirstHeader(kind, body.length) : encodeHeader(kind, body.length);
       isFirst = false;
       stream.send(Buffer.concat([head, body]));
     },
@@ -117,14 +117,14 @@ function channelOver(
   };
 }
 
-function firstHeadOf(kind: number, length: number): Uint8Array {
+function encodeFirstHeader(kind: number, length: number): Uint8Array {
   const head = Buffer.alloc(firstHeadBytes);
   head.writeUInt8(kind, 0);
   head.writeUInt32LE(length, 1);
   return head;
 }
 
-function headOf(kind: number, length: number): Uint8Array {
+function encodeHeader(kind: number, length: number): Uint8Array {
   const head: number[] = [];
   let rest = length * 2 ** kindBits + kind;
   for (; rest >= 128; rest = Math.floor(rest / 128)) head.push(128 + (rest % 128));
@@ -146,7 +146,7 @@ class FrameReader {
     this.#buffer =
       this.#buffer.length === 0 ? Buffer.from(bytes) : Buffer.concat([this.#buffer, bytes]);
     for (;;) {
-      const head = this.#isFirst ? firstHeadIn(this.#buffer) : headIn(this.#buffer);
+      const head = this.#isFirst ? parseFirstHeader(this.#buffer) : parseHeader(this.#buffer);
       if (head === null) return this.#buffer.length < headBytesMax;
       if (head.length > events.bodyBytesMax()) return false;
       const end = head.bytes + head.length;
@@ -160,13 +160,13 @@ class FrameReader {
 }
 
 /** Parses the first frame's header, or returns null if it is incomplete. */
-function firstHeadIn(buffer: Buffer): Head | null {
+function parseFirstHeader(buffer: Buffer): Head | null {
   if (buffer.length < firstHeadBytes) return null;
   return { kind: buffer.readUInt8(0), length: buffer.readUInt32LE(1), bytes: firstHeadBytes };
 }
 
 /** Parses a varint frame header, or returns null if it is incomplete or too long. */
-function headIn(buffer: Buffer): Head | null {
+function parseHeader(buffer: Buffer): Head | null {
   let value = 0;
   for (let at = 0; at < Math.min(buffer.length, headBytesMax); at++) {
     const byte = buffer.readUInt8(at);

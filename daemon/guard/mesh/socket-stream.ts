@@ -12,7 +12,7 @@ export class SocketStream extends AbstractMessageStream {
   readonly #socket: Socket;
 
   constructor(socket: Socket, direction: 'inbound' | 'outbound') {
-    super({ log: silent, direction, maxReadBufferLength: readBufferBytesMax });
+    super({ log: noopLogger, direction, maxReadBufferLength: readBufferBytesMax });
     this.#socket = socket;
     socket.on('data', (bytes) => this.onData(bytes));
     socket.on('drain', () => this.safeDispatchEvent('drain'));
@@ -43,15 +43,15 @@ export class SocketStream extends AbstractMessageStream {
   }
 }
 
-function makeSilent(): Logger {
+function createNoopLogger(): Logger {
   const log = (): void => undefined;
   return Object.assign(log, {
     enabled: false,
     error: log,
     trace: log,
-    newScope: () => silent,
+    newScope: () => noopLogger,
   });
 }
 
 /** A no-op logger. Unauthenticated peers can cause any number of errors, and the transport counts those that matter. */
-export const silent: Logger = makeSilent();
+export const noopLogger: Logger = createNoopLogger();

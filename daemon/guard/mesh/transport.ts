@@ -22,7 +22,7 @@ import type { OpenChannel } from './secure-channel.ts';
 const unprovenMax = 32;
 const unprovenPerAddressMax = 8;
 /** The timeout for the handshake and certificate exchange. */
-const provingMs = 1_500;
+const authTimeoutMs = 1_500;
 /**
  * Several inbound connections per peer are allowed, because a restarted peer reconnects before its old ones are known
  * to be dead.
@@ -34,12 +34,12 @@ const backoffMsMax = 1_000;
 /** Limits on the frames that wait for a connection. They are small because stale lease messages are useless. */
 const queuedFramesMax = 16;
 const queuedMsMax = 1_000;
-const lookMs = 200;
+const keepaliveTickMs = 200;
 /**
  * Keepalive limits in timer ticks: ping after 400 ms without a response, close after one second, and ping an idle
  * connection every 15 s.
  */
-const looks = { pingAfter: 2, closeAfter: 5, idle: 75 };
+const keepaliveTicks = { pingAfter: 2, closeAfter: 5, idle: 75 };
 
 export interface TransportCounters {
   framesIn: number;
@@ -83,7 +83,7 @@ export class Transport {
   readonly #peers = new Map<HostId, Peer>();
   readonly #unproven = new Set<{ readonly from: string; close(): void }>();
   readonly #server: Server;
-  readonly #looker: NodeJS.Timeout;
+  readonly #keepaliveTimer: NodeJS.Timeout;
   #isClosed = false;
   readonly counters: TransportCounters = {
     framesIn: 0,
@@ -116,8 +116,8 @@ export class Transport {
     this.#onMessages = options.onMessages;
     this.#onPeer = options.onPeer;
     this.#server = createServer((socket) => void this.#accept(socket));
-    this.#looker = setInterval(() => this.#look(), lookMs);
-    this.#looker.unref();
+    this.#keepaliveTimer = setInterval(() => this.#checkLinks(), keepaliveTickMs);
+    this.#keepaliveTimer.unref();
   }
 
   /** Starts listening and resolves with the port. Rejects if the address is in use. */
@@ -195,7 +195,7 @@ export class Transport {
 
   close(): void {
     this.#isClosed = true;
-    clearInterval(this.#looker);
+    clearInterval(this.#keepaliveTimer);
     this.#server.close();
     for (const peer of this.#peers.values()) this.#forget(peer);
     for (const link of this.#unproven) link.close();
@@ -212,13 +212,13 @@ export class Transport {
     const same = [...this.#unproven].filter((one) => one.from === from);
     const [oldest] = same.length > unprovenPerAddressMax ? same : this.#unproven;
     if (same.length > unprovenPerAddressMax || this.#unproven.size > unprovenMax) oldest?.close();
-    const limit = setTimeout(() => socket.destroy(), provingMs);
+    const limit = setTimeout(() => socket.destroy(), authTimeoutMs);
     socket.once('close', () => {
       clearTimeout(limit);
       this.#unproven.delete(entry);
     });
     try {
-      const signal = AbortSignal.timeout(provingMs);
+      const signal = AbortSignal.timeout(authTimeoutMs);
       const open = await this.#open(socket, 'inbound', signal);
       this.#link(open, 'inbound', null, () => {
         clearTimeout(limit);
@@ -302,7 +302,7 @@ export class Transport {
         this.counters.framesRejected += 1;
         this.#log.warn('guard.frame-rejected', { from: link.host, why });
       },
-      onStranger: () => {
+      onUnauthenticated: () => {
         this.counters.strangers += 1;
         this.#log.warn('guard.stranger', { direction });
       },
@@ -381,7 +381,7 @@ export class Transport {
 
   #flush(peer: Peer): void {
     while (peer.queue.length > 0) {
-      const link = bestOf(peer.links);
+      const link = bestLink(peer.links);
       if (link === null) break;
       const frame = peer.queue.shift();
       if (frame === undefined) break;
@@ -396,15 +396,15 @@ export class Transport {
     }
   }
 
-  #look(): void {
+  #checkLinks(): void {
     for (const peer of this.#peers.values()) {
-      for (const link of peer.links) link.look(looks);
+      for (const link of peer.links) link.look(keepaliveTicks);
     }
   }
 }
 
 /** Returns the usable connection that most recently received data, preferring an outbound one on a tie. */
-function bestOf(links: ReadonlySet<Link>): Link | null {
+function bestLink(links: ReadonlySet<Link>): Link | null {
   let best: Link | null = null;
   for (const link of links) {
     if (!link.canTake) continue;

@@ -8,8 +8,8 @@ import type {
   ChainAccepted,
   ChainPrepare,
   ChainPromise,
-  ConfigAsk,
-  ConfigNews,
+  ConfigRequest,
+  ConfigUpdate,
 } from '../wire/messages.ts';
 
 export type ChainMessage =
@@ -17,8 +17,8 @@ export type ChainMessage =
   | ChainPromise
   | ChainAccept
   | ChainAccepted
-  | ConfigNews
-  | ConfigAsk;
+  | ConfigUpdate
+  | ConfigRequest;
 
 /** Describes a voter configuration that has just taken effect on this host. */
 export interface Adoption {

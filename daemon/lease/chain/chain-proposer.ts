@@ -22,7 +22,7 @@ import type {
   ChainAccepted,
   ChainPrepare,
   ChainPromise,
-  ConfigAsk,
+  ConfigRequest,
   ConfigRef,
 } from '../wire/messages.ts';
 import { compareBallots, majorityOf } from '../model.ts';
@@ -40,9 +40,9 @@ export type Goal =
   | { readonly kind: 'step'; readonly voters: readonly HostId[]; readonly ttlMsMax: number }
   | { readonly kind: 'force'; readonly voters: readonly HostId[]; readonly ttlMsMax: number };
 
-type Question = ConfigAsk | ChainPrepare | ChainAccept;
+type Question = ConfigRequest | ChainPrepare | ChainAccept;
 
-export interface Moves {
+export interface ProposerActions {
   readonly sends: readonly { readonly to: HostId; readonly message: Question }[];
   /** The configuration that a majority has accepted, or null if there is none yet. */
   readonly chosen: ChosenConfig | null;
@@ -65,7 +65,7 @@ interface Attempt {
   readonly endsAtMs: number;
 }
 
-const still: Moves = { sends: [], chosen: null };
+const noActions: ProposerActions = { sends: [], chosen: null };
 
 export class ChainProposer {
   readonly #self: HostId;
@@ -105,44 +105,44 @@ export class ChainProposer {
     return this.#hasGoal ? this.#nextTryMs : Infinity;
   }
 
-  tick(current: ChosenConfig, goal: Goal | null, now: Instant): Moves {
+  tick(current: ChosenConfig, goal: Goal | null, now: Instant): ProposerActions {
     this.#hasGoal = goal !== null;
     const attempt = this.#attempt;
     if (goal === null || (attempt !== null && !sameGoal(attempt.goal, goal))) this.#attempt = null;
-    if (goal === null) return still;
+    if (goal === null) return noActions;
     if (this.#attempt === null) {
-      return now.monoMs >= this.#nextTryMs ? this.#begin(current, goal, now) : still;
+      return now.monoMs >= this.#nextTryMs ? this.#begin(current, goal, now) : noActions;
     }
     if (now.monoMs >= this.#attempt.endsAtMs) return this.#fail(this.#attempt, now);
-    return now.monoMs >= this.#attempt.resendAtMs ? this.#ask(this.#attempt, now) : still;
+    return now.monoMs >= this.#attempt.resendAtMs ? this.#ask(this.#attempt, now) : noActions;
   }
 
   /** Records that `from` has responded and knows the configuration that is to be replaced. */
-  reached(from: HostId, now: Instant): Moves {
+  reached(from: HostId, now: Instant): ProposerActions {
     const attempt = this.#attempt;
-    if (attempt?.phase !== 'reach' || !attempt.electorate.includes(from)) return still;
+    if (attempt?.phase !== 'reach' || !attempt.electorate.includes(from)) return noActions;
     attempt.reached.add(from);
-    if (attempt.reached.size < attempt.electorate.length) return still;
+    if (attempt.reached.size < attempt.electorate.length) return noActions;
     attempt.phase = 'prepare';
     return this.#ask(attempt, now);
   }
 
-  promise(from: HostId, message: ChainPromise, now: Instant): Moves {
+  promise(from: HostId, message: ChainPromise, now: Instant): ProposerActions {
     const attempt = this.#matching(from, message, 'prepare');
-    if (attempt === null) return still;
+    if (attempt === null) return noActions;
     if (!message.isOpen) return this.#refused(attempt, from, message, now);
     attempt.promises.set(from, message);
     const isEnough = attempt.promises.size >= promisesNeeded(attempt);
-    return isEnough ? this.#propose(attempt, now) : still;
+    return isEnough ? this.#propose(attempt, now) : noActions;
   }
 
-  accepted(from: HostId, message: ChainAccepted, now: Instant): Moves {
+  accepted(from: HostId, message: ChainAccepted, now: Instant): ProposerActions {
     const attempt = this.#matching(from, message, 'accept');
     const proposal = attempt?.proposal ?? null;
-    if (attempt === null || message.hash !== proposal?.hash) return still;
+    if (attempt === null || message.hash !== proposal?.hash) return noActions;
     if (!message.isAccepted) return this.#refused(attempt, from, message, now);
     attempt.accepts.add(from);
-    if (attempt.accepts.size < majorityOf(attempt.electorate.length)) return still;
+    if (attempt.accepts.size < majorityOf(attempt.electorate.length)) return noActions;
     const { electorate } = attempt;
     const votes = [...attempt.accepts].toSorted(compareText);
     // Propose nothing until the configuration takes effect locally. If that fails, the same configuration is chosen
@@ -152,7 +152,7 @@ export class ChainProposer {
     return { sends: [], chosen: { config: proposal.config, electorate, votes } };
   }
 
-  #begin(current: ChosenConfig, goal: Goal, now: Instant): Moves {
+  #begin(current: ChosenConfig, goal: Goal, now: Instant): ProposerActions {
     const isForce = goal.kind === 'force';
     const { env, generation } = current.config;
     const above = Math.max(this.#generationSeen, generation) + 1;
@@ -179,7 +179,7 @@ export class ChainProposer {
   }
 
   /** Sends the current phase's request to the voters that have not responded yet. */
-  #ask(attempt: Attempt, now: Instant): Moves {
+  #ask(attempt: Attempt, now: Instant): ProposerActions {
     attempt.resendAtMs = now.monoMs + proposerTimes.resendMs;
     const { phase, ref, ballot, base } = attempt;
     const sends = [];
@@ -197,7 +197,7 @@ export class ChainProposer {
     return { sends, chosen: null };
   }
 
-  #propose(attempt: Attempt, now: Instant): Moves {
+  #propose(attempt: Attempt, now: Instant): ProposerActions {
     const earlier = highestAccepted([...attempt.promises.values()]);
     if (earlier !== null && attempt.goal.kind === 'force') {
       this.#generationSeen = attempt.ref.generation;
@@ -239,7 +239,7 @@ export class ChainProposer {
     from: HostId,
     answer: ChainPromise | ChainAccepted,
     now: Instant,
-  ): Moves {
+  ): ProposerActions {
     this.#counter = Math.max(this.#counter, answer.promised?.counter ?? 0);
     if (answer.waitMs > 0) {
       attempt.waitMs =
@@ -248,12 +248,12 @@ export class ChainProposer {
     attempt.refusals.add(from);
     const needed =
       attempt.phase === 'prepare' ? promisesNeeded(attempt) : majorityOf(attempt.electorate.length);
-    const isHopeless = attempt.electorate.length - attempt.refusals.size < needed;
-    return isHopeless ? this.#fail(attempt, now) : still;
+    const isQuorumImpossible = attempt.electorate.length - attempt.refusals.size < needed;
+    return isQuorumImpossible ? this.#fail(attempt, now) : noActions;
   }
 
   /** Schedules a retry after the shortest wait that a voter requested, or otherwise with exponential backoff. */
-  #fail(attempt: Attempt, now: Instant): Moves {
+  #fail(attempt: Attempt, now: Instant): ProposerActions {
     this.#attempt = null;
     const { backoffMsMin, backoffMsMax } = proposerTimes;
     const isWaiting = attempt.waitMs > 0;
@@ -263,7 +263,7 @@ export class ChainProposer {
       ? attempt.waitMs + this.#random.next() * backoffMsMin
       : backoff * (0.5 + this.#random.next() / 2);
     this.#nextTryMs = now.monoMs + delay;
-    return still;
+    return noActions;
   }
 
   #matching(

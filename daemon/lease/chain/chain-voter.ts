@@ -6,7 +6,7 @@
  * previous one to expire (`voteWaitMs`, measured on its own clock from adoption or process start). With two voters, it
  * first records its *intent* to reconfigure. From then on its responses set `isFull`, so renewals need both voters, and
  * it votes only after every renewal made without that flag has expired. Without the wait, or if a restart loses the
- * intent, randomized simulation finds runs with two holders (`daemon/docs/leases.md`). The voter enforces all of this
+ * intent, randomized simulation finds runs with two holders (`daemon/docs/internals/leases.md`). The voter enforces all of this
  * itself and does not rely on the proposer.
  *
  * A forced reconfiguration uses a higher generation and n = -1, and gets a separate Paxos instance of the same kind.
@@ -25,12 +25,12 @@ import type { Ballot, ChosenConfig, Instant, VoterConfig } from '../model.ts';
 import {
   chainLimits,
   compareRefs,
-  configFault,
+  validateConfig,
   configHash,
   keepsVoters,
   mergeFloors,
   noLink,
-  stepFault,
+  validateStep,
   voteWaitMs,
 } from './voter-config.ts';
 import type { Floors } from './voter-config.ts';
@@ -41,7 +41,7 @@ import type { Floors } from './voter-config.ts';
 export const intentIdleMs = 60_000;
 
 /** Maximum number of overlapping forced reconfigurations that a voter remembers. The oldest are dropped first. */
-export const partsMax = 32;
+export const forcedGenerationsMax = 32;
 
 /**
  * This voter's Paxos state for one undecided configuration, identified by the preceding configuration. n = -1 denotes a
@@ -90,7 +90,7 @@ export interface VoterOptions {
 export class ChainVoter {
   readonly #self: HostId;
   #state: ChainState;
-  #isForgetful: boolean;
+  #hasLostState: boolean;
   #intentN: number | null;
   #intentAtMs = 0;
   #sinceMs = 0;
@@ -99,7 +99,7 @@ export class ChainVoter {
   constructor(options: VoterOptions) {
     this.#self = options.self;
     this.#state = options.state ?? { v: 1, slot: null, force: null, before: null };
-    this.#isForgetful = options.hasForgotten;
+    this.#hasLostState = options.hasForgotten;
     this.#intentN = options.intentN;
   }
 
@@ -120,13 +120,13 @@ export class ChainVoter {
    * may still be held.
    */
   tookPart(chosen: ChosenConfig): boolean {
-    const isAsked = partsOf(this.#state).includes(chosen.config.generation);
+    const isAsked = forcedGenerations(this.#state).includes(chosen.config.generation);
     return isAsked && keepsVoters(chosen) && chosen.electorate.includes(this.#self);
   }
 
   /** The newest generation whose forced reconfiguration this host took part in, or 0 if there is none. */
   get newestPart(): number {
-    return Math.max(0, ...partsOf(this.#state));
+    return Math.max(0, ...forcedGenerations(this.#state));
   }
 
   get promisedCounter(): number {
@@ -156,7 +156,7 @@ export class ChainVoter {
 
   enter(next: ChosenConfig, current: ChosenConfig | null, now: Instant): void {
     this.#state = this.#entered(next, current);
-    this.#isForgetful = false;
+    this.#hasLostState = false;
     this.#intentN = null;
     this.#sinceMs = now.monoMs;
   }
@@ -171,12 +171,12 @@ export class ChainVoter {
     const records = isForce ? [] : this.#enterIntent(current, now);
     const waitMs = this.#waitMs(current, isForce, now);
     const slot = this.#slotOf(message);
-    if (slot === null || (this.#isForgetful && !isForce)) return { records, answer: null };
+    if (slot === null || (this.#hasLostState && !isForce)) return { records, answer: null };
     const isOpen = waitMs === 0 && isAtLeast(message.ballot, slot.promised);
     if (isOpen) records.push(this.#keep({ ...slot, promised: message.ballot }, isForce));
     // Limit the epoch floors in a promise to the number that a configuration can contain. Thousands would not fit in a
     // frame.
-    const told: Floors = isOpen ? mergeFloors([floors]) : { floors: [], rest: 0 };
+    const reportedFloors: Floors = isOpen ? mergeFloors([floors]) : { floors: [], rest: 0 };
     const answer: ChainPromise = {
       kind: 'chain-promise',
       env: message.env,
@@ -187,8 +187,8 @@ export class ChainVoter {
       waitMs,
       promised: isOpen ? message.ballot : slot.promised,
       accepted: isOpen ? slot.accepted : null,
-      floors: told.floors,
-      floorRest: told.rest,
+      floors: reportedFloors.floors,
+      floorRest: reportedFloors.rest,
     };
     return { records, answer };
   }
@@ -196,12 +196,12 @@ export class ChainVoter {
   accept(message: ChainAccept, current: ChosenConfig, now: Instant): Vote<ChainAccepted> {
     const isForce = message.n === noLink;
     const { ballot, config } = message;
-    const fault = isForce ? this.#forceFault(message) : stepFault(current.config, config);
+    const fault = isForce ? this.#forceFault(message) : validateStep(current.config, config);
     if (fault !== null) return { records: [], answer: null };
     const records = isForce ? [] : this.#enterIntent(current, now);
     const waitMs = this.#waitMs(current, isForce, now);
     const slot = this.#slotOf(message);
-    if (slot === null || (this.#isForgetful && !isForce)) return { records, answer: null };
+    if (slot === null || (this.#hasLostState && !isForce)) return { records, answer: null };
     const isAccepted = waitMs === 0 && isAtLeast(ballot, slot.promised);
     if (isAccepted) {
       const accepted = { ballot, config };
@@ -284,7 +284,9 @@ export class ChainVoter {
   }
 
   #keep(slot: Slot, isForce: boolean): DurableRecord {
-    const parts = [...new Set([...partsOf(this.#state), slot.generation])].slice(-partsMax);
+    const parts = [...new Set([...forcedGenerations(this.#state), slot.generation])].slice(
+      -forcedGenerationsMax,
+    );
     this.#state = isForce ? { ...this.#state, force: slot, parts } : { ...this.#state, slot };
     return chainRecord(this.#state);
   }
@@ -294,7 +296,7 @@ export class ChainVoter {
     if (config.generation !== generation || config.env !== env)
       return 'the generation does not match';
     const has = (host: HostId) => config.voters.includes(host);
-    return has(this.#self) && has(ballot.host) ? configFault(config) : 'not a survivor';
+    return has(this.#self) && has(ballot.host) ? validateConfig(config) : 'not a survivor';
   }
 
   #entered(next: ChosenConfig, current: ChosenConfig | null): ChainState {
@@ -309,13 +311,15 @@ export class ChainVoter {
       v: 1,
       slot: null,
       force: force !== null && force.generation > next.config.generation ? force : null,
-      parts: partsOf(this.#state).filter((generation) => generation > next.config.generation),
+      parts: forcedGenerations(this.#state).filter(
+        (generation) => generation > next.config.generation,
+      ),
       before,
     };
   }
 }
 
-function partsOf({ parts, force }: ChainState): readonly number[] {
+function forcedGenerations({ parts, force }: ChainState): readonly number[] {
   return parts ?? (force === null ? [] : [force.generation]);
 }
 

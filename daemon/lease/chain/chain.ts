@@ -4,7 +4,7 @@
  *
  * This is standard, durable single-decree Paxos, run once per configuration: the voters of configuration n choose
  * configuration n + 1. See `chain-voter.ts` for the voting rules, `voter-config.ts` for the allowed changes, and
- * `daemon/docs/leases.md` for the reasons.
+ * `daemon/docs/internals/leases.md` for the reasons.
  *
  * Rules for the caller:
  * - Call `start` first, and again after the host was suspended. It restarts every waiting period.
@@ -17,12 +17,12 @@
 import type { HostId } from '../../../crdt/ids.ts';
 import type { ChainMessage, ChainOptions, ChainPorts, ForceAnswer } from './chain-ports.ts';
 import { ChainProposer } from './chain-proposer.ts';
-import type { Goal, Moves } from './chain-proposer.ts';
+import type { Goal, ProposerActions } from './chain-proposer.ts';
 import { ChainVoter } from './chain-voter.ts';
 import type { Vote } from './chain-voter.ts';
 import { ChainWrites } from './chain-writes.ts';
 import type { CoreEffect, DurableRecord } from '../core-api.ts';
-import { LinkNews, ask } from './link-news.ts';
+import { ConfigAnnouncer, requestConfig } from './config-announcer.ts';
 import { readChainState } from '../wire/fields.ts';
 import type {
   ChainAccept,
@@ -33,7 +33,7 @@ import type {
 } from '../wire/messages.ts';
 import type { ChosenConfig, Instant } from '../model.ts';
 import {
-  chosenFault,
+  validateChosen,
   compareRefs,
   configHash,
   firstConfig,
@@ -42,7 +42,7 @@ import {
   refOf,
 } from './voter-config.ts';
 import { VoterForce } from './voter-force.ts';
-import { VoterMemory, remembersAgain } from '../voter/voter-memory.ts';
+import { VoterMemory, readmittedRecord } from '../voter/voter-memory.ts';
 
 /** A voter configuration is written again if the write is not reported durable within this time. */
 const persistMs = 5_000;
@@ -61,7 +61,7 @@ export class Chain {
   #wanted: readonly HostId[] | null = null;
   #wantedTtlMs: number | null = null;
   readonly #force: VoterForce;
-  readonly #news: LinkNews;
+  readonly #announcer: ConfigAnnouncer;
   readonly #writes: ChainWrites;
   #alarm = '';
 
@@ -76,7 +76,7 @@ export class Chain {
     this.#memory = new VoterMemory(options.durable, options.env);
     this.#writes = new ChainWrites(() => options.ports.token());
     this.#force = new VoterForce(options.self);
-    this.#news = new LinkNews(options.self);
+    this.#announcer = new ConfigAnnouncer(options.self);
     this.#proposer = new ChainProposer({
       self: options.self,
       random: options.random,
@@ -164,14 +164,14 @@ export class Chain {
       isOurs,
       effects:
         order < 0
-          ? this.#news.tell(from, this.#chosen, now)
-          : this.#news.askFor(from, this.askRef(), now),
+          ? this.#announcer.tell(from, this.#chosen, now)
+          : this.#announcer.askFor(from, this.askRef(), now),
     };
   }
 
   /** Handles a reconfiguration message. The transport has already authenticated `from`. Never throws. */
   handle(from: HostId, message: ChainMessage, now: Instant): CoreEffect[] {
-    if (message.kind === 'config') return this.#onNews(from, message.chosen, now);
+    if (message.kind === 'config') return this.#onConfig(from, message.chosen, now);
     if (message.env !== this.#env) return [];
     switch (message.kind) {
       case 'config-ask': {
@@ -181,8 +181,8 @@ export class Chain {
         // state cannot.
         if (order === 0 && this.#memory.isLost) return [];
         return [
-          ...this.#news.tell(from, this.#chosen, now),
-          ...(order > 0 ? this.#news.askFor(from, this.askRef(), now) : []),
+          ...this.#announcer.tell(from, this.#chosen, now),
+          ...(order > 0 ? this.#announcer.askFor(from, this.askRef(), now) : []),
         ];
       }
       case 'chain-prepare':
@@ -203,7 +203,10 @@ export class Chain {
   tick(now: Instant): CoreEffect[] {
     const chosen = this.#chosen;
     if (chosen === null) return [];
-    const effects = [...this.#writes.store(this.#voter.tick(now)), ...this.#news.announce(now)];
+    const effects = [
+      ...this.#writes.store(this.#voter.tick(now)),
+      ...this.#announcer.announce(now),
+    ];
     effects.push(...this.#tickForce(chosen, now));
     effects.push(...this.#move(this.#proposer.tick(chosen, this.#goal(chosen, now), now), now));
     return effects;
@@ -214,7 +217,7 @@ export class Chain {
     return Math.min(
       this.#proposer.nextDeadlineMs(),
       this.#voter.nextDeadlineMs(),
-      this.#news.nextMs(),
+      this.#announcer.nextMs(),
       this.#force.nextMs(),
     );
   }
@@ -246,11 +249,11 @@ export class Chain {
     const order = compareRefs(chosen.config, this.ref());
     if (order < 0) return [];
     if (order === 0) return this.#compare(chosen);
-    const fault = chosenFault(chosen, this.#chosen);
+    const fault = validateChosen(chosen, this.#chosen);
     if (fault !== null) {
       return this.#warn(
         'lease.chain-refused',
-        `rejected voter configuration ${nameOf(chosen)}: ${fault}`,
+        `rejected voter configuration ${formatConfigNumber(chosen)}: ${fault}`,
       );
     }
     const { chosen: coming, sinceMs } = this.#entering ?? { chosen: null, sinceMs: 0 };
@@ -283,19 +286,20 @@ export class Chain {
   #vote(from: HostId, message: ChainPrepare | ChainAccept, now: Instant): CoreEffect[] {
     const chosen = this.#chosen;
     if (message.ballot.host !== from) return [];
-    if (chosen === null) return this.#news.askFor(from, this.askRef(), now);
+    if (chosen === null) return this.#announcer.askFor(from, this.askRef(), now);
     if (message.n === noLink) {
       if (message.generation <= chosen.config.generation)
-        return this.#news.tell(from, this.#chosen, now);
+        return this.#announcer.tell(from, this.#chosen, now);
       // This voter may already have voted in that generation and lost the record of it.
-      if (message.generation <= this.#memory.generation) return [ask(from, this.askRef())];
+      if (message.generation <= this.#memory.generation)
+        return [requestConfig(from, this.askRef())];
       if (this.#ports.endsParks?.() === false) return [];
     } else {
       const order = compareRefs(message, chosen.config);
       if (order !== 0)
         return order < 0
-          ? this.#news.tell(from, this.#chosen, now)
-          : this.#news.askFor(from, this.askRef(), now);
+          ? this.#announcer.tell(from, this.#chosen, now)
+          : this.#announcer.askFor(from, this.askRef(), now);
       if (!this.isVoter() || this.#memory.isLost || this.#ports.keepsPark?.() === true) return [];
     }
     if (this.#ports.isSilent(now)) return [];
@@ -321,10 +325,10 @@ export class Chain {
   // ---- Configurations
   // -------------------------------------------------------------------------------------------------
 
-  #onNews(from: HostId, chosen: ChosenConfig, now: Instant): CoreEffect[] {
+  #onConfig(from: HostId, chosen: ChosenConfig, now: Instant): CoreEffect[] {
     if (chosen.config.env !== this.#env) return [];
     const order = compareRefs(chosen.config, this.ref());
-    if (order < 0) return this.#news.tell(from, this.#chosen, now);
+    if (order < 0) return this.#announcer.tell(from, this.#chosen, now);
     const effects = this.adopt(chosen, now);
     if (order === 0) effects.push(...this.#move(this.#proposer.reached(from, now), now));
     return effects;
@@ -333,7 +337,7 @@ export class Chain {
   #take(chosen: ChosenConfig, now: Instant): CoreEffect[] {
     this.#entering = { chosen, sinceMs: now.monoMs };
     const records = this.#voter.recordsOfEntering(chosen, this.#chosen);
-    if (this.#endsLoss(chosen)) records.push(remembersAgain);
+    if (this.#endsLoss(chosen)) records.push(readmittedRecord);
     return this.#writes.store(records, [], (later) => this.#enter(chosen, later));
   }
 
@@ -368,7 +372,7 @@ export class Chain {
     }
     return this.#warn(
       'lease.chain-forked',
-      `two different voter sets share configuration number ${nameOf(chosen)}: ${chosen.config.voters.join(', ')} and ` +
+      `two different voter sets share configuration number ${formatConfigNumber(chosen)}: ${chosen.config.voters.join(', ')} and ` +
         `${this.#chosen.config.voters.join(', ')}; stop the hosts on one side and run \`trellis env force-voters\` again`,
     );
   }
@@ -388,7 +392,7 @@ export class Chain {
     return next === null ? null : { kind: 'step', voters: next, ttlMsMax };
   }
 
-  #move(moves: Moves, now: Instant): CoreEffect[] {
+  #move(moves: ProposerActions, now: Instant): CoreEffect[] {
     const effects: CoreEffect[] = [];
     for (const { to, message } of moves.sends) {
       if (to === this.#self) effects.push(...this.handle(to, message, now));
@@ -396,10 +400,10 @@ export class Chain {
     }
     if (moves.chosen !== null) {
       const chosen = moves.chosen;
-      const told = new Set([...(this.#chosen?.config.voters ?? []), ...chosen.config.voters]);
-      for (const host of this.#force.dead) told.add(host);
-      this.#news.announceSoon(chosen, told);
-      effects.push(...this.adopt(chosen, now), ...this.#news.announce(now));
+      const recipients = new Set([...(this.#chosen?.config.voters ?? []), ...chosen.config.voters]);
+      for (const host of this.#force.dead) recipients.add(host);
+      this.#announcer.announceSoon(chosen, recipients);
+      effects.push(...this.adopt(chosen, now), ...this.#announcer.announce(now));
     }
     return effects;
   }
@@ -408,7 +412,7 @@ export class Chain {
     const { asked, fault } = this.#force.tick(chosen, now);
     if (fault !== null)
       return [event('lease.force-failed', 'alarm', `cannot force new voters: ${fault}`)];
-    return asked.map((to) => ask(to, this.askRef()));
+    return asked.map((to) => requestConfig(to, this.askRef()));
   }
 
   #warn(name: string, text: string): CoreEffect[] {
@@ -431,7 +435,7 @@ function readDurable(durable: readonly DurableRecord[], env: string) {
   return { chosen, state: read, intentN, hasForgotten: state !== null && read === null };
 }
 
-function nameOf(chosen: ChosenConfig): string {
+function formatConfigNumber(chosen: ChosenConfig): string {
   return `${chosen.config.generation}.${chosen.config.n}`;
 }
 

@@ -99,7 +99,7 @@ export function refOf(config: VoterConfig): ConfigRef {
 }
 
 /** Validates a voter configuration on its own. Returns the problem, or null if it is valid. */
-export function configFault(config: VoterConfig): string | null {
+export function validateConfig(config: VoterConfig): string | null {
   const { n, generation, voters, ttlMsMax, floors, floorRest } = config;
   if (!inRange(n, 0, chainLimits.numberMax)) return 'the configuration number is out of range';
   if (!inRange(generation, 0, chainLimits.numberMax)) return 'the generation is out of range';
@@ -116,8 +116,8 @@ export function configFault(config: VoterConfig): string | null {
 }
 
 /** Checks that the voters of `current` may choose `next` as its successor. Returns the problem, or null if they may. */
-export function stepFault(current: VoterConfig, next: VoterConfig): string | null {
-  const fault = configFault(next);
+export function validateStep(current: VoterConfig, next: VoterConfig): string | null {
+  const fault = validateConfig(next);
   if (fault !== null) return fault;
   if (next.env !== current.env) return 'the environment does not match';
   if (next.generation !== current.generation) return 'the generation does not match';
@@ -136,9 +136,9 @@ export function stepFault(current: VoterConfig, next: VoterConfig): string | nul
  * Checks, as far as this host can, that `chosen` was properly elected. Returns the problem, or null. `previous` is the
  * currently known configuration, if any.
  */
-export function chosenFault(chosen: ChosenConfig, previous: ChosenConfig | null): string | null {
+export function validateChosen(chosen: ChosenConfig, previous: ChosenConfig | null): string | null {
   const { config, electorate, votes } = chosen;
-  const fault = configFault(config);
+  const fault = validateConfig(config);
   if (fault !== null) return fault;
   if (config.n === 0 && config.generation === 0) {
     const isFirst = config.voters.length === 1 && config.prevHash === '';
@@ -155,7 +155,7 @@ export function chosenFault(chosen: ChosenConfig, previous: ChosenConfig | null)
   if (config.n !== previous.config.n + 1) return null;
   if (distance(electorate, previous.config.voters) !== 0)
     return 'it was not chosen by the previous voters';
-  return stepFault(previous.config, config);
+  return validateStep(previous.config, config);
 }
 
 /**

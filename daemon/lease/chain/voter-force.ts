@@ -39,7 +39,7 @@ export interface ForceStep {
   readonly fault: string | null;
 }
 
-const still: ForceStep = Object.freeze({ asked: [], fault: null });
+const noStep: ForceStep = Object.freeze({ asked: [], fault: null });
 
 export class VoterForce {
   readonly #self: HostId;
@@ -66,7 +66,7 @@ export class VoterForce {
   begin({ chosen, voters, assertDead, waitMs }: ForceOrder, now: Instant): string | null {
     const survivors = [...voters].toSorted(compareText);
     const dead = [...assertDead].toSorted(compareText);
-    const fault = forceFault(chosen, survivors, dead, this.#self);
+    const fault = validateForce(chosen, survivors, dead, this.#self);
     if (fault !== null) return fault;
     const readyAtMs = now.monoMs + waitMs;
     this.#force = { survivors, dead, generation: chosen.config.generation, readyAtMs, askAtMs: 0 };
@@ -82,25 +82,25 @@ export class VoterForce {
 
   tick(chosen: ChosenConfig, now: Instant): ForceStep {
     const force = this.#force;
-    if (force === null) return still;
+    if (force === null) return noStep;
     if (chosen.config.generation > force.generation) {
       this.#force = null;
-      return still;
+      return noStep;
     }
-    const fault = forceFault(chosen, force.survivors, force.dead, this.#self);
+    const fault = validateForce(chosen, force.survivors, force.dead, this.#self);
     const isLate = now.monoMs >= force.readyAtMs + forceMs;
     if (fault !== null || isLate) {
       this.#force = null;
       return { asked: [], fault: fault ?? 'not all surviving voters responded' };
     }
-    if (now.monoMs < force.askAtMs) return still;
+    if (now.monoMs < force.askAtMs) return noStep;
     force.askAtMs = now.monoMs + forceAskMs;
     return { asked: force.survivors.filter((host) => host !== this.#self), fault: null };
   }
 }
 
 /** Validates the lists of surviving and dead hosts. Returns the problem, or null if they are valid. */
-function forceFault(
+function validateForce(
   chosen: ChosenConfig,
   survivors: readonly HostId[],
   dead: readonly HostId[],
@@ -114,10 +114,10 @@ function forceFault(
   if (survivors.some((host) => dead.includes(host)))
     return 'a host is listed as both surviving and dead';
   const { voters } = chosen.config;
-  const strangers = survivors.filter((host) => !voters.includes(host));
+  const nonVoters = survivors.filter((host) => !voters.includes(host));
   const isOneLeft = voters.some((host) => survivors.includes(host));
-  if (isOneLeft && strangers.length > 0)
-    return `these hosts are not current voters: ${strangers.join(', ')}`;
+  if (isOneLeft && nonVoters.length > 0)
+    return `these hosts are not current voters: ${nonVoters.join(', ')}`;
   const open = voters.filter((host) => !survivors.includes(host) && !dead.includes(host));
   return open.length === 0
     ? null

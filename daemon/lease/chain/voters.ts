@@ -5,7 +5,7 @@
  * Existing voters are kept, because every change temporarily lowers fault tolerance. A voter is replaced only if it has
  * left or has been dead for ten minutes, and a live host can take over. The number of voters is odd, because four
  * tolerate no more failures than three. A two-host environment keeps its single voter until an operator decides
- * otherwise, because both options have drawbacks (`daemon/docs/leases.md`).
+ * otherwise, because both options have drawbacks (`daemon/docs/internals/leases.md`).
  */
 import { compareText } from '../../../crdt/codec.ts';
 import { hash32 } from '../../../crdt/hash32.ts';
@@ -78,13 +78,13 @@ export function chooseVoters(input: VoterInput): readonly HostId[] {
     .filter(({ isLeaving }) => !isLeaving)
     .toSorted((a, b) => compareText(a.host, b.host));
   const current = [...input.current].toSorted(compareText);
-  const restored = withoutForgetful(members, current);
+  const restored = withoutStateLossVoter(members, current);
   if (restored !== null) return restored;
   const { operatorChoice } = input;
   const chosen =
     operatorChoice === null
-      ? automatic(members, current)
-      : asChosen(members, current, operatorChoice);
+      ? selectAutomatically(members, current)
+      : applyOperatorChoice(members, current, operatorChoice);
   return chosen.length === 0 ? current : chosen.toSorted(compareText);
 }
 
@@ -92,7 +92,7 @@ export function chooseVoters(input: VoterInput): readonly HostId[] {
  * Applies an operator's selection only once all new voters, and a majority of the selection, are online. The existing
  * voters would otherwise add an unreachable host, and a pair needs both voters to grant a lease or to undo the change.
  */
-function asChosen(
+function applyOperatorChoice(
   members: readonly VoterHost[],
   current: readonly HostId[],
   choice: readonly HostId[],
@@ -109,7 +109,7 @@ function asChosen(
  * this takes priority. Returns null if there is no such voter, or if the others are not a majority and only a forced
  * reconfiguration can help.
  */
-function withoutForgetful(
+function withoutStateLossVoter(
   members: readonly VoterHost[],
   current: readonly HostId[],
 ): readonly HostId[] | null {
@@ -122,7 +122,7 @@ function withoutForgetful(
   return first === undefined || !isEnough ? null : current.filter((host) => host !== first.host);
 }
 
-function automatic(members: readonly VoterHost[], current: readonly HostId[]): HostId[] {
+function selectAutomatically(members: readonly VoterHost[], current: readonly HostId[]): HostId[] {
   const able = members.filter(({ isNever, isMute }) => !isNever && !isMute);
   const count = voterCount(able.length);
   const isVoter = ({ host }: VoterHost) => current.includes(host);

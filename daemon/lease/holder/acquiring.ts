@@ -4,12 +4,12 @@ import { leaseLimits } from '../model.ts';
 import type { Epoch, LeaseName, Owner } from '../model.ts';
 import type { Outcome } from './outcome.ts';
 import type { Proposer } from './proposer.ts';
-import type { Turn, Waiting } from '../turn.ts';
+import type { EventContext, PendingCommand } from '../event-context.ts';
 
 /** The minimum timeout for acquiring a lease, so that there is always time for one attempt. */
 const waitMsMin = 3_000;
 
-export interface AcquireWish {
+export interface AcquireRequest {
   readonly waitMs: number;
   readonly epochMin?: Epoch;
 }
@@ -17,7 +17,7 @@ export interface AcquireWish {
 export class Acquiring {
   readonly #name: LeaseName;
   readonly #proposer: Proposer;
-  #waiting: Waiting | null = null;
+  #waiting: PendingCommand | null = null;
   /** Whether the command fails as soon as another host is found to hold the lease. */
   #isImpatient = false;
   #timeoutMs = 0;
@@ -37,7 +37,7 @@ export class Acquiring {
     return this.#waiting?.untilMs ?? Infinity;
   }
 
-  begin(command: number, { waitMs, epochMin = 0 }: AcquireWish, turn: Turn): void {
+  begin(command: number, { waitMs, epochMin = 0 }: AcquireRequest, turn: EventContext): void {
     const isEpoch = Number.isSafeInteger(epochMin) && epochMin <= leaseLimits.counterMax;
     if (isEpoch) this.#proposer.sawEpoch(epochMin - 1);
     this.#timeoutMs = Math.max(waitMs, waitMsMin);
@@ -46,7 +46,7 @@ export class Acquiring {
     this.#rival = null;
   }
 
-  onOpen(epoch: Epoch, turn: Turn): void {
+  onOpen(epoch: Epoch, turn: EventContext): void {
     if (this.#waiting) turn.reply(this.#waiting.id, { isOk: true, epoch });
     this.#waiting = null;
   }
@@ -59,7 +59,7 @@ export class Acquiring {
   }
 
   /** Cancels the pending command because the client disconnected or withdrew it. Returns false if there is none. */
-  cancel(turn: Turn): boolean {
+  cancel(turn: EventContext): boolean {
     const waiting = this.#waiting;
     if (waiting === null) return false;
     this.#waiting = null;
@@ -72,7 +72,7 @@ export class Acquiring {
    * Fails the pending command. `other` is the holder seen in this attempt, if any, and `hinted` is the holder according
    * to hints.
    */
-  refuse(other: Owner | null, hinted: HostId | null, turn: Turn): void {
+  refuse(other: Owner | null, hinted: HostId | null, turn: EventContext): void {
     const waiting = this.#waiting!;
     this.#waiting = null;
     const name = this.#name;

@@ -5,14 +5,14 @@
  * lease's components.
  */
 import type { HostId } from '../../../crdt/ids.ts';
-import type { AcquireWish } from './acquiring.ts';
+import type { AcquireRequest } from './acquiring.ts';
 import type { GateResult } from '../core-api.ts';
 import type { LeaseDesired } from '../guard-api.ts';
 import type { Expired, Handover, Learn, PromiseReply, Accepted, Reject } from '../wire/messages.ts';
 import type { Epoch, LeaseName } from '../model.ts';
 import type { Outcome } from './outcome.ts';
 import type { Shared } from '../shared.ts';
-import type { Turn } from '../turn.ts';
+import type { EventContext } from '../event-context.ts';
 import { Lease } from './lease.ts';
 
 /**
@@ -42,10 +42,10 @@ export class LeaseAgent {
    * made while the lease is frozen, parked or backing off; a held lease is renewed until it is released; and a release
    * is sent only after the gate was verified empty.
    */
-  settle(turn: Turn): void {
+  settle(turn: EventContext): void {
     const { lease } = this;
     if (lease.isHolding && !lease.proposer.tenure.isHeld(turn)) lease.lose(turn);
-    if (lease.isHolding && this.#isForNothing) lease.lose(turn);
+    if (lease.isHolding && this.#isHeldUselessly) lease.lose(turn);
     const outcome = lease.proposer.tick(turn);
     if (outcome) this.#on(outcome, turn);
     this.#driveGate(turn);
@@ -60,7 +60,7 @@ export class LeaseAgent {
    * True if holding the lease is pointless: a late renewal caused the workload to be killed, and no daemon is running
    * to restart it.
    */
-  get #isForNothing(): boolean {
+  get #isHeldUselessly(): boolean {
     const { lease } = this;
     if (lease.isDaemonHere || lease.isByCommand) return false;
     return (
@@ -68,13 +68,13 @@ export class LeaseAgent {
     );
   }
 
-  #driveGate(turn: Turn): void {
+  #driveGate(turn: EventContext): void {
     const { lease } = this;
     lease.contents.settle(turn);
     if (lease.isHolding && lease.gate.isOpen) lease.candidate.onOpen(lease.epoch, turn);
   }
 
-  #keepUp(turn: Turn): void {
+  #keepUp(turn: EventContext): void {
     const { lease } = this;
     const shared = this.#shared;
     const { electorate } = shared;
@@ -89,11 +89,11 @@ export class LeaseAgent {
       lease.renewal.next(turn);
       proposer.renew(electorate, shared.session, turn);
     }
-    if (lease.hints.isTellDue(isRenewing, turn)) lease.hints.tell('active', lease.others(), turn);
+    if (lease.hints.isHintDue(isRenewing, turn)) lease.hints.tell('active', lease.others(), turn);
     lease.moves.settle(turn);
   }
 
-  isRenewalDue(turn: Turn): boolean {
+  isRenewalDue(turn: EventContext): boolean {
     return (
       this.lease.isHolding && this.#shared.electorate !== null && this.lease.renewal.isDue(turn)
     );
@@ -126,7 +126,7 @@ export class LeaseAgent {
   // ---- Attempt outcomes
   // ---------------------------------------------------------------------------------------------------
 
-  #on(outcome: Outcome, turn: Turn): void {
+  #on(outcome: Outcome, turn: EventContext): void {
     if (outcome.kind === 'failed') this.#onFailed(outcome, turn);
     else if (outcome.purpose === 'renew') this.lease.contents.onRenewed();
     else if (outcome.purpose === 'park') this.#onParked(turn);
@@ -135,7 +135,7 @@ export class LeaseAgent {
     this.lease.takeMargins();
   }
 
-  #onAcquired(outcome: Extract<Outcome, { kind: 'granted' }>, turn: Turn): void {
+  #onAcquired(outcome: Extract<Outcome, { kind: 'granted' }>, turn: EventContext): void {
     const { lease } = this;
     const shared = this.#shared;
     lease.contents.onAcquired(shared.session, outcome.isUninterrupted);
@@ -151,7 +151,7 @@ export class LeaseAgent {
     lease.handovers.active(lease.epoch, turn);
   }
 
-  #onParked(turn: Turn): void {
+  #onParked(turn: EventContext): void {
     const { lease } = this;
     lease.isHolding = false;
     lease.isParked = true;
@@ -161,7 +161,7 @@ export class LeaseAgent {
   }
 
   /** Resumes a parked lease in the same session. No majority can have granted it to another host in the meantime. */
-  #onResumed(turn: Turn): void {
+  #onResumed(turn: EventContext): void {
     const { lease } = this;
     lease.isParked = false;
     lease.isHolding = true;
@@ -171,7 +171,7 @@ export class LeaseAgent {
     lease.news.unparked(turn);
   }
 
-  #onFailed(outcome: Extract<Outcome, { kind: 'failed' }>, turn: Turn): void {
+  #onFailed(outcome: Extract<Outcome, { kind: 'failed' }>, turn: EventContext): void {
     const { lease } = this;
     const { other } = outcome;
     if (outcome.purpose === 'park') lease.parking.onParkFailed(outcome.why, turn);
@@ -183,12 +183,12 @@ export class LeaseAgent {
 
   // ---- Messages -----------------------------------------------------------------------------------------------------------
 
-  onAnswer(from: HostId, message: PromiseReply | Accepted | Reject, turn: Turn): void {
+  onAnswer(from: HostId, message: PromiseReply | Accepted | Reject, turn: EventContext): void {
     const outcome = this.lease.proposer.onAnswer(from, message, turn);
     if (outcome) this.#on(outcome, turn);
   }
 
-  onLearn(from: HostId, message: Learn, turn: Turn): void {
+  onLearn(from: HostId, message: Learn, turn: EventContext): void {
     const { lease } = this;
     lease.proposer.sawEpoch(message.epoch);
     const { owner, epoch } = message;
@@ -211,7 +211,7 @@ export class LeaseAgent {
   }
 
   /** Handles a voter's report of a lease that this host parked in an earlier session and no longer knows about. */
-  #onOwnPark(from: HostId, message: Learn, turn: Turn): void {
+  #onOwnPark(from: HostId, message: Learn, turn: EventContext): void {
     const { lease } = this;
     const { electorate, session } = this.#shared;
     if (message.state !== 'parked' || !electorate || lease.isParked || lease.parking.isParking)
@@ -227,21 +227,21 @@ export class LeaseAgent {
     lease.proposer.disown(from, electorate, session, message.epoch, turn);
   }
 
-  onExpired(message: Expired, turn: Turn): void {
+  onExpired(message: Expired, turn: EventContext): void {
     const { lease } = this;
     lease.proposer.sawEpoch(message.epoch);
     lease.hints.onExpired(message);
     lease.candidate.onOpening(message.epoch, turn);
   }
 
-  onHandover(from: HostId, message: Handover, turn: Turn): void {
+  onHandover(from: HostId, message: Handover, turn: EventContext): void {
     this.lease.handovers.onMessage(from, message, turn);
   }
 
   // ---- Local events
   // -------------------------------------------------------------------------------------------------------
 
-  setDesired(desired: LeaseDesired | null, turn: Turn): void {
+  setDesired(desired: LeaseDesired | null, turn: EventContext): void {
     const { lease } = this;
     const before = lease.desired;
     if (desired === null) {
@@ -251,18 +251,18 @@ export class LeaseAgent {
     }
     lease.take(desired);
     if (before === null) lease.candidacy.start(turn.authorityMs);
-    else lease.standing.onWish(before, desired);
-    lease.moves.onWish(before, desired, turn);
+    else lease.standing.onDesiredChange(before, desired);
+    lease.moves.onDesiredChange(before, desired, turn);
     const isTrying =
       lease.proposer.purpose === 'acquire' && !lease.isParked && !lease.candidate.isForced;
     if (isTrying && lease.whyNotHere() !== '') lease.proposer.cancel();
   }
 
-  onGate(token: number, result: GateResult, turn: Turn): void {
+  onGate(token: number, result: GateResult, turn: EventContext): void {
     this.lease.gate.answered(turn, token, result);
   }
 
-  onFenced(epoch: Epoch, isFenced: boolean, turn: Turn): void {
+  onFenced(epoch: Epoch, isFenced: boolean, turn: EventContext): void {
     const { lease } = this;
     if (lease.contents.onFenced(epoch, isFenced, turn)) return;
     turn.event(
@@ -279,7 +279,7 @@ export class LeaseAgent {
    * Handles a change of voters: cancels any attempt made under the old voters and immediately renews a held lease under
    * the new ones.
    */
-  onElectorate(turn: Turn): void {
+  onElectorate(turn: EventContext): void {
     const { lease } = this;
     lease.takeProfile();
     lease.proposer.cancel();
@@ -288,7 +288,7 @@ export class LeaseAgent {
   }
 
   /** Repeats notices that the daemon may have missed while it or the guard was down. */
-  onDaemonHere(turn: Turn): void {
+  onDaemonHere(turn: EventContext): void {
     const { lease } = this;
     lease.handovers.askDaemon(turn);
     const isOurs = lease.isHolding || lease.isParked;
@@ -297,7 +297,7 @@ export class LeaseAgent {
   }
 
   /** Handles a step of the wall clock by closing the gate until the next renewal succeeds. */
-  onWall(turn: Turn): void {
+  onWall(turn: EventContext): void {
     const { lease } = this;
     if (!lease.isHolding) return;
     lease.contents.onWall();
@@ -306,28 +306,28 @@ export class LeaseAgent {
 
   // ---- Commands -----------------------------------------------------------------------------------------------------------
 
-  park(command: number, turn: Turn): void {
+  park(command: number, turn: EventContext): void {
     this.lease.parking.park(command, turn);
     this.lease.handovers.giver.abort('parked', turn);
   }
 
-  unpark(command: number, turn: Turn): void {
+  unpark(command: number, turn: EventContext): void {
     this.lease.parking.unpark(command, turn);
   }
 
   /** Acquires the lease on behalf of a client, for as long as the client stays connected. */
-  acquire(command: number, wish: AcquireWish, turn: Turn): void {
+  acquire(command: number, request: AcquireRequest, turn: EventContext): void {
     this.lease.isByCommand = true;
-    this.lease.candidate.acquire(command, wish, turn);
+    this.lease.candidate.acquire(command, request, turn);
   }
 
   /** Cancels a pending `acquire` because the client disconnected or withdrew it. Returns false if there is none. */
-  cancelAcquire(turn: Turn): boolean {
+  cancelAcquire(turn: EventContext): boolean {
     return this.lease.candidate.cancel(turn);
   }
 
   /** Takes the lease by force after an operator has declared its holder dead. */
-  force(command: number, of: HostId | null, waitMs: number, turn: Turn): void {
+  force(command: number, of: HostId | null, waitMs: number, turn: EventContext): void {
     this.lease.candidate.force(command, of, waitMs, turn);
   }
 }

@@ -9,7 +9,7 @@ import type { Message } from '../wire/messages.ts';
 import { leaseLimits } from '../model.ts';
 import type { LeaseName } from '../model.ts';
 import type { Shared } from '../shared.ts';
-import type { Turn } from '../turn.ts';
+import type { EventContext } from '../event-context.ts';
 
 /**
  * Minimum interval between deadline sweeps, which prevents a busy loop if a component reports a deadline in the past.
@@ -82,7 +82,7 @@ export class Agents {
    * Ends all parked leases, because forced voters will not know about them. Returns true once none of their workloads
    * is running.
    */
-  endParks(turn: Turn): boolean {
+  endParks(turn: EventContext): boolean {
     let isDone = true;
     for (const agent of this.#byName.values()) {
       if (agent.lease.isParked) {
@@ -98,7 +98,7 @@ export class Agents {
     return this.#touched.length > 0;
   }
 
-  onMessage(from: HostId, message: AgentMessage, turn: Turn): void {
+  onMessage(from: HostId, message: AgentMessage, turn: EventContext): void {
     const isOwnPark =
       message.kind === 'learn' && message.state === 'parked' && message.owner.host === turn.self;
     // Voters may store a lease that this host parked but no longer needs or knows about. Create an agent to release it.
@@ -115,7 +115,7 @@ export class Agents {
    * Reevaluates every lease that is due, along with those that are renewed in the same batch. Returns the next
    * deadline.
    */
-  settleDue(turn: Turn): number {
+  settleDue(turn: EventContext): number {
     for (const agent of this.#byName.values()) {
       if (agent.dueMs > turn.authorityMs) continue;
       this.#settle(agent, turn);
@@ -132,7 +132,7 @@ export class Agents {
   }
 
   /** Reevaluates the leases marked by `touch`, and returns their next deadline. */
-  settleTouched(turn: Turn): number {
+  settleTouched(turn: EventContext): number {
     let dueMs = Infinity;
     while (this.#touched.length > 0) {
       const agent = this.#touched.pop()!;
@@ -158,7 +158,7 @@ export class Agents {
     for (const name of this.#shared.attempts.call(isTrying)) this.touch(this.#byName.get(name));
   }
 
-  #settle(agent: LeaseAgent, turn: Turn): void {
+  #settle(agent: LeaseAgent, turn: EventContext): void {
     agent.settle(turn);
     agent.dueMs = Math.max(agent.nextMs(), turn.authorityMs + sweepMsMin);
   }

@@ -6,7 +6,7 @@ import type { HostId } from '../../../crdt/ids.ts';
 import { bitCount } from '../chain/electorate.ts';
 import type { Electorate } from '../chain/electorate.ts';
 import type { Purpose } from './outcome.ts';
-import { isSameOwner } from '../voter/seat.ts';
+import { isSameOwner } from '../voter/voter-lease.ts';
 
 export interface Attempt {
   readonly purpose: Purpose;
@@ -68,17 +68,17 @@ export interface LastOwner {
  * Records the highest epoch that a voter reports in its promise. A voter that names no owner learned that epoch only
  * indirectly.
  */
-export function noteLast(attempt: Attempt, said: PromiseReply): void {
-  if (said.maxEpoch < attempt.epochSeen) return;
-  if (said.maxEpoch > attempt.epochSeen) attempt.lasts = [];
-  attempt.epochSeen = said.maxEpoch;
-  const owner = said.maxEpochOwner;
+export function recordLastOwner(attempt: Attempt, promise: PromiseReply): void {
+  if (promise.maxEpoch < attempt.epochSeen) return;
+  if (promise.maxEpoch > attempt.epochSeen) attempt.lasts = [];
+  attempt.epochSeen = promise.maxEpoch;
+  const owner = promise.maxEpochOwner;
   if (owner === null) return;
   const known = attempt.lasts.find((last) => isSameOwner(last.owner, owner));
   const last = {
     owner,
-    isReleased: said.isReleased || known?.isReleased === true,
-    unfenced: inBoth(known?.unfenced ?? null, said.unfenced),
+    isReleased: promise.isReleased || known?.isReleased === true,
+    unfenced: intersect(known?.unfenced ?? null, promise.unfenced),
   };
   attempt.lasts = [...attempt.lasts.filter((one) => one !== known), last];
 }
@@ -101,7 +101,7 @@ export function unfencedBefore({ lasts }: Pick<Attempt, 'lasts'>, self: HostId):
 }
 
 /** Intersects two voters' lists of unfenced hosts. A host counts as fenced if either voter knows that it was. */
-function inBoth(
+function intersect(
   a: readonly HostId[] | null,
   b: readonly HostId[] | null,
 ): readonly HostId[] | null {
@@ -120,7 +120,7 @@ export function isAnswerTo(
 }
 
 /** Whether so many voters have rejected the attempt that a majority is no longer possible. */
-export function isHopeless(attempt: Attempt): boolean {
+export function isQuorumImpossible(attempt: Attempt): boolean {
   const count = attempt.electorate.voters.length;
   const lost = bitCount(
     attempt.isAccepting ? attempt.rejected & ~attempt.accepted : attempt.closed,

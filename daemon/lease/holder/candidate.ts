@@ -4,7 +4,7 @@
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import { Acquiring } from './acquiring.ts';
-import type { AcquireWish } from './acquiring.ts';
+import type { AcquireRequest } from './acquiring.ts';
 import { Candidacy } from './candidacy.ts';
 import { Forcing } from './forcing.ts';
 import type { ForcingHost } from './forcing.ts';
@@ -15,8 +15,8 @@ import type { Epoch, Owner } from '../model.ts';
 import type { Outcome } from './outcome.ts';
 import type { Proposer } from './proposer.ts';
 import type { Shared } from '../shared.ts';
-import type { Standing } from './standing.ts';
-import type { Turn } from '../turn.ts';
+import type { Eligibility } from './eligibility.ts';
+import type { EventContext } from '../event-context.ts';
 
 /** The view of a lease that `Candidate` needs. */
 export interface CandidateHost extends ForcingHost {
@@ -27,7 +27,7 @@ export interface CandidateHost extends ForcingHost {
   readonly isGateEmpty: boolean;
   readonly gate: Gate;
   readonly proposer: Proposer;
-  readonly standing: Standing;
+  readonly standing: Eligibility;
 }
 
 export class Candidate {
@@ -65,7 +65,7 @@ export class Candidate {
    * Starts an attempt if one is due. Called while the lease is neither held nor parked. No attempt is made while it is
    * frozen or backing off.
    */
-  settle(turn: Turn): void {
+  settle(turn: EventContext): void {
     const { name, proposer, standing } = this.#host;
     if (turn.authorityMs >= standing.nextMs()) {
       standing.endHoldOff();
@@ -89,7 +89,7 @@ export class Candidate {
     proposer.acquire(electorate, session, isOn ? { victim, of } : null, turn);
   }
 
-  #isDue(turn: Turn): boolean {
+  #isDue(turn: EventContext): boolean {
     const { gate, standing } = this.#host;
     const isAllowed = standing.whyNot() === '';
     this.candidacy.allow(isAllowed, turn.authorityMs);
@@ -111,7 +111,7 @@ export class Candidate {
     return Math.min(this.#acquiring.nextMs(), this.#forcing.nextMs());
   }
 
-  onFailed(outcome: Extract<Outcome, { kind: 'failed' }>, turn: Turn): void {
+  onFailed(outcome: Extract<Outcome, { kind: 'failed' }>, turn: EventContext): void {
     const { why, other } = outcome;
     this.#noteEnd(turn);
     const mustRefuse = this.#acquiring.onFailed(outcome);
@@ -128,7 +128,7 @@ export class Candidate {
   }
 
   /** Records that the lease was acquired. Returns true if it was taken by force. */
-  onAcquired(turn: Turn): boolean {
+  onAcquired(turn: EventContext): boolean {
     this.#noteEnd(turn);
     const wasForced = this.#forcing.isOn;
     this.#forcing.onAcquired();
@@ -137,14 +137,14 @@ export class Candidate {
   }
 
   /** Reports the duration of a finished attempt to the attempt window, as a measure of load. */
-  #noteEnd(turn: Turn): void {
+  #noteEnd(turn: EventContext): void {
     const tookMs = turn.authorityMs - this.#beganMs;
     const isLate = tookMs >= this.#host.proposer.profile.resendMs;
     this.#shared.attempts.onEnd(this.#host.name, isLate, turn.authorityMs);
   }
 
   /** Replies to the commands that were waiting for the lease to be held and its gate to open. */
-  onOpen(epoch: Epoch, turn: Turn): void {
+  onOpen(epoch: Epoch, turn: EventContext): void {
     this.#acquiring.onOpen(epoch, turn);
     this.#forcing.onOpen(epoch, turn);
   }
@@ -152,13 +152,13 @@ export class Candidate {
   // ---- Hints --------------------------------------------------------------------------------------------------------------
 
   /** Handles a notification that the grant for `epoch` expired or was released. */
-  onOpening(epoch: Epoch, turn: Turn): void {
+  onOpening(epoch: Epoch, turn: EventContext): void {
     if (this.#isWaiting && !this.#host.hints.isPast(epoch))
       this.candidacy.opened(epoch, turn.authorityMs);
   }
 
   /** Handles a hint that another host holds the lease. */
-  onLearn({ state, remainMs }: Learn, turn: Turn): void {
+  onLearn({ state, remainMs }: Learn, turn: EventContext): void {
     if (this.#isWaiting && state === 'active') this.candidacy.held(remainMs, turn.authorityMs);
   }
 
@@ -170,8 +170,8 @@ export class Candidate {
   // ---- Commands -----------------------------------------------------------------------------------------------------------
 
   /** Acquires the lease on behalf of a client, for as long as the client stays connected. */
-  acquire(command: number, wish: AcquireWish, turn: Turn): void {
-    this.#acquiring.begin(command, wish, turn);
+  acquire(command: number, request: AcquireRequest, turn: EventContext): void {
+    this.#acquiring.begin(command, request, turn);
     this.candidacy.now(turn.authorityMs);
   }
 
@@ -179,13 +179,13 @@ export class Candidate {
    * Cancels a pending `acquire` command and releases any grants, unless the gate may still contain processes. Returns
    * false if no command is pending.
    */
-  cancel(turn: Turn): boolean {
+  cancel(turn: EventContext): boolean {
     if (!this.#acquiring.cancel(turn)) return false;
     if (!this.#host.isHolding) this.#forget(turn);
     return true;
   }
 
-  #forget(turn: Turn): void {
+  #forget(turn: EventContext): void {
     const host = this.#host;
     host.desired = null;
     const { electorate } = this.#shared;
@@ -196,7 +196,7 @@ export class Candidate {
     } else host.proposer.drop();
   }
 
-  #refuse(other: Owner | null, turn: Turn): void {
+  #refuse(other: Owner | null, turn: EventContext): void {
     this.#forget(turn);
     this.#acquiring.refuse(other, this.#host.hints.holder, turn);
   }
@@ -205,7 +205,7 @@ export class Candidate {
    * Takes the lease from a holder that an operator has declared dead. Its park is overridden after the maximum lease
    * duration has passed.
    */
-  force(command: number, of: HostId | null, waitMs: number, turn: Turn): void {
+  force(command: number, of: HostId | null, waitMs: number, turn: EventContext): void {
     this.#forcing.begin(command, of, waitMs, turn);
     this.#host.standing.endHoldOff();
   }

@@ -9,7 +9,7 @@ import type { Hints } from '../hints.ts';
 import type { Epoch, LeaseName, Owner } from '../model.ts';
 import type { Outcome } from './outcome.ts';
 import { commandMsMax } from '../shared.ts';
-import type { Turn, Waiting } from '../turn.ts';
+import type { EventContext, PendingCommand } from '../event-context.ts';
 
 /** A forced takeover applies only to a parked lease that is discovered within this time. */
 const forceLearnMs = 1_000;
@@ -28,7 +28,7 @@ export class Forcing {
   readonly #host: ForcingHost;
   readonly #candidacy: Candidacy;
   #isOn = false;
-  #waiting: Waiting | null = null;
+  #waiting: PendingCommand | null = null;
   #atMs = Infinity;
   #waitMs = 0;
   #learnMs = 0;
@@ -66,7 +66,7 @@ export class Forcing {
     return this.#waiting?.untilMs ?? Infinity;
   }
 
-  begin(command: number, of: HostId | null, waitMs: number, turn: Turn): void {
+  begin(command: number, of: HostId | null, waitMs: number, turn: EventContext): void {
     this.#isOn = true;
     this.#victim = null;
     this.#of = of;
@@ -91,7 +91,7 @@ export class Forcing {
     return why === 'parked' ? other.host !== this.#of : why === 'busy' && this.#isOther(other);
   }
 
-  onMistaken({ why, other }: Failed, turn: Turn): void {
+  onMistaken({ why, other }: Failed, turn: EventContext): void {
     const waiting = this.#end();
     const { name } = this.#host;
     const holder = other?.host ?? '';
@@ -104,7 +104,7 @@ export class Forcing {
   }
 
   /** Handles a forced attempt that found the lease parked. */
-  onParked(owner: Owner, turn: Turn): void {
+  onParked(owner: Owner, turn: EventContext): void {
     // A park that is found later may belong to a host that was never declared dead.
     if (this.#victim === null && turn.authorityMs <= this.#learnMs) {
       this.#victim = owner;
@@ -125,13 +125,13 @@ export class Forcing {
     this.#atMs = Infinity;
   }
 
-  onOpen(epoch: Epoch, turn: Turn): void {
+  onOpen(epoch: Epoch, turn: EventContext): void {
     if (this.#waiting) turn.reply(this.#waiting.id, { isOk: true, epoch });
     this.#waiting = null;
   }
 
   /** Fails the pending command if it has timed out. Called while the lease is not held. */
-  settle(turn: Turn): void {
+  settle(turn: EventContext): void {
     if (!this.#waiting || turn.authorityMs < this.#waiting.untilMs) return;
     const { id } = this.#waiting;
     this.#end();
@@ -145,7 +145,7 @@ export class Forcing {
       turn.refuse(id, 'NO_QUORUM', { env, reason: 'a quorum of voters did not grant the lease' });
   }
 
-  #end(): Waiting | null {
+  #end(): PendingCommand | null {
     const waiting = this.#waiting;
     this.#waiting = null;
     this.#isOn = false;

@@ -19,7 +19,7 @@ import type { CoreEffect, GateResult } from '../core-api.ts';
 import type { LeaseDesired } from '../guard-api.ts';
 import type { Epoch, LeaseName } from '../model.ts';
 import type { Profile } from '../profiles.ts';
-import type { Turn } from '../turn.ts';
+import type { EventContext } from '../event-context.ts';
 
 export type GateState =
   /** The guard lost its state and has not checked the gate since, so anything may be running in it. */
@@ -36,7 +36,7 @@ export type GateState =
  * The desired state of a gate. `parked` means open with no deadline, and `empty` means that all processes must be
  * killed.
  */
-export type GateWish = 'open' | 'closed' | 'empty' | 'parked';
+export type DesiredGateState = 'open' | 'closed' | 'empty' | 'parked';
 
 /** The gate state that `volatile()` returns, from which a restarted guard resumes. */
 export interface GateMemory {
@@ -61,7 +61,7 @@ const retryMs = 5_000;
 export const foreverMs = 1e15;
 
 /** Maps each stage of a pause to the gate state that is saved for a restart. */
-const passing = { freezing: 'freezing', frozen: 'freezing', thawing: 'opening' } as const;
+const savedPauseStates = { freezing: 'freezing', frozen: 'freezing', thawing: 'opening' } as const;
 
 type Act = Extract<CoreEffect, { kind: 'gate' }>['act'];
 
@@ -95,7 +95,7 @@ export class Gate {
    * Whether a gate operation is pending. If this is false in a transitional state, the guard has restarted and must
    * repeat the operation.
    */
-  #isAsked = false;
+  #isPending = false;
   #isFenced = false;
   #isAlarmed = false;
   /**
@@ -144,7 +144,7 @@ export class Gate {
     const { isEmpty, epoch, untilMs } = this;
     // Save a pause as a transitional state, so that a restarted guard completes the freeze and then reopens the gate if
     // the lease is held.
-    const state = this.#pause === null ? this.state : passing[this.#pause.stage];
+    const state = this.#pause === null ? this.state : savedPauseStates[this.#pause.stage];
     return { state, isEmpty, epoch, untilMs };
   }
 
@@ -177,9 +177,9 @@ export class Gate {
   #nextEndMs(): number {
     if (this.state === 'failed') return this.#retryMs;
     if (this.untilMs === 0 || this.untilMs >= foreverMs) return Infinity;
-    const isLoose = this.state === 'open' || this.state === 'opening';
-    if (this.onLoss === 'keep') return isLoose && !this.#isAlarmed ? this.untilMs : Infinity;
-    if (isLoose) return this.untilMs - this.profile.freezeBeforeMs;
+    const isUnfrozen = this.state === 'open' || this.state === 'opening';
+    if (this.onLoss === 'keep') return isUnfrozen && !this.#isAlarmed ? this.untilMs : Infinity;
+    if (isUnfrozen) return this.untilMs - this.profile.freezeBeforeMs;
     if (this.isEmpty || this.#isFenced) return Infinity;
     if (this.onLoss === 'freeze' && this.state !== 'freezing') return Infinity;
     if (this.onLoss === 'stop' && this.state !== 'clearing')
@@ -191,40 +191,55 @@ export class Gate {
    * Moves the gate toward the desired state. `untilMs` and `epoch` describe the lease to open it for. `isResumable`
    * means that no other host has held the lease since the processes were frozen, so they may resume in a new epoch.
    */
-  settle(turn: Turn, wish: GateWish, epoch: Epoch, untilMs: number, isResumable: boolean): void {
-    this.#follow(turn, wish, epoch, untilMs, isResumable);
+  settle(
+    turn: EventContext,
+    desired: DesiredGateState,
+    epoch: Epoch,
+    untilMs: number,
+    isResumable: boolean,
+  ): void {
+    this.#follow(turn, desired, epoch, untilMs, isResumable);
     // Thaw last, so that a gate that must close in this same event is never thawed.
-    if (this.state === 'opening' && !this.#isAsked) this.#act(turn, 'thaw');
+    if (this.state === 'opening' && !this.#isPending) this.#act(turn, 'thaw');
     if (turn.authorityMs >= this.pauseEndMs())
       this.#thawPaused(turn, 'the workload did not freeze in time');
   }
 
-  #follow(turn: Turn, wish: GateWish, epoch: Epoch, untilMs: number, isResumable: boolean): void {
-    if (!this.#isAsked) this.#closeAgain(turn);
-    if (wish === 'parked') {
+  #follow(
+    turn: EventContext,
+    desired: DesiredGateState,
+    epoch: Epoch,
+    untilMs: number,
+    isResumable: boolean,
+  ): void {
+    if (!this.#isPending) this.#closeAgain(turn);
+    if (desired === 'parked') {
       // A parked lease has no deadline. The gate stays open until the lease is ended, unparked or taken by force.
       this.#towardsOpen(turn, epoch, foreverMs, isResumable);
       return;
     }
-    if (wish === 'open' && turn.authorityMs < untilMs - this.profile.freezeBeforeMs) {
+    if (desired === 'open' && turn.authorityMs < untilMs - this.profile.freezeBeforeMs) {
       this.#towardsOpen(turn, epoch, untilMs, isResumable);
       return;
     }
     // The gate is closed deliberately while the lease is still held, so extend the deadline for the processes inside.
     if (!this.isEmpty && epoch === this.epoch && untilMs > this.untilMs) this.untilMs = untilMs;
     if (this.state === 'open' || this.state === 'opening') {
-      if (this.onLoss === 'keep' && wish !== 'empty') {
+      if (this.onLoss === 'keep' && desired !== 'empty') {
         this.#alarmKeep(turn);
         return;
       }
-      this.#close(turn, wish === 'open' ? 'the lease is about to expire' : 'the lease is not held');
+      this.#close(
+        turn,
+        desired === 'open' ? 'the lease is about to expire' : 'the lease is not held',
+      );
     }
-    this.#towardsEmpty(turn, wish);
+    this.#towardsEmpty(turn, desired);
   }
 
-  answered(turn: Turn, token: number, result: GateResult): void {
-    if (token !== this.#token || !this.#isAsked) return;
-    this.#isAsked = false;
+  answered(turn: EventContext, token: number, result: GateResult): void {
+    if (token !== this.#token || !this.#isPending) return;
+    this.#isPending = false;
     if (this.#pause !== null) {
       this.#onPauseAnswer(turn, this.#pause, result);
       return;
@@ -255,7 +270,7 @@ export class Gate {
    * Freezes an open gate until `resumePaused` or for at most `maxMs`, and replies to command `id` once it is frozen.
    * Returns null, or the reason for refusing.
    */
-  pause(turn: Turn, maxMs: number, id: number): string | null {
+  pause(turn: EventContext, maxMs: number, id: number): string | null {
     if (!this.hasGate) return 'it has no workload to pause';
     if (this.state !== 'open') return 'its gate is not open';
     if (this.#pause !== null) return 'its workload is already paused';
@@ -267,15 +282,15 @@ export class Gate {
   }
 
   /** Ends the pause. Returns true if the workload stayed frozen until now. */
-  resumePaused(turn: Turn): boolean {
-    const isWhole = this.#pause?.stage === 'frozen' && turn.authorityMs < this.#pause.untilMs;
+  resumePaused(turn: EventContext): boolean {
+    const stayedFrozen = this.#pause?.stage === 'frozen' && turn.authorityMs < this.#pause.untilMs;
     if (this.pauseEndMs() < Infinity)
       this.#thawPaused(turn, 'the workload was resumed before it had frozen');
-    return isWhole;
+    return stayedFrozen;
   }
 
   /** Thaws a paused workload only while the lease is valid. Otherwise the next `settle` closes the gate. */
-  #thawPaused(turn: Turn, why: string): void {
+  #thawPaused(turn: EventContext, why: string): void {
     const isCovered = turn.authorityMs < this.untilMs - this.profile.freezeBeforeMs;
     if (this.#pause === null || (!isCovered && this.onLoss !== 'keep')) return;
     this.#refusePause(turn, this.#pause, why);
@@ -283,7 +298,7 @@ export class Gate {
     this.#act(turn, 'thaw');
   }
 
-  #onPauseAnswer(turn: Turn, pause: Pause, result: GateResult): void {
+  #onPauseAnswer(turn: EventContext, pause: Pause, result: GateResult): void {
     if (result === 'frozen' && pause.stage === 'freezing') {
       pause.stage = 'frozen';
       if (pause.id !== null) turn.reply(pause.id, { isOk: true, epoch: this.epoch });
@@ -293,19 +308,19 @@ export class Gate {
     } else this.clear(turn, `the gate reported the unexpected state ${result}`);
   }
 
-  #refusePause(turn: Turn, pause: Pause, reason: string): void {
+  #refusePause(turn: EventContext, pause: Pause, reason: string): void {
     if (pause.id !== null) turn.refuse(pause.id, 'LEASE_BUSY', { name: this.name, reason });
     pause.id = null;
   }
 
   /** Cancels a pause because the gate is closing for another reason. */
-  #endPause(turn: Turn): void {
+  #endPause(turn: EventContext): void {
     if (this.#pause !== null) this.#refusePause(turn, this.#pause, 'its gate was closed');
     this.#pause = null;
   }
 
   /** Kills all processes in the gate, verifies that it is empty, and leaves it closed. */
-  clear(turn: Turn, why: string): void {
+  clear(turn: EventContext, why: string): void {
     this.#endPause(turn);
     if (this.state === 'open' || this.state === 'opening') this.#cut(turn);
     else if (this.state === 'unknown' && this.hasTraffic)
@@ -319,7 +334,7 @@ export class Gate {
     this.#act(turn, 'clear');
   }
 
-  #towardsOpen(turn: Turn, epoch: Epoch, untilMs: number, isResumable: boolean): void {
+  #towardsOpen(turn: EventContext, epoch: Epoch, untilMs: number, isResumable: boolean): void {
     switch (this.state) {
       case 'open':
       case 'opening':
@@ -361,13 +376,13 @@ export class Gate {
     }
   }
 
-  #towardsEmpty(turn: Turn, wish: GateWish): void {
+  #towardsEmpty(turn: EventContext, desired: DesiredGateState): void {
     if (this.state === 'failed') this.#retry(turn);
     if (this.isEmpty || this.state === 'clearing') {
       this.#fenceIfLate(turn);
       return;
     }
-    if (wish === 'empty' && this.state !== 'failed') {
+    if (desired === 'empty' && this.state !== 'failed') {
       this.clear(turn, this.#why || 'the lease is not held');
       return;
     }
@@ -381,7 +396,7 @@ export class Gate {
    * Fences this host as a last resort if the workload could not be stopped in time. Happens at most once each time the
    * gate was opened.
    */
-  #fenceIfLate(turn: Turn): void {
+  #fenceIfLate(turn: EventContext): void {
     if (this.isEmpty || this.#isFenced || this.untilMs <= 0) return;
     if (turn.authorityMs < this.#fenceMs()) return;
     if (this.onLoss === 'keep' || (this.onLoss === 'freeze' && this.state !== 'freezing')) return;
@@ -400,7 +415,7 @@ export class Gate {
     );
   }
 
-  #fenceNow(turn: Turn, why: string): void {
+  #fenceNow(turn: EventContext, why: string): void {
     if (this.#isFenced) return;
     this.#isFenced = true;
     turn.event('lease.zombie', 'alarm', this.name, why);
@@ -408,7 +423,7 @@ export class Gate {
       turn.push({ kind: 'fence', name: this.name, how: 'panic', victim: null, epoch: this.epoch });
   }
 
-  #fail(turn: Turn, result: GateResult): void {
+  #fail(turn: EventContext, result: GateResult): void {
     this.state = 'failed';
     this.#retryMs = turn.authorityMs + retryMs;
     turn.event(
@@ -422,12 +437,12 @@ export class Gate {
       this.#fenceNow(turn, "the processes in the lease's cgroup could not be killed");
   }
 
-  #retry(turn: Turn): void {
+  #retry(turn: EventContext): void {
     if (turn.authorityMs >= this.#retryMs)
       this.clear(turn, 'retrying after a failure to empty the gate');
   }
 
-  #open(turn: Turn, epoch: Epoch, untilMs: number): void {
+  #open(turn: EventContext, epoch: Epoch, untilMs: number): void {
     this.#isResuming = this.hasGate ? !this.isEmpty : epoch === this.epoch;
     this.isEmpty = !this.hasGate;
     this.epoch = epoch;
@@ -439,7 +454,7 @@ export class Gate {
     this.#act(turn, 'thaw');
   }
 
-  #extend(turn: Turn, untilMs: number): void {
+  #extend(turn: EventContext, untilMs: number): void {
     this.untilMs = untilMs;
     this.#isAlarmed = false;
     this.#writeFile(turn, untilMs);
@@ -447,7 +462,7 @@ export class Gate {
       turn.push({ kind: 'traffic', name: this.name, untilMs });
   }
 
-  #close(turn: Turn, why: string): void {
+  #close(turn: EventContext, why: string): void {
     this.#endPause(turn);
     this.#cut(turn);
     this.#why = why;
@@ -456,12 +471,12 @@ export class Gate {
     this.#act(turn, 'freeze');
   }
 
-  #cut(turn: Turn): void {
+  #cut(turn: EventContext): void {
     if (this.hasTraffic) turn.push({ kind: 'traffic', name: this.name, untilMs: null });
     this.#writeFile(turn, null);
   }
 
-  #writeFile(turn: Turn, authorityUntilMs: number | null): void {
+  #writeFile(turn: EventContext, authorityUntilMs: number | null): void {
     this.#isFileStale = false;
     if (!this.hasGate) return;
     const { name, epoch } = this;
@@ -469,7 +484,7 @@ export class Gate {
     turn.push({ kind: 'lease-file', name, epoch, authorityUntilMs, profile });
   }
 
-  #alarmKeep(turn: Turn): void {
+  #alarmKeep(turn: EventContext): void {
     if (this.#isAlarmed || turn.authorityMs < this.untilMs) return;
     this.#isAlarmed = true;
     turn.event(
@@ -480,12 +495,12 @@ export class Gate {
     );
   }
 
-  #noticeOpen(turn: Turn): void {
+  #noticeOpen(turn: EventContext): void {
     const { name, epoch } = this;
     turn.notice({ kind: 'open', name, epoch, isResumed: this.#isResuming });
   }
 
-  #noticeClosed(turn: Turn, isKilled: boolean): void {
+  #noticeClosed(turn: EventContext, isKilled: boolean): void {
     const { name, epoch } = this;
     turn.notice({ kind: 'closed', name, epoch, isKilled, why: this.#why });
   }
@@ -494,7 +509,7 @@ export class Gate {
    * Repeats an interrupted freeze or kill after a guard restart. An interrupted opening is not repeated until the lease
    * is confirmed valid.
    */
-  #closeAgain(turn: Turn): void {
+  #closeAgain(turn: EventContext): void {
     const isClearing = this.state === 'clearing';
     if (this.state !== 'freezing' && !isClearing) return;
     // The guard may have been killed between saving its state and blocking the traffic.
@@ -504,9 +519,9 @@ export class Gate {
     if (isClearing) this.#act(turn, 'clear');
   }
 
-  #act(turn: Turn, act: Act): void {
+  #act(turn: EventContext, act: Act): void {
     this.#token = turn.nextToken();
-    this.#isAsked = true;
+    this.#isPending = true;
     if (this.hasGate) {
       turn.push({ kind: 'gate', name: this.name, token: this.#token, act });
       return;

@@ -3,10 +3,10 @@ import type { HostId } from '../../../crdt/ids.ts';
 import type { LeaseMoving } from '../guard-api.ts';
 import type { Epoch } from '../model.ts';
 
-export type GivingKind = 'handover' | 'release' | 'start-failed' | 'unwanted';
+export type ReleaseKind = 'handover' | 'release' | 'start-failed' | 'unwanted';
 
-export interface Giving {
-  readonly kind: GivingKind;
+export interface OutgoingHandover {
+  readonly kind: ReleaseKind;
   readonly id: string;
   readonly why: string;
   step: LeaseMoving['step'];
@@ -23,13 +23,13 @@ export interface Giving {
 }
 
 /** A lease that was handed over to this host. */
-export interface Given {
+export interface ReceivedHandover {
   readonly from: HostId;
   /** The previous holder's reason for the handover, or '' if it gave none. */
   readonly why: string;
 }
 
-export interface Taking {
+export interface IncomingHandover {
   readonly id: string;
   readonly from: HostId;
   /** The holder's reason for the handover, or '' if it gave none. */
@@ -39,7 +39,7 @@ export interface Taking {
 }
 
 /** The source's state after releasing the lease, while it waits for the target to confirm that it is active. */
-export interface Awaiting {
+export interface PendingConfirmation {
   readonly id: string;
   readonly to: HostId;
   readonly epoch: Epoch;

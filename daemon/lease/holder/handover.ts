@@ -18,25 +18,25 @@
  * dead, unreachable or without its daemon, and is dropped.
  */
 import type { HostId } from '../../../crdt/ids.ts';
-import { Giver } from './giver.ts';
-import { handoverLimits } from './handover-talk.ts';
-import type { HandoverHost } from './handover-talk.ts';
+import { HandoverSource } from './handover-source.ts';
+import { handoverLimits } from './handover-protocol.ts';
+import type { HandoverHost } from './handover-protocol.ts';
 import type { Epoch } from '../model.ts';
-import { Taker } from './taker.ts';
-import type { Turn } from '../turn.ts';
+import { HandoverTarget } from './handover-target.ts';
+import type { EventContext } from '../event-context.ts';
 import type { Handover } from '../wire/messages.ts';
 
 export class Handovers {
   readonly #host: HandoverHost;
-  readonly giver: Giver;
-  readonly taker: Taker;
+  readonly giver: HandoverSource;
+  readonly taker: HandoverTarget;
   #askAgainMs = 0;
 
   constructor(host: HandoverHost) {
     this.#host = host;
-    const askDaemon = (turn: Turn): void => this.askDaemon(turn);
-    this.giver = new Giver(host, askDaemon);
-    this.taker = new Taker(host, askDaemon);
+    const askDaemon = (turn: EventContext): void => this.askDaemon(turn);
+    this.giver = new HandoverSource(host, askDaemon);
+    this.taker = new HandoverTarget(host, askDaemon);
   }
 
   nextMs(): number {
@@ -44,7 +44,7 @@ export class Handovers {
     return this.#isDaemonAsked ? Math.min(next, this.#askAgainMs) : next;
   }
 
-  settle(turn: Turn): void {
+  settle(turn: EventContext): void {
     this.giver.settle(turn);
     if (this.#isDaemonAsked && turn.authorityMs >= this.#askAgainMs) this.askDaemon(turn);
     this.taker.settle(turn);
@@ -55,21 +55,21 @@ export class Handovers {
   }
 
   /** Sends the daemon all pending handover requests. They are repeated because the daemon may have lost them. */
-  askDaemon(turn: Turn): void {
+  askDaemon(turn: EventContext): void {
     this.#askAgainMs = turn.authorityMs + handoverLimits.askAgainMs;
     if (!this.#host.hasGate) return;
-    this.giver.tellDaemon(turn);
-    this.taker.tellDaemon(turn);
+    this.giver.notifyDaemon(turn);
+    this.taker.notifyDaemon(turn);
   }
 
   /** Notifies both sides of a handover that this host now holds the lease. */
-  active(epoch: Epoch, turn: Turn): void {
+  active(epoch: Epoch, turn: EventContext): void {
     // If this host reacquired a lease that it had handed over, the target will never confirm the handover.
     this.giver.onHolder(turn.self, epoch, turn);
     this.taker.onActive(epoch, turn);
   }
 
-  onMessage(from: HostId, message: Handover, turn: Turn): void {
+  onMessage(from: HostId, message: Handover, turn: EventContext): void {
     switch (message.step) {
       case 'prepare':
         this.taker.onPrepare(from, message, turn);

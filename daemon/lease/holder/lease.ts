@@ -9,21 +9,21 @@ import type { HostId } from '../../../crdt/ids.ts';
 import type { Candidacy } from './candidacy.ts';
 import { Candidate } from './candidate.ts';
 import type { CandidateHost } from './candidate.ts';
-import { Contents } from './contents.ts';
-import type { ContentsHost } from './contents.ts';
+import { GateContents } from './gate-contents.ts';
+import type { ContentsHost } from './gate-contents.ts';
 import { Gate } from './gate.ts';
 import type { GateMemory } from './gate.ts';
 import type { LeaseDesired, LeaseStatus } from '../guard-api.ts';
 import { Handovers } from './handover.ts';
-import type { GivingKind } from './handover-state.ts';
-import type { HandoverHost } from './handover-talk.ts';
+import type { ReleaseKind } from './handover-state.ts';
+import type { HandoverHost } from './handover-protocol.ts';
 import { Hints } from '../hints.ts';
 import type { HintedHost } from '../hints.ts';
 import type { Epoch, Instant, LeaseName, Owner } from '../model.ts';
 import { Moves } from './moves.ts';
 import type { MovingHost } from './moves.ts';
-import { News } from '../news.ts';
-import type { NewsHost } from '../news.ts';
+import { LeaseReporter } from '../reporter.ts';
+import type { ReporterHost } from '../reporter.ts';
 import { Parking } from './parking.ts';
 import type { ParkingHost } from './parking.ts';
 import { profiles } from '../profiles.ts';
@@ -31,12 +31,12 @@ import { Proposer } from './proposer.ts';
 import type { TenureState } from './tenure.ts';
 import { Renewal } from './renewal.ts';
 import type { Shared } from '../shared.ts';
-import { Standing } from './standing.ts';
-import type { StandingHost } from './standing.ts';
+import { Eligibility } from './eligibility.ts';
+import type { EligibilityHost } from './eligibility.ts';
 import type { History } from '../history.ts';
 import { leaseStatus } from '../status.ts';
-import type { Seen } from '../status.ts';
-import type { Turn } from '../turn.ts';
+import type { LocalGrant } from '../status.ts';
+import type { EventContext } from '../event-context.ts';
 
 /** The lease state that `volatile()` returns, from which a restarted guard resumes. */
 export interface LeaseMemory {
@@ -62,21 +62,21 @@ export class Lease
     HandoverHost,
     HintedHost,
     MovingHost,
-    NewsHost,
+    ReporterHost,
     ParkingHost,
-    StandingHost
+    EligibilityHost
 {
   readonly name: LeaseName;
   readonly #shared: Shared;
   readonly proposer: Proposer;
   readonly gate: Gate;
   readonly handovers: Handovers;
-  readonly standing: Standing;
+  readonly standing: Eligibility;
   readonly hints: Hints;
-  readonly contents: Contents;
+  readonly contents: GateContents;
   readonly candidate: Candidate;
   readonly candidacy: Candidacy;
-  readonly news: News;
+  readonly news: LeaseReporter;
   readonly parking: Parking;
   readonly moves: Moves;
   readonly renewal: Renewal;
@@ -93,14 +93,14 @@ export class Lease
     this.proposer = new Proposer(name, profiles.fast, shared.ballots);
     this.gate = new Gate(name, profiles.fast);
     this.handovers = new Handovers(this);
-    this.standing = new Standing(this, shared);
+    this.standing = new Eligibility(this, shared);
     this.hints = new Hints(this, shared);
     this.moves = new Moves(this, shared);
     this.renewal = new Renewal(shared, this.proposer);
-    this.contents = new Contents(this, this.gate);
+    this.contents = new GateContents(this, this.gate);
     this.candidate = new Candidate(this, shared);
     this.candidacy = this.candidate.candidacy;
-    this.news = new News(this, shared);
+    this.news = new LeaseReporter(this, shared);
     this.parking = new Parking(this, shared, this.proposer, this.candidacy);
   }
 
@@ -231,7 +231,7 @@ export class Lease
    * Whether this host needs updates from the voters, either to acquire the lease or to learn whether processes left in
    * its gate must be killed.
    */
-  get hasToHear(): boolean {
+  get needsWatch(): boolean {
     if (this.isHolding || this.isParked) return false;
     if (this.contents.hasRemains) return true;
     // A lease queued in the attempt window needs no notification, because it is tried as soon as there is capacity.
@@ -242,7 +242,7 @@ export class Lease
    * Whether the lease may be free: there is no hint, the last hint reports no holder, or it is so old that a holder
    * would have sent another.
    */
-  isDoubtful(turn: Turn): boolean {
+  isDoubtful(turn: EventContext): boolean {
     const { last } = this.hints;
     if (this.isHolding || this.isParked || last?.state === 'parked') return false;
     return last === null || turn.authorityMs >= last.untilMs;
@@ -263,7 +263,7 @@ export class Lease
   }
 
   /** Returns the lease's status. `seen` is what the local acceptor knows about the lease. */
-  status(now: Instant, wallMs: number, seen: Seen | null): LeaseStatus {
+  status(now: Instant, wallMs: number, seen: LocalGrant | null): LeaseStatus {
     return leaseStatus({
       name: this.name,
       desired: this.desired,
@@ -288,7 +288,7 @@ export class Lease
   // ---- Losing and releasing the lease
   // -------------------------------------------------------------------------------------
 
-  lose(turn: Turn): void {
+  lose(turn: EventContext): void {
     this.isHolding = false;
     this.#shared.watchDue.push(this.name);
     this.proposer.drop();
@@ -300,7 +300,7 @@ export class Lease
     if (this.isByCommand && !this.candidate.isAwaited) this.desired = null;
   }
 
-  released(kind: GivingKind, successor: HostId | null, why: string, turn: Turn): void {
+  released(kind: ReleaseKind, successor: HostId | null, why: string, turn: EventContext): void {
     const { electorate } = this.#shared;
     this.isHolding = false;
     this.#shared.watchDue.push(this.name);
@@ -313,7 +313,7 @@ export class Lease
   }
 
   /** Handles another host acquiring the lease after this one, by stopping whatever is left of the local workload. */
-  taken(owner: Owner, epoch: Epoch, turn: Turn): void {
+  taken(owner: Owner, epoch: Epoch, turn: EventContext): void {
     if (this.isParked) {
       this.isParked = false;
       this.parking.onUnparked(turn);
@@ -325,7 +325,7 @@ export class Lease
   }
 
   /** Drops the lease immediately because this host was suspended or restored from a snapshot. */
-  dropAll(turn: Turn): void {
+  dropAll(turn: EventContext): void {
     if (this.isHolding) {
       this.proposer.tenure.untilMs = 0;
       this.lose(turn);
@@ -335,7 +335,7 @@ export class Lease
   }
 
   /** Drops the lease, even if it is parked, because this host was declared dead in a forced reconfiguration. */
-  forcedOut(turn: Turn): void {
+  forcedOut(turn: EventContext): void {
     this.isParked = false;
     this.parking.onForcedOut(turn);
     if (this.isHolding) {
@@ -349,11 +349,11 @@ export class Lease
   // ---- Callbacks for components
   // -------------------------------------------------------------------------------------------
 
-  tryNow(turn: Turn): void {
+  tryNow(turn: EventContext): void {
     this.candidacy.now(turn.authorityMs);
   }
 
-  renewNow(turn: Turn): void {
+  renewNow(turn: EventContext): void {
     this.renewal.dueMs = turn.authorityMs;
   }
 }

@@ -1,6 +1,6 @@
 /**
  * Moves a lease automatically when health probes fail or, if the lease is configured for it, when the daemon stays
- * down. A move is always a handover to a ready candidate. Moves per hour are limited (see `ownMoves`), and a
+ * down. A move is always a handover to a ready candidate. Moves per hour are limited (see `automaticMoves`), and a
  * configuration change resets the count. A lease without a workload is useless without the daemon, so it moves even
  * after a clean daemon stop.
  */
@@ -8,10 +8,10 @@ import type { LeaseDesired } from '../guard-api.ts';
 import { foreverMs } from './gate.ts';
 import type { Handovers } from './handover.ts';
 import type { LeaseName } from '../model.ts';
-import { ownMoves, ownReasons } from './own-moves.ts';
+import { automaticMoves, automaticMoveReasons } from './move-reasons.ts';
 import type { Shared } from '../shared.ts';
 import type { History } from '../history.ts';
-import type { Turn } from '../turn.ts';
+import type { EventContext } from '../event-context.ts';
 
 export const moveLimits = Object.freeze({
   /** The interval between attempts to move a lease. */
@@ -49,16 +49,16 @@ export class Moves {
     return this.#isWanted() ? this.#dueMs : Infinity;
   }
 
-  settle(turn: Turn): void {
+  settle(turn: EventContext): void {
     if (this.#isWanted() && turn.authorityMs >= this.#dueMs) this.#move(turn);
   }
 
   /** Delays the first automatic move after this host acquires the lease. */
-  onAcquired(turn: Turn): void {
+  onAcquired(turn: EventContext): void {
     this.#dueMs = turn.authorityMs + moveLimits.everyMs;
   }
 
-  onWish(before: LeaseDesired | null, desired: LeaseDesired, turn: Turn): void {
+  onDesiredChange(before: LeaseDesired | null, desired: LeaseDesired, turn: EventContext): void {
     if (before === null || before.wish === desired.wish) return;
     this.#changedMs = turn.authorityMs;
     this.#dueMs = Math.min(this.#dueMs, turn.authorityMs + moveLimits.everyMs);
@@ -87,7 +87,7 @@ export class Moves {
     return desired.gate === null ? daemonAwayMs : daemonGoneMs;
   }
 
-  #move(turn: Turn): void {
+  #move(turn: EventContext): void {
     const desired = this.#host.desired!;
     const probes = this.#failingProbes(desired);
     const goneDueMs = this.#goneMs(desired) + moveLimits.daemonGoneMs;
@@ -97,7 +97,7 @@ export class Moves {
     }
     this.#dueMs = turn.authorityMs + moveLimits.everyMs;
     const sinceMs = Math.max(this.#changedMs, turn.authorityMs - hourMs);
-    const moves = ownMoves(this.#host.history.entries).filter(({ atMs }) => atMs > sinceMs);
+    const moves = automaticMoves(this.#host.history.entries).filter(({ atMs }) => atMs > sinceMs);
     // Leases without a workload are exempt from the limit, because moving them interrupts nothing.
     if (desired.gate !== null && moves.length >= moveLimits.perHourMax) {
       const text = `the lease moved ${moves.length} times within an hour, so it will stay on this host for now`;
@@ -105,7 +105,10 @@ export class Moves {
       this.#dueMs = moves.at(-moveLimits.perHourMax)!.atMs + hourMs;
       return;
     }
-    const why = probes.length > 0 ? `${ownReasons.probes}${probes.join(', ')}` : ownReasons.daemon;
+    const why =
+      probes.length > 0
+        ? `${automaticMoveReasons.probes}${probes.join(', ')}`
+        : automaticMoveReasons.daemon;
     this.#host.handovers.giver.give(this.#host.newId(), null, why, null, turn);
   }
 }

@@ -9,7 +9,7 @@ import type { Outcome } from './outcome.ts';
 import type { Proposer } from './proposer.ts';
 import { commandMsMax } from '../shared.ts';
 import type { Shared } from '../shared.ts';
-import type { Turn, Waiting } from '../turn.ts';
+import type { EventContext, PendingCommand } from '../event-context.ts';
 
 /** The view of a lease that `Parking` needs. */
 export interface ParkingHost {
@@ -19,7 +19,7 @@ export interface ParkingHost {
   readonly isHolding: boolean;
   /** The session that last acquired the lease. */
   readonly heldBySession: string;
-  renewNow(turn: Turn): void;
+  renewNow(turn: EventContext): void;
 }
 
 export class Parking {
@@ -27,8 +27,8 @@ export class Parking {
   readonly #shared: Shared;
   readonly #proposer: Proposer;
   readonly #candidacy: Candidacy;
-  #parking: Waiting | null = null;
-  #unparking: Waiting | null = null;
+  #parking: PendingCommand | null = null;
+  #unparking: PendingCommand | null = null;
   /** The ballot that was current when parking was requested. The attempt waits for a renewal to replace it. */
   #before: Ballot | null = null;
   /** True if the voters rejected a simple unpark, so the lease must be acquired from scratch. */
@@ -53,7 +53,7 @@ export class Parking {
     return Math.min(this.#parking?.untilMs ?? Infinity, this.#unparking?.untilMs ?? Infinity);
   }
 
-  park(command: number, turn: Turn): void {
+  park(command: number, turn: EventContext): void {
     this.#parking = { id: command, untilMs: turn.authorityMs + commandMsMax };
     this.#candidacy.dueMs = turn.authorityMs;
     this.#renewFirst(turn);
@@ -63,7 +63,7 @@ export class Parking {
    * Renews the lease before parking it. Renewals are suspended during the attempt, and the voters' disk writes may take
    * the whole remaining lease time.
    */
-  #renewFirst(turn: Turn): void {
+  #renewFirst(turn: EventContext): void {
     this.#before = this.#proposer.tenure.ballot;
     this.#host.renewNow(turn);
   }
@@ -77,18 +77,18 @@ export class Parking {
     return this.#proposer.purpose === null && this.#proposer.tenure.ballot !== this.#before;
   }
 
-  unpark(command: number, turn: Turn): void {
+  unpark(command: number, turn: EventContext): void {
     this.#unparking = { id: command, untilMs: turn.authorityMs + commandMsMax };
     this.#isUnparkFull = false;
     this.#candidacy.dueMs = turn.authorityMs;
   }
 
-  settle(turn: Turn): void {
+  settle(turn: EventContext): void {
     if (this.#parking) this.#settlePark(this.#parking, turn);
     if (this.#unparking) this.#settleUnpark(this.#unparking, turn);
   }
 
-  #settlePark(parking: Waiting, turn: Turn): void {
+  #settlePark(parking: PendingCommand, turn: EventContext): void {
     const { electorate, session } = this.#shared;
     if (!this.#host.isHolding) this.#refusePark('this host does not hold the lease', turn);
     else if (turn.authorityMs >= parking.untilMs)
@@ -97,7 +97,7 @@ export class Parking {
       this.#proposer.park(electorate, session, turn);
   }
 
-  #settleUnpark(unparking: Waiting, turn: Turn): void {
+  #settleUnpark(unparking: PendingCommand, turn: EventContext): void {
     const { electorate, session } = this.#shared;
     const proposer = this.#proposer;
     if (turn.authorityMs >= unparking.untilMs) {
@@ -119,12 +119,12 @@ export class Parking {
   // -----------------------------------------------------------------------------------------------------------
 
   /** Replies to the park command once the voters have stored the parked lease. */
-  onParked(turn: Turn): void {
+  onParked(turn: EventContext): void {
     if (this.#parking) turn.reply(this.#parking.id, { isOk: true, epoch: this.#host.epoch });
     this.#parking = null;
   }
 
-  onParkFailed(why: string, turn: Turn): void {
+  onParkFailed(why: string, turn: EventContext): void {
     if (this.#parking && turn.authorityMs >= this.#parking.untilMs)
       this.#refusePark(`the voters did not park the lease (${why})`, turn);
     this.#candidacy.backOff(0, turn.authorityMs);
@@ -132,11 +132,11 @@ export class Parking {
   }
 
   /** Fails the park command because the lease expired first. */
-  onLost(turn: Turn): void {
+  onLost(turn: EventContext): void {
     if (this.#parking) this.#refusePark('the lease expired before it could be parked', turn);
   }
 
-  #refusePark(reason: string, turn: Turn): void {
+  #refusePark(reason: string, turn: EventContext): void {
     const parking = this.#parking;
     this.#parking = null;
     if (this.#proposer.purpose === 'park') this.#proposer.cancel();
@@ -147,13 +147,13 @@ export class Parking {
   /**
    * Replies to the unpark command once the lease is no longer parked, whether this host or another one now holds it.
    */
-  onUnparked(turn: Turn): void {
+  onUnparked(turn: EventContext): void {
     if (this.#unparking) turn.reply(this.#unparking.id, { isOk: true, epoch: this.#host.epoch });
     this.#unparking = null;
     this.#isUnparkFull = false;
   }
 
-  onUnparkFailed({ purpose, why }: Extract<Outcome, { kind: 'failed' }>, turn: Turn): void {
+  onUnparkFailed({ purpose, why }: Extract<Outcome, { kind: 'failed' }>, turn: EventContext): void {
     this.#candidacy.backOff(0, turn.authorityMs);
     if (purpose === 'unpark' && (why === 'epoch' || why === 'busy' || why === 'parked')) {
       this.#isUnparkFull = true;
@@ -164,7 +164,7 @@ export class Parking {
   /**
    * Fails the unpark command after a forced reconfiguration, because the new voters do not know about parked leases.
    */
-  onForcedOut(turn: Turn): void {
+  onForcedOut(turn: EventContext): void {
     if (!this.#unparking) return;
     const { id } = this.#unparking;
     this.#unparking = null;

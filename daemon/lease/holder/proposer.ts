@@ -19,18 +19,25 @@
 import type { HostId } from '../../../crdt/ids.ts';
 import { bitCount, voterBit } from '../chain/electorate.ts';
 import type { Electorate } from '../chain/electorate.ts';
-import { isAnswerTo, isHopeless, noteLast, unfencedBefore, victimOf, waitMsOf } from './attempt.ts';
+import {
+  isAnswerTo,
+  isQuorumImpossible,
+  recordLastOwner,
+  unfencedBefore,
+  victimOf,
+  waitMsOf,
+} from './attempt.ts';
 import type { Attempt, Force } from './attempt.ts';
 import type { Outcome, Purpose } from './outcome.ts';
 import { sendAttempt, sendDisowned, sendRelease } from './requests.ts';
 import { Tenure } from './tenure.ts';
-import { isSame } from '../voter/seat.ts';
+import { isSame } from '../voter/voter-lease.ts';
 import type { Accepted, PromiseReply, Reject } from '../wire/messages.ts';
 import { majorityOf } from '../model.ts';
 import type { Ballot, Ballots, Epoch, LeaseName, Owner } from '../model.ts';
 import { authorityWithin } from '../profiles.ts';
 import type { Profile } from '../profiles.ts';
-import type { Turn } from '../turn.ts';
+import type { EventContext } from '../event-context.ts';
 
 /** Maximum number of immediate retries per renewal period when a renewal is rejected because of a higher ballot. */
 const raisesMax = 8;
@@ -80,13 +87,13 @@ export class Proposer {
   // --------------------------------------------------------------------------------------------------
 
   /** Starts an attempt to acquire the lease. `force` is null unless this is a forced takeover. */
-  acquire(electorate: Electorate, session: string, force: Force | null, turn: Turn): void {
+  acquire(electorate: Electorate, session: string, force: Force | null, turn: EventContext): void {
     this.#force = force;
     this.#begin('acquire', electorate, session, force !== null, turn);
   }
 
   /** Starts a renewal. Call only while the lease is held. */
-  renew(electorate: Electorate, session: string, turn: Turn): void {
+  renew(electorate: Electorate, session: string, turn: EventContext): void {
     this.#raises = 0;
     this.#begin('renew', electorate, session, false, turn);
   }
@@ -95,24 +102,30 @@ export class Proposer {
    * Starts an attempt to park a held lease. Each attempt uses a new epoch, so that a delayed `unpark` cannot end a
    * later park.
    */
-  park(electorate: Electorate, session: string, turn: Turn): void {
+  park(electorate: Electorate, session: string, turn: EventContext): void {
     this.tenure.serveEpoch = Math.max(this.tenure.serveEpoch, this.#epochSeen) + 1;
     this.#begin('park', electorate, session, false, turn);
   }
 
   /** Starts an attempt to unpark the lease. Only the session that parked it may call this. */
-  unpark(electorate: Electorate, session: string, turn: Turn): void {
+  unpark(electorate: Electorate, session: string, turn: EventContext): void {
     this.#begin('unpark', electorate, session, false, turn);
   }
 
   /** Tells one voter to remove a park left by an earlier session of this host, without requesting a grant. */
-  disown(to: HostId, electorate: Electorate, session: string, epoch: Epoch, turn: Turn): void {
+  disown(
+    to: HostId,
+    electorate: Electorate,
+    session: string,
+    epoch: Epoch,
+    turn: EventContext,
+  ): void {
     const ballot = { counter: ++this.#ballots.last, host: turn.self, session };
     sendDisowned(this.name, to, electorate, { ballot, epoch }, turn);
   }
 
   /** Releases the lease, or any grants from the attempt in progress. The local authority ends immediately. */
-  release(electorate: Electorate, successor: HostId | null, turn: Turn): void {
+  release(electorate: Electorate, successor: HostId | null, turn: EventContext): void {
     const ballot = this.#attempt?.isAccepting ? this.#attempt.ballot : this.tenure.ballot;
     this.#attempt = null;
     this.tenure.end();
@@ -120,7 +133,7 @@ export class Proposer {
   }
 
   /** Releases the grants of a failed attempt. Call only while the lease is not held and no workload is running. */
-  giveBack(electorate: Electorate, turn: Turn): void {
+  giveBack(electorate: Electorate, turn: EventContext): void {
     if (this.#failed) sendRelease(this.name, this.#failed, electorate, null, turn);
     this.#failed = null;
   }
@@ -140,7 +153,7 @@ export class Proposer {
     electorate: Electorate,
     session: string,
     isForced: boolean,
-    turn: Turn,
+    turn: EventContext,
   ): void {
     const { exclusionMs } = this.profile;
     const authorityMs = Math.min(this.profile.authorityMs, authorityWithin(exclusionMs));
@@ -181,7 +194,11 @@ export class Proposer {
   // ---- Responses
   // ----------------------------------------------------------------------------------------------------------
 
-  onAnswer(from: HostId, message: PromiseReply | Accepted | Reject, turn: Turn): Outcome | null {
+  onAnswer(
+    from: HostId,
+    message: PromiseReply | Accepted | Reject,
+    turn: EventContext,
+  ): Outcome | null {
     switch (message.kind) {
       case 'promise':
         return this.onPromise(from, message, turn);
@@ -192,20 +209,20 @@ export class Proposer {
     }
   }
 
-  onPromise(from: HostId, message: PromiseReply, turn: Turn): Outcome | null {
+  onPromise(from: HostId, message: PromiseReply, turn: EventContext): Outcome | null {
     this.#saw(message.promisedCounter, message.maxEpoch);
     const attempt = this.#match(message);
     if (!attempt || attempt.isAccepting) return null;
     const bit = voterBit(attempt.electorate, from);
     if (bit === 0 || ((attempt.open | attempt.closed) & bit) !== 0) return null;
     const owner = message.maxEpochOwner;
-    noteLast(attempt, message);
+    recordLastOwner(attempt, message);
     if (!message.isOpen) {
       attempt.closed |= bit;
       attempt.why = message.parkedBy ? 'parked' : 'busy';
       attempt.other = message.live?.owner ?? message.parkedBy;
       attempt.waits.push(turn.authorityMs + (message.live ? message.live.remainMs : 0));
-      return this.#failIfHopeless(attempt, turn);
+      return this.#failIfNoQuorumPossible(attempt, turn);
     }
     const { parkedBy } = message;
     if (parkedBy && parkedBy.host !== turn.self && !isSame(parkedBy, this.#force?.victim ?? null)) {
@@ -245,12 +262,12 @@ export class Proposer {
   /**
    * Whether a forced takeover must not displace this owner, because it is neither the host declared dead nor this host.
    */
-  #isSpared({ host }: Owner, turn: Turn): boolean {
+  #isSpared({ host }: Owner, turn: EventContext): boolean {
     const of = this.#force?.of ?? null;
     return of !== null && host !== of && host !== turn.self;
   }
 
-  onAccepted(from: HostId, message: Accepted, turn: Turn): Outcome | null {
+  onAccepted(from: HostId, message: Accepted, turn: EventContext): Outcome | null {
     const attempt = this.#match(message);
     if (!attempt || !attempt.isAccepting) return null;
     const bit = voterBit(attempt.electorate, from);
@@ -275,7 +292,7 @@ export class Proposer {
     return this.#grant(attempt);
   }
 
-  onReject(from: HostId, message: Reject, turn: Turn): Outcome | null {
+  onReject(from: HostId, message: Reject, turn: EventContext): Outcome | null {
     this.#saw(message.promisedCounter, message.maxEpoch);
     const { tenure } = this;
     const attempt = this.#match(message);
@@ -309,11 +326,11 @@ export class Proposer {
       attempt.rejected |= bit;
       attempt.waits.push(turn.authorityMs + message.remainMs);
     }
-    return this.#failIfHopeless(attempt, turn);
+    return this.#failIfNoQuorumPossible(attempt, turn);
   }
 
   /** Retransmits requests and fails the attempt when it times out. */
-  tick(turn: Turn): Outcome | null {
+  tick(turn: EventContext): Outcome | null {
     const attempt = this.#attempt;
     if (!attempt) return null;
     if (turn.authorityMs >= attempt.giveUpMs && attempt.purpose !== 'renew')
@@ -350,11 +367,11 @@ export class Proposer {
     };
   }
 
-  #failIfHopeless(attempt: Attempt, turn: Turn): Outcome | null {
-    return isHopeless(attempt) ? this.#fail(attempt.why, turn) : null;
+  #failIfNoQuorumPossible(attempt: Attempt, turn: EventContext): Outcome | null {
+    return isQuorumImpossible(attempt) ? this.#fail(attempt.why, turn) : null;
   }
 
-  #fail(why: Reject['why'] | 'timeout' | 'late', turn: Turn): Outcome {
+  #fail(why: Reject['why'] | 'timeout' | 'late', turn: EventContext): Outcome {
     const attempt = this.#attempt!;
     this.#attempt = null;
     const waitMs = waitMsOf(attempt, turn.authorityMs);

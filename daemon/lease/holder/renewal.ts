@@ -4,7 +4,7 @@
  */
 import type { Proposer } from './proposer.ts';
 import type { Shared } from '../shared.ts';
-import type { Turn } from '../turn.ts';
+import type { EventContext } from '../event-context.ts';
 
 /** The fraction of the renewal period by which a lease may be renewed early to join another lease's renewal. */
 const earlyShare = 0.15;
@@ -24,7 +24,7 @@ export class Renewal {
    * Schedules the next renewal. Leases that are renewed together share one random jitter, so that they stay
    * synchronized.
    */
-  next(turn: Turn): void {
+  next(turn: EventContext): void {
     const shared = this.#shared;
     if (shared.renewedAtMs !== turn.authorityMs) {
       shared.renewedAtMs = turn.authorityMs;
@@ -37,7 +37,7 @@ export class Renewal {
    * Schedules the first renewal after a grant. It comes early if a slow grant left little time, but never within the
    * current event.
    */
-  first(turn: Turn): void {
+  first(turn: EventContext): void {
     this.next(turn);
     const { tenure, granted } = this.#proposer;
     const soonMs = turn.authorityMs + earlyShare * this.#periodMs + 1;
@@ -48,7 +48,7 @@ export class Renewal {
    * Whether a renewal is due. A lease that is almost due joins another lease's renewal, so that they share frames from
    * then on.
    */
-  isDue(turn: Turn): boolean {
+  isDue(turn: EventContext): boolean {
     const isShared = this.#shared.renewedAtMs === turn.authorityMs;
     const earlyMs = isShared ? earlyShare * this.#periodMs : 0;
     return turn.authorityMs >= this.dueMs - earlyMs;

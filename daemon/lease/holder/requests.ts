@@ -2,15 +2,15 @@
 import type { HostId } from '../../../crdt/ids.ts';
 import type { Electorate } from '../chain/electorate.ts';
 import type { Ballot, Epoch, LeaseName } from '../model.ts';
-import type { Turn } from '../turn.ts';
+import type { EventContext } from '../event-context.ts';
 import type { Accept, Prepare, Release } from '../wire/messages.ts';
 import type { Attempt } from './attempt.ts';
 
 /** Sends the current phase's request to every voter that has not responded to it. */
-export function sendAttempt(name: LeaseName, attempt: Attempt, turn: Turn): void {
+export function sendAttempt(name: LeaseName, attempt: Attempt, turn: EventContext): void {
   const { voters } = attempt.electorate;
   const done = attempt.isAccepting ? attempt.accepted : attempt.open | attempt.closed;
-  const message = attempt.isAccepting ? acceptOf(name, attempt) : prepareOf(name, attempt);
+  const message = attempt.isAccepting ? buildAccept(name, attempt) : buildPrepare(name, attempt);
   for (let index = 0; index < voters.length; index++) {
     if ((done & (1 << index)) === 0) turn.send(voters[index]!, message);
   }
@@ -22,7 +22,7 @@ export function sendRelease(
   ballot: Ballot,
   electorate: Electorate,
   successor: HostId | null,
-  turn: Turn,
+  turn: EventContext,
 ): void {
   const { ref } = electorate;
   const message: Release = {
@@ -43,7 +43,7 @@ export function sendDisowned(
   to: HostId,
   electorate: Electorate,
   park: { readonly ballot: Ballot; readonly epoch: Epoch },
-  turn: Turn,
+  turn: EventContext,
 ): void {
   turn.send(to, {
     kind: 'accept',
@@ -58,7 +58,7 @@ export function sendDisowned(
   });
 }
 
-function prepareOf(name: LeaseName, attempt: Attempt): Prepare {
+function buildPrepare(name: LeaseName, attempt: Attempt): Prepare {
   const { ref } = attempt.electorate;
   return {
     kind: 'prepare',
@@ -71,7 +71,7 @@ function prepareOf(name: LeaseName, attempt: Attempt): Prepare {
   };
 }
 
-function acceptOf(name: LeaseName, attempt: Attempt): Accept {
+function buildAccept(name: LeaseName, attempt: Attempt): Accept {
   const { ref } = attempt.electorate;
   return {
     kind: 'accept',

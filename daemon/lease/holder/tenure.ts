@@ -3,7 +3,7 @@ import type { HostId } from '../../../crdt/ids.ts';
 import type { Ballot, Epoch } from '../model.ts';
 import { profiles } from '../profiles.ts';
 import type { Profile } from '../profiles.ts';
-import type { Turn } from '../turn.ts';
+import type { EventContext } from '../event-context.ts';
 import type { ConfigRef } from '../wire/messages.ts';
 
 /** The grant state that `volatile()` returns, from which a restarted guard resumes. */
@@ -64,7 +64,7 @@ export class Tenure {
     };
   }
 
-  isHeld(turn: Turn): boolean {
+  isHeld(turn: EventContext): boolean {
     return turn.authorityMs < this.untilMs;
   }
 

@@ -4,12 +4,12 @@
  * anyway.
  */
 import type { HostId } from '../../../crdt/ids.ts';
-import type { Answers } from './acceptor-answers.ts';
+import type { AcceptorResponses } from './acceptor-responses.ts';
 import type { Expired, Learn } from '../wire/messages.ts';
 import { leaseLimits } from '../model.ts';
 import type { LeaseName, Owner } from '../model.ts';
-import type { Seat } from './seat.ts';
-import type { Turn } from '../turn.ts';
+import type { VoterLease } from './voter-lease.ts';
+import type { EventContext } from '../event-context.ts';
 
 /** A candidate's watch expires after this long unless it is repeated. */
 const watchMs = 10_000;
@@ -25,11 +25,11 @@ export interface WatcherPorts {
 
 export class Watchers {
   readonly #ports: WatcherPorts;
-  readonly #answers: Answers;
+  readonly #answers: AcceptorResponses;
   /** The earliest time at which any grant can expire, on the monotonic clock. */
   #dueMs = Infinity;
 
-  constructor(ports: WatcherPorts, answers: Answers) {
+  constructor(ports: WatcherPorts, answers: AcceptorResponses) {
     this.#ports = ports;
     this.#answers = answers;
   }
@@ -44,42 +44,42 @@ export class Watchers {
   }
 
   /** Registers a candidate's watch and immediately reports the lease's state, even if the watcher list is full. */
-  add(from: HostId, seat: Seat, turn: Turn): void {
-    const watchers = (seat.watchers ??= new Map());
+  add(from: HostId, lease: VoterLease, turn: EventContext): void {
+    const watchers = (lease.watchers ??= new Map());
     if (!watchers.has(from) && watchers.size >= leaseLimits.candidatesMax)
       for (const [host, untilMs] of watchers) if (turn.monoMs >= untilMs) watchers.delete(host);
     if (watchers.has(from) || watchers.size < leaseLimits.candidatesMax)
       watchers.set(from, turn.monoMs + watchMs);
-    if (seat.parked) turn.send(from, this.#learn(seat, seat.parked.owner, 0, 'parked'));
-    else if (seat.owner && turn.monoMs < seat.untilMs)
-      turn.send(from, this.#learn(seat, seat.owner, seat.untilMs - turn.monoMs, 'active'));
-    else turn.send(from, this.#expired(seat));
+    if (lease.parked) turn.send(from, this.#learn(lease, lease.parked.owner, 0, 'parked'));
+    else if (lease.owner && turn.monoMs < lease.untilMs)
+      turn.send(from, this.#learn(lease, lease.owner, lease.untilMs - turn.monoMs, 'active'));
+    else turn.send(from, this.#expired(lease));
   }
 
   /** Notifies watchers of grants that have expired. */
-  tick(seats: Iterable<Seat>, isSilent: boolean, turn: Turn): void {
+  tick(seats: Iterable<VoterLease>, isSilent: boolean, turn: EventContext): void {
     if (turn.monoMs < this.#dueMs) return;
     let dueMs = Infinity;
-    for (const seat of seats) {
-      if (seat.isExpiryTold || seat.granted === null) continue;
-      const endMs = seat.untilMs + this.#ports.lockDelayMs(seat.name);
+    for (const lease of seats) {
+      if (lease.isExpiryTold || lease.granted === null) continue;
+      const endMs = lease.untilMs + this.#ports.lockDelayMs(lease.name);
       if (turn.monoMs < endMs) {
         if (endMs < dueMs) dueMs = endMs;
       } else {
-        seat.isExpiryTold = true;
-        if (!isSilent && !seat.parked) this.tellExpired(seat, turn);
+        lease.isExpiryTold = true;
+        if (!isSilent && !lease.parked) this.notifyExpired(lease, turn);
       }
     }
     this.#dueMs = dueMs;
   }
 
   /** Notifies the lease's watchers that its grant expired or was released. */
-  tellExpired(seat: Seat, turn: Turn): void {
-    seat.isExpiryTold = true;
-    if (!seat.watchers) return;
-    for (const [host, untilMs] of seat.watchers) {
-      if (turn.monoMs >= untilMs) seat.watchers.delete(host);
-      else this.#answers.send(seat, host, this.#expired(seat), turn);
+  notifyExpired(lease: VoterLease, turn: EventContext): void {
+    lease.isExpiryTold = true;
+    if (!lease.watchers) return;
+    for (const [host, untilMs] of lease.watchers) {
+      if (turn.monoMs >= untilMs) lease.watchers.delete(host);
+      else this.#answers.send(lease, host, this.#expired(lease), turn);
     }
   }
 
@@ -87,32 +87,32 @@ export class Watchers {
    * Reminds the host that parked the lease. If it has lost track of the park, for example in a reboot, it responds by
    * ending it.
    */
-  hintPark(seat: Seat, turn: Turn): void {
-    if (!seat.parked || turn.monoMs < seat.parkHintAtMs) return;
-    seat.parkHintAtMs = turn.monoMs + parkHintMs;
-    turn.send(seat.parked.owner.host, this.#learn(seat, seat.parked.owner, 0, 'parked'));
+  hintPark(lease: VoterLease, turn: EventContext): void {
+    if (!lease.parked || turn.monoMs < lease.parkHintAtMs) return;
+    lease.parkHintAtMs = turn.monoMs + parkHintMs;
+    turn.send(lease.parked.owner.host, this.#learn(lease, lease.parked.owner, 0, 'parked'));
   }
 
   /**
    * Tells the other voters to admit the host that parked the lease, now that it is back. Some may never have learned of
    * the park and may no longer consider that host a candidate.
    */
-  passOnPark(from: HostId, seat: Seat | null, turn: Turn): void {
-    if (seat?.parked?.owner.host !== from || turn.monoMs < seat.parkPassedOnAtMs) return;
-    seat.parkPassedOnAtMs = turn.monoMs + parkHintMs;
-    const learn = this.#learn(seat, seat.parked.owner, 0, 'parked');
+  passOnPark(from: HostId, lease: VoterLease | null, turn: EventContext): void {
+    if (lease?.parked?.owner.host !== from || turn.monoMs < lease.parkPassedOnAtMs) return;
+    lease.parkPassedOnAtMs = turn.monoMs + parkHintMs;
+    const learn = this.#learn(lease, lease.parked.owner, 0, 'parked');
     for (const voter of this.#ports.voters())
       if (voter !== turn.self && voter !== from) turn.send(voter, learn);
   }
 
-  #learn(seat: Seat, owner: Owner, remainMs: number, state: Learn['state']): Learn {
+  #learn(lease: VoterLease, owner: Owner, remainMs: number, state: Learn['state']): Learn {
     const env = this.#ports.env();
-    const epoch = state === 'parked' && seat.parked ? seat.parked.epoch : seat.maxEpoch;
-    return { kind: 'learn', env, name: seat.name, owner, epoch, remainMs, state };
+    const epoch = state === 'parked' && lease.parked ? lease.parked.epoch : lease.maxEpoch;
+    return { kind: 'learn', env, name: lease.name, owner, epoch, remainMs, state };
   }
 
-  #expired(seat: Seat): Expired {
+  #expired(lease: VoterLease): Expired {
     const env = this.#ports.env();
-    return { kind: 'expired', env, name: seat.name, epoch: seat.maxEpoch };
+    return { kind: 'expired', env, name: lease.name, epoch: lease.maxEpoch };
   }
 }

@@ -17,19 +17,19 @@
  *   candidate and some voters never saw the park.
  */
 import type { HostId } from '../../../crdt/ids.ts';
-import { Answers } from './acceptor-answers.ts';
+import { AcceptorResponses } from './acceptor-responses.ts';
 import { Watchers } from './acceptor-watchers.ts';
 import type { DurableRecord } from '../core-api.ts';
 import type { Accept, Learn, Prepare, Reject, Release, Watch } from '../wire/messages.ts';
 import { compareBallots } from '../model.ts';
 import type { Ballot, Epoch, LeaseFloor, LeaseName } from '../model.ts';
-import { isSameOwner, longAgoMs } from './seat.ts';
-import type { Seat } from './seat.ts';
+import { isSameOwner, longAgoMs } from './voter-lease.ts';
+import type { VoterLease } from './voter-lease.ts';
 import type { LastGrant } from '../guard-api.ts';
-import { Seats } from './seats.ts';
-import type { SeatState } from './seats.ts';
-import type { Seen } from '../status.ts';
-import type { Turn } from '../turn.ts';
+import { VoterLeases } from './voter-leases.ts';
+import type { VoterLeaseState } from './voter-leases.ts';
+import type { LocalGrant } from '../status.ts';
+import type { EventContext } from '../event-context.ts';
 
 /**
  * After a release, hosts other than the chosen successor are rejected as busy for this long. This is best effort, not a
@@ -51,7 +51,7 @@ export interface AcceptorOptions {
   /** Whether the lease is in the environment's desired state. Only leases that are not can be evicted. */
   readonly isListed: (name: LeaseName) => boolean;
   /** Whether the lease is no longer configured and `host` is no longer a member. See `hintParks`. */
-  readonly isForsaken: (name: LeaseName, host: HostId) => boolean;
+  readonly isAbandonedBy: (name: LeaseName, host: HostId) => boolean;
   /** Whether this voter intends to leave a two-voter configuration. */
   readonly isFull: () => boolean;
   /** Returns the maximum exclusion period of the active voter configuration. */
@@ -67,39 +67,39 @@ export interface AcceptorOptions {
 export interface AcceptorState {
   readonly silentUntilMs: number;
   readonly floorRest: Epoch;
-  readonly seats: readonly SeatState[];
+  readonly seats: readonly VoterLeaseState[];
 }
 
 export class Acceptor {
   readonly #options: AcceptorOptions;
-  readonly #seats: Seats;
-  readonly #answers = new Answers();
+  readonly #leases: VoterLeases;
+  readonly #responses = new AcceptorResponses();
   readonly #watchers: Watchers;
   #silentUntilMs = longAgoMs;
 
   constructor(options: AcceptorOptions) {
     this.#options = options;
-    this.#seats = new Seats(options);
-    this.#watchers = new Watchers(options, this.#answers);
+    this.#leases = new VoterLeases(options);
+    this.#watchers = new Watchers(options, this.#responses);
   }
 
   // ---- State ----------------------------------------------------------------------------------------------------------
 
   /** Loads the durable records from disk. Must be called before `resume`. */
   restore(records: readonly DurableRecord[]): void {
-    this.#seats.restore(records);
+    this.#leases.restore(records);
   }
 
   /** Restores the volatile state saved during this boot, including grants and promises. */
   resume(state: AcceptorState): void {
     this.#silentUntilMs = state.silentUntilMs;
-    this.#seats.resume(state.seats, state.floorRest);
+    this.#leases.resume(state.seats, state.floorRest);
     if (state.seats.length > 0) this.#watchers.dueAtLatest(-Infinity);
   }
 
   volatile(): AcceptorState {
-    const { floorRest } = this.#seats;
-    return { silentUntilMs: this.#silentUntilMs, floorRest, seats: this.#seats.volatile() };
+    const { floorRest } = this.#leases;
+    return { silentUntilMs: this.#silentUntilMs, floorRest, seats: this.#leases.volatile() };
   }
 
   /** Discards all grants and promises, and abstains until the given time. */
@@ -110,16 +110,16 @@ export class Acceptor {
 
   /** Discards all grants and promises, but keeps epochs and parked leases. */
   forget(): void {
-    this.#seats.forget();
+    this.#leases.forget();
   }
 
   /**
    * Discards parked leases recorded before this voter lost state. The other voters store those that are still valid.
    */
-  dropParks(turn: Turn): void {
-    for (const seat of this.#seats.all()) {
-      seat.parked = null;
-      this.#answers.save(seat, turn);
+  dropParks(turn: EventContext): void {
+    for (const lease of this.#leases.all()) {
+      lease.parked = null;
+      this.#responses.save(lease, turn);
     }
   }
 
@@ -128,7 +128,7 @@ export class Acceptor {
     return this.#silentUntilMs;
   }
 
-  isSilent(turn: Turn): boolean {
+  isSilent(turn: EventContext): boolean {
     return this.#options.hasForgotten() || turn.monoMs < this.#silentUntilMs;
   }
 
@@ -142,48 +142,48 @@ export class Acceptor {
    * configured is ignored only once its host has left the cluster. Until then, the host may still run the workload, and
    * the lease may be configured again.
    */
-  hintParks(turn: Turn): boolean {
+  hintParks(turn: EventContext): boolean {
     let hasPark = false;
-    for (const seat of this.#seats.all()) {
-      if (!seat.parked) continue;
-      hasPark ||= !this.#options.isForsaken(seat.name, seat.parked.owner.host);
-      this.#watchers.hintPark(seat, turn);
+    for (const lease of this.#leases.all()) {
+      if (!lease.parked) continue;
+      hasPark ||= !this.#options.isAbandonedBy(lease.name, lease.parked.owner.host);
+      this.#watchers.hintPark(lease, turn);
     }
     return hasPark;
   }
 
   hasGrantOfOthers(monoMs: number): boolean {
-    return this.#seats.hasGrantOfOthers(this.#options.self, monoMs);
+    return this.#leases.hasGrantOfOthers(this.#options.self, monoMs);
   }
 
   /** Returns the lease's owner as far as this voter knows, for display. */
-  peek(name: LeaseName, monoMs: number): Seen | null {
-    const seat = this.#seats.get(name);
-    if (!seat) return null;
-    const remainMs = Math.max(0, seat.untilMs - monoMs);
-    if (seat.parked) return { ...seat.parked, remainMs: 0, state: 'parked' };
-    if (seat.owner === null || remainMs <= 0) return null;
-    return { owner: seat.owner, epoch: seat.maxEpoch, remainMs, state: 'active' };
+  peek(name: LeaseName, monoMs: number): LocalGrant | null {
+    const lease = this.#leases.get(name);
+    if (!lease) return null;
+    const remainMs = Math.max(0, lease.untilMs - monoMs);
+    if (lease.parked) return { ...lease.parked, remainMs: 0, state: 'parked' };
+    if (lease.owner === null || remainMs <= 0) return null;
+    return { owner: lease.owner, epoch: lease.maxEpoch, remainMs, state: 'active' };
   }
 
   /** Returns the newest grant that this voter has made since boot, even if it has ended, or null if there is none. */
   lastGrant(name: LeaseName): LastGrant | null {
-    const seat = this.#seats.get(name);
-    if (!seat?.maxOwner || (seat.granted === null && seat.released === null)) return null;
-    return { epoch: seat.maxEpoch, host: seat.maxOwner.host };
+    const lease = this.#leases.get(name);
+    if (!lease?.maxOwner || (lease.granted === null && lease.released === null)) return null;
+    return { epoch: lease.maxEpoch, host: lease.maxOwner.host };
   }
 
   /**
    * Whether this voter has a live, unparked grant to another host. If so, this host is among the first to learn of its
    * expiry or release.
    */
-  refusesUs(name: LeaseName, turn: Turn): boolean {
+  refusesUs(name: LeaseName, turn: EventContext): boolean {
     const seen = this.isSilent(turn) ? null : this.peek(name, turn.monoMs);
     return seen?.state === 'active' && seen.owner.host !== turn.self;
   }
 
   floors(): { readonly floors: readonly LeaseFloor[]; readonly rest: Epoch } {
-    return this.#seats.floors();
+    return this.#leases.floors();
   }
 
   /**
@@ -191,7 +191,7 @@ export class Acceptor {
    * durable.
    */
   raiseFloors(floors: readonly LeaseFloor[], rest: Epoch): void {
-    this.#seats.raiseFloors(floors, rest);
+    this.#leases.raiseFloors(floors, rest);
   }
 
   // ---- Messages ---------------------------------------------------------------------------------------------------------
@@ -200,114 +200,114 @@ export class Acceptor {
    * Handles a Paxos prepare request. The core has verified that the sender owns the ballot, that this host is a voter,
    * and that both use the same configuration.
    */
-  onPrepare(from: HostId, message: Prepare, turn: Turn): void {
+  onPrepare(from: HostId, message: Prepare, turn: EventContext): void {
     const ballot = message.ballot;
-    this.#watchers.passOnPark(from, this.#seats.get(message.name), turn);
+    this.#watchers.passOnPark(from, this.#leases.get(message.name), turn);
     if (!this.#isEligible(message, from, turn)) {
-      this.#answers.reject(from, message, this.#seats.get(message.name), 'denied', 0, turn);
+      this.#responses.reject(from, message, this.#leases.get(message.name), 'denied', 0, turn);
       return;
     }
-    const seat = this.#seats.getOrMake(message.name, turn);
-    if (!seat) {
-      this.#answers.reject(from, message, null, 'limit', 0, turn);
+    const lease = this.#leases.getOrCreate(message.name, turn);
+    if (!lease) {
+      this.#responses.reject(from, message, null, 'limit', 0, turn);
       return;
     }
-    const blockedMs = this.#blockedMs(seat, ballot, turn.monoMs);
+    const blockedMs = this.#blockedMs(lease, ballot, turn.monoMs);
     const isParkedByOther =
-      seat.parked !== null && seat.parked.owner.host !== from && !message.isForced;
-    if (blockedMs > 0 || isParkedByOther || this.#isReservedFromOther(seat, from, turn.monoMs)) {
-      if (isParkedByOther) this.#watchers.hintPark(seat, turn);
-      this.#answers.promise(from, message, seat, false, blockedMs, turn);
+      lease.parked !== null && lease.parked.owner.host !== from && !message.isForced;
+    if (blockedMs > 0 || isParkedByOther || this.#isReservedFromOther(lease, from, turn.monoMs)) {
+      if (isParkedByOther) this.#watchers.hintPark(lease, turn);
+      this.#responses.promise(from, message, lease, false, blockedMs, turn);
       return;
     }
-    if (seat.promised && compareBallots(ballot, seat.promised) < 0) {
-      this.#answers.reject(from, message, seat, 'ballot', 0, turn);
+    if (lease.promised && compareBallots(ballot, lease.promised) < 0) {
+      this.#responses.reject(from, message, lease, 'ballot', 0, turn);
       return;
     }
-    seat.promised = ballot;
-    this.#answers.promise(from, message, seat, true, 0, turn);
+    lease.promised = ballot;
+    this.#responses.promise(from, message, lease, true, 0, turn);
   }
 
-  onAccept(from: HostId, message: Accept, turn: Turn): void {
-    this.#watchers.passOnPark(from, this.#seats.get(message.name), turn);
+  onAccept(from: HostId, message: Accept, turn: EventContext): void {
+    this.#watchers.passOnPark(from, this.#leases.get(message.name), turn);
     const isEligible = this.#isEligible(message, from, turn);
-    const seat = isEligible
-      ? this.#seats.getOrMake(message.name, turn)
-      : this.#seats.get(message.name);
-    if (!seat) {
-      this.#answers.reject(from, message, null, isEligible ? 'limit' : 'denied', 0, turn);
+    const lease = isEligible
+      ? this.#leases.getOrCreate(message.name, turn)
+      : this.#leases.get(message.name);
+    if (!lease) {
+      this.#responses.reject(from, message, null, isEligible ? 'limit' : 'denied', 0, turn);
       return;
     }
-    const why = this.#refusal(from, message, seat, isEligible, turn);
+    const why = this.#rejectReason(from, message, lease, isEligible, turn);
     if (why !== null) {
-      this.#answers.reject(
+      this.#responses.reject(
         from,
         message,
-        seat,
+        lease,
         why,
-        this.#blockedMs(seat, message.ballot, turn.monoMs),
+        this.#blockedMs(lease, message.ballot, turn.monoMs),
         turn,
       );
       return;
     }
     const { ballot, epoch, purpose } = message;
-    seat.promised = ballot;
+    lease.promised = ballot;
     // Drop promises that are still held back for a disk write, because they must not be sent after this grant.
-    if (seat.held.length > 0)
-      seat.held = seat.held.filter((each) => each.message.kind !== 'promise');
+    if (lease.held.length > 0)
+      lease.held = lease.held.filter((each) => each.message.kind !== 'promise');
     if (message.exclusionMs > 0) {
-      if (seat.owner === null || !isSameOwner(seat.owner, ballot))
-        seat.owner = { host: from, session: ballot.session };
+      if (lease.owner === null || !isSameOwner(lease.owner, ballot))
+        lease.owner = { host: from, session: ballot.session };
       // Never shorten a grant. The owner may miss the response to a shorter renewal and keep relying on the longer one.
-      const isSameTenure = seat.granted !== null && isSameOwner(seat.granted, ballot);
+      const isSameTenure = lease.granted !== null && isSameOwner(lease.granted, ballot);
       const untilMs = turn.monoMs + message.exclusionMs;
-      seat.granted = ballot;
-      seat.untilMs = isSameTenure ? Math.max(seat.untilMs, untilMs) : untilMs;
-      seat.isExpiryTold = false;
-      seat.isReleased = false;
-      seat.unfenced = message.unfenced;
-      seat.reservedFor = null;
-      if (epoch > seat.maxEpoch) {
-        seat.maxEpoch = epoch;
-        seat.maxOwner = seat.owner;
+      lease.granted = ballot;
+      lease.untilMs = isSameTenure ? Math.max(lease.untilMs, untilMs) : untilMs;
+      lease.isExpiryTold = false;
+      lease.isReleased = false;
+      lease.unfenced = message.unfenced;
+      lease.reservedFor = null;
+      if (epoch > lease.maxEpoch) {
+        lease.maxEpoch = epoch;
+        lease.maxOwner = lease.owner;
       }
-      this.#watchers.dueAtLatest(seat.untilMs);
+      this.#watchers.dueAtLatest(lease.untilMs);
     }
-    if (purpose === 'park' && seat.owner) seat.parked = { owner: seat.owner, epoch };
-    else if (seat.parked && endsPark(message)) seat.parked = null;
-    this.#answers.save(seat, turn);
-    this.#answers.accepted(from, message, seat, this.#options.isFull(), turn);
+    if (purpose === 'park' && lease.owner) lease.parked = { owner: lease.owner, epoch };
+    else if (lease.parked && endsPark(message)) lease.parked = null;
+    this.#responses.save(lease, turn);
+    this.#responses.accepted(from, message, lease, this.#options.isFull(), turn);
   }
 
-  onRelease(from: HostId, message: Release, turn: Turn): void {
-    const seat = this.#seats.get(message.name);
-    if (!seat || message.ballot.host !== from) return;
+  onRelease(from: HostId, message: Release, turn: EventContext): void {
+    const lease = this.#leases.get(message.name);
+    if (!lease || message.ballot.host !== from) return;
     const { ballot } = message;
     const isGrant =
-      seat.granted !== null &&
-      isSameOwner(seat.granted, ballot) &&
-      compareBallots(seat.granted, ballot) <= 0;
-    const isLast = seat.maxOwner !== null && isSameOwner(seat.maxOwner, ballot);
-    if (!isGrant && !(isLast && seat.granted === null)) return;
-    seat.released = ballot;
-    if (isLast) seat.isReleased = true;
+      lease.granted !== null &&
+      isSameOwner(lease.granted, ballot) &&
+      compareBallots(lease.granted, ballot) <= 0;
+    const isLast = lease.maxOwner !== null && isSameOwner(lease.maxOwner, ballot);
+    if (!isGrant && !(isLast && lease.granted === null)) return;
+    lease.released = ballot;
+    if (isLast) lease.isReleased = true;
     if (!isGrant) return;
-    const wasLive = turn.monoMs < seat.untilMs;
-    seat.granted = null;
-    seat.owner = null;
-    seat.untilMs = longAgoMs;
+    const wasLive = turn.monoMs < lease.untilMs;
+    lease.granted = null;
+    lease.owner = null;
+    lease.untilMs = longAgoMs;
     if (message.successor !== null) {
-      seat.reservedFor = message.successor;
-      seat.reservedUntilMs = turn.monoMs + reservationMs;
+      lease.reservedFor = message.successor;
+      lease.reservedUntilMs = turn.monoMs + reservationMs;
     }
-    if (wasLive) this.#watchers.tellExpired(seat, turn);
+    if (wasLive) this.#watchers.notifyExpired(lease, turn);
   }
 
-  onWatch(from: HostId, message: Watch, turn: Turn): void {
+  onWatch(from: HostId, message: Watch, turn: EventContext): void {
     for (const name of message.names) {
       const isListed = this.#options.isListed(name);
-      const seat = isListed ? this.#seats.getOrMake(name, turn) : this.#seats.get(name);
-      if (seat) this.#watchers.add(from, seat, turn);
+      const lease = isListed ? this.#leases.getOrCreate(name, turn) : this.#leases.get(name);
+      if (lease) this.#watchers.add(from, lease, turn);
     }
   }
 
@@ -315,21 +315,23 @@ export class Acceptor {
    * Temporarily admits a host whose parked lease another voter stores. A delayed copy of this message only admits that
    * host for a while.
    */
-  onParkElsewhere(from: HostId, { name, owner }: Learn, turn: Turn): void {
-    const seat = this.#options.voters().includes(from) ? this.#seats.getOrMake(name, turn) : null;
-    if (!seat) return;
-    seat.parkedElsewhere = owner.host;
-    seat.parkedElsewhereUntilMs = turn.monoMs + parkedElsewhereMs;
+  onParkElsewhere(from: HostId, { name, owner }: Learn, turn: EventContext): void {
+    const lease = this.#options.voters().includes(from)
+      ? this.#leases.getOrCreate(name, turn)
+      : null;
+    if (!lease) return;
+    lease.parkedElsewhere = owner.host;
+    lease.parkedElsewhereUntilMs = turn.monoMs + parkedElsewhereMs;
   }
 
   /** Sends the responses that were waiting for a completed write. Returns false if the write was not the acceptor's. */
-  onPersisted(token: number, turn: Turn): boolean {
-    return this.#answers.onPersisted(token, this.isSilent(turn), turn);
+  onPersisted(token: number, turn: EventContext): boolean {
+    return this.#responses.onPersisted(token, this.isSilent(turn), turn);
   }
 
   /** Notifies watchers of grants that have expired. */
-  tick(turn: Turn): void {
-    this.#watchers.tick(this.#seats.all(), this.isSilent(turn), turn);
+  tick(turn: EventContext): void {
+    this.#watchers.tick(this.#leases.all(), this.isSilent(turn), turn);
   }
 
   // ---- Rules ------------------------------------------------------------------------------------------------------------
@@ -338,49 +340,50 @@ export class Acceptor {
    * The host that parked a lease may reclaim it even if it is no longer a candidate. Otherwise only force could end the
    * park.
    */
-  #isEligible({ name, isForced }: Prepare | Accept, host: HostId, turn: Turn): boolean {
+  #isEligible({ name, isForced }: Prepare | Accept, host: HostId, turn: EventContext): boolean {
     if (this.#options.isEligible(name, host, isForced)) return true;
-    const seat = this.#seats.get(name);
-    if (!seat) return false;
-    const isElsewhere = seat.parkedElsewhere === host && turn.monoMs < seat.parkedElsewhereUntilMs;
-    return seat.parked?.owner.host === host || isElsewhere;
+    const lease = this.#leases.get(name);
+    if (!lease) return false;
+    const isElsewhere =
+      lease.parkedElsewhere === host && turn.monoMs < lease.parkedElsewhereUntilMs;
+    return lease.parked?.owner.host === host || isElsewhere;
   }
 
   /**
    * Returns the reason to reject an accept request, or null to grant it. The checks follow the order of the
    * specification, and any one suffices to reject.
    */
-  #refusal(
+  #rejectReason(
     from: HostId,
     message: Accept,
-    seat: Seat,
+    lease: VoterLease,
     isEligible: boolean,
-    turn: Turn,
+    turn: EventContext,
   ): Reject['why'] | null {
     const { ballot, epoch, purpose } = message;
     if (!(message.exclusionMs <= this.#options.ttlMsMax())) return 'ttl';
-    const isOfOwner = seat.maxOwner !== null && isSameOwner(seat.maxOwner, ballot);
+    const isOfOwner = lease.maxOwner !== null && isSameOwner(lease.maxOwner, ballot);
     // An owner keeps its lease even if it is no longer a candidate. Moving the lease requires a handover.
-    const isContinued = purpose !== 'acquire' && (isOfOwner || seat.parked?.owner.host === from);
+    const isContinued = purpose !== 'acquire' && (isOfOwner || lease.parked?.owner.host === from);
     if (!isContinued && !isEligible) return 'denied';
-    if (this.#blockedMs(seat, ballot, turn.monoMs) > 0) return 'busy';
-    if (seat.promised && compareBallots(ballot, seat.promised) < 0) return 'ballot';
+    if (this.#blockedMs(lease, ballot, turn.monoMs) > 0) return 'busy';
+    if (lease.promised && compareBallots(ballot, lease.promised) < 0) return 'ballot';
     if (
-      seat.released &&
-      isSameOwner(seat.released, ballot) &&
-      compareBallots(ballot, seat.released) <= 0
+      lease.released &&
+      isSameOwner(lease.released, ballot) &&
+      compareBallots(ballot, lease.released) <= 0
     )
       return 'ballot';
-    if (seat.parked) {
-      if (seat.parked.owner.host !== from) {
+    if (lease.parked) {
+      if (lease.parked.owner.host !== from) {
         if (!message.isForced) {
-          this.#watchers.hintPark(seat, turn);
+          this.#watchers.hintPark(lease, turn);
           return 'parked';
         }
-      } else if (epoch < seat.parked.epoch) return 'epoch';
+      } else if (epoch < lease.parked.epoch) return 'epoch';
     }
     if (message.exclusionMs <= 0) return purpose === 'unpark' ? null : 'ttl';
-    if (epoch > seat.maxEpoch || (epoch === seat.maxEpoch && isOfOwner)) return null;
+    if (epoch > lease.maxEpoch || (epoch === lease.maxEpoch && isOfOwner)) return null;
     return 'epoch';
   }
 
@@ -388,17 +391,20 @@ export class Acceptor {
    * Returns how much longer another owner's grant excludes this requester, or 0 if none does. This is the central
    * safety rule.
    */
-  #blockedMs(seat: Seat, asker: Ballot, monoMs: number): number {
-    const granted = seat.granted;
+  #blockedMs(lease: VoterLease, asker: Ballot, monoMs: number): number {
+    const granted = lease.granted;
     if (granted === null || isSameOwner(granted, asker)) return 0;
-    if (monoMs < seat.untilMs) return seat.untilMs - monoMs + this.#options.lockDelayMs(seat.name);
-    const delayMs = this.#options.lockDelayMs(seat.name);
+    if (monoMs < lease.untilMs)
+      return lease.untilMs - monoMs + this.#options.lockDelayMs(lease.name);
+    const delayMs = this.#options.lockDelayMs(lease.name);
     if (delayMs <= 0) return 0;
-    return Math.max(0, seat.untilMs + delayMs - monoMs);
+    return Math.max(0, lease.untilMs + delayMs - monoMs);
   }
 
-  #isReservedFromOther(seat: Seat, from: HostId, monoMs: number): boolean {
-    return seat.reservedFor !== null && seat.reservedFor !== from && monoMs < seat.reservedUntilMs;
+  #isReservedFromOther(lease: VoterLease, from: HostId, monoMs: number): boolean {
+    return (
+      lease.reservedFor !== null && lease.reservedFor !== from && monoMs < lease.reservedUntilMs
+    );
   }
 }
 

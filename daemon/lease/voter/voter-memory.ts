@@ -61,7 +61,7 @@ export class VoterMemory {
   }
 }
 
-export const remembersAgain: DurableRecord = Object.freeze({
+export const readmittedRecord: DurableRecord = Object.freeze({
   kind: 'forgotten',
   isOn: false,
   beyond: null,

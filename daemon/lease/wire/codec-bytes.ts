@@ -73,7 +73,7 @@ export class ByteWriter {
  * Thrown for an enum value from a newer release. The message that contains it is skipped, like a message of an unknown
  * kind.
  */
-export class UnknownWord extends Malformed {}
+export class UnknownEnumValue extends Malformed {}
 
 /** Reads values from a frame, and never past the end of the current part. */
 export class ByteReader {
@@ -106,10 +106,10 @@ export class ByteReader {
     return value;
   }
 
-  /** Reads an enum index or a set of flags. Throws `UnknownWord` if the value is higher than this release knows. */
+  /** Reads an enum index or a set of flags. Throws `UnknownEnumValue` if the value is higher than this release knows. */
   word(max: number): number {
     const value = this.number(leaseLimits.counterMax);
-    if (value > max) throw new UnknownWord('unknown enum value or flag');
+    if (value > max) throw new UnknownEnumValue('unknown enum value or flag');
     return value;
   }
 

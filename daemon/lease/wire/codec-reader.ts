@@ -2,7 +2,7 @@
  * Decodes a peer's frame into messages, validating every field. See `codec.ts` for the format. Throws only `Malformed`.
  */
 import type { HostId } from '../../../crdt/ids.ts';
-import { UnknownWord } from './codec-bytes.ts';
+import { UnknownEnumValue } from './codec-bytes.ts';
 import type { ByteReader } from './codec-bytes.ts';
 import {
   codecLimits,
@@ -11,9 +11,9 @@ import {
   kinds,
   learnStates,
   purposes,
-  refusals,
+  rejectReasons,
   steps,
-} from './codec-words.ts';
+} from './codec-constants.ts';
 import {
   Malformed,
   acceptedConfig,
@@ -58,7 +58,7 @@ export class MessageReader {
     try {
       return from.part(() => this.#message(kind, from) ?? this.#define(kind, from));
     } catch (error) {
-      if (error instanceof UnknownWord) return null;
+      if (error instanceof UnknownEnumValue) return null;
       throw error;
     }
   }
@@ -92,7 +92,7 @@ export class MessageReader {
         return {
           kind: 'reject',
           ...this.#header(from),
-          why: wordOf(refusals, from),
+          why: readEnum(rejectReasons, from),
           promisedCounter: from.number(counterMax),
           maxEpoch: from.number(counterMax),
           remainMs: from.number(durationMsMax),
@@ -143,20 +143,20 @@ export class MessageReader {
         const head = { ...this.#lease(from), epoch: from.number(counterMax) };
         const owner = this.#owner(from);
         const remainMs = from.number(durationMsMax);
-        return { kind: 'learn', ...head, owner, remainMs, state: wordOf(learnStates, from) };
+        return { kind: 'learn', ...head, owner, remainMs, state: readEnum(learnStates, from) };
       }
       case kinds.watch:
-        return { kind: 'watch', env: placeOf(this.#envs, from), names: this.#watched(from) };
+        return { kind: 'watch', env: readReference(this.#envs, from), names: this.#watched(from) };
       case kinds.expired:
         return { kind: 'expired', ...this.#lease(from), epoch: from.number(counterMax) };
       case kinds.stopping:
-        return { kind: 'stopping', env: placeOf(this.#envs, from) };
+        return { kind: 'stopping', env: readReference(this.#envs, from) };
       case kinds.handover:
         return {
           kind: 'handover',
           ...this.#lease(from),
           epoch: from.number(counterMax),
-          step: wordOf(steps, from),
+          step: readEnum(steps, from),
           id: from.hex(6),
           to: from.hex(16) as HostId,
           reason: text(from.text(frameBytesMax), codecLimits.reasonCharsMax),
@@ -170,7 +170,7 @@ export class MessageReader {
     const count = from.number(codecLimits.watchNamesMax);
     this.#watchesLeft -= count;
     if (this.#watchesLeft < 0) throw new Malformed('too many watched leases in one frame');
-    return Array.from({ length: count }, () => placeOf(this.#names, from));
+    return Array.from({ length: count }, () => readReference(this.#names, from));
   }
 
   #chain(kind: number, from: ByteReader): Message | null {
@@ -178,7 +178,7 @@ export class MessageReader {
       case kinds.config:
         return { kind: 'config', chosen: chosenConfig(this.#json(from)) };
       case kinds['config-ask']:
-        return { kind: 'config-ask', ...placeOf(this.#links, from) };
+        return { kind: 'config-ask', ...readReference(this.#links, from) };
       case kinds['chain-prepare']:
         return { kind: 'chain-prepare', ...this.#chainHead(from) };
       case kinds['chain-promise']: {
@@ -222,14 +222,13 @@ export class MessageReader {
     const { envsMax, linksMax, ownersMax, namesMax } = codecLimits;
     switch (kind) {
       case definitions.forget:
-        for (const places of [this.#envs, this.#links, this.#owners, this.#names])
-          places.length = 0;
+        for (const table of [this.#envs, this.#links, this.#owners, this.#names]) table.length = 0;
         break;
       case definitions.env:
         add(this.#envs, envsMax, envName(from.text(nameCharsMax)));
         break;
       case definitions.link: {
-        const env = placeOf(this.#envs, from);
+        const env = readReference(this.#envs, from);
         const generation = from.number(chainLimits.numberMax);
         add(this.#links, linksMax, {
           env,
@@ -248,18 +247,18 @@ export class MessageReader {
   }
 
   #header(from: ByteReader): ConfigRef & { readonly name: LeaseName; readonly ballot: Ballot } {
-    const { env, generation, n } = placeOf(this.#links, from);
-    const name = placeOf(this.#names, from);
+    const { env, generation, n } = readReference(this.#links, from);
+    const name = readReference(this.#names, from);
     return { env, generation, n, name, ballot: this.#ballot(from) };
   }
 
   #chainHead(from: ByteReader): ConfigRef & { readonly ballot: Ballot } {
-    const { env, generation, n } = placeOf(this.#links, from);
+    const { env, generation, n } = readReference(this.#links, from);
     return { env, generation, n, ballot: this.#ballot(from) };
   }
 
   #lease(from: ByteReader): { readonly env: string; readonly name: LeaseName } {
-    return { env: placeOf(this.#envs, from), name: placeOf(this.#names, from) };
+    return { env: readReference(this.#envs, from), name: readReference(this.#names, from) };
   }
 
   #ballot(from: ByteReader): Ballot {
@@ -268,7 +267,7 @@ export class MessageReader {
   }
 
   #owner(from: ByteReader): Owner {
-    return placeOf(this.#owners, from);
+    return readReference(this.#owners, from);
   }
 
   #json(from: ByteReader): unknown {
@@ -284,21 +283,21 @@ export class MessageReader {
   }
 }
 
-function add<T>(places: T[], max: number, value: T): void {
-  if (places.length >= max) throw new Malformed('too many definitions on one connection');
-  places.push(value);
+function add<T>(table: T[], max: number, value: T): void {
+  if (table.length >= max) throw new Malformed('too many definitions on one connection');
+  table.push(value);
 }
 
 /** Reads an index and returns the definition that the peer sent for it earlier. */
-function placeOf<T>(places: readonly T[], from: ByteReader): T {
-  if (places.length === 0) throw new Malformed('reference to a missing definition');
-  return places[from.number(places.length - 1)]!;
+function readReference<T>(table: readonly T[], from: ByteReader): T {
+  if (table.length === 0) throw new Malformed('reference to a missing definition');
+  return table[from.number(table.length - 1)]!;
 }
 
 function hosts(from: ByteReader): HostId[] {
   return Array.from({ length: from.number(unfencedMax) }, () => from.hex(16) as HostId);
 }
 
-function wordOf<T extends string>(words: readonly T[], from: ByteReader): T {
+function readEnum<T extends string>(words: readonly T[], from: ByteReader): T {
   return words[from.word(words.length - 1)]!;
 }

@@ -12,9 +12,9 @@ import {
   kinds,
   learnStates,
   purposes,
-  refusals,
+  rejectReasons,
   steps,
-} from './codec-words.ts';
+} from './codec-constants.ts';
 import { durationMsMax } from './fields.ts';
 import type { ConfigRef, Message } from './messages.ts';
 import type { Ballot, LeaseName, Owner } from '../model.ts';
@@ -36,7 +36,7 @@ export class MessageWriter {
   #lastOwner = { host: '', session: '', place: 0 };
 
   message(message: Message): void {
-    this.#makeRoom();
+    this.#ensureCapacity();
     this.#part.clear();
     this.#fields(message);
     this.#add(kinds[message.kind], this.#part);
@@ -61,7 +61,7 @@ export class MessageWriter {
         this.#header(message);
         to.number(2 * purposes.indexOf(message.purpose) + bits(message.isForced));
         to.number(message.epoch);
-        to.number(span(message.exclusionMs));
+        to.number(wireDuration(message.exclusionMs));
         if (message.unfenced.length > 0) this.#hosts(message.unfenced);
         return;
       case 'accepted':
@@ -70,10 +70,10 @@ export class MessageWriter {
         return;
       case 'reject':
         this.#header(message);
-        to.number(refusals.indexOf(message.why));
+        to.number(rejectReasons.indexOf(message.why));
         to.number(message.promisedCounter);
         to.number(message.maxEpoch);
-        to.number(span(message.remainMs));
+        to.number(wireDuration(message.remainMs));
         return;
       case 'release':
         this.#header(message);
@@ -110,7 +110,7 @@ export class MessageWriter {
     if (live !== null) {
       this.#owner(live.owner);
       to.number(live.epoch);
-      to.number(span(live.remainMs));
+      to.number(wireDuration(live.remainMs));
     }
     if (maxEpochOwner !== null) this.#owner(maxEpochOwner);
     if (parkedBy !== null) this.#owner(parkedBy);
@@ -135,7 +135,7 @@ export class MessageWriter {
     to.number(message.epoch);
     if (message.kind === 'learn') {
       this.#owner(message.owner);
-      to.number(span(message.remainMs));
+      to.number(wireDuration(message.remainMs));
       to.number(learnStates.indexOf(message.state));
     } else if (message.kind === 'handover') {
       to.number(steps.indexOf(message.step));
@@ -168,7 +168,7 @@ export class MessageWriter {
     if (message.kind === 'chain-promise') {
       const { isOpen, waitMs, promised, accepted, floors, floorRest } = message;
       to.number(bits(isOpen, promised !== null, accepted !== null));
-      to.number(span(waitMs));
+      to.number(wireDuration(waitMs));
       to.number(floorRest);
       if (promised !== null) this.#ballot(promised);
       if (accepted !== null) to.text(JSON.stringify(accepted));
@@ -177,7 +177,7 @@ export class MessageWriter {
     if (message.kind === 'chain-accepted') {
       const { hash, isAccepted, waitMs, promised } = message;
       to.number(bits(isAccepted, promised !== null));
-      to.number(span(waitMs));
+      to.number(wireDuration(waitMs));
       to.raw(bytesOf(hash, 32));
       if (promised !== null) this.#ballot(promised);
     }
@@ -243,7 +243,7 @@ export class MessageWriter {
 
   /** Adds a definition to the frame, ahead of the message that is being written, and returns its index. */
   #define(
-    places: Map<string, number>,
+    table: Map<string, number>,
     key: string,
     kind: keyof typeof definitions,
     write: (to: ByteWriter) => void,
@@ -251,13 +251,13 @@ export class MessageWriter {
     this.#definition.clear();
     write(this.#definition);
     this.#add(definitions[kind], this.#definition);
-    const place = places.size;
-    places.set(key, place);
+    const place = table.size;
+    table.set(key, place);
     return place;
   }
 
   /** Resets the definition tables if they lack capacity for everything that one message could define. */
-  #makeRoom(): void {
+  #ensureCapacity(): void {
     const { envsMax, linksMax, ownersMax, namesMax, watchNamesMax } = codecLimits;
     const hasRoom =
       this.#envs.size < envsMax &&
@@ -267,7 +267,7 @@ export class MessageWriter {
     if (hasRoom) return;
     this.#definition.clear();
     this.#add(definitions.forget, this.#definition);
-    for (const places of [this.#envs, this.#links, this.#owners, this.#names]) places.clear();
+    for (const table of [this.#envs, this.#links, this.#owners, this.#names]) table.clear();
     this.#lastLink = { env: '', generation: -1, n: -1, place: 0 };
     this.#lastOwner = { host: '', session: '', place: 0 };
   }
@@ -285,6 +285,6 @@ function bytesOf(text: string, count: number): Uint8Array {
 }
 
 /** Rounds a duration up to whole milliseconds and clamps it to the valid range. */
-function span(ms: number): number {
+function wireDuration(ms: number): number {
   return Math.min(durationMsMax, Math.max(0, Math.ceil(ms)));
 }

@@ -18,7 +18,7 @@
 import { invariant } from '../../errors.ts';
 import { ByteReader } from './codec-bytes.ts';
 import { MessageReader } from './codec-reader.ts';
-import { codecLimits } from './codec-words.ts';
+import { codecLimits } from './codec-constants.ts';
 import { MessageWriter } from './codec-writer.ts';
 import { Malformed } from './fields.ts';
 import type { Message } from './messages.ts';

@@ -88,7 +88,7 @@ export function compactRecords(records: readonly DurableRecord[]): DurableRecord
     last.delete(key);
     last.set(key, record);
   }
-  return [...last.values()].filter((record) => !isVoid(record));
+  return [...last.values()].filter((record) => !isObsolete(record));
 }
 
 function keyOf(record: DurableRecord): string {
@@ -96,7 +96,7 @@ function keyOf(record: DurableRecord): string {
   return `${record.kind === 'dropped' ? 'epoch' : record.kind} ${record.name}`;
 }
 
-function isVoid(record: DurableRecord): boolean {
+function isObsolete(record: DurableRecord): boolean {
   return (
     record.kind === 'dropped' ||
     (record.kind === 'intent' && !record.isOn) ||
@@ -113,7 +113,7 @@ function frame(payload: Uint8Array): Uint8Array {
   out.set(marker);
   new DataView(out.buffer).setUint32(4, payload.length, true);
   out.set(payload, headBytes);
-  out.set(sumOf(out, headBytes, payload.length), 8);
+  out.set(checksum(out, headBytes, payload.length), 8);
   return out;
 }
 
@@ -125,7 +125,7 @@ function frameAt(bytes: Uint8Array, at: number): Uint8Array | null {
   const length = lengthAt(bytes, at);
   const start = at + headBytes;
   if (length > durableLimits.frameBytesMax || start + length > bytes.length) return null;
-  const sum = sumOf(bytes.subarray(at), headBytes, length);
+  const sum = checksum(bytes.subarray(at), headBytes, length);
   if (!sum.every((byte, i) => bytes[at + 8 + i] === byte)) return null;
   return bytes.subarray(start, start + length);
 }
@@ -134,7 +134,7 @@ function lengthAt(bytes: Uint8Array, at: number): number {
   return new DataView(bytes.buffer, bytes.byteOffset).getUint32(at + 4, true);
 }
 
-function sumOf(bytes: Uint8Array, start: number, length: number): Uint8Array {
+function checksum(bytes: Uint8Array, start: number, length: number): Uint8Array {
   const sum = sha256.create();
   sum.update(bytes.subarray(4, 8));
   sum.update(bytes.subarray(start, start + length));
@@ -154,8 +154,8 @@ function damageAt(bytes: Uint8Array, at: number): 'torn-tail' | 'corrupt' {
   const written = rest.findLastIndex((byte) => byte !== 0) + 1;
   const isMarked = marker.every((byte, i) => i >= written || rest[i] === byte);
   if (!isMarked) return 'corrupt';
-  const isWhole = rest.length >= headBytes && headBytes + lengthAt(bytes, at) <= rest.length;
-  return isWhole && !endsInZeros(rest) ? 'corrupt' : 'torn-tail';
+  const isComplete = rest.length >= headBytes && headBytes + lengthAt(bytes, at) <= rest.length;
+  return isComplete && !endsInZeros(rest) ? 'corrupt' : 'torn-tail';
 }
 
 /** Detects unwritten bytes at the end. In a crash, a file can grow before its new contents reach the disk. */

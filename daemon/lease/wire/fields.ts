@@ -5,7 +5,7 @@
  * rejection. They throw nothing else. Fields added by newer versions are ignored.
  */
 import type { HostId } from '../../../crdt/ids.ts';
-import { partsMax } from '../chain/chain-voter.ts';
+import { forcedGenerationsMax } from '../chain/chain-voter.ts';
 import type { ChainState, Slot } from '../chain/chain-voter.ts';
 import type { LinkMark } from '../core-api.ts';
 import { leaseLimits } from '../model.ts';
@@ -164,7 +164,9 @@ export function readChainState(value: unknown): ChainState | null {
       v: integer(all['v'], 1, 1) as 1,
       slot: nullOr(all['slot'], slot),
       force: nullOr(all['force'], slot),
-      ...(all['parts'] !== undefined && { parts: list(all['parts'], partsMax, generation) }),
+      ...(all['parts'] !== undefined && {
+        parts: list(all['parts'], forcedGenerationsMax, generation),
+      }),
       before: before && {
         generation: generation(before['generation']),
         n: number(before['n']),

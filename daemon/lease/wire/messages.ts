@@ -1,6 +1,6 @@
 /**
  * The messages between guards. The transport authenticates the sending host, and `core.ts` dispatches a message only if
- * the sender is the host that it claims to act for. See `daemon/docs/leases.md` for the protocol and how it differs
+ * the sender is the host that it claims to act for. See `daemon/docs/internals/leases.md` for the protocol and how it differs
  * from the papers.
  */
 import type { HostId } from '../../../crdt/ids.ts';
@@ -89,13 +89,13 @@ export interface Reject extends LeaseHeader {
 }
 
 /** Carries the sender's voter configuration, to a peer that has an older one or asked for it. */
-export interface ConfigNews {
+export interface ConfigUpdate {
   readonly kind: 'config';
   readonly chosen: ChosenConfig;
 }
 
 /** Requests a peer's voter configuration, because the sender's may be outdated. */
-export interface ConfigAsk extends ConfigRef {
+export interface ConfigRequest extends ConfigRef {
   readonly kind: 'config-ask';
 }
 
@@ -221,8 +221,8 @@ export type Message =
   | Accept
   | Accepted
   | Reject
-  | ConfigNews
-  | ConfigAsk
+  | ConfigUpdate
+  | ConfigRequest
   | Release
   | Learn
   | Watch
@@ -238,7 +238,7 @@ export type Message =
  * The message kinds that show that the sender is not abstaining, including a holder's hints. None of them gets a
  * response. A lost hint is harmless, because a waiting host queries its voters again.
  */
-export const answerKinds: ReadonlySet<Message['kind']> = new Set([
+export const responseKinds: ReadonlySet<Message['kind']> = new Set([
   'promise',
   'accepted',
   'reject',

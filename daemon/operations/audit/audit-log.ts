@@ -27,7 +27,7 @@ import { systemCrypto } from '../../crypto.ts';
 import { reasonOf } from '../../errors.ts';
 import type { Clock, Log } from '../../ports.ts';
 import type { AuditEntry, AuditHead, AuditLine } from './audit-line.ts';
-import { isOfStranger, StrangerLog } from './stranger-log.ts';
+import { isUnauthenticated, UnauthenticatedLog } from './unauthenticated-log.ts';
 
 const fileBytesMax = 4 << 20;
 const filesMax = 8;
@@ -44,7 +44,7 @@ export interface AuditLogOptions {
 
 export class AuditLog {
   readonly #options: AuditLogOptions;
-  readonly strangers: StrangerLog;
+  readonly strangers: UnauthenticatedLog;
   #fd: number;
   #bytes: number;
   #head: AuditHead;
@@ -54,7 +54,7 @@ export class AuditLog {
   constructor(options: AuditLogOptions) {
     this.#options = options;
     mkdirSync(options.dir, { recursive: true, mode: 0o700 });
-    this.strangers = new StrangerLog(options);
+    this.strangers = new UnauthenticatedLog(options);
     const path = join(options.dir, fileName);
     const opened = readTail(path);
     this.#head = opened.head ??
@@ -76,7 +76,7 @@ export class AuditLog {
    * logged as an error instead.
    */
   append(entry: AuditEntry): void {
-    if (isOfStranger(entry)) {
+    if (isUnauthenticated(entry)) {
       this.strangers.note(entry);
       return;
     }

@@ -6,7 +6,7 @@ import { z } from 'zod';
 import type { NodeId } from '../../../crdt/ids.ts';
 import { define, envParam, params } from '../define.ts';
 import { findHost, runOn } from '../find-host.ts';
-import { isoOf } from '../time-words.ts';
+import { isoOf } from '../format-time.ts';
 import { nodeOf } from '../member-access.ts';
 import { auditedParams } from './audited-params.ts';
 import type { AuditRow, StrangerRow } from '../cluster/cluster-answers.ts';
@@ -43,7 +43,7 @@ export function auditOperations(tools: HostTools): readonly Operation[] {
           if (host.id !== node.self.host)
             return runOn(context, host, call) as Promise<readonly AuditRow[]>;
         }
-        if (given.strangers === true) return Promise.resolve(strangerRows(tools, given.max));
+        if (given.strangers === true) return Promise.resolve(unauthenticatedRows(tools, given.max));
         const rows = tools.auditLines(given.max).map((line) => ({
           at: isoOf(line.atWallMs),
           seq: line.seq,
@@ -71,7 +71,7 @@ export function auditOperations(tools: HostTools): readonly Operation[] {
   ];
 }
 
-function strangerRows(tools: HostTools, max: number): readonly StrangerRow[] {
+function unauthenticatedRows(tools: HostTools, max: number): readonly StrangerRow[] {
   return tools.strangerLines(max).map(({ atWallMs, asked, address, outcome, count }) => ({
     at: isoOf(atWallMs),
     asked,

@@ -15,7 +15,7 @@ import { clusterOf } from './lifecycle.ts';
 import type { Lifecycle } from './lifecycle.ts';
 import { reconnectOperation } from './reconnect.ts';
 import type { Operation } from '../operation.ts';
-import { onlyHere } from '../storage/storage-copies.ts';
+import { localOnlyData } from '../storage/storage-copies.ts';
 
 const joinTimeLimitMs = 300_000;
 
@@ -53,7 +53,7 @@ function init({ lifecycle }: Pick<InviteDeps, 'lifecycle'>): Operation {
       recoveryFile: z.string().max(4_000).refine(isAbsolute, 'must be an absolute path').optional(),
     }),
     run: async (context, given) => {
-      refuseMember(lifecycle);
+      assertNotMember(lifecycle);
       return lifecycle.init(
         {
           name: given.name,
@@ -102,7 +102,7 @@ function join({ lifecycle }: Pick<InviteDeps, 'lifecycle'>): Operation {
       meta: metaParam,
     }),
     run: async (context, given) => {
-      refuseMember(lifecycle);
+      assertNotMember(lifecycle);
       return lifecycle.join(
         {
           peers: given.peers.map((peer) => withPort(peer, apiPortDefault)),
@@ -135,7 +135,7 @@ function leave({ lifecycle }: Pick<InviteDeps, 'lifecycle'>): Operation {
     run: async (context, given) => {
       const { node } = clusterOf(lifecycle);
       const self = node.hosts().find(({ id }) => id === node.self.host);
-      const files = self === undefined ? [] : onlyHere(node, self);
+      const files = self === undefined ? [] : localOnlyData(node, self);
       if (given.dryRun) return { name: node.clusterName, plan: files };
       const outcome = await lifecycle.leave({ isForced: given.force }, context);
       return files.length === 0 ? outcome : { ...outcome, files };
@@ -187,7 +187,7 @@ function info({ lifecycle }: Pick<InviteDeps, 'lifecycle'>): Operation {
   });
 }
 
-function refuseMember(lifecycle: Lifecycle): void {
+function assertNotMember(lifecycle: Lifecycle): void {
   const cluster = lifecycle.cluster();
   if (cluster === null) return;
   refuseRemoved(cluster.node);

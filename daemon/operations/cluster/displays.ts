@@ -5,7 +5,7 @@ import { nameSchema } from '../../../crdt/records.ts';
 import type { Displays } from '../../trust/displays.ts';
 import type { DisplayAnswer, DisplayRow } from './cluster-answers.ts';
 import { define, envParam, params } from '../define.ts';
-import { isoOf } from '../time-words.ts';
+import { isoOf } from '../format-time.ts';
 import { refuseRemoved, sessionOf } from '../member-access.ts';
 import { clusterOf } from './lifecycle.ts';
 import type { Lifecycle } from './lifecycle.ts';

@@ -8,26 +8,26 @@ import type { InviteRecord } from '../../../crdt/records.ts';
 import { ClusterError } from '../../errors.ts';
 import { hostNames } from '../../host-names.ts';
 import type { EditSession, NodeApi } from '../../node-api.ts';
-import { endOf } from '../../trust/ends.ts';
+import { createRevocation } from '../../trust/revocations.ts';
 import {
   invitationForms,
   inviteState,
   inviteTtlMsMax,
   inviteUsesMax,
-  makeInvite,
-  usesOf,
+  createInvite,
+  countInviteUses,
 } from '../../trust/invites.ts';
 import type { InvitationForm } from '../../trust/invites.ts';
 import type { RosterAccess } from '../../trust/roster-access.ts';
 import { define, envParam, params } from '../define.ts';
-import { isoOf, roundedSeconds } from '../time-words.ts';
+import { isoOf, roundedSeconds } from '../format-time.ts';
 import { nodeOf, sessionOf } from '../member-access.ts';
 import { until } from '../until.ts';
 import { firstRoleName } from '../hosts/first-role.ts';
 import { apiPortDefault, metaParam, rolesParam, withPort } from './host-params.ts';
 import type { InvitedHost, InviteRow, InviteWatchAnswer } from './invite-answers.ts';
 import { invitedHosts } from './invited-hosts.ts';
-import { invitedWords } from './invited-words.ts';
+import { formatInviteProgress } from './format-invite-progress.ts';
 import { clusterOf } from './lifecycle.ts';
 import type { ClusterAccess, Lifecycle } from './lifecycle.ts';
 import type { Operation, OperationContext } from '../operation.ts';
@@ -95,7 +95,7 @@ function inviteCreate({ lifecycle, renderInvitation }: InviteDeps): Operation {
       }
       const roles = rolesToGive(node, given.roles);
       const { session, sign } = signer(cluster, context, 'inviting a host');
-      const made = makeInvite({
+      const made = createInvite({
         clusterId: node.clusterId,
         session: session.id,
         sign,
@@ -169,7 +169,7 @@ function inviteList({ lifecycle }: InviteDeps): Operation {
     run: async ({ clock }): Promise<readonly InviteRow[]> => {
       const cluster = clusterOf(lifecycle);
       const { roster } = cluster;
-      const makerOf = makers(cluster);
+      const creatorOf = creatorLookup(cluster);
       const hostsOf = invitedHosts(cluster, clock.wallMs());
       return roster
         .invites()
@@ -179,12 +179,12 @@ function inviteList({ lifecycle }: InviteDeps): Operation {
           env: record.env,
           roles: record.roles,
           uses: record.uses,
-          used: usesOf(roster, record.id),
+          used: countInviteUses(roster, record.id),
           expiresAt: isoOf(record.expiresAt),
           state: inviteState(roster, record, clock.wallMs()),
           hostName: record.hostName ?? null,
           meta: record.meta ?? {},
-          ...makerOf(record.session),
+          ...creatorOf(record.session),
           progress: hostsOf(record.id),
         }));
     },
@@ -209,7 +209,7 @@ function inviteWatch({ lifecycle }: InviteDeps): Operation {
       const cluster = clusterOf(lifecycle);
       const nowMs = (): number => context.clock.wallMs();
       const invite = findInvite(cluster.roster, given.id);
-      const told = new Set<string>();
+      const reported = new Set<string>();
       const progress = await until(context, {
         timeoutMs: given.timeoutMs,
         check: () => {
@@ -218,10 +218,10 @@ function inviteWatch({ lifecycle }: InviteDeps): Operation {
             // Prefer the name as the key. A host's address may become known later, and the same step would then be
             // reported twice.
             const step = `${one.host ?? one.address} ${one.step} ${one.reason ?? ''}`;
-            if (!told.has(step)) context.progress(invitedWords(one));
-            told.add(step);
+            if (!reported.has(step)) context.progress(formatInviteProgress(one));
+            reported.add(step);
           }
-          return isOver(cluster.roster, invite, hosts, nowMs()) ? hosts : null;
+          return isInviteFinished(cluster.roster, invite, hosts, nowMs()) ? hosts : null;
         },
         timedOut: () =>
           new ClusterError('TIMED_OUT', {
@@ -239,7 +239,7 @@ function inviteWatch({ lifecycle }: InviteDeps): Operation {
  * Whether all invited hosts are ready, or no further host can join. Throws CONFLICT if the invitation expired or was
  * revoked before any host joined.
  */
-function isOver(
+function isInviteFinished(
   roster: RosterAccess,
   invite: InviteRecord,
   hosts: readonly InvitedHost[],
@@ -274,7 +274,7 @@ function findInvite(roster: RosterAccess, id: string): InviteRecord {
  * Returns a function that looks up the operator and host of a signing session. Both are null if this host no longer
  * knows the session.
  */
-function makers({
+function creatorLookup({
   node,
   roster,
 }: ClusterAccess): (session: string) => { madeBy: string | null; madeOn: string | null } {
@@ -317,7 +317,11 @@ function inviteRevoke({ lifecycle }: InviteDeps): Operation {
       const reason = `revoked by ${session.operator}`;
       publish(
         cluster,
-        endOf(roster, { subject: 'invite', id: invite.id }, { by: session.id, reason, sign }),
+        createRevocation(
+          roster,
+          { subject: 'invite', id: invite.id },
+          { by: session.id, reason, sign },
+        ),
       );
       return { id: invite.id };
     },

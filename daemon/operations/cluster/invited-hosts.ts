@@ -4,10 +4,10 @@
  */
 import type { HostFact } from '../../../crdt/facts/host-fact.ts';
 import { hostNames } from '../../host-names.ts';
-import { attemptsSaid, progressTopic } from '../../trust/join-progress.ts';
+import { reportedAttempts, progressTopic } from '../../trust/join-progress.ts';
 import type { HostAttempt } from '../../trust/join-progress.ts';
 import type { RosterMember } from '../../trust/roster-access.ts';
-import { isoOf } from '../time-words.ts';
+import { isoOf } from '../format-time.ts';
 import type { InvitedHost } from './invite-answers.ts';
 import type { ClusterAccess } from './lifecycle.ts';
 
@@ -19,7 +19,7 @@ export function invitedHosts(
   nowWallMs: number,
 ): (invite: string) => readonly InvitedHost[] {
   const attempts = Map.groupBy(
-    attemptsSaid(node.facts(progressTopic), nowWallMs),
+    reportedAttempts(node.facts(progressTopic), nowWallMs),
     ({ invite }) => invite,
   );
   const ever = roster.membersEver();

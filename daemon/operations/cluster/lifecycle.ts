@@ -6,7 +6,7 @@ import type { NodeId, SessionId } from '../../../crdt/ids.ts';
 import { ClusterError } from '../../errors.ts';
 import type { DocName, EditSession, NodeApi } from '../../node-api.ts';
 import type { SignedBytes } from '../../../crdt/records.ts';
-import type { SessionKeeper } from '../../trust/login.ts';
+import type { SessionKeyring } from '../../trust/login.ts';
 import type { Login } from '../../trust/login-files.ts';
 import type { RosterAccess } from '../../trust/roster-access.ts';
 
@@ -50,7 +50,7 @@ export function clusterOf(lifecycle: Lifecycle): ClusterAccess {
 export interface ClusterAccess {
   readonly node: NodeApi;
   readonly roster: RosterAccess;
-  readonly sessions: SessionKeeper;
+  readonly sessions: SessionKeyring;
   /** The cluster's CA certificate in PEM format. */
   readonly caPem: string;
   /** Whether the session is allowed to sign new changes to the document. */

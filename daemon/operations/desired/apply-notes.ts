@@ -19,7 +19,9 @@ interface Applied {
 }
 
 export function applyNotes({ before, after, services, summary }: Applied): ApplyNotes {
-  const apart = services.flatMap((name) => apartFrom(before, after, name)).slice(0, apartShownMax);
+  const apart = services
+    .flatMap((name) => splitNetworkPairs(before, after, name))
+    .slice(0, apartShownMax);
   const foreign = foreignFields(summary);
   return {
     ...(foreign.length === 0 ? {} : { foreign }),
@@ -37,7 +39,7 @@ const apartShownMax = 100;
  * Lists the services that may run on a different host than a service that joins their network. Names on a network
  * resolve only within one host, and only services that follow the same storage are guaranteed to share a host.
  */
-function apartFrom(before: EnvView, after: EnvView, name: string): ApartServices[] {
+function splitNetworkPairs(before: EnvView, after: EnvView, name: string): ApartServices[] {
   const { networks = {}, follows } = after.services.get(name) ?? {};
   return Object.keys(networks).flatMap((network) => {
     if (!isNewIn(before, name, network)) return [];
@@ -89,19 +91,19 @@ export function refuseSharedFiles(
  * Throws CONFLICT if every message in `problems` involves a service that is no longer in the file, for example one that
  * still holds a port.
  */
-export function refuseInTheWay(
+export function refuseConflictsWithAbsent(
   problems: readonly string[],
   summary: readonly ChangeSummary[],
   fileName: string,
 ): void {
   const names = absentServices(summary);
-  const inTheWay = problems.map((text) =>
+  const blockers = problems.map((text) =>
     text.split(/[ ;:,]/).find((word) => names.includes(word)),
   );
-  const [first] = inTheWay;
-  if (first === undefined || inTheWay.includes(undefined)) return;
+  const [first] = blockers;
+  if (first === undefined || blockers.includes(undefined)) return;
   throw new ClusterError('CONFLICT', {
-    reason: `${[...new Set(inTheWay)].join(', ')} is no longer in ${fileName} but still causes a conflict: ${problems.at(-1)?.replace(/; publish another$/, '')}`,
+    reason: `${[...new Set(blockers)].join(', ')} is no longer in ${fileName} but still causes a conflict: ${problems.at(-1)?.replace(/; publish another$/, '')}`,
     todo: 'remove it with `--prune`',
   });
 }

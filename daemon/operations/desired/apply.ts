@@ -10,7 +10,7 @@ import { nameSchema } from '../../../crdt/records.ts';
 import { ClusterError } from '../../errors.ts';
 import type { DiffAnswer } from './desired-answers.ts';
 import type { PlanAnswer } from '../edit-answers.ts';
-import { breathe } from '../turns.ts';
+import { yieldToEventLoop } from '../yielding.ts';
 import {
   define,
   envParam,
@@ -23,23 +23,30 @@ import {
 import { envDoc, nodeOf, sessionOf } from '../member-access.ts';
 import { valueParam } from '../files/file-edits.ts';
 import { findHost } from '../find-host.ts';
-import { withRoom } from '../storage/copy-room.ts';
+import { withSpaceWarnings } from '../storage/space-warnings.ts';
 import { replicationNotes } from '../storage/replication-notes.ts';
-import { imageLooks, imagesOf } from '../images/apply-images.ts';
+import { pullPoliciesParam, imagesOf } from '../images/apply-images.ts';
 import { expectedImages } from '../images/expected-images.ts';
 import type { Operation, OperationContext } from '../operation.ts';
 import { overlay } from '../planning/overlay.ts';
-import { partWarnings } from './part-warnings.ts';
+import { hostPathWarnings } from './host-path-warnings.ts';
 import { viewAfter } from '../planning/plan-after.ts';
-import { portWarnings } from '../services/port-words.ts';
+import { portWarnings } from '../services/port-warnings.ts';
 import { presentPlan } from '../planning/present-plan.ts';
 import { commit, propose, proposeAfter } from '../planning/planning.ts';
 import { changesOf, foreignFields, namesOf, withOldTextHidden } from './file-changes.ts';
 import { waitForServices } from '../services/waiting.ts';
 import { changeIsMade } from '../wire.ts';
 import type { FileParams } from './compare-file.ts';
-import { apply } from './carry-out.ts';
-import { notesOn, newsFor, namesIn, storageIn, beginningsOf, withFirst } from './file-plan.ts';
+import { apply } from './run-apply.ts';
+import {
+  notesOn,
+  relevantPlanFilter,
+  namesIn,
+  storageIn,
+  initialHostsOf,
+  withInitialHosts,
+} from './file-plan.ts';
 import { compare, sourcesOf, parse } from './compare-file.ts';
 
 const runTimeLimitMs = 3_700_000;
@@ -93,7 +100,7 @@ export const applyOperations: readonly Operation[] = [
       seenPlan: seenPlanParam,
       noPlan: flag,
       noPush: flag,
-      looks: imageLooks,
+      looks: pullPoliciesParam,
       pull: flag,
       now: flag,
       prune: flag,
@@ -132,7 +139,7 @@ export const applyOperations: readonly Operation[] = [
       source: fileShape.source,
       sent: sentParam,
       set: setParam,
-      looks: imageLooks,
+      looks: pullPoliciesParam,
       prune: flag,
       overwrite: flag,
       firstRole: nameSchema.optional(),
@@ -154,24 +161,27 @@ export const applyOperations: readonly Operation[] = [
       }
       if (text === undefined) {
         const storage = [...node.envView().storage.values()];
-        const plan = withRoom(node, storage, presentPlan(node, context.clock.wallMs()));
+        const plan = withSpaceWarnings(node, storage, presentPlan(node, context.clock.wallMs()));
         return { ...plan, ...replicationNotes(node, storage) };
       }
       const file = await parse(context, node, { ...given, text });
       const { result } = compare(context, { ...given, text }, file);
-      await breathe();
+      await yieldToEventLoop();
       const { puts } = result.edit;
       const images = await imagesOf(context, node, file, given);
       const expected = await expectedImages(context, images.here, file.services);
-      const first = await beginningsOf(context, node, puts, given.beginOn);
-      const proposal = proposeAfter(node, withFirst(node, [...puts, ...expected], first));
-      const bound = await partWarnings(context, proposal.inputs, {
+      const first = await initialHostsOf(context, node, puts, given.beginOn);
+      const proposal = proposeAfter(node, withInitialHosts(node, [...puts, ...expected], first));
+      const bound = await hostPathWarnings(context, proposal.inputs, {
         names: namesIn(file),
         isDone: false,
       });
-      const answer = newsFor(node, file, bound)(proposal.answer);
+      const answer = relevantPlanFilter(node, file, bound)(proposal.answer);
       const notes = notesOn(node, file, result, { images, beginOn: given.beginOn });
-      return { ...withRoom(node, storageIn(file, viewAfter(node, puts)), answer), ...notes };
+      return {
+        ...withSpaceWarnings(node, storageIn(file, viewAfter(node, puts)), answer),
+        ...notes,
+      };
     },
   }),
   define({

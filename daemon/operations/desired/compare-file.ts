@@ -13,12 +13,17 @@ import { firstLevel, knownLevel } from '../../../crdt/levels.ts';
 import { defaultConfig } from '../../config.ts';
 import { ClusterError } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
-import { refusalOfPuts } from '../../replication/level-refusal.ts';
-import { refusalOfSize } from '../../replication/refusals.ts';
+import { checkPutsLevel } from '../../replication/level-checks.ts';
+import { checkEditSize } from '../../replication/write-errors.ts';
 import { envDoc, nodeOf } from '../member-access.ts';
-import { applyNotes, refuseInTheWay, refuseSharedFiles } from './apply-notes.ts';
-import { refuseManyPorts, refuseOwnedPorts, refusePortsAtHome, wordsOf } from './port-refusals.ts';
-import { newFileFaults, setPuts } from '../files/file-edits.ts';
+import { applyNotes, refuseConflictsWithAbsent, refuseSharedFiles } from './apply-notes.ts';
+import {
+  refuseManyPorts,
+  refuseOwnedPorts,
+  refuseSameHostPorts,
+  formatProblems,
+} from './port-conflicts.ts';
+import { newFileErrors, setPuts } from '../files/file-edits.ts';
 import { firstRole } from '../hosts/first-role.ts';
 import type { FirstRole } from '../hosts/first-role.ts';
 import { keepVersions } from '../images/fetch-images.ts';
@@ -28,7 +33,7 @@ import { overlay } from '../planning/overlay.ts';
 import { viewAfter } from '../planning/plan-after.ts';
 import { originPuts } from '../projects/project-origin.ts';
 import { withoutTakenPorts } from '../sites/port-takeover.ts';
-import { fileError, staleError } from './file-refusals.ts';
+import { fileError, staleError } from './file-errors.ts';
 import { readDesiredFile } from './file-reader.ts';
 import { sshNotAsked } from './file-reading.ts';
 import { ownPortsOf, sshHostsOf } from './own-ports.ts';
@@ -99,16 +104,16 @@ export function compare(
   const puts = origin.length === 0 ? wanted : [...wanted, ...origin];
   const result = { ...compared, edit: { ...compared.edit, puts } };
   // Reject an oversized edit before planning, which would be slow for it.
-  const tooLarge = refusalOfSize(result.edit, defaultConfig);
+  const tooLarge = checkEditSize(result.edit, defaultConfig);
   if (tooLarge !== null) throw tooLarge;
   const { needs = firstLevel } = node.envView();
   const question = { env: node.env, needs, knows: knownLevel };
-  const tooLow = refusalOfPuts(result.edit.puts, node.reader(envDoc(node)), question);
+  const tooLow = checkPutsLevel(result.edit.puts, node.reader(envDoc(node)), question);
   if (tooLow !== null) throw tooLow;
   refuseManyPorts(given, changed.after);
   refuseSharedFiles(appliedTo(node, file, result), given.fileName);
   refuseNewProblems(node, given, result);
-  const reason = newFileFaults(node, changed.after);
+  const reason = newFileErrors(node, changed.after);
   if (reason !== '') throw new ClusterError('FILE_INVALID', { file: given.fileName, reason });
   return { result, role };
 }
@@ -145,7 +150,7 @@ export function sourcesOf(
   return { source, former: { name, together: node.createdTogether(envDoc(node), name) } };
 }
 
-export async function parseWas(
+export async function parseOriginalText(
   context: OperationContext,
   node: NodeApi,
   { was }: Pick<FileParams, 'was'>,
@@ -188,9 +193,9 @@ function refuseNewProblems(node: NodeApi, given: FileParams, result: ApplyResult
   const before = new Set(now.problems.map((problem) => problem.detail));
   const after = viewAfter(node, edit.puts);
   const fresh = after.problems.filter((problem) => !before.has(problem.detail));
-  if (fresh.length === 0) return refusePortsAtHome(node, given, { before: now, after });
-  const words = wordsOf(fresh, now, after);
-  refuseInTheWay(words, summary, given.fileName);
+  if (fresh.length === 0) return refuseSameHostPorts(node, given, { before: now, after });
+  const words = formatProblems(fresh, now, after);
+  refuseConflictsWithAbsent(words, summary, given.fileName);
   refuseOwnedPorts(node, given, { before: now, after });
   const reason = words.join('; ');
   const taken = arePortsTaken(words) ? { isTaken: true } : {};

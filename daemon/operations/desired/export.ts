@@ -5,7 +5,7 @@ import { z } from 'zod';
 import { stringify } from 'yaml';
 import { shortSource } from '../../../crdt/file/edit-message.ts';
 import { exportFile } from '../../../crdt/file/export-file.ts';
-import { withTextHidden } from '../../../crdt/file/hidden-text.ts';
+import { withTextHidden } from '../../../crdt/file/redaction.ts';
 import { objectKinds, objectsOf, tableOf } from '../../../crdt/kinds/kinds.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import type { ExportedText } from './desired-answers.ts';

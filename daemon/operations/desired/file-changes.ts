@@ -1,6 +1,6 @@
 /** Converts the changes that a file makes into the form used in API responses. */
 import type { ChangeSummary } from '../../../crdt/file/apply-result.ts';
-import { hideInLeaf } from '../../../crdt/file/hidden-text.ts';
+import { hideInLeaf } from '../../../crdt/file/redaction.ts';
 import { sectionInFile } from '../../../crdt/kinds/kinds.ts';
 import type { ObjectKind } from '../../../crdt/kinds/kinds.ts';
 import { segmentsOf } from '../../../crdt/document/pointer.ts';

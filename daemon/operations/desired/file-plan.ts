@@ -13,10 +13,10 @@ import type { PlanAnswer } from '../edit-answers.ts';
 import type { ApplyNotes } from './apply-answers.ts';
 import { envDoc } from '../member-access.ts';
 import { applyNotes } from './apply-notes.ts';
-import { beginnings } from '../storage/beginnings.ts';
-import type { Beginnings } from '../storage/beginnings.ts';
-import { firstPuts } from '../storage/first-files.ts';
-import { putsToFormer } from '../storage/former-storage.ts';
+import { planInitialization } from '../storage/initialization.ts';
+import type { StorageInitialization } from '../storage/initialization.ts';
+import { initialHostPuts } from '../storage/initial-hosts.ts';
+import { redirectPuts } from '../storage/resumed-storage.ts';
 import { unseenOf } from '../images/apply-images.ts';
 import type { ImagesOfFile } from '../images/apply-images.ts';
 import type { OperationContext } from '../operation.ts';
@@ -24,7 +24,7 @@ import { overlay } from '../planning/overlay.ts';
 import { viewAfter } from '../planning/plan-after.ts';
 import { freshWarnings, warningsNow } from '../planning/planning.ts';
 import { replicationNotes } from '../storage/replication-notes.ts';
-import { settledStorage } from '../storage/settled-storage.ts';
+import { existingStorageNotes } from '../storage/existing-storage.ts';
 import { appliedTo } from './compare-file.ts';
 
 /** Builds the notes for a file. `images` is null if the images are about to be fetched. */
@@ -36,7 +36,7 @@ export function notesOn(
 ): ApplyNotes {
   const applied = appliedTo(node, file, result);
   const unseenImages = images === null ? [] : unseenOf(applied.after, images);
-  const settled = settledStorage(node, file, beginOn);
+  const settled = existingStorageNotes(node, file, beginOn);
   return {
     ...applyNotes(applied),
     ...replicationNotes(node, storageIn(file, applied.after), applied.after),
@@ -49,7 +49,7 @@ export function notesOn(
  * Returns a filter that removes warnings and unplaceable services from a plan if they existed before and concern
  * objects outside the file. `bound` lists extra warnings that the planner cannot compute.
  */
-export function newsFor(
+export function relevantPlanFilter(
   node: NodeApi,
   file: DesiredFile,
   bound: readonly string[],
@@ -74,25 +74,30 @@ export function storageIn(file: DesiredFile, view: EnvView): readonly Storage[] 
   return (file.storage ?? []).flatMap(({ name }) => view.storage.get(name) ?? []);
 }
 
-export function beginningsOf(
+export function initialHostsOf(
   context: OperationContext,
   node: NodeApi,
   puts: readonly LeafPut[],
   named: string | undefined,
-): Promise<Beginnings> {
-  return beginnings(context, node, { before: node.envView(), after: viewAfter(node, puts) }, named);
+): Promise<StorageInitialization> {
+  return planInitialization(
+    context,
+    node,
+    { before: node.envView(), after: viewAfter(node, puts) },
+    named,
+  );
 }
 
 /** Adds the writes that record on which hosts new storage is initialized. */
-export function withFirst(
+export function withInitialHosts(
   node: NodeApi,
   given: readonly LeafPut[],
-  { hosts, former }: Beginnings,
+  { hosts, former }: StorageInitialization,
 ): readonly LeafPut[] {
   const now = node.reader(envDoc(node));
-  const puts = putsToFormer(given, former, { reader: now, after: viewAfter(node, given) });
+  const puts = redirectPuts(given, former, { reader: now, after: viewAfter(node, given) });
   if (hosts.size === 0) return puts;
   const reader = overlay(now, node.envView(), puts);
   const newestUse = Math.max(0, ...rememberedNumbers(node, 'uses').values());
-  return [...puts, ...firstPuts(hosts, viewAfter(node, puts), { reader, newestUse })];
+  return [...puts, ...initialHostPuts(hosts, viewAfter(node, puts), { reader, newestUse })];
 }

@@ -2,7 +2,7 @@
 import { parentPort, workerData } from 'node:worker_threads';
 import { objectToLeaves } from '../../../crdt/kinds/object.ts';
 import { defaultConfig } from '../../config.ts';
-import { refusalOfSize } from '../../replication/refusals.ts';
+import { checkEditSize } from '../../replication/write-errors.ts';
 import { readHere } from './file-reading.ts';
 import type { Reading, ReadResult } from './file-reading.ts';
 
@@ -21,7 +21,7 @@ function read(given: Reading): ReadResult {
       value,
     })),
   );
-  const refusal = refusalOfSize({ message: '', puts }, defaultConfig);
+  const refusal = checkEditSize({ message: '', puts }, defaultConfig);
   return refusal === null ? result : { tooLarge: refusal.details };
 }
 

@@ -15,7 +15,7 @@ const memoryMegabytesMax = 1_024;
 /** Maximum number of large files that are being parsed or are queued. */
 const readingMax = 8;
 
-let turn: Promise<unknown> = Promise.resolve();
+let queue: Promise<unknown> = Promise.resolve();
 let reading = 0;
 
 /** Parses a desired state file. Rejects with BUSY, FILE_INVALID or the abort reason of `signal`. */
@@ -25,8 +25,8 @@ export async function readDesiredFile(given: Reading, signal: AbortSignal): Prom
     throw new ClusterError('BUSY', { max: readingMax, what: 'reads of large files' });
   reading++;
   // Parse one file at a time, because each uses a CPU core and a lot of memory.
-  const read = turn.then(() => readApart(given, signal));
-  turn = read.catch(() => undefined);
+  const read = queue.then(() => readInWorker(given, signal));
+  queue = read.catch(() => undefined);
   try {
     return await read;
   } finally {
@@ -34,10 +34,10 @@ export async function readDesiredFile(given: Reading, signal: AbortSignal): Prom
   }
 }
 
-async function readApart(given: Reading, signal: AbortSignal): Promise<ReadResult> {
+async function readInWorker(given: Reading, signal: AbortSignal): Promise<ReadResult> {
   signal.throwIfAborted();
   const worker = new Worker(readerProgram(), {
-    workerData: withoutRest(given),
+    workerData: workerInput(given),
     execArgv: [],
     resourceLimits: { maxOldGenerationSizeMb: memoryMegabytesMax, maxYoungGenerationSizeMb: 16 },
   });
@@ -62,7 +62,7 @@ async function readApart(given: Reading, signal: AbortSignal): Promise<ReadResul
  * Keeps only the data needed to validate the file's references. Copying all services to the thread would take as long
  * as parsing.
  */
-function withoutRest(given: Reading): Reading {
+function workerInput(given: Reading): Reading {
   // Sites need the full data, because their defaults come from services, images and settings.
   if (given.text.includes('sites')) return given;
   const services = new Map(

@@ -6,7 +6,7 @@ import { open } from 'node:fs/promises';
 import { carriedBlobs } from '../../../crdt/containers/carried-blobs.ts';
 import type { Hash } from '../../../crdt/ids.ts';
 import { saltIn } from '../../compose/salt.ts';
-import { besideBytes } from '../../compose/tar.ts';
+import { extraEntryBytes } from '../../compose/tar.ts';
 import { reasonOf } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import type { OperationContext } from '../operation.ts';
@@ -39,7 +39,12 @@ export async function saltOf(
 async function headOf(path: string): Promise<Uint8Array> {
   const file = await open(path, 'r');
   try {
-    const { buffer, bytesRead } = await file.read(new Uint8Array(besideBytes), 0, besideBytes, 0);
+    const { buffer, bytesRead } = await file.read(
+      new Uint8Array(extraEntryBytes),
+      0,
+      extraEntryBytes,
+      0,
+    );
     return buffer.subarray(0, bytesRead);
   } finally {
     await file.close();

@@ -1,8 +1,8 @@
 /** Checks an `--advertise` address that is on none of this host's interfaces, which is correct only behind NAT. */
 import type { HostFact } from '../../../crdt/facts/host-fact.ts';
 import type { HostTools } from '../tools.ts';
-import type { Found } from './doctor-found.ts';
-import { bad, good, warn } from './doctor-found.ts';
+import type { CheckResult } from './check-result.ts';
+import { bad, good, warn } from './check-result.ts';
 
 type Addresses = Pick<HostFact, 'advertise' | 'addresses' | 'peerPort'>;
 
@@ -13,7 +13,7 @@ export async function addressCheck(
   own: Addresses,
   others: readonly { readonly name: string; readonly addresses: readonly string[] }[],
   tools: Pick<HostTools, 'probe'>,
-): Promise<Found> {
+): Promise<CheckResult> {
   const { advertise, addresses, peerPort } = own;
   const detail = `this host advertises ${advertise}, but its interfaces have ${addresses.join(', ') || 'no address'}`;
   const owner = others.find((host) => host.addresses.includes(advertise));

@@ -6,8 +6,8 @@ import type { SeenHead } from '../audit/audit-line.ts';
 import { ClusterError } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { runOn } from '../find-host.ts';
-import type { Found } from './doctor-found.ts';
-import { bad, good } from './doctor-found.ts';
+import type { CheckResult } from './check-result.ts';
+import { bad, good } from './check-result.ts';
 import type { OperationContext } from '../operation.ts';
 import type { HostTools } from '../tools.ts';
 
@@ -15,7 +15,7 @@ export async function auditCheck(
   context: OperationContext,
   node: NodeApi,
   tools: HostTools,
-): Promise<Found> {
+): Promise<CheckResult> {
   const isAsking = context.caller.session !== null;
   const answers = isAsking ? await Promise.all(watchers(node).map(ask(context, node))) : [];
   const heads = answers.flatMap((answer) => answer ?? []);

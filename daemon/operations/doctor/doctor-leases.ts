@@ -7,14 +7,14 @@ import type { InventoryFact } from '../../../crdt/facts/inventory-fact.ts';
 import { ClusterError } from '../../errors.ts';
 import type { LeaseApi } from '../../exclusive/api.ts';
 import type { GuardReply, GuardTimer } from '../../lease/guard-api.ts';
-import { startGuardAdvice } from '../../alerts/log-place.ts';
+import { startGuardAdvice } from '../../alerts/log-location.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { selfHost } from '../find-host.ts';
-import type { Found } from './doctor-found.ts';
-import { bad, good, warn } from './doctor-found.ts';
+import type { CheckResult } from './check-result.ts';
+import { bad, good, warn } from './check-result.ts';
 import { hostFactOf } from '../hosts/host-rows.ts';
-import { worldOf } from '../leases/lease-world.ts';
-import type { LeaseWorld } from '../leases/lease-world.ts';
+import { worldOf } from '../leases/lease-view.ts';
+import type { LeaseWorld } from '../leases/lease-view.ts';
 import type { OperationContext } from '../operation.ts';
 import { quorumOf } from '../environments/quorum.ts';
 import type { HostTools } from '../tools.ts';
@@ -24,7 +24,7 @@ export function leaseChecks(
   context: OperationContext,
   node: NodeApi,
   tools: HostTools,
-): (readonly [string, () => Promise<Found> | Found])[] {
+): (readonly [string, () => Promise<CheckResult> | CheckResult])[] {
   const { leases } = context;
   const world = worldOf(node, leases);
   const isNeeded = world.subjects.some(({ objects }) => objects.length > 0);
@@ -49,7 +49,7 @@ export function leasePortOf(context: OperationContext, owner: NodeId): number[] 
   return fact === undefined || fact.leasePort === 0 ? [] : [fact.leasePort];
 }
 
-function guardCheck(world: LeaseWorld, grade: typeof bad): Found {
+function guardCheck(world: LeaseWorld, grade: typeof bad): CheckResult {
   const { status, node } = world;
   if (status === null) {
     return grade(
@@ -84,7 +84,7 @@ async function gateCheck(
   context: OperationContext,
   leases: LeaseApi | null,
   grade: typeof bad,
-): Promise<Found> {
+): Promise<CheckResult> {
   if (leases === null) return grade('not tested: no guard is running', 'see the guard check');
   let reply: GuardReply;
   try {
@@ -102,7 +102,7 @@ async function gateCheck(
   return grade(words, todo);
 }
 
-function cgroupsCheck(node: NodeApi, grade: typeof bad): Found {
+function cgroupsCheck(node: NodeApi, grade: typeof bad): CheckResult {
   const fact = node.fact('inventory', node.self.node)?.value as Partial<InventoryFact> | undefined;
   const version = fact?.kernel?.cgroup;
   if (version === undefined) return warn('no inventory yet', 'run `trellis host rescan`');
@@ -118,16 +118,16 @@ function cgroupsCheck(node: NodeApi, grade: typeof bad): Found {
  * Checks the second layer of fencing, in which the kernel blocks traffic when the lease expires even if no Trellis
  * process is running.
  */
-async function trafficCheck(tools: HostTools): Promise<Found> {
-  const trouble = await tools.tryProgram('nft', ['list', 'tables']);
-  if (trouble === null) return good('nft works');
+async function trafficCheck(tools: HostTools): Promise<CheckResult> {
+  const problem = await tools.tryProgram('nft', ['list', 'tables']);
+  if (problem === null) return good('nft works');
   const how = tools.installCommand(['nft']);
   const todo = `${how}: the kernel can then also block the traffic of fenced exclusive services`;
-  return warn(`only the cgroup gate provides fencing: nft ${trouble}`, todo);
+  return warn(`only the cgroup gate provides fencing: nft ${problem}`, todo);
 }
 
 /** Checks the hardware watchdog. This runs only if a lease is configured with `fence: watchdog`. */
-export function timerCheck({ path, fault, resetMs, isStoppable }: GuardTimer): Found {
+export function timerCheck({ path, fault, resetMs, isStoppable }: GuardTimer): CheckResult {
   const after = `${resetMs / 1_000} s`;
   if (fault !== null)
     return bad(
@@ -142,7 +142,7 @@ export function timerCheck({ path, fault, resetMs, isStoppable }: GuardTimer): F
   return good(`${path} resets this host if the guard stops for ${after}`);
 }
 
-function votersCheck(world: LeaseWorld, isNeeded: boolean): Found {
+function votersCheck(world: LeaseWorld, isNeeded: boolean): CheckResult {
   const quorum = quorumOf(world);
   const names = quorum.voters.map(({ host }) => host);
   const choices = twoHostChoices(world.node, names);

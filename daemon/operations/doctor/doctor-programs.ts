@@ -3,8 +3,8 @@
  * command for missing ones.
  */
 import type { NodeApi } from '../../node-api.ts';
-import type { Found } from './doctor-found.ts';
-import { bad, good, warn } from './doctor-found.ts';
+import type { CheckResult } from './check-result.ts';
+import { bad, good, warn } from './check-result.ts';
 import type { HostTools } from '../tools.ts';
 
 /** What breaks when each program is missing. `nft` and `iptables` have their own checks, which run them. */
@@ -17,18 +17,18 @@ const uses = {
 export async function programsCheck(
   node: NodeApi | null,
   tools: Pick<HostTools, 'tryProgram' | 'installCommand'>,
-): Promise<Found> {
+): Promise<CheckResult> {
   const programs = Object.keys(uses) as (keyof typeof uses)[];
-  const troubles = await Promise.all(
+  const problems = await Promise.all(
     programs.map((program) => tools.tryProgram(program, ['--version'])),
   );
-  const missing = programs.filter((_, index) => troubles[index] !== null);
+  const missing = programs.filter((_, index) => problems[index] !== null);
   if (missing.length === 0) return good(programs.join(', '));
   const detail = missing.map((program) => `${program} is missing: ${uses[program]}`).join('; ');
-  const isNeeded = missing.includes('rsync') && node !== null && hasCopies(node);
+  const isNeeded = missing.includes('rsync') && node !== null && hasReplicatedStorage(node);
   return (isNeeded ? bad : warn)(detail, tools.installCommand(missing));
 }
 
-function hasCopies(node: NodeApi): boolean {
+function hasReplicatedStorage(node: NodeApi): boolean {
   return [...node.envView().storage.values()].some(({ driver }) => driver === 'sync');
 }

@@ -3,8 +3,8 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { launch } from '../../../plugins/shared/launcher.ts';
 import { ruleFileType, selinuxDir } from '../../../plugins/shared/rule-labels.ts';
-import type { Found } from './doctor-found.ts';
-import { bad, good } from './doctor-found.ts';
+import type { CheckResult } from './check-result.ts';
+import { bad, good } from './check-result.ts';
 
 export function isSelinuxEnforcing(dir: string = selinuxDir): boolean {
   return readFlag(join(dir, 'enforce')) === true;
@@ -13,7 +13,7 @@ export function isSelinuxEnforcing(dir: string = selinuxDir): boolean {
 export async function selinuxCheck(
   stateDir: string,
   { dir = selinuxDir, labelOf = readLabel } = {},
-): Promise<Found> {
+): Promise<CheckResult> {
   const problems: (readonly [detail: string, todo: string])[] = [];
   const firewallDir = join(stateDir, 'plugins', 'firewall');
   const rules = join(firewallDir, 'kept.nft');

@@ -2,10 +2,13 @@
 import { storageFactOf } from '../../exclusive/storage-facts.ts';
 import type { NodeApi } from '../../node-api.ts';
 import type { HostTools } from '../tools.ts';
-import type { Found } from './doctor-found.ts';
-import { good, warn } from './doctor-found.ts';
+import type { CheckResult } from './check-result.ts';
+import { good, warn } from './check-result.ts';
 
-export function snapshotsCheck(node: NodeApi, tools: Pick<HostTools, 'installCommand'>): Found {
+export function snapshotsCheck(
+  node: NodeApi,
+  tools: Pick<HostTools, 'installCommand'>,
+): CheckResult {
   const fact = storageFactOf(node, node.self);
   const rows = (fact?.storage ?? []).filter((row) => row.snapshotProblem !== undefined);
   const problems =

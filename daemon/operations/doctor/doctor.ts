@@ -11,7 +11,7 @@ import { inMiB } from '../../../crdt/mebibytes.ts';
 import { dataDiskFault, pathsOf } from '../../alerts/data-disks.ts';
 import { defaultConfig } from '../../config.ts';
 import { reasonOf } from '../../errors.ts';
-import { logPlace } from '../../alerts/log-place.ts';
+import { logLocation } from '../../alerts/log-location.ts';
 import type { NodeApi } from '../../node-api.ts';
 import type { CheckRow, DoctorAnswer } from './doctor-answers.ts';
 import type { HostRow } from '../hosts/host-answers.ts';
@@ -21,17 +21,17 @@ import { leaseChecks, leasePortOf } from './doctor-leases.ts';
 import { programsCheck } from './doctor-programs.ts';
 import { isSelinuxEnforcing, selinuxCheck } from './doctor-selinux.ts';
 import { snapshotsCheck } from './doctor-snapshots.ts';
-import type { Found } from './doctor-found.ts';
-import { bad, good, warn } from './doctor-found.ts';
+import type { CheckResult } from './check-result.ts';
+import { bad, good, warn } from './check-result.ts';
 import { define, envParam, params } from '../define.ts';
 import { findHost, runOn, selfHost } from '../find-host.ts';
 import { nodeOf, removedError } from '../member-access.ts';
 import { hostFactOf } from '../hosts/host-rows.ts';
 import type { Operation, OperationContext } from '../operation.ts';
-import { serviceTroubles } from '../services/service-troubles.ts';
+import { serviceProblems } from '../services/service-problems.ts';
 import type { HostTools } from '../tools.ts';
 
-const lookAtLog = `check the daemon log: ${logPlace}`;
+const checkLogAdvice = `check the daemon log: ${logLocation}`;
 const checkTimeoutMs = 5_000;
 const probeTimeoutMs = 1_500;
 /** Maximum number of members to probe and query. The rest of a large cluster is skipped. */
@@ -44,7 +44,7 @@ const diskFreeBytesWarn = 2 * 2 ** 30;
  */
 const sameDiskBytes = 64 * 2 ** 20;
 
-type Check = () => Promise<Found> | Found;
+type Check = () => Promise<CheckResult> | CheckResult;
 
 export function doctorOperations(tools: HostTools): readonly Operation[] {
   return [
@@ -64,13 +64,13 @@ export function doctorOperations(tools: HostTools): readonly Operation[] {
           if (host.id !== node.self.host)
             return runOn(context, host, call) as Promise<DoctorAnswer>;
         }
-        return examine(context, tools);
+        return runChecks(context, tools);
       },
     }),
   ];
 }
 
-async function examine(context: OperationContext, tools: HostTools): Promise<DoctorAnswer> {
+async function runChecks(context: OperationContext, tools: HostTools): Promise<DoctorAnswer> {
   const { node } = context;
   const checks: (readonly [string, Check])[] = [
     ['engine', () => engineCheck(context, tools)],
@@ -88,7 +88,7 @@ async function examine(context: OperationContext, tools: HostTools): Promise<Doc
       ['clock', () => clockCheck(context, node)],
       ['ports', () => portsCheck(context, node, tools)],
       ['members', () => membersCheck(context, node)],
-      ['surroundings', () => surroundingsCheck(tools)],
+      ['surroundings', () => hostProblemsCheck(tools)],
       ['snapshots', () => snapshotsCheck(node, tools)],
       ['services', () => servicesCheck(context, node)],
       ...leaseChecks(context, node, tools),
@@ -120,20 +120,20 @@ function conditionalChecks(node: NodeApi, tools: HostTools): (readonly [string, 
 }
 
 async function runCheck(context: OperationContext, name: string, check: Check): Promise<CheckRow> {
-  const late = Promise.withResolvers<Found>();
+  const late = Promise.withResolvers<CheckResult>();
   const timer = context.clock.setTimer(checkTimeoutMs, () =>
-    late.resolve(bad(`the check timed out after ${checkTimeoutMs / 1000} s`, lookAtLog)),
+    late.resolve(bad(`the check timed out after ${checkTimeoutMs / 1000} s`, checkLogAdvice)),
   );
   try {
     return { name, ...(await Promise.race([check(), late.promise])) };
   } catch (error) {
-    return { name, ...bad(reasonOf(error), lookAtLog) };
+    return { name, ...bad(reasonOf(error), checkLogAdvice) };
   } finally {
     timer.cancel();
   }
 }
 
-function clusterCheck(node: NodeApi | null): Found {
+function clusterCheck(node: NodeApi | null): CheckResult {
   if (node === null) return notInitialised;
   const removed = removedError(node);
   if (removed === null) return good(`${node.clusterName}, ${node.env}`);
@@ -145,7 +145,7 @@ const notInitialised = warn(
   'run `trellis init` or `trellis join`',
 );
 
-async function engineCheck(context: OperationContext, tools: HostTools): Promise<Found> {
+async function engineCheck(context: OperationContext, tools: HostTools): Promise<CheckResult> {
   if (context.runtime === null) return engineWithoutCluster(tools);
   const engine = await context.runtime.engine();
   if (engine.state === 'ok') {
@@ -162,27 +162,27 @@ async function engineCheck(context: OperationContext, tools: HostTools): Promise
 }
 
 /** Checks the engine with the `docker` command, because the daemon connects to it only after joining a cluster. */
-async function engineWithoutCluster(tools: HostTools): Promise<Found> {
-  const trouble = await tools.tryProgram('docker', ['version', '--format', '{{.Server.Version}}']);
-  if (trouble === null) return good('`docker version` works');
+async function engineWithoutCluster(tools: HostTools): Promise<CheckResult> {
+  const problem = await tools.tryProgram('docker', ['version', '--format', '{{.Server.Version}}']);
+  if (problem === null) return good('`docker version` works');
   return warn(
-    trouble,
+    problem,
     `start the container engine; if it is not installed: ${tools.installCommand(['dockerd'])}`,
   );
 }
 
-async function iptablesCheck(tools: HostTools): Promise<Found> {
-  const trouble = await tools.tryProgram('iptables', ['-w', '2', '-t', 'nat', '-S']);
-  if (trouble === null) return good('iptables rules are readable');
+async function iptablesCheck(tools: HostTools): Promise<CheckResult> {
+  const problem = await tools.tryProgram('iptables', ['-w', '2', '-t', 'nat', '-S']);
+  if (problem === null) return good('iptables rules are readable');
   const how = tools.installCommand(['iptables']);
   return bad(
-    trouble,
+    problem,
     `run the daemon as root with iptables installed (${how}): service names do not work without it`,
   );
 }
 
 /** Checks free disk space. The container engine may store its images on a different disk than the state directory. */
-async function diskCheck(context: OperationContext, tools: HostTools): Promise<Found> {
+async function diskCheck(context: OperationContext, tools: HostTools): Promise<CheckResult> {
   const free = tools.stateDiskFreeBytes();
   const engine = await context.runtime?.engine();
   const ofImages = engine?.dataDir === undefined ? null : tools.freeBytes(engine.dataDir);
@@ -190,21 +190,21 @@ async function diskCheck(context: OperationContext, tools: HostTools): Promise<F
   const detail = isOther
     ? `${inMiB(free)} free for state, ${inMiB(ofImages)} for images in ${engine?.dataDir}`
     : `${inMiB(free)} free for state and images`;
-  const data = await dataFound(tools);
+  const data = await describeDataDisks(tools);
   const whole = [detail, ...data.said].join('; ');
-  const todos = [...(free < defaultConfig.diskFloorBytes ? [noRoom] : []), ...data.todos];
+  const todos = [...(free < defaultConfig.diskFloorBytes ? [diskFullAdvice] : []), ...data.todos];
   if (todos.length > 0) return bad(whole, [...new Set(todos)].join('; '));
   const least = Math.min(free, ofImages ?? free);
   return least < diskFreeBytesWarn ? warn(whole, 'free up disk space for images') : good(whole);
 }
 
-const noRoom = 'free up disk space: writes are being rejected';
+const diskFullAdvice = 'free up disk space: writes are being rejected';
 
 /**
  * Describes the disks that services write to: their problems, or their free space if they are not the state directory's
  * disk.
  */
-async function dataFound(
+async function describeDataDisks(
   tools: HostTools,
 ): Promise<{ readonly said: readonly string[]; readonly todos: readonly string[] }> {
   const disks = await tools.dataDisks();
@@ -223,7 +223,7 @@ async function dataFound(
  * Warns if the cluster's recovery key is stored on this host, because anyone who can read the file can act as the
  * cluster.
  */
-function keysCheck(tools: HostTools): Found {
+function keysCheck(tools: HostTools): CheckResult {
   const files = tools.keysFiles();
   if (files.length === 0) return good('not stored on this host');
   return warn(
@@ -232,7 +232,7 @@ function keysCheck(tools: HostTools): Found {
   );
 }
 
-async function minimumsCheck(context: OperationContext, node: NodeApi): Promise<Found> {
+async function minimumsCheck(context: OperationContext, node: NodeApi): Promise<CheckResult> {
   const fact = node.fact('inventory', node.self.node)?.value as InventoryFact | undefined;
   if (fact === undefined) return warn('no inventory yet', 'run `trellis host rescan`');
   // Query the engine again, because the inventory is refreshed rarely and the engine may have been installed or removed
@@ -250,7 +250,7 @@ async function minimumsCheck(context: OperationContext, node: NodeApi): Promise<
       );
 }
 
-function stateCheck(node: NodeApi): Found {
+function stateCheck(node: NodeApi): CheckResult {
   const damages = node.damages().filter((damage) => damage.kind !== 'torn-tail');
   if (damages.length === 0) return good('state directory is intact');
   const detail = damages.map((damage) => `${damage.name}: ${damage.detail}`).join('; ');
@@ -264,7 +264,7 @@ function stateCheck(node: NodeApi): Found {
 }
 
 /** Estimates clock skew from the timestamp in each member's inventory and the age of that status fact. */
-function clockCheck(context: OperationContext, node: NodeApi): Found {
+function clockCheck(context: OperationContext, node: NodeApi): CheckResult {
   const names = new Map(node.hosts().map((host) => [host.node, host]));
   const skews = node.facts('inventory').flatMap((entry) => {
     const host = names.get(entry.owner);
@@ -286,7 +286,7 @@ async function portsCheck(
   context: OperationContext,
   node: NodeApi,
   tools: HostTools,
-): Promise<Found> {
+): Promise<CheckResult> {
   const others = node
     .hosts()
     .filter((host) => host.liveness === 'alive' && host.id !== node.self.host)
@@ -295,8 +295,8 @@ async function portsCheck(
     const fact = hostFactOf(node, host);
     if (fact === null) return [];
     return [fact.peerPort, fact.apiPort, ...leasePortOf(context, host.node)].map(async (port) => {
-      const trouble = await tools.probe(fact.advertise, port, probeTimeoutMs);
-      return trouble === null ? null : `${host.name} ${fact.advertise}:${port} (${trouble})`;
+      const problem = await tools.probe(fact.advertise, port, probeTimeoutMs);
+      return problem === null ? null : `${host.name} ${fact.advertise}:${port} (${problem})`;
     });
   });
   const closed = (await Promise.all(tries)).filter((one) => one !== null);
@@ -309,7 +309,7 @@ async function portsCheck(
  * Checks that the other members agree on which hosts are online. This requires a login, because it runs operations on
  * them.
  */
-async function membersCheck(context: OperationContext, node: NodeApi): Promise<Found> {
+async function membersCheck(context: OperationContext, node: NodeApi): Promise<CheckResult> {
   const mine = liveNames(node.hosts().map(({ name, liveness }) => ({ name, state: liveness })));
   const others = node
     .hosts()
@@ -340,7 +340,7 @@ async function membersCheck(context: OperationContext, node: NodeApi): Promise<F
 }
 
 /** Reports the host problems that alerts cover, with the same wording, even before an alert is raised. */
-function surroundingsCheck(tools: HostTools): Found {
+function hostProblemsCheck(tools: HostTools): CheckResult {
   const [first, ...others] = tools.faults();
   if (first === undefined) return good('no problems found');
   return bad(
@@ -353,8 +353,8 @@ function surroundingsCheck(tools: HostTools): Found {
  * Reports service problems with the same wording as `status`. They are only warnings, because they are not problems of
  * this host.
  */
-function servicesCheck(context: OperationContext, node: NodeApi): Found {
-  const [first, ...others] = serviceTroubles(node, context.leases);
+function servicesCheck(context: OperationContext, node: NodeApi): CheckResult {
+  const [first, ...others] = serviceProblems(node, context.leases);
   if (first === undefined) return good('all services are in their desired state or are starting');
   const more = others.length === 0 ? '' : `; and ${others.length} more`;
   return warn(`${first.text}${more}`, first.todo);

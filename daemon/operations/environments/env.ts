@@ -7,22 +7,27 @@ import { firstLevel } from '../../../crdt/levels.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { pointerOf } from '../../../crdt/document/pointer.ts';
 import { siteSettingKeys } from '../../../crdt/sites/site-settings.ts';
-import { formatWindows, noZoneWords, parseWindows, zonesOf } from '../../../crdt/window-text.ts';
+import {
+  formatWindows,
+  unknownZoneMessage,
+  parseWindows,
+  zonesOf,
+} from '../../../crdt/window-text.ts';
 import { ClusterError } from '../../errors.ts';
 import { leaseLimits, majorityOf } from '../../lease/model.ts';
-import type { FormerHost, NodeApi } from '../../node-api.ts';
+import type { RemovedHost, NodeApi } from '../../node-api.ts';
 import { isTimeZone } from '../../time-zones.ts';
 import type { EditAnswer } from '../edit-answers.ts';
 import { define, editParams, envParam, params } from '../define.ts';
 import { findHost, idPrefixCharsMin, runOn } from '../find-host.ts';
 import { setFirewall, shownFirewall } from '../firewall/policy-setting.ts';
 import { nodeOf } from '../member-access.ts';
-import { roundedSeconds } from '../time-words.ts';
+import { roundedSeconds } from '../format-time.ts';
 import { until } from '../until.ts';
 import type { EnvDetails, EnvRow, ForceVotersAnswer } from './env-answers.ts';
 import { command, leaseWorld, moveTimeLimitMs } from '../leases/lease-commands.ts';
-import type { LeaseWorld } from '../leases/lease-world.ts';
-import { holderOf, hostName } from '../leases/lease-world.ts';
+import type { LeaseWorld } from '../leases/lease-view.ts';
+import { holderOf, hostName } from '../leases/lease-view.ts';
 import { levelOfAll, raisedLevel } from './level.ts';
 import { forceCommand, lostMajority } from './lost-majority.ts';
 import type { LostMajority } from './lost-majority.ts';
@@ -175,7 +180,7 @@ async function set(context: OperationContext, given: SetGiven): Promise<EditAnsw
   const { put, warnings } = putOf(node, key, value);
   const lost = key === 'voters' ? lostMajority(leaseWorld(context, given), null) : null;
   // Changing the voters requires a quorum of the current voters.
-  const without = lost === null ? null : `there is no quorum${whenGone(lost)}`;
+  const without = lost === null ? null : `there is no quorum${lostQuorumAdvice(lost)}`;
   if (without !== null && given.wait && !given.dryRun) throw refused(node.env, without);
   // These settings are not part of a plan, so changing them must not commit other edits that have not been applied yet.
   const noPlan = ['frozen', 'window', ...siteSettingKeys].includes(key) && isPlanStale(node);
@@ -193,7 +198,7 @@ async function set(context: OperationContext, given: SetGiven): Promise<EditAnsw
   return { ...answer, warnings: notes };
 }
 
-function whenGone(lost: LostMajority): string {
+function lostQuorumAdvice(lost: LostMajority): string {
   return `; bring the offline voters back online or, if they are permanently lost, run \`${forceCommand(lost)}\``;
 }
 
@@ -225,7 +230,7 @@ function putOf(
         warnings: [],
       };
     case 'window':
-      return { put: put('window', windowOf(value.join(' '))), warnings: [] };
+      return { put: put('window', parseWindowSetting(value.join(' '))), warnings: [] };
     case 'acme.email':
     case 'acme.directory':
     case 'acme.profile':
@@ -236,13 +241,14 @@ function putOf(
 }
 
 /** Parses and normalizes a maintenance window. Returns null for 'off'. */
-function windowOf(text: string): string | null {
+function parseWindowSetting(text: string): string | null {
   if (text === 'off') return null;
   const spans = parseWindows(text);
-  const strange = zonesOf(text).find((zone) => !isTimeZone(zone));
+  const unknownZone = zonesOf(text).find((zone) => !isTimeZone(zone));
   if ('fault' in spans)
     throw new ClusterError('INVALID', { reason: `window ${spans.fault}; use 'off' for no window` });
-  if (strange !== undefined) throw new ClusterError('INVALID', { reason: noZoneWords(strange) });
+  if (unknownZone !== undefined)
+    throw new ClusterError('INVALID', { reason: unknownZoneMessage(unknownZone) });
   return formatWindows(spans);
 }
 
@@ -259,15 +265,15 @@ async function waitForVoters(
   wanted: readonly string[],
   timeoutMs: number,
 ): Promise<void> {
-  let said = '';
+  let lastReported = '';
   await until(context, {
     timeoutMs,
     check: () => {
       const world = leaseWorld(context, {});
       const names = quorumOf(world).voters.map(({ host }) => host);
       const words = `current voters: ${names.join(', ')}`;
-      if (words !== said) context.progress(words);
-      said = words;
+      if (words !== lastReported) context.progress(words);
+      lastReported = words;
       const all = wanted.map((id) => hostName(world, id));
       return all.length === names.length && all.every((name) => names.includes(name)) ? true : null;
     },
@@ -343,7 +349,7 @@ async function forceVoters(
  * Returns the voters that were removed from the cluster. They count as voters until they are replaced, although no
  * guard communicates with them.
  */
-function removedVoters(world: LeaseWorld): readonly FormerHost[] {
+function removedVoters(world: LeaseWorld): readonly RemovedHost[] {
   return votersOf(world)
     .filter((id) => !world.hosts.has(id))
     .map((id) => ({ id, name: hostName(world, id) }));
@@ -352,7 +358,7 @@ function removedVoters(world: LeaseWorld): readonly FormerHost[] {
 function survivorsOf(
   node: NodeApi,
   words: readonly string[],
-  removed: readonly FormerHost[],
+  removed: readonly RemovedHost[],
 ): readonly HostView[] {
   const hosts = namesIn(words).map((name) => {
     const gone = removedAs(node, name, removed);
@@ -366,18 +372,22 @@ function survivorsOf(
 function deadOf(
   node: NodeApi,
   words: readonly string[],
-  removed: readonly FormerHost[],
-): readonly FormerHost[] {
+  removed: readonly RemovedHost[],
+): readonly RemovedHost[] {
   const named = namesIn(words).map(
-    (name): FormerHost => removedAs(node, name, removed) ?? findHost(node, name),
+    (name): RemovedHost => removedAs(node, name, removed) ?? findHost(node, name),
   );
   return distinct([...named, ...removed]);
 }
 
 /** Finds a removed host by name or ID prefix. A current member with the same name takes precedence. */
-function removedAs(node: NodeApi, name: string, removed: readonly FormerHost[]): FormerHost | null {
+function removedAs(
+  node: NodeApi,
+  name: string,
+  removed: readonly RemovedHost[],
+): RemovedHost | null {
   if (node.hosts().some((host) => host.name === name)) return null;
-  const isMeant = (one: FormerHost): boolean =>
+  const isMeant = (one: RemovedHost): boolean =>
     one.name === name || (name.length >= idPrefixCharsMin && one.id.startsWith(name));
   return removed.find(isMeant) ?? null;
 }

@@ -7,7 +7,7 @@ import type { HostId } from '../../../crdt/ids.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { majorityOf } from '../../lease/model.ts';
 import { voterCount } from '../../lease/chain/voters.ts';
-import type { LeaseWorld } from '../leases/lease-world.ts';
+import type { LeaseWorld } from '../leases/lease-view.ts';
 import { quorumOf, votersOf } from './quorum.ts';
 
 export interface LostMajority {
@@ -50,7 +50,7 @@ export function forceCommand({ survivors, dead }: LostMajority): string {
  * Formats the commands that permanently remove a dead host, replacing the voters first if the host is needed for a
  * quorum.
  */
-export function removalOf(world: LeaseWorld, name: string): string {
+export function hostRemovalAdvice(world: LeaseWorld, name: string): string {
   const remove = `\`trellis host remove ${name}\``;
   const host = [...world.hosts.values()].find((one) => one.name === name);
   const lost = host === undefined ? null : lostMajority(world, host.id);
@@ -58,7 +58,7 @@ export function removalOf(world: LeaseWorld, name: string): string {
 }
 
 /** Returns advice for restoring a lost quorum, or null if there is a quorum. */
-export function remedyOf(world: LeaseWorld): string | null {
+export function quorumAdvice(world: LeaseWorld): string | null {
   const lost = lostMajority(world, null);
   if (lost === null) return null;
   const voters = votersOf(world);

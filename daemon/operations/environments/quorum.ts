@@ -3,8 +3,8 @@ import type { HostId } from '../../../crdt/ids.ts';
 import { majorityOf } from '../../lease/model.ts';
 import type { VoterConfig } from '../../lease/model.ts';
 import type { QuorumAnswer, VoterRow } from '../leases/lease-answers.ts';
-import type { LeaseWorld } from '../leases/lease-world.ts';
-import { hostName } from '../leases/lease-world.ts';
+import type { LeaseWorld } from '../leases/lease-view.ts';
+import { hostName } from '../leases/lease-view.ts';
 
 export function quorumOf(world: LeaseWorld): QuorumAnswer {
   const config = newestConfig(world);
@@ -28,7 +28,12 @@ export function quorumOf(world: LeaseWorld): QuorumAnswer {
     hasQuorum,
     needed,
     survives,
-    ifOneMoreGoes: whatIsLost({ mode, survives, names: answering.map(({ host }) => host), size }),
+    ifOneMoreGoes: describeFaultTolerance({
+      mode,
+      survives,
+      names: answering.map(({ host }) => host),
+      size,
+    }),
     note:
       world.status === null
         ? "this host's guard is not responding: the information comes from other hosts"
@@ -81,9 +86,10 @@ function isConfig(value: unknown): value is VoterConfig {
   );
 }
 
-const stops = 'exclusive services cannot fail over, and they stop when their leases expire';
+const noQuorumEffect =
+  'exclusive services cannot fail over, and they stop when their leases expire';
 
-function whatIsLost(quorum: {
+function describeFaultTolerance(quorum: {
   mode: QuorumAnswer['mode'];
   survives: number;
   names: readonly string[];
@@ -95,15 +101,16 @@ function whatIsLost(quorum: {
       return 'no voters are known yet: exclusive services cannot start';
     case 'single':
       return survives < 0
-        ? `the only voter is not responding: ${stops}`
-        : `${names[0]} is the only voter: if it fails, ${stops}`;
+        ? `the only voter is not responding: ${noQuorumEffect}`
+        : `${names[0]} is the only voter: if it fails, ${noQuorumEffect}`;
     case 'pair':
       return survives < 0
         ? 'at least one of the two voters is unreachable: a voter keeps the leases that it holds, but there is no failover until both are online or an operator forces it'
         : 'if one of the two voters fails, the other keeps its leases, but there is no failover until both are online or an operator forces it';
     case 'majority':
-      if (survives < 0) return `no quorum among the ${quorum.size} voters: ${stops}`;
-      if (survives === 0) return `if any of ${names.join(', ')} fails, quorum is lost: ${stops}`;
+      if (survives < 0) return `no quorum among the ${quorum.size} voters: ${noQuorumEffect}`;
+      if (survives === 0)
+        return `if any of ${names.join(', ')} fails, quorum is lost: ${noQuorumEffect}`;
       return `quorum OK: tolerates ${survives === 1 ? '1 more voter failure' : `${survives} more voter failures`}`;
   }
 }

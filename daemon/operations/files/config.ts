@@ -3,7 +3,7 @@
  * set it.
  */
 import { z } from 'zod';
-import { textOfValue } from '../../../crdt/files/model.ts';
+import { effectiveValue } from '../../../crdt/files/model.ts';
 import type { ConfigValue } from '../../../crdt/files/model.ts';
 import { ownPointer } from '../../../crdt/kinds/value.ts';
 import { ClusterError } from '../../errors.ts';
@@ -14,8 +14,8 @@ import { rowOf } from '../history/past-edits.ts';
 import { envDoc, nodeOf } from '../member-access.ts';
 import type { Operation } from '../operation.ts';
 import { changeCommon, changeShape, nowParam } from '../services/service-change.ts';
-import { takeTurns } from '../turns.ts';
-import { editGiven, valueParam } from './file-edits.ts';
+import { createYielder } from '../yielding.ts';
+import { editValueOrFile, valueParam } from './file-edits.ts';
 import type { ValueRow } from './files-answers.ts';
 
 const nameParam = z.string().min(1).max(128);
@@ -60,7 +60,7 @@ export const configOperations: readonly Operation[] = [
       const put = { object: value.id, pointer: ownPointer, value: given.text };
       const puts = value.own === given.text ? [] : [put];
       const message = `set value ${value.name}`;
-      return editGiven(context, given, { message, puts, of: { values: [value] } });
+      return editValueOrFile(context, given, { message, puts, of: { values: [value] } });
     },
   }),
   define({
@@ -71,7 +71,7 @@ export const configOperations: readonly Operation[] = [
     params: params({ name: nameParam, ...changeShape, now: nowParam }),
     run: (context, given) => {
       const { own, ...value } = findValue(nodeOf(context, given), given.name);
-      if (own !== undefined && textOfValue(value) === undefined)
+      if (own !== undefined && effectiveValue(value) === undefined)
         throw new ClusterError('CONFLICT', {
           reason: `${value.name} is required and has no default`,
           todo: `set a different value with \`trellis config set ${value.name} VALUE\``,
@@ -79,7 +79,7 @@ export const configOperations: readonly Operation[] = [
       const puts =
         own === undefined ? [] : [{ object: value.id, pointer: ownPointer, value: null }];
       const message = `unset value ${value.name}`;
-      return editGiven(context, given, { message, puts, of: { values: [value] } });
+      return editValueOrFile(context, given, { message, puts, of: { values: [value] } });
     },
   }),
 ];
@@ -95,7 +95,7 @@ async function rowsOf(node: NodeApi, values: readonly ConfigValue[]): Promise<Va
   const inputs = node.planInputs();
   return values.map((value) => ({
     name: value.name,
-    value: textOfValue(value) ?? null,
+    value: effectiveValue(value) ?? null,
     from: originOf(value),
     default: value.default ?? null,
     description: value.description ?? '',
@@ -108,7 +108,7 @@ async function rowsOf(node: NodeApi, values: readonly ConfigValue[]): Promise<Va
 function originOf(value: ConfigValue): ValueRow['from'] {
   if (value.own !== undefined) return 'environment';
   if (value.default !== undefined) return 'default';
-  return textOfValue(value) === null ? 'unset' : 'missing';
+  return effectiveValue(value) === null ? 'unset' : 'missing';
 }
 
 /**
@@ -127,7 +127,7 @@ async function settersOf(
     }),
   );
   const found = new Map<string, ValueRow['setBy']>();
-  const turn = takeTurns();
+  const turn = createYielder();
   for (const edit of node.past.edits()) {
     if (open.size === 0) break;
     if (edit.doc !== envDoc(node)) continue;

@@ -2,12 +2,12 @@
 import { z } from 'zod';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import type { DesiredFile } from '../../../crdt/file/desired-file.ts';
-import { textOfValue } from '../../../crdt/files/model.ts';
-import type { Given } from '../../../crdt/files/model.ts';
+import { effectiveValue } from '../../../crdt/files/model.ts';
+import type { ResolvedInputs } from '../../../crdt/files/model.ts';
 import type { ObjectId } from '../../../crdt/ids.ts';
 import type { FileSpec } from '../../../crdt/kinds/file.ts';
 import { isFileLeaf, objectToLeaves } from '../../../crdt/kinds/object.ts';
-import { ownPointer, valueFault } from '../../../crdt/kinds/value.ts';
+import { ownPointer, valueError } from '../../../crdt/kinds/value.ts';
 import { withMore } from '../../../crdt/listed.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import type { Service } from '../../../crdt/objects.ts';
@@ -21,17 +21,17 @@ import type { OperationContext } from '../operation.ts';
 import { viewAfter } from '../planning/plan-after.ts';
 import { changeServices } from '../services/service-change.ts';
 import type { Change } from '../services/service-change.ts';
-import { waitForHostFiles } from './waiting.ts';
+import { waitForHostFiles } from './wait-for-files.ts';
 
 const faultsNamedMax = 5;
 
 export const valueParam = z.string().check((context) => {
-  const fault = valueFault(context.value);
+  const fault = valueError(context.value);
   if (fault !== null) context.issues.push({ code: 'custom', message: fault, input: context.value });
 });
 
 /** Returns the reasons why an edit would newly prevent some host from rendering its files, or '' if there are none. */
-export function newFileFaults(node: NodeApi, after: EnvView): string {
+export function newFileErrors(node: NodeApi, after: EnvView): string {
   const now = node.envView();
   if ([now, after].every((view) => view.values.size + view.configFiles.size === 0)) return '';
   const faults = fileWarnings(node.planInputs({ view: after, without: null }));
@@ -57,7 +57,10 @@ export function setPuts(
 }
 
 /** Returns the services in the active plan whose values and files match `isMeant`. */
-function servicesWith(node: NodeApi, isMeant: (given: Given) => boolean): readonly Service[] {
+function servicesWith(
+  node: NodeApi,
+  isMeant: (given: ResolvedInputs) => boolean,
+): readonly Service[] {
   const planned = node.committedPlan()?.inputs.services ?? [];
   return planned.filter(({ given }) => given !== undefined && isMeant(given));
 }
@@ -82,7 +85,7 @@ export function usersIn(
 }
 
 /** Writes one change to a value or file. `wait` and `now` apply to the services that use it. Fails with INVALID. */
-export async function editGiven(
+export async function editValueOrFile(
   context: OperationContext,
   given: Change,
   edit: {
@@ -93,7 +96,7 @@ export async function editGiven(
 ): Promise<EditAnswer> {
   const node = nodeOf(context, given);
   const after = viewAfter(node, edit.puts);
-  const reason = newFileFaults(node, after);
+  const reason = newFileErrors(node, after);
   if (reason !== '') throw new ClusterError('INVALID', { reason });
   const services = usersIn(node, edit.of).flatMap((name) => after.services.get(name) ?? []);
   const change = { services, message: edit.message, also: edit.puts };
@@ -105,9 +108,9 @@ export async function editGiven(
 }
 
 /** Builds the writes that make a file object match the given spec. */
-export function filePuts(node: NodeApi, object: ObjectId, said: FileSpec): readonly LeafPut[] {
+export function filePuts(node: NodeApi, object: ObjectId, spec: FileSpec): readonly LeafPut[] {
   const now = node.reader(envDoc(node)).leaves(object);
-  const wanted = objectToLeaves('file', said);
+  const wanted = objectToLeaves('file', spec);
   return [...new Set([...now.keys(), ...wanted.keys()])]
     .filter((pointer) => isFileLeaf('file', pointer))
     .filter((pointer) => !isSameValue(now.get(pointer) ?? null, wanted.get(pointer) ?? null))
@@ -124,11 +127,11 @@ export function asPlanned(node: NodeApi, service: Service): Service {
  * Builds the writes that restore the values and files of a previous service spec. This affects every service that uses
  * them.
  */
-export function formerPuts(node: NodeApi, { given }: Service): readonly LeafPut[] {
+export function restorePreviousPuts(node: NodeApi, { given }: Service): readonly LeafPut[] {
   const { values, configFiles } = node.envView();
   const ofValues = (given?.values ?? []).flatMap(([name, text]): LeafPut[] => {
     const now = values.get(name);
-    if (now === undefined || textOfValue(now) === text) return [];
+    if (now === undefined || effectiveValue(now) === text) return [];
     return [{ object: now.id, pointer: ownPointer, value: text === now.default ? null : text }];
   });
   const ofFiles = (given?.files ?? []).flatMap((former) => {

@@ -6,15 +6,15 @@ import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import { pointerOf } from '../../../crdt/document/pointer.ts';
 import { hasBody } from '../../../crdt/files/model.ts';
 import type { ConfigFile, FileBody } from '../../../crdt/files/model.ts';
-import { fileNameFault } from '../../../crdt/files/names.ts';
-import { meantBy } from '../../../crdt/files/references.ts';
+import { fileNameError } from '../../../crdt/files/names.ts';
+import { resolveName } from '../../../crdt/files/references.ts';
 import type { Hash } from '../../../crdt/ids.ts';
-import { inlineFault } from '../../../crdt/kinds/file-body.ts';
+import { inlineError } from '../../../crdt/kinds/file-body.ts';
 import { commandSource, objectToLeaves } from '../../../crdt/kinds/object.ts';
 import { ClusterError } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
-import { contentOf } from '../../plan/files/fill-files.ts';
-import { Supply } from '../../plan/files/given.ts';
+import { contentOf } from '../../plan/files/file-content.ts';
+import { ValueResolver } from '../../plan/files/resolve-values.ts';
 import { namesIn } from '../../plan/files/liquid.ts';
 import { define, envParam, params } from '../define.ts';
 import { findHost } from '../find-host.ts';
@@ -23,7 +23,7 @@ import { objectIds } from '../object-ids.ts';
 import type { Operation, OperationContext } from '../operation.ts';
 import { changeCommon, changeShape, nowParam } from '../services/service-change.ts';
 import { configOperations } from './config.ts';
-import { editGiven } from './file-edits.ts';
+import { editValueOrFile } from './file-edits.ts';
 import type { FileDetails, FileRow, FileText } from './files-answers.ts';
 
 const nameParam = z.string().min(1).max(63);
@@ -75,7 +75,7 @@ export const filesOperations: readonly Operation[] = [
       const { name } = given;
       const puts = bodyPuts(context, name, bodyOf(nodeOf(context, given), given));
       const of = { configFiles: [{ name }] };
-      return editGiven(context, given, { message: `put file ${name}`, puts, of });
+      return editValueOrFile(context, given, { message: `put file ${name}`, puts, of });
     },
   }),
 ];
@@ -91,7 +91,7 @@ function rowsOf(node: NodeApi, files: readonly ConfigFile[]): FileRow[] {
     const { name, variants = [], onChange, drift, mode, owner, path, role = '', source } = file;
     return {
       name,
-      kind: hasBody(file) ? textOf(file).kind : null,
+      kind: hasBody(file) ? toFileText(file).kind : null,
       variants: variants.length,
       onChange,
       drift,
@@ -104,7 +104,7 @@ function rowsOf(node: NodeApi, files: readonly ConfigFile[]): FileRow[] {
   });
 }
 
-function textOf({ template, content, blob }: FileBody): FileText {
+function toFileText({ template, content, blob }: FileBody): FileText {
   const kind = template === undefined ? 'content' : 'template';
   return { kind, text: template ?? content ?? null, blob: blob ?? null };
 }
@@ -118,13 +118,13 @@ function detailsOf(
   if (file === undefined)
     throw new ClusterError('NOT_FOUND', { kind: 'file', name, list: 'trellis file ls' });
   const texts = [
-    ...(file.variants ?? []).map((one) => ({ ...textOf(one), when: one.when })),
-    ...(hasBody(file) ? [{ ...textOf(file), when: null }] : []),
+    ...(file.variants ?? []).map((one) => ({ ...toFileText(one), when: one.when })),
+    ...(hasBody(file) ? [{ ...toFileText(file), when: null }] : []),
   ];
   const details = { ...rowsOf(node, [file])[0]!, texts };
   if (host === undefined) return details;
   const { name: hostName, meta } = findHost(node, host);
-  const given = new Supply(node.planInputs()).forFile(name);
+  const given = new ValueResolver(node.planInputs()).forFile(name);
   const content =
     'lack' in given
       ? { fault: given.lack }
@@ -149,7 +149,7 @@ function bodyOf(node: NodeApi, { name, text, blob, as }: NewBody): FileBody {
   const refuse = (reason: string): never => {
     throw new ClusterError('INVALID', { reason });
   };
-  const nameFault = fileNameFault(name);
+  const nameFault = fileNameError(name);
   if (nameFault !== null) refuse(`a file name ${nameFault}`);
   if ((text === undefined) === (blob === undefined))
     refuse('exactly one of text and blob is required');
@@ -161,15 +161,15 @@ function bodyOf(node: NodeApi, { name, text, blob, as }: NewBody): FileBody {
           `${name} is a template, which must be text of at most 64 kB; add --as content to store it as plain content`,
         )
       : { blob: blob as Hash };
-  const fault = inlineFault(text);
+  const fault = inlineError(text);
   if (fault !== null) refuse(`the text ${fault}`);
   if (!isTemplate) return { content: text };
-  const wrong = templateFault(node, text);
+  const wrong = templateError(node, text);
   return wrong === null ? { template: text } : refuse(`template ${name}, ${wrong}`);
 }
 
 /** Validates a template's syntax and references, even if nothing uses the file yet. */
-function templateFault(node: NodeApi, template: string): string | null {
+function templateError(node: NodeApi, template: string): string | null {
   const found = namesIn(template);
   if ('fault' in found) return found.fault;
   const { values, services } = node.envView();
@@ -180,7 +180,7 @@ function templateFault(node: NodeApi, template: string): string | null {
     ),
   };
   for (const { parts, line } of found.names) {
-    const meant = meantBy(parts, known);
+    const meant = resolveName(parts, known);
     if ('fault' in meant) return `line ${line}: ${meant.fault}`;
   }
   return null;

@@ -2,7 +2,7 @@
  * Response types for the firewall, shared with the CLI's views. These are a stable API: add fields, but never change or
  * remove one.
  */
-import type { FirewallReport, Kept } from '../../../plugins/firewall/report-shapes.ts';
+import type { FirewallReport, Kept } from '../../../plugins/firewall/report-types.ts';
 import type { EditAnswer } from '../edit-answers.ts';
 
 export interface FirewallAnswer extends FirewallReport {

@@ -13,7 +13,7 @@ import { firewallLevel, firstLevel } from '../../../crdt/levels.ts';
 import type { DesiredFirewall } from '../../../plugins/firewall-api.ts';
 import { firewallName } from '../../../plugins/firewall/plugin.ts';
 import type { RunningFirewall } from '../../../plugins/firewall/plugin.ts';
-import type { FirewallReport } from '../../../plugins/firewall/report-shapes.ts';
+import type { FirewallReport } from '../../../plugins/firewall/report-types.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { firewallOf } from '../../plan/firewall/render-firewall.ts';
 import { define, editParams, envParam, params } from '../define.ts';
@@ -24,7 +24,7 @@ import type { Operation } from '../operation.ts';
 import type { HostTools } from '../tools.ts';
 import type { FirewallAnswer, FirewallKeptAnswer } from './firewall-answers.ts';
 import { setHostPort } from './host-ports.ts';
-import { askFirewall } from './own-firewall.ts';
+import { queryFirewall } from './query-firewall.ts';
 
 const hostParam = { host: z.string().max(64).optional() };
 const portParams = {
@@ -37,7 +37,7 @@ const portParams = {
 export function firewallOperations(tools: HostTools): readonly Operation[] {
   const plugin = (): RunningFirewall => tools.plugin(firewallName) as RunningFirewall;
   const neverClosed = (): Promise<readonly number[]> =>
-    askFirewall(tools, (one) => one.neverClosed());
+    queryFirewall(tools, (one) => one.neverClosed());
   return [
     define({
       group: 'firewall',
@@ -106,7 +106,7 @@ async function show(
   const report =
     supposed === undefined
       ? ((await plugin.describe()) ?? withoutRules(node))
-      : await plugin.suppose(supposedFirewall(node, supposed));
+      : await plugin.suppose(previewFirewall(node, supposed));
   return { host: selfHost(node).name, policy: supposed ?? policy, hosts, ...report };
 }
 
@@ -121,7 +121,7 @@ function withoutRules(node: NodeApi): FirewallReport {
   return { state: 'none', reason, rows: [], refused: [], others: [] };
 }
 
-function supposedFirewall(node: NodeApi, policy: FirewallPolicy): DesiredFirewall {
+function previewFirewall(node: NodeApi, policy: FirewallPolicy): DesiredFirewall {
   const { firewall = firewallDefaults, addresses } = node.envView();
   const running = liveInstances(node).map(({ host, fact: { service, slot } }) => ({
     serviceName: service,

@@ -1,5 +1,5 @@
 /** `trellis firewall allow | close`: operators' rules for ports that Trellis does not manage. */
-import { networkWords, readNetwork } from '../../../crdt/addresses/networks.ts';
+import { networkHint, readNetwork } from '../../../crdt/addresses/networks.ts';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import {
   firewallDefaults,
@@ -104,7 +104,7 @@ function networksOf(words: readonly string[]): readonly string[] {
   const networks = typed.map((word) => {
     const network = readNetwork(word);
     if (network === null)
-      throw invalid(`--from must be ${networkWords}, not ${JSON.stringify(word)}`);
+      throw invalid(`--from must be ${networkHint}, not ${JSON.stringify(word)}`);
     return network;
   });
   if (networks.length > portNetworksMax)
@@ -116,12 +116,12 @@ function networksOf(words: readonly string[]): readonly string[] {
 function staysOpen(
   node: NodeApi,
   range: PortRange,
-  said: readonly PortSetting[],
+  rules: readonly PortSetting[],
   neverClosed: readonly number[],
 ): readonly string[] {
   const has = (protocol: string, port: number): boolean =>
     protocol === range.protocol && range.first <= port && port <= range.last;
-  const wider = said.filter(
+  const wider = rules.filter(
     (one) =>
       one.from !== false &&
       portRangeText(one) !== portRangeText(range) &&

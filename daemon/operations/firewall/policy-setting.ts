@@ -86,7 +86,9 @@ async function consequencesOf(
   const lines: string[] = [];
   for (let at = 0; at < Math.min(all.length, askedMax); at += askedAtOnce) {
     const some = all.slice(at, at + askedAtOnce);
-    lines.push(...(await Promise.all(some.map((host) => linesOf(context, host, policy)))).flat());
+    lines.push(
+      ...(await Promise.all(some.map((host) => previewHost(context, host, policy)))).flat(),
+    );
   }
   if (policy === 'closed')
     lines.push(
@@ -98,7 +100,7 @@ async function consequencesOf(
     : lines;
 }
 
-async function linesOf(
+async function previewHost(
   context: OperationContext,
   host: HostView,
   policy: FirewallPolicy,

@@ -1,5 +1,5 @@
 /** `trellis conflicts ls` and `trellis conflicts pick`: list and resolve conflicts between concurrent edits. */
-import { hideInLeaf } from '../../../crdt/file/hidden-text.ts';
+import { hideInLeaf } from '../../../crdt/file/redaction.ts';
 import { z } from 'zod';
 import { equalLeaves } from '../../../crdt/document/pointer.ts';
 import type { ObjectId } from '../../../crdt/ids.ts';
@@ -11,7 +11,7 @@ import type { EditAnswer } from '../edit-answers.ts';
 import { openChoices, otherEnd } from './conflict-ranges.ts';
 import type { OpenChoice } from './conflict-ranges.ts';
 import { define, editParams, envParam, params } from '../define.ts';
-import { isoOf } from '../time-words.ts';
+import { isoOf } from '../format-time.ts';
 import { nodeOf } from '../member-access.ts';
 import type { Operation, OperationContext } from '../operation.ts';
 import { editAndPlan } from '../planning/planning.ts';
@@ -98,7 +98,7 @@ async function pick(
     fields.length === 1 && first !== undefined ? otherEnd(first, node.reader(doc)) : [];
   const edit = {
     message: `pick ${shown} for ${subject} ${pointer}`.slice(0, 500),
-    puts: [...puts, ...others, ...settleTwins(entry, chosen.value)],
+    puts: [...puts, ...others, ...resolveDuplicateNames(entry, chosen.value)],
     picks: fields.map(({ id }) => id),
   };
   return editAndPlan(context, given, edit, entry.doc);
@@ -154,7 +154,7 @@ function jsonOf(text: string): LeafValue | undefined {
  * nothing refers to it anymore. The chosen one is kept, even if another operator concurrently deleted it or chose the
  * other.
  */
-function settleTwins(entry: ConflictEntry, kept: LeafValue): LeafPut[] {
+function resolveDuplicateNames(entry: ConflictEntry, kept: LeafValue): LeafPut[] {
   if (entry.object !== 'names') return [];
   const ids = new Set(entry.values.map(({ value }) => value));
   return [...ids]

@@ -25,7 +25,7 @@ export function changesOf(
   const gone = removedSince(reader, written);
   const stands = ({ object, pointer, value }: PastChange): boolean =>
     equalLeaves(reader.leaf(object, pointer), value) && !gone.has(object);
-  const all = written.filter(isTold);
+  const all = written.filter(isVisibleChange);
   const shown = all.filter(concerns).slice(0, changesShownMax);
   return {
     changes: shown.map((change) => ({
@@ -58,7 +58,7 @@ function isRemoval({ pointer, value }: LeafPut): boolean {
 }
 
 /** Whether a write is shown as a change. Writes that only identify the object or repeat the previous value are not. */
-function isTold({ object, pointer, value, before }: PastChange): boolean {
+function isVisibleChange({ object, pointer, value, before }: PastChange): boolean {
   if (isInternal({ object, pointer })) return false;
   if (before === null && (pointer === '/name' || pointer === '/source')) return false;
   return before === undefined || !equalLeaves(before, value);

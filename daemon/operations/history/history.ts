@@ -16,8 +16,8 @@ import type { Operation } from '../operation.ts';
 import { findEdit, hashCharsMin, hashPattern, rowOf } from './past-edits.ts';
 import { subjectsOf } from './subjects.ts';
 import type { Subjects } from './subjects.ts';
-import { canTakeBack } from './take-back.ts';
-import { takeTurns } from '../turns.ts';
+import { canRevert } from './revert-edit.ts';
+import { createYielder } from '../yielding.ts';
 import { undoOperation } from './undo.ts';
 
 const entriesMax = 10_000;
@@ -26,7 +26,7 @@ const valuedEntriesMax = 500;
 
 type Field = Pick<LeafPut, 'object' | 'pointer'>;
 
-interface Asked {
+interface HistoryParams {
   readonly path?: string | undefined;
   readonly object?: string | undefined;
   readonly values: boolean;
@@ -58,7 +58,7 @@ export const historyOperations: readonly Operation[] = [
   undoOperation,
 ];
 
-async function list(node: NodeApi, given: Asked): Promise<HistoryRow[]> {
+async function list(node: NodeApi, given: HistoryParams): Promise<HistoryRow[]> {
   const { values, max } = given;
   if (values && max > valuedEntriesMax)
     throw new ClusterError('INVALID', {
@@ -67,7 +67,7 @@ async function list(node: NodeApi, given: Asked): Promise<HistoryRow[]> {
   const isPlain = !values && given.object === undefined && given.path === undefined;
   const subjects = isPlain ? null : await subjectsOf(node);
   const filter = subjects === null ? null : filterOf(node, subjects, given);
-  const turn = takeTurns();
+  const turn = createYielder();
   const rows: HistoryRow[] = [];
   for (const edit of editsBefore(node, given.before)) {
     if (rows.length >= max) break;
@@ -80,8 +80,8 @@ async function list(node: NodeApi, given: Asked): Promise<HistoryRow[]> {
       rows.push(row);
       continue;
     }
-    const told = changesOf(node, subjects, edit, filter?.concerns);
-    rows.push({ ...row, ...told, isUndoable: told.standing > 0 && canTakeBack(node, edit) });
+    const details = changesOf(node, subjects, edit, filter?.concerns);
+    rows.push({ ...row, ...details, isUndoable: details.standing > 0 && canRevert(node, edit) });
   }
   return rows;
 }
@@ -104,7 +104,11 @@ interface Filter {
 }
 
 /** Builds the filter for the requested object and path, or returns null if neither was given. */
-function filterOf(node: NodeApi, subjects: Subjects, { object, path }: Asked): Filter | null {
+function filterOf(
+  node: NodeApi,
+  subjects: Subjects,
+  { object, path }: HistoryParams,
+): Filter | null {
   if (object === undefined && path === undefined) return null;
   const subject = object === undefined ? null : subjects.find(object);
   const prefix = path === undefined ? null : prefixOf(node, path);

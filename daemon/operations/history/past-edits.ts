@@ -2,8 +2,8 @@
 import { ClusterError } from '../../errors.ts';
 import type { NodeApi, PastEdit } from '../../node-api.ts';
 import type { HistoryRow } from './history-answers.ts';
-import { isoOf } from '../time-words.ts';
-import { partOf } from '../edit-pieces.ts';
+import { isoOf } from '../format-time.ts';
+import { parsePartMessage } from '../edit-pieces.ts';
 
 export const hashCharsMin = 4;
 export const hashPattern = /^[0-9a-f]+$/;
@@ -27,15 +27,15 @@ export function rowOf(node: NodeApi, edit: PastEdit): HistoryRow {
 }
 
 /** Returns all parts of the edit in order, or just the edit itself if it was not split. */
-export function piecesWith(node: NodeApi, edit: PastEdit): readonly PastEdit[] {
-  const part = partOf(edit.message);
+export function allPartsOf(node: NodeApi, edit: PastEdit): readonly PastEdit[] {
+  const part = parsePartMessage(edit.message);
   if (part === null) return [edit];
   // First filter out anything else that the session wrote between the parts, so that the parts are adjacent.
   const pieces = node.past
     .edits()
     .filter(({ doc, session }) => doc === edit.doc && session === edit.session)
     .flatMap((one) => {
-      const { text, count, number = 0 } = partOf(one.message) ?? {};
+      const { text, count, number = 0 } = parsePartMessage(one.message) ?? {};
       return text === part.text && count === part.count ? [{ one, number }] : [];
     })
     .toSorted((a, b) => a.one.seq - b.one.seq);

@@ -11,7 +11,7 @@ import type { RosterSession } from '../../trust/roster-access.ts';
 import type { ChangeRow, RevertAnswer } from './history-answers.ts';
 import { define, params, waitParams } from '../define.ts';
 import { envDoc, nodeOf } from '../member-access.ts';
-import { isoOf } from '../time-words.ts';
+import { isoOf } from '../format-time.ts';
 import { clusterOf } from '../cluster/lifecycle.ts';
 import type { ClusterAccess, Lifecycle } from '../cluster/lifecycle.ts';
 import type { Operation, OperationContext } from '../operation.ts';
@@ -48,8 +48,9 @@ export function revertOperation(lifecycle: Lifecycle): Operation {
       const changes = revertible(all, node.reader(envDoc(node)), node.envView());
       const kept = all.length - changes.length;
       const rows = changes.map((change) => changeRow(node, change, meant));
-      const told = request.dryRun ? { dryRun: true as const } : {};
-      if (changes.length === 0) return { hash: null, changed: 0, changes: rows, kept, ...told };
+      const dryRunFlag = request.dryRun ? { dryRun: true as const } : {};
+      if (changes.length === 0)
+        return { hash: null, changed: 0, changes: rows, kept, ...dryRunFlag };
       const answer = await editAndPlan(context, request, {
         message: `revert changes by ${request.name}`,
         puts: changes.map(({ object, pointer, before }) => ({ object, pointer, value: before })),
@@ -59,7 +60,7 @@ export function revertOperation(lifecycle: Lifecycle): Operation {
   });
 }
 
-interface Meant {
+interface LoginSelector {
   readonly name: string;
   readonly host?: string | undefined;
   readonly login?: string | undefined;
@@ -74,7 +75,7 @@ interface Meant {
 function sessionsOf(
   { roster, node }: ClusterAccess,
   { caller }: OperationContext,
-  { name, host, login, dryRun }: Meant,
+  { name, host, login, dryRun }: LoginSelector,
 ): ReadonlyMap<SessionId, RosterSession> {
   const keys = new Set(
     roster.operatorsEver().flatMap((one) => (one.name === name ? [hex(one.publicKey)] : [])),
@@ -136,8 +137,8 @@ function changeRow(
   const host = sessions.get(session)?.host ?? '';
   return {
     field: `${typeof name === 'string' ? name : object}${pointer}`,
-    now: textOf(now),
-    before: textOf(before),
+    now: formatValue(now),
+    before: formatValue(before),
     at: isoOf(atWallMs),
     host: hostNames(node).get(host) ?? host.slice(0, 12),
     login: session.slice(0, 8),
@@ -145,6 +146,6 @@ function changeRow(
 }
 
 /** Formats a field's value as text, or returns null if it is not set. */
-function textOf(value: LeafValue): string | null {
+function formatValue(value: LeafValue): string | null {
   return value === null ? null : typeof value === 'string' ? value : JSON.stringify(value);
 }

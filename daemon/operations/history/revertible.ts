@@ -12,7 +12,7 @@ import { pointerOf, segmentsOf } from '../../../crdt/document/pointer.ts';
 import { referencesOf } from '../../../crdt/file/templates.ts';
 import type { ChangeBy } from '../../node-api.ts';
 
-type Work = Pick<EnvView, 'services' | 'storage' | 'roles'>;
+type Workloads = Pick<EnvView, 'services' | 'storage' | 'roles'>;
 
 /** The field that counts restarts. Restarting an object does not count as changing it. */
 const restarts = '/restarts';
@@ -20,7 +20,7 @@ const restarts = '/restarts';
 export function revertible(
   changes: readonly ChangeBy[],
   reader: LeafReader,
-  work: Work,
+  work: Workloads,
 ): readonly ChangeBy[] {
   const byObject = new Map<ObjectId, ChangeBy[]>();
   for (const change of changes) {
@@ -37,19 +37,19 @@ export function revertible(
     if (kind?.before === null) made.add(object);
     else if (isGone && !isNameFree(object, own, changes, reader)) lost.add(object);
   }
-  const goes = new Set(
+  const toRemove = new Set(
     [...made].filter((object) => !isShared(object, byObject.get(object) ?? [], reader)),
   );
-  const needed = keepNeeded(goes, work);
+  const needed = keepNeeded(toRemove, work);
   const isKept = (object: unknown): boolean =>
-    made.has(object as ObjectId) && !goes.has(object as ObjectId);
+    made.has(object as ObjectId) && !toRemove.has(object as ObjectId);
   const left = changes.filter(({ object, pointer, now, before }) => {
     if (object === 'settings')
       return pointer !== levelPointer && !(before === null && needed.has(nameOf(pointer)));
     if (object === 'names') return !lost.has(before as ObjectId) && !isKept(now);
     return !lost.has(object) && !(before === null && isKept(object));
   });
-  return [...left, ...[...goes].flatMap((object) => restartsOf(object, byObject, reader))];
+  return [...left, ...[...toRemove].flatMap((object) => restartsOf(object, byObject, reader))];
 }
 
 function isRemoval({ pointer, now }: ChangeBy): boolean {
@@ -85,31 +85,34 @@ function nameOf(pointer: string): string {
 }
 
 /**
- * Removes from `goes` every object that the remaining objects need. Returns the settings that they need, in the form
+ * Removes from `toRemove` every object that the remaining objects need. Returns the settings that they need, in the form
  * that `nameOf` produces.
  */
-function keepNeeded(goes: Set<ObjectId>, { services, storage, roles }: Work): ReadonlySet<string> {
+function keepNeeded(
+  toRemove: Set<ObjectId>,
+  { services, storage, roles }: Workloads,
+): ReadonlySet<string> {
   const needed = new Set<string>();
-  const staying = [...services.values()].filter(({ id }) => !goes.has(id));
+  const staying = [...services.values()].filter(({ id }) => !toRemove.has(id));
   // The list grows during the loop, because dependencies have dependencies of their own.
   for (const service of staying) {
     for (const name of servicesNeededBy(service)) {
       const other = services.get(name);
-      if (other !== undefined && goes.delete(other.id)) staying.push(other);
+      if (other !== undefined && toRemove.delete(other.id)) staying.push(other);
     }
   }
   for (const { name, image, follows, ports } of staying) {
     const followed = follows === undefined ? undefined : storage.get(follows);
-    if (followed !== undefined) goes.delete(followed.id);
+    if (followed !== undefined) toRemove.delete(followed.id);
     needed.add(pointerOf('images', image));
     needed.add(pointerOf('exposed', image));
     needed.add(pointerOf('addresses', name));
     for (const port of ports) needed.add(pointerOf('numbers', name, port.name));
   }
-  const keeping = [...staying, ...[...storage.values()].filter(({ id }) => !goes.has(id))];
+  const keeping = [...staying, ...[...storage.values()].filter(({ id }) => !toRemove.has(id))];
   for (const { role } of keeping) {
     const found = roles.get(role);
-    if (found !== undefined) goes.delete(found.id);
+    if (found !== undefined) toRemove.delete(found.id);
     needed.add(pointerOf('roles', role));
   }
   return needed;

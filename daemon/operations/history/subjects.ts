@@ -11,7 +11,7 @@ import { hostNames } from '../../host-names.ts';
 import type { NodeApi, PastEdit } from '../../node-api.ts';
 import { envDoc } from '../member-access.ts';
 import { findHost } from '../find-host.ts';
-import { takeTurns } from '../turns.ts';
+import { createYielder } from '../yielding.ts';
 
 /** An object and one of its fields. Hosts are identified by ID, because their names can change. */
 interface Place {
@@ -37,7 +37,7 @@ export class Subjects {
 
   /** Indexes the edits made since the last call. Call this before any other method. */
   async learn(): Promise<void> {
-    const turn = takeTurns();
+    const turn = createYielder();
     const { past } = this.#node;
     // Go from oldest to newest, because the edit that created an object contains its name.
     for (const edit of past.edits().toReversed()) {

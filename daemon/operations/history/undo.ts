@@ -6,20 +6,20 @@ import type { NodeApi, PastEdit } from '../../node-api.ts';
 import type { KeptField, UndoAnswer } from './history-answers.ts';
 import { define, params, editParams } from '../define.ts';
 import { envDoc, nodeOf, sessionOf } from '../member-access.ts';
-import { isoOf } from '../time-words.ts';
+import { isoOf } from '../format-time.ts';
 import { isInternal, valueChange } from './history-changes.ts';
 import type { Operation, OperationContext } from '../operation.ts';
-import { partOf } from '../edit-pieces.ts';
-import { findEdit, hashCharsMin, hashPattern, piecesWith, rowOf } from './past-edits.ts';
+import { parsePartMessage } from '../edit-pieces.ts';
+import { findEdit, hashCharsMin, hashPattern, allPartsOf, rowOf } from './past-edits.ts';
 import { viewAfter } from '../planning/plan-after.ts';
 import { editAndPlan } from '../planning/planning.ts';
 import { waitForBalancers } from '../sites/balancer.ts';
 import { subjectsOf } from './subjects.ts';
 import type { Subjects } from './subjects.ts';
-import { changedSince, takeBack } from './take-back.ts';
-import type { Kept, OwnChange } from './take-back.ts';
-import { takeTurns } from '../turns.ts';
-import { changeWords, keptWords } from './undo-words.ts';
+import { changedSince, revertEdit } from './revert-edit.ts';
+import type { Kept, OwnChange } from './revert-edit.ts';
+import { createYielder } from '../yielding.ts';
+import { formatUndoChange, formatKeptField } from './format-undo.ts';
 
 /** Maximum length of each of the `changes` and `kept` lists. */
 const entriesShownMax = 500;
@@ -27,7 +27,7 @@ const reasonsNamedMax = 3;
 const messageCharsMax = 400;
 const hashCharsShown = 12;
 
-interface Asked {
+interface UndoParams {
   readonly env?: string | undefined;
   readonly hash: string;
   readonly dryRun: boolean;
@@ -52,13 +52,13 @@ export const undoOperation: Operation = define({
   run: undo,
 });
 
-async function undo(context: OperationContext, given: Asked): Promise<UndoAnswer> {
+async function undo(context: OperationContext, given: UndoParams): Promise<UndoAnswer> {
   const node = nodeOf(context, given);
   sessionOf(context, 'history undo');
   const edit = findEdit(node, given.hash);
-  refuseOther(node, edit);
+  refuseOtherEnvironment(node, edit);
   const subjects = await subjectsOf(node);
-  const { puts, kept } = takeBack(node, await ownChanges(node, piecesWith(node, edit)));
+  const { puts, kept } = revertEdit(node, await ownChanges(node, allPartsOf(node, edit)));
   const answer = {
     hash: null,
     changed: puts.length,
@@ -66,7 +66,7 @@ async function undo(context: OperationContext, given: Asked): Promise<UndoAnswer
     ...shown(node, subjects, { puts, kept }),
     planned: null,
   };
-  const plan = [...answer.changes.map(changeWords), ...answer.kept.map(keptWords)];
+  const plan = [...answer.changes.map(formatUndoChange), ...answer.kept.map(formatKeptField)];
   if (puts.length === 0 && given.dryRun) return { ...answer, plan, dryRun: true };
   if (puts.length === 0) throw nothingLeft(edit, plan);
   refuseProblems(node, puts);
@@ -95,7 +95,7 @@ async function ownChanges(
   node: NodeApi,
   pieces: readonly PastEdit[],
 ): Promise<readonly OwnChange[]> {
-  const turn = takeTurns();
+  const turn = createYielder();
   const all: OwnChange[] = [];
   for (const edit of pieces) {
     await turn(edit.opCount);
@@ -104,7 +104,7 @@ async function ownChanges(
   return all;
 }
 
-function refuseOther(node: NodeApi, { doc, hash }: PastEdit): void {
+function refuseOtherEnvironment(node: NodeApi, { doc, hash }: PastEdit): void {
   if (doc === envDoc(node)) return;
   throw new ClusterError('CONFLICT', {
     reason: `edit ${hash.slice(0, hashCharsShown)} was made in ${doc.replace('env/', 'environment ')}, but this host is in ${node.env}`,
@@ -167,7 +167,7 @@ function refuseProblems(node: NodeApi, puts: readonly LeafPut[]): void {
 }
 
 function messageOf(node: NodeApi, edit: PastEdit, isPart: boolean): string {
-  const { text } = partOf(edit.message) ?? { text: edit.message };
+  const { text } = parsePartMessage(edit.message) ?? { text: edit.message };
   const name = `${isPart ? 'part of ' : ''}${edit.hash.slice(0, hashCharsShown)}`;
   return `revert ${name} by ${node.past.operatorOf(edit)}: ${text}`.slice(0, messageCharsMax);
 }

@@ -3,10 +3,10 @@ import { z } from 'zod';
 import type { LeafPut, LeafValue } from '../../../crdt/document/leaves.ts';
 import { pointerOf } from '../../../crdt/document/pointer.ts';
 import { firstLevel } from '../../../crdt/levels.ts';
-import type { DrainTerms, HostView } from '../../../crdt/model.ts';
+import type { DrainOptions, HostView } from '../../../crdt/model.ts';
 import { ClusterError } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
-import { withMovesCalledOff } from '../../plan/called-off.ts';
+import { withMovesCanceled } from '../../plan/canceled-moves.ts';
 import { zoneOffset } from '../../time-zones.ts';
 import { define, editParams, params } from '../define.ts';
 import type { EditAnswer } from '../edit-answers.ts';
@@ -14,14 +14,20 @@ import { findHost } from '../find-host.ts';
 import { nodeOf } from '../member-access.ts';
 import type { Operation, OperationContext } from '../operation.ts';
 import { editAndPlan } from '../planning/planning.ts';
-import type { AskedMoves, EditOptions } from '../planning/planning.ts';
-import { assertNothingBound } from '../services/bound-work.ts';
+import type { RequestedMoves, EditOptions } from '../planning/planning.ts';
+import { assertNothingBound } from '../services/host-bound-services.ts';
 import { waitForServices } from '../services/waiting.ts';
 import { until } from '../until.ts';
 import type { DrainAnswer, LeftWork } from './host-answers.ts';
 import { hostFactOf, hostState, instancesOf } from './host-rows.ts';
-import { isHomeless, isUnderWay, leftWords, leftWorkOn, todosOf } from './left-work.ts';
-import { liveInstances, serves } from './live-instances.ts';
+import {
+  hasNoTarget,
+  isProgressing,
+  formatRemaining,
+  remainingInstances,
+  todosOf,
+} from './remaining-instances.ts';
+import { liveInstances, isInstanceReady } from './live-instances.ts';
 import { waitForHost } from './wait.ts';
 
 /** The feature level from which a drain can store options, such as its start time. */
@@ -73,7 +79,7 @@ export function drainOperations(): readonly Operation[] {
         const node = nodeOf(context, given);
         const host = findHost(node, given.host);
         const message = `undrain host ${host.name}`;
-        const moves = host.isDrained ? calledOff(node, host) : undefined;
+        const moves = host.isDrained ? canceledMoves(node, host) : undefined;
         return editAndPlan(
           context,
           { ...given, moves },
@@ -85,16 +91,16 @@ export function drainOperations(): readonly Operation[] {
 }
 
 /** Cancels the moves of an ended drain whose replacement instances are not ready yet. */
-function calledOff(node: NodeApi, { id, name }: HostView): AskedMoves {
+function canceledMoves(node: NodeApi, { id, name }: HostView): RequestedMoves {
   const serving = new Set(
     liveInstances(node).flatMap(({ host, fact }) =>
-      serves(fact) ? `${host.id} ${fact.instance}` : [],
+      isInstanceReady(fact) ? `${host.id} ${fact.instance}` : [],
     ),
   );
   return {
     reason: `its move was canceled, so it keeps running on ${name}`,
     into: (inputs) =>
-      withMovesCalledOff(inputs, id, ({ serviceName, slot }, host) =>
+      withMovesCanceled(inputs, id, ({ serviceName, slot }, host) =>
         serving.has(`${host} ${serviceName}-${slot}`),
       ),
   };
@@ -127,7 +133,7 @@ function termsOf(
   host: HostView,
   { untilBoot, now }: Pick<DrainGiven, 'untilBoot' | 'now'>,
   wallMs: number,
-): DrainTerms {
+): DrainOptions {
   const boot = untilBoot ? (hostFactOf(node, host)?.bootId ?? '') : '';
   if (untilBoot && (boot === '' || host.liveness !== 'alive'))
     throw new ClusterError('CONFLICT', {
@@ -153,7 +159,11 @@ function sinceOf(node: NodeApi, host: HostView): number | null {
  * Builds the edits that start a drain, or end it if `terms` is null. Unchanged options are not written, so older
  * releases can still read the document.
  */
-function drainPuts(node: NodeApi, { id }: HostView, terms: DrainTerms | null): readonly LeafPut[] {
+function drainPuts(
+  node: NodeApi,
+  { id }: HostView,
+  terms: DrainOptions | null,
+): readonly LeafPut[] {
   const was = node.envView().hosts.get(id)?.drain ?? {};
   const put = (path: readonly string[], value: LeafValue): LeafPut => ({
     object: 'settings',
@@ -192,13 +202,13 @@ async function waitUntilDrained(
   const timeoutMs = Math.max(1, given.timeoutMs - waitedMs);
   if (services.length > 0) await waitForServices(context, { services, timeoutMs, watchMs: 0 });
   const time = { wallMs: context.clock.wallMs(), offsetOf: zoneOffset };
-  const left = leftWorkOn(nodeOf(context), host, time);
+  const left = remainingInstances(nodeOf(context), host, time);
   // Fail if instances have nowhere to go, because the caller is about to shut the host down and has not agreed to lose
   // them.
-  const homeless = left.filter(isHomeless);
+  const homeless = left.filter(hasNoTarget);
   if (homeless.length === 0) return { ...answer, left };
   throw new ClusterError('CONFLICT', {
-    reason: `${host.name} is drained but not empty: ${leftWords(homeless)}`,
+    reason: `${host.name} is drained but not empty: ${formatRemaining(homeless)}`,
     todo: todosOf(homeless).join('; '),
   });
 }
@@ -216,15 +226,15 @@ function untilNothingMoves(
     const host = node.hosts().find((one) => one.id === id);
     if (host === undefined || !['alive', 'suspect'].includes(host.liveness)) return [];
     const time = { wallMs: context.clock.wallMs(), offsetOf: zoneOffset };
-    const left = leftWorkOn(node, host, time);
+    const left = remainingInstances(node, host, time);
     const isDone = hostState(node, host) === 'drained' || left.every(({ stays }) => stays);
     const nowMs = context.clock.monotonicMs();
-    const words = `${left.length} remaining on ${host.name}: ${leftWords(left)}`;
+    const words = `${left.length} remaining on ${host.name}: ${formatRemaining(left)}`;
     if (words !== said && !isDone && nowMs - beganMs >= quietMs) {
       if (lines++ < linesMax) context.progress(words);
       [said, saidMs] = [words, nowMs];
     }
-    const isStalled = nowMs - saidMs >= stalledMs && !left.some(isUnderWay);
+    const isStalled = nowMs - saidMs >= stalledMs && !left.some(isProgressing);
     const isOver = nowMs - beganMs >= timeoutMs || isStalled;
     return isDone || isOver ? left : null;
   };

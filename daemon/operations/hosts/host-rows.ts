@@ -1,5 +1,5 @@
 /** Builds the host and instance rows of API responses from the roster, settings, status facts and liveness. */
-import { isOfCompose } from '../../../crdt/compose/project-name.ts';
+import { isComposeService } from '../../../crdt/compose/project-name.ts';
 import type { HostFact } from '../../../crdt/facts/host-fact.ts';
 import type { InstanceFact, InstancesFact } from '../../../crdt/facts/instances-fact.ts';
 import type { HostView } from '../../../crdt/model.ts';
@@ -12,12 +12,12 @@ import type { Holder } from '../../plan/leases.ts';
 import { isJob } from '../../plan/render-settings.ts';
 import type { HostRow, HostState } from './host-answers.ts';
 import type { InstanceRow } from '../services/service-answers.ts';
-import { isoOf } from '../time-words.ts';
-import { changesIn, deadEndOf } from '../services/change-progress.ts';
+import { isoOf } from '../format-time.ts';
+import { activeRollouts, unrecoverableFailure } from '../services/rollout-progress.ts';
 import type { AwaitedFiles } from '../services/awaited-files.ts';
 import { asJobInstance } from '../jobs/job-instance.ts';
-import type { RowMemory } from '../row-memory.ts';
-import { judgeInstance, judgeWaiting } from '../services/work-state.ts';
+import type { RowCache } from '../row-cache.ts';
+import { evaluateInstance, evaluateWaiting } from '../services/conditions.ts';
 
 export function hostFactOf(node: NodeApi, host: HostView): HostFact | null {
   return (node.fact('host', host.node)?.value as HostFact | undefined) ?? null;
@@ -128,7 +128,7 @@ interface InstanceFilter {
    */
   readonly awaited?: ReadonlyMap<string, AwaitedFiles>;
   /** A cache of earlier rows. A row is reused if only its age has changed, so cached ages are out of date. */
-  readonly memory?: RowMemory | undefined;
+  readonly memory?: RowCache | undefined;
 }
 
 /**
@@ -141,7 +141,7 @@ export function instanceRows(node: NodeApi, filter: InstanceFilter): InstanceRow
   const { services } = node.envView();
   const { memory } = filter;
   const idle = idleServices(node);
-  const turns = slotsInTurn(node);
+  const turns = rolloutSlots(node);
   const holders =
     memory === undefined || exclusive.size === 0 ? '' : JSON.stringify([...exclusive]);
   const guards =
@@ -160,7 +160,7 @@ export function instanceRows(node: NodeApi, filter: InstanceFilter): InstanceRow
       const taken = node.fact('names', host.node)?.value;
       const parts = [host.name, host.liveness, services, holders, taken, guards, [...idle].join()];
       for (const [key, state] of turns) if (key.endsWith(` ${host.name}`)) parts.push(key, state);
-      return memory.keep(instances, parts, make, areTimeless);
+      return memory.keep(instances, parts, make, areCacheable);
     })
     .toSorted(
       (a, b) =>
@@ -190,13 +190,13 @@ function idleServices(node: NodeApi): ReadonlySet<string> {
     [...idle].filter((name) => {
       const service = services.get(name);
       if (service === undefined || open.has(name)) return false;
-      return !isOfCompose(service) || service.ports.some(({ host }) => host !== undefined);
+      return !isComposeService(service) || service.ports.some(({ host }) => host !== undefined);
     }),
   );
 }
 
 /** Returns a filter that keeps the instances whose state is known, which excludes most instances on dead hosts. */
-export function isHeardOf(
+export function hasKnownState(
   node: NodeApi,
   guarded: GuardedServices,
 ): (row: Pick<InstanceRow, 'service' | 'host'>) => boolean {
@@ -210,7 +210,7 @@ export function isHeardOf(
  * Whether the rows can be cached. Rows of instances that have exited cannot, because their status depends on the time
  * since the exit.
  */
-function areTimeless(rows: readonly InstanceRow[]): boolean {
+function areCacheable(rows: readonly InstanceRow[]): boolean {
   return rows.every(({ lastEnd }) => lastEnd === null);
 }
 
@@ -226,7 +226,7 @@ function rowsOfHost(
     readonly exclusive: ReturnType<typeof exclusiveServices>;
     readonly filter: InstanceFilter;
     readonly idle: ReadonlySet<string>;
-    readonly turns: ReturnType<typeof slotsInTurn>;
+    readonly turns: ReturnType<typeof rolloutSlots>;
   },
 ): readonly InstanceRow[] {
   const { services } = node.envView();
@@ -240,7 +240,7 @@ function rowsOfHost(
     const files = filter.awaited?.get(fact.service);
     const isAwaited = isGone && files?.host === host.name;
     if (isGone && filter.all !== true && !isAwaited) return [];
-    return judgedRow(fact, host, {
+    return rowWithCondition(fact, host, {
       service: services.get(fact.service),
       held: exclusive.get(fact.service),
       closedPort: closed.get(fact.service) ?? null,
@@ -251,15 +251,15 @@ function rowsOfHost(
       guard: isGuarded ? (guard ?? null) : null,
       files: isAwaited ? (files ?? null) : null,
       turn: turns.get(`${fact.instance} ${host.name}`) ?? null,
-      deadEnd: deadEndOf(node, fact),
+      deadEnd: unrecoverableFailure(node, fact),
     });
   });
 }
 
 /** Returns the instances that are waiting for their rollout step or being replaced, keyed by '<instance> <host>'. */
-function slotsInTurn(node: NodeApi): ReadonlyMap<string, 'waiting' | 'replacing'> {
+function rolloutSlots(node: NodeApi): ReadonlyMap<string, 'waiting' | 'replacing'> {
   return new Map(
-    [...changesIn(node).values()].flatMap(({ slots }) =>
+    [...activeRollouts(node).values()].flatMap(({ slots }) =>
       slots.flatMap(({ instance, host, state }) =>
         state === 'waiting' || state === 'replacing'
           ? [[`${instance} ${host}`, state] as const]
@@ -269,7 +269,7 @@ function slotsInTurn(node: NodeApi): ReadonlyMap<string, 'waiting' | 'replacing'
   );
 }
 
-interface SeenAround {
+interface InstanceContext {
   readonly service: Service | undefined;
   readonly held: { readonly holder: Holder | null } | undefined;
   readonly closedPort: string | null;
@@ -289,14 +289,14 @@ interface SeenAround {
   readonly deadEnd: string | null;
 }
 
-function judgedRow(fact: InstanceFact, host: HostView, seen: SeenAround): InstanceRow {
+function rowWithCondition(fact: InstanceFact, host: HostView, seen: InstanceContext): InstanceRow {
   const { service, held, closedPort, idlePort, isGone, guard, files, turn } = seen;
   const mayEnd = service !== undefined && isJob(service);
   const row = {
     ...instanceRow(fact, host, { ...seen, mayEnd }),
     ports: withProtocols(fact.ports, service),
     closedPort,
-    isDue: fact.isDue === true || awaitsTurn(fact, turn),
+    isDue: fact.isDue === true || awaitsReplacement(fact, turn),
     ...(idlePort === null ? {} : { idlePort }),
     ...(seen.deadEnd === null
       ? {}
@@ -314,18 +314,18 @@ function judgedRow(fact: InstanceFact, host: HostView, seen: SeenAround): Instan
   // An exclusive service without a holder failed on this host. Showing it as a standby would hide the failure.
   const isTried = held?.holder === null && leased.state === 'standby' && shown.lastEnd !== null;
   const state = isTried ? 'exited' : shown.state;
-  const judged = judgeInstance({
+  const judged = evaluateInstance({
     ...shown,
     image: service?.image ?? shown.image,
     state,
     isStopped,
     isJob: mayEnd,
     isWaiting: turn === 'waiting',
-    isOfCompose: service !== undefined && isOfCompose(service),
+    isOfCompose: service !== undefined && isComposeService(service),
   });
   const cause =
     files !== null
-      ? judgeWaiting(fact.instance, files).cause
+      ? evaluateWaiting(fact.instance, files).cause
       : isGone
         ? `${host.name} is unreachable`
         : (judged.cause ?? (isStopped ? null : remark));
@@ -336,7 +336,10 @@ function judgedRow(fact: InstanceFact, host: HostView, seen: SeenAround): Instan
  * Whether the instance still runs the old version. A failing new container does not count, although its slot is still
  * being replaced.
  */
-function awaitsTurn({ state, health }: InstanceFact, turn: SeenAround['turn']): boolean {
+function awaitsReplacement(
+  { state, health }: InstanceFact,
+  turn: InstanceContext['turn'],
+): boolean {
   return (
     turn === 'waiting' || (turn === 'replacing' && state === 'running' && health !== 'unhealthy')
   );

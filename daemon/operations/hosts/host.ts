@@ -16,7 +16,7 @@ import { hostFactOf, hostRow, hostRows, instanceRows } from './host-rows.ts';
 import { drainOperations } from './drain.ts';
 import { waitForHost } from './wait.ts';
 import { leaseWorld } from '../leases/lease-commands.ts';
-import type { LeaseWorld } from '../leases/lease-world.ts';
+import type { LeaseWorld } from '../leases/lease-view.ts';
 import { forceCommand, lostMajority } from '../environments/lost-majority.ts';
 import type { LostMajority } from '../environments/lost-majority.ts';
 import type { Operation, OperationContext } from '../operation.ts';
@@ -32,14 +32,14 @@ const metaValueCharsMax = 256;
 
 export function hostOperations(tools: HostTools): readonly Operation[] {
   return [
-    ...lookOperations(tools),
+    ...readOperations(tools),
     ...editOperations(),
     ...drainOperations(),
     removeOperation(tools),
   ];
 }
 
-function lookOperations(tools: HostTools): Operation[] {
+function readOperations(tools: HostTools): Operation[] {
   return [
     define({
       group: 'host',

@@ -17,6 +17,6 @@ export function liveInstances(node: NodeApi): readonly LiveInstance[] {
 }
 
 /** Whether the instance is ready to receive traffic. */
-export function serves({ state, health, isLeaving }: InstanceFact): boolean {
+export function isInstanceReady({ state, health, isLeaving }: InstanceFact): boolean {
   return state === 'running' && (health === 'none' || health === 'healthy') && isLeaving !== true;
 }

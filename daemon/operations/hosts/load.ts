@@ -8,7 +8,7 @@ import { reportedInstances } from '../../plan/reported.ts';
 import { askHosts } from '../ask-hosts.ts';
 import { define, envParam, params } from '../define.ts';
 import { findHost, runOn, selfHost } from '../find-host.ts';
-import { isoOf } from '../time-words.ts';
+import { isoOf } from '../format-time.ts';
 import { memberOf, nodeOf } from '../member-access.ts';
 import type {
   HostLoadAnswer,

@@ -10,7 +10,7 @@ import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import { balancerRole } from '../../../crdt/sites/resolve.ts';
 import { ClusterError } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
-import { boundWorkOn } from '../services/bound-work.ts';
+import { boundWorkOn } from '../services/host-bound-services.ts';
 import type { EditAnswer } from '../edit-answers.ts';
 import type { RoleRow } from './host-answers.ts';
 import { define, editParams, envParam, params } from '../define.ts';

@@ -1,13 +1,13 @@
 /** Waits until a host reaches a state, for `trellis host wait` and for `--wait` on host commands. */
 import type { HostState, WaitedAnswer } from './host-answers.ts';
 import { hostState } from './host-rows.ts';
-import { drainedHosts, leftWords, todosOf } from './left-work.ts';
+import { drainedHosts, formatRemaining, todosOf } from './remaining-instances.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { zoneOffset } from '../../time-zones.ts';
 import { ClusterError } from '../../errors.ts';
 import { memberOf } from '../member-access.ts';
 import type { OperationContext } from '../operation.ts';
-import { roundedSeconds } from '../time-words.ts';
+import { roundedSeconds } from '../format-time.ts';
 import { until } from '../until.ts';
 
 const unknownHost = 'not known';
@@ -44,7 +44,7 @@ export async function waitForHost(
         : new ClusterError('TIMED_OUT', {
             what: `waiting for ${given.host} to be ${given.state} (it is ${seen})`,
             seconds: roundedSeconds(given.timeoutMs),
-            todo: hindrance(context, node, given.host),
+            todo: timeoutAdvice(context, node, given.host),
           }),
   });
   const waitedMs = Math.round(context.clock.monotonicMs() - startedMs);
@@ -55,11 +55,11 @@ export async function waitForHost(
  * Returns the next step after a timeout. For a host that is being drained, lists the instances that are delaying the
  * drain.
  */
-function hindrance({ clock }: OperationContext, node: NodeApi, wanted: string): string {
+function timeoutAdvice({ clock }: OperationContext, node: NodeApi, wanted: string): string {
   const { left = [] } =
     drainedHosts(node, { wallMs: clock.wallMs(), offsetOf: zoneOffset }).find(
       ({ host, isDone }) => !isDone && (host.name === wanted || host.id === wanted),
     ) ?? {};
   if (left.length === 0) return 'run `trellis doctor` on that host';
-  return [`the drain is still in progress: ${leftWords(left)}`, ...todosOf(left)].join('; ');
+  return [`the drain is still in progress: ${formatRemaining(left)}`, ...todosOf(left)].join('; ');
 }

@@ -3,11 +3,11 @@
  * is closed.
  */
 import type { NodeApi } from '../../node-api.ts';
-import { carefulIn, subjectOf } from '../../plan/move-holds.ts';
-import { waitWords } from '../../plan/windows.ts';
+import { servicesNeedingWindow, subjectOf } from '../../plan/move-blockers.ts';
+import { formatNextWindow } from '../../plan/windows.ts';
 import type { WallTime } from '../../plan/windows.ts';
-import { liveInstances, serves } from './live-instances.ts';
-import { successorTodo, successorWords } from './successors.ts';
+import { liveInstances, isInstanceReady } from './live-instances.ts';
+import { replacementAdvice, formatReplacementState } from './replacements.ts';
 
 export interface WaitingMove {
   readonly instance: string;
@@ -28,7 +28,7 @@ export function waitingMoves(node: NodeApi, time: WallTime): readonly WaitingMov
   const homes = new Map(plan.placements.map((one) => [`${one.serviceName}-${one.slot}`, one.host]));
   const all = liveInstances(node);
   const away = all.filter(
-    ({ host, fact }) => (homes.get(fact.instance) ?? host.id) !== host.id && serves(fact),
+    ({ host, fact }) => (homes.get(fact.instance) ?? host.id) !== host.id && isInstanceReady(fact),
   );
   if (away.length === 0) return [];
   const services = new Map(inputs.services.map((service) => [service.name, service]));
@@ -50,12 +50,12 @@ export function waitingMoves(node: NodeApi, time: WallTime): readonly WaitingMov
     const next = atHome.get(instance);
     const known = { instance, service: name, host: host.name };
     if (next !== undefined) {
-      if (serves(next)) return [];
-      const text = `${instance} on ${host.name} keeps running until its replacement on ${to} is ready${successorWords(next)}`;
-      return [{ ...known, waitsFor: 'successor', text, todo: successorTodo(next, host) }];
+      if (isInstanceReady(next)) return [];
+      const text = `${instance} on ${host.name} keeps running until its replacement on ${to} is ready${formatReplacementState(next)}`;
+      return [{ ...known, waitsFor: 'successor', text, todo: replacementAdvice(next, host) }];
     }
-    const [opens] = carefulIn({ service, from: host, inputs, view }).flatMap(
-      (one) => waitWords(one, view, time) ?? [],
+    const [opens] = servicesNeedingWindow({ service, from: host, inputs, view }).flatMap(
+      (one) => formatNextWindow(one, view, time) ?? [],
     );
     if (opens === undefined) return [];
     const text = `${instance} will move from ${host.name} to ${to} when its maintenance window opens: ${opens}`;

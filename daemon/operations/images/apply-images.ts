@@ -4,17 +4,17 @@
  * even if the tag or the registry later disappears.
  */
 import { z } from 'zod';
-import type { ImageLook } from '../../../crdt/compose/image-build.ts';
+import type { TagLookupPolicy } from '../../../crdt/compose/image-build.ts';
 import { compareText } from '../../../crdt/codec.ts';
 import type { DesiredFile } from '../../../crdt/file/desired-file.ts';
 import type { EnvView, ImageEntry } from '../../../crdt/model.ts';
 import type { ContainerRuntime } from '../../../plugins/api.ts';
 import { asClusterError, ClusterError } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
-import { formersOf } from '../../plan/changes.ts';
+import { previousVersionsOf } from '../../plan/rollout-records.ts';
 import type { UnseenImage } from '../desired/apply-answers.ts';
 import { dependentsOf } from '../services/dependents.ts';
-import { leftOut, refuseUnfit } from './image-hosts.ts';
+import { platformWarnings, refuseUnrunnable } from './image-hosts.ts';
 import { imageReference } from './image.ts';
 import type { OperationContext } from '../operation.ts';
 
@@ -23,14 +23,14 @@ import type { OperationContext } from '../operation.ts';
  * precedence over any other. `later` means that it will be built at apply time, so the image that currently has its
  * name is ignored.
  */
-export type ImageLooks = Readonly<Record<string, ImageLook | 'built' | 'later'>>;
+export type PullPolicies = Readonly<Record<string, TagLookupPolicy | 'built' | 'later'>>;
 
-export const imageLooks = z
+export const pullPoliciesParam = z
   .record(imageReference, z.union([z.enum(['always', 'built', 'later', 'never']), z.int().min(1)]))
   .optional();
 
-interface LookedFor {
-  readonly looks?: ImageLooks | undefined;
+interface PullOptions {
+  readonly looks?: PullPolicies | undefined;
   /** Check the registries again for all tags, except those for which the file sets another pull policy. */
   readonly pull?: boolean;
 }
@@ -59,7 +59,7 @@ export async function imagesOf(
   context: OperationContext,
   node: NodeApi,
   file: DesiredFile,
-  { looks = {}, pull = false }: LookedFor,
+  { looks = {}, pull = false }: PullOptions,
 ): Promise<ImagesOfFile> {
   const { runtime } = context;
   const here: string[] = [];
@@ -73,7 +73,7 @@ export async function imagesOf(
   const running = new Set(node.committedPlan()?.inputs.services.map((service) => service.image));
   const formerIds = new Set(
     (node.committedPlan()?.inputs.changes ?? [])
-      .flatMap(formersOf)
+      .flatMap(previousVersionsOf)
       .map(({ formerImage }) => formerImage?.imageId),
   );
   const unseen = (): string[] =>
@@ -85,8 +85,9 @@ export async function imagesOf(
   let isLookedFor = true;
   try {
     for (const image of [...images].toSorted(compareText)) {
-      const said = looks[image];
-      const look = pull && (said === undefined || typeof said === 'number') ? 'always' : said;
+      const declared = looks[image];
+      const look =
+        pull && (declared === undefined || typeof declared === 'number') ? 'always' : declared;
       const entry = held.get(image);
       const isPulled = entry === undefined && running.has(image);
       if (look === 'always' || (typeof look === 'number' && (await isDue(context, look, entry)))) {
@@ -98,12 +99,13 @@ export async function imagesOf(
       const id = await runtime.localImageId(image);
       if (id !== null) {
         const isFormer = formerIds.has(id);
-        if (!(await isNews(context, runtime, { image, id, entry, look, isFormer }))) continue;
+        if (!(await shouldPushLocalImage(context, runtime, { image, id, entry, look, isFormer })))
+          continue;
         here.push(image);
         const platform = await runtime.imagePlatform(image);
         if (platform !== null) platforms.set(image, platform);
-      } else if (look === 'built') throw notHere(image);
-      else if (look === 'never' && entry === undefined && !isPulled) throw nowhere(image);
+      } else if (look === 'built') throw builtImageMissing(image);
+      else if (look === 'never' && entry === undefined && !isPulled) throw imageNotFound(image);
       else if (entry === undefined && !isPulled) far.push(image);
     }
   } catch (error) {
@@ -114,20 +116,20 @@ export async function imagesOf(
     );
     isLookedFor = false;
   }
-  refuseUnfit(node, file.services, platforms);
-  for (const words of leftOut(node, file.services, platforms))
+  refuseUnrunnable(node, file.services, platforms);
+  for (const words of platformWarnings(node, file.services, platforms))
     context.progress(
       `${words}; run \`trellis apply\` with \`--pull\` to fetch both platforms from the registry`,
     );
   return { ...all, unseen: unseen(), isLookedFor };
 }
 
-function notHere(image: string): ClusterError {
+function builtImageMissing(image: string): ClusterError {
   const reason = "the image was built, but this host's container engine does not have it";
   return new ClusterError('IMAGE_UNAVAILABLE', { image, reason });
 }
 
-function nowhere(image: string): ClusterError {
+function imageNotFound(image: string): ClusterError {
   return new ClusterError('CONFLICT', {
     reason: `neither this host nor the cluster has image ${image}, and its pull_policy is never`,
     todo: 'run the apply on a host that has the image, or build or load it here first',
@@ -159,7 +161,7 @@ export function unseenOf(
 
 const unseenShownMax = 20;
 
-async function isNews(
+async function shouldPushLocalImage(
   context: OperationContext,
   runtime: ContainerRuntime,
   {
@@ -172,7 +174,7 @@ async function isNews(
     readonly image: string;
     readonly id: string;
     readonly entry: ImageEntry | undefined;
-    readonly look: ImageLooks[string] | undefined;
+    readonly look: PullPolicies[string] | undefined;
     /** Whether a service used this host's version of the image before its last rollout. */
     readonly isFormer: boolean;
   },

@@ -17,10 +17,10 @@ import type { ImagesOfFile } from './apply-images.ts';
 import { nodeOf } from '../member-access.ts';
 import { tryDocument } from '../edit-document.ts';
 import { pushImage, putOf } from './image.ts';
-import { areOfSeveralKinds, hostsFor, refuseUnfit, versionLevel } from './image-hosts.ts';
+import { haveMixedArchitectures, hostsFor, refuseUnrunnable, versionLevel } from './image-hosts.ts';
 import type { OperationContext } from '../operation.ts';
 
-export interface BroughtImages {
+export interface ImportedImages {
   /** The images that were added to the cluster or updated in it. */
   readonly images: readonly string[];
   readonly puts: readonly LeafPut[];
@@ -33,14 +33,14 @@ export interface BroughtImages {
  * hosts that run it to pull, and an existing version in the cluster or on this host is kept. Throws CONFLICT if no host
  * can run an image.
  */
-export async function bringImages(
+export async function importImages(
   context: OperationContext,
   {
     file,
     found: { here, due, far },
     edit,
   }: { readonly file: DesiredFile; readonly found: ImagesOfFile; readonly edit: Edit },
-): Promise<BroughtImages> {
+): Promise<ImportedImages> {
   if (here.length + due.length + far.length === 0) return { images: [], puts: [], file };
   // Validate the edit first, so that no images are transferred for an edit that would be rejected.
   tryDocument(context, edit);
@@ -52,7 +52,7 @@ export async function bringImages(
     const users = file.services.filter((service) => service.image === image);
     const hosts = hostsFor(node, users);
     const { platform } = users.find((service) => service.platform !== undefined) ?? {};
-    if (platform === undefined && areOfSeveralKinds(node, hosts)) {
+    if (platform === undefined && haveMixedArchitectures(node, hosts)) {
       const version = await versionOf(context, node, image);
       if (version === null) continue;
       if (version !== '') {
@@ -62,14 +62,14 @@ export async function bringImages(
     }
     const wanted = { image, hosts, ...(platform === undefined ? {} : { platform }) };
     const row = await (due.includes(image)
-      ? lookUpAnew(context, node, wanted)
+      ? refreshFromRegistry(context, node, wanted)
       : fetchOnce(context, node, wanted));
     if (row !== null) rows.push(row);
   }
   const platforms = rows.flatMap(({ reference, platform }) =>
     platform === undefined ? [] : [[reference, platform] as const],
   );
-  refuseUnfit(node, file.services, new Map(platforms));
+  refuseUnrunnable(node, file.services, new Map(platforms));
   // Remove the cluster's copy of a pinned image, because it would work on only some of the hosts.
   const carried = [...versions.keys()].filter((image) => node.envView().images.has(image));
   const left = carried.map((image): LeafPut => ({
@@ -107,7 +107,7 @@ async function versionOf(
   return found.platforms.length > 1 ? `${image}@${found.digest}` : '';
 }
 
-interface Wanted {
+interface ImageRequest {
   readonly image: string;
   /** Hosts that may run the image. */
   readonly hosts: readonly HostView[];
@@ -118,10 +118,10 @@ interface Wanted {
  * Checks the registry for a newer version of an image. Returns null if the cluster's version is current, or is kept
  * because the registry is unreachable.
  */
-async function lookUpAnew(
+async function refreshFromRegistry(
   context: OperationContext,
   node: NodeApi,
-  { image, platform }: Wanted,
+  { image, platform }: ImageRequest,
 ): Promise<ImageRow | null> {
   const entry = node.envView().images.get(image);
   try {
@@ -144,7 +144,7 @@ async function lookUpAnew(
 async function fetchOnce(
   context: OperationContext,
   node: NodeApi,
-  { image, hosts, platform }: Wanted,
+  { image, hosts, platform }: ImageRequest,
 ): Promise<ImageRow | null> {
   try {
     const how = { mayPull: true, ...(platform === undefined ? {} : { platform }) };

@@ -6,7 +6,11 @@ import { readInventoryFact } from '../../../crdt/facts/inventory-fact.ts';
 import { firstLevel } from '../../../crdt/levels.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Service } from '../../../crdt/objects.ts';
-import { isFor, processorIn, processorsOf } from '../../../crdt/containers/platforms.ts';
+import {
+  matchesPlatform,
+  architectureIn,
+  architecturesOf,
+} from '../../../crdt/containers/platforms.ts';
 import { ClusterError } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 
@@ -35,25 +39,25 @@ export function hostsFor(node: NodeApi, services: readonly ImageUser[]): readonl
 }
 
 /** Returns the hosts' CPU architectures, skipping hosts that have not reported one. */
-function known(node: NodeApi, hosts: readonly HostView[]): readonly KnownHost[] {
+function withArchitectures(node: NodeApi, hosts: readonly HostView[]): readonly KnownHost[] {
   return hosts.flatMap(({ name, node: id }) => {
     const { architecture, emulated } = readInventoryFact(node.fact('inventory', id)?.value);
     if (architecture === null) return [];
-    const processors = processorsOf(architecture, emulated ?? []);
+    const processors = architecturesOf(architecture, emulated ?? []);
     return [{ name, processors, areAll: emulated !== null }];
   });
 }
 
 /** Whether the hosts have different CPU architectures, so that a single image cannot run on all of them. */
-export function areOfSeveralKinds(node: NodeApi, hosts: readonly HostView[]): boolean {
-  return new Set(known(node, hosts).map(({ processors: [own] }) => own)).size > 1;
+export function haveMixedArchitectures(node: NodeApi, hosts: readonly HostView[]): boolean {
+  return new Set(withArchitectures(node, hosts).map(({ processors: [own] }) => own)).size > 1;
 }
 
 /**
  * Throws CONFLICT listing every service whose image no host can run. `platforms` maps images to their platform, where
  * known.
  */
-export function refuseUnfit(
+export function refuseUnrunnable(
   node: NodeApi,
   services: readonly ImageUser[],
   platforms: ReadonlyMap<string, string>,
@@ -61,10 +65,14 @@ export function refuseUnfit(
   const faults = services.flatMap((service) => {
     const platform = platforms.get(service.image) ?? service.platform;
     const hosts = hostsFor(node, [service]);
-    const said = known(node, hosts);
-    if (platform === undefined || said.length < hosts.length || said.length === 0) return [];
-    if (said.some(({ processors, areAll }) => !areAll || isFor(platform, processors))) return [];
-    return [`${service.name} needs ${processorIn(platform)}, but ${kindWords(said)}`];
+    const reported = withArchitectures(node, hosts);
+    if (platform === undefined || reported.length < hosts.length || reported.length === 0)
+      return [];
+    if (reported.some(({ processors, areAll }) => !areAll || matchesPlatform(platform, processors)))
+      return [];
+    return [
+      `${service.name} needs ${architectureIn(platform)}, but ${formatArchitectures(reported)}`,
+    ];
   });
   if (faults.length === 0) return;
   throw new ClusterError('CONFLICT', {
@@ -77,7 +85,7 @@ export function refuseUnfit(
  * Describes the images that some hosts with the service's role cannot run, such as 'x:1 is built for amd64, but h3 is
  * arm64'.
  */
-export function leftOut(
+export function platformWarnings(
   node: NodeApi,
   services: readonly ImageUser[],
   platforms: ReadonlyMap<string, string>,
@@ -87,16 +95,20 @@ export function leftOut(
   return [...platforms].flatMap(([image, platform]) => {
     // A service that names its platform is left alone: the operator has decided which hosts suit it.
     const users = services.filter((one) => one.image === image && one.platform === undefined);
-    const said = users.length === 0 ? [] : known(node, hostsFor(node, users));
-    const unfit = said.filter(({ processors, areAll }) => areAll && !isFor(platform, processors));
-    return unfit.length === 0
+    const reported = users.length === 0 ? [] : withArchitectures(node, hostsFor(node, users));
+    const incompatible = reported.filter(
+      ({ processors, areAll }) => areAll && !matchesPlatform(platform, processors),
+    );
+    return incompatible.length === 0
       ? []
-      : [`${image} is built for ${processorIn(platform)}, but ${kindWords(unfit)}`];
+      : [
+          `${image} is built for ${architectureIn(platform)}, but ${formatArchitectures(incompatible)}`,
+        ];
   });
 }
 
 /** Lists hosts by CPU architecture, such as 'h1, h2 are amd64, h3 is arm64'. */
-function kindWords(hosts: readonly KnownHost[]): string {
+function formatArchitectures(hosts: readonly KnownHost[]): string {
   const byKind = Map.groupBy(hosts, ({ processors: [own] }) => own);
   return [...byKind]
     .map(

@@ -6,7 +6,7 @@ import { firstLevel } from '../../../crdt/levels.ts';
 import { pointerOf } from '../../../crdt/document/pointer.ts';
 import type { ContainerRuntime } from '../../../plugins/api.ts';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
-import { keepBlob, keepersOf, neededBlobs } from '../../member/blob-copies.ts';
+import { ensureBlob, replicaHostsOf, neededBlobs } from '../../member/blob-replicas.ts';
 import { asClusterError, ClusterError } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import type { EditAnswer } from '../edit-answers.ts';
@@ -58,7 +58,7 @@ export const imageOperations: readonly Operation[] = [
     timeLimitMs: 3_600_000,
     params: params({ blobs: z.array(z.string().regex(/^[0-9a-f]{64}$/)).max(keptMax) }),
     run: async (context, { blobs }): Promise<{ kept: number }> => {
-      for (const blob of blobs) await keepBlob(context.blobs, blob as Hash, context.signal);
+      for (const blob of blobs) await ensureBlob(context.blobs, blob as Hash, context.signal);
       return { kept: blobs.length };
     },
   }),
@@ -88,7 +88,7 @@ export const imageOperations: readonly Operation[] = [
       const node = nodeOf(context, given);
       sessionOf(context, 'image push');
       const { row, puts } = given.dryRun
-        ? await lookAtPush(context, node, given.image)
+        ? await previewPush(context, node, given.image)
         : await pushImage(context, given.image).then(async (row) => ({
             row,
             puts: await withImagePorts(context, [putOf(node, row)]),
@@ -133,7 +133,7 @@ async function findImages(
 }
 
 /** Computes the writes of a push without pushing. Rejects with IMAGE_UNAVAILABLE if the push would. */
-async function lookAtPush(
+async function previewPush(
   context: OperationContext,
   node: NodeApi,
   image: string,
@@ -167,16 +167,16 @@ export async function pushImage(
       : `fetching image ${reference} for the cluster`,
   );
   // Throttle progress messages, so that a fast push prints none.
-  let saidMs = context.clock.monotonicMs();
+  let reportedMs = context.clock.monotonicMs();
   const pushed = await runtime.pushImage(reference, {
     signal: context.signal,
     ...(mayPull === false ? {} : { mayPull }),
     ...(wanted === undefined ? {} : { platform: wanted }),
     onProgress: (what, doneBytes, totalBytes) => {
       const nowMs = context.clock.monotonicMs();
-      if (nowMs - saidMs < progressEveryMs) return;
-      saidMs = nowMs;
-      context.progress(`${reference}: ${what} ${tenths(doneBytes, totalBytes)}`);
+      if (nowMs - reportedMs < progressEveryMs) return;
+      reportedMs = nowMs;
+      context.progress(`${reference}: ${what} ${formatPercent(doneBytes, totalBytes)}`);
     },
   });
   const { manifest, imageId, sizeBytes, platform } = pushed;
@@ -206,7 +206,7 @@ export async function waitForCopies(
   const hosts = node.hosts();
   const byHost = new Map<HostId, Hash[]>();
   for (const blob of needed)
-    for (const host of keepersOf(blob, hosts, node.env))
+    for (const host of replicaHostsOf(blob, hosts, node.env))
       byHost.set(host, [...(byHost.get(host) ?? []), blob]);
   await Promise.all(
     [...byHost].map(async ([host, blobs]) => {
@@ -230,6 +230,6 @@ export function runtimeOf(context: OperationContext): ContainerRuntime {
 }
 
 /** Formats progress in steps of 10%, which is enough to show that the transfer is advancing. */
-function tenths(done: number, total: number): string {
+function formatPercent(done: number, total: number): string {
   return total > 0 ? `${Math.floor((10 * done) / total) * 10} %` : '';
 }

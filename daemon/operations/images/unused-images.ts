@@ -8,7 +8,7 @@ import { pointerOf } from '../../../crdt/document/pointer.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
 import { ClusterError } from '../../errors.ts';
 import type { EditReceipt, NodeApi } from '../../node-api.ts';
-import { formersOf } from '../../plan/changes.ts';
+import { previousVersionsOf } from '../../plan/rollout-records.ts';
 import { define, editParams, params } from '../define.ts';
 import { editDocument } from '../edit-document.ts';
 import { envDoc, nodeOf } from '../member-access.ts';
@@ -123,7 +123,7 @@ function usersOf({
   changes = [],
 }: Pick<PlanInputs, 'services' | 'changes'>): ReadonlyMap<string, string> {
   const ids = new Set(services.map(({ id }) => id));
-  const previous = changes.filter(({ service }) => ids.has(service)).flatMap(formersOf);
+  const previous = changes.filter(({ service }) => ids.has(service)).flatMap(previousVersionsOf);
   return new Map([
     ...previous.map(
       ({ former }) => [former.image, `a rollback of service ${former.name}`] as const,

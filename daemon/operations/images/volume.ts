@@ -49,7 +49,7 @@ export const volumeOperations: readonly Operation[] = [
     }),
     run: async (context, given) => {
       const node = nodeOf(context, given);
-      const host = findPlace(node, given.names, given.host);
+      const host = findVolumeHost(node, given.names, given.host);
       if (host.id === node.self.host) return await removeHere(context, host, given);
       const { names, dryRun } = given;
       const call = { group: 'volume', command: 'rm', params: { names, dryRun, host: host.id } };
@@ -82,7 +82,7 @@ export function volumeRows(node: NodeApi, only?: HostView): VolumeRow[] {
  * Finds the single host that has all of the volumes. An instance that moved can leave volumes with the same name on
  * several hosts.
  */
-function findPlace(node: NodeApi, names: readonly string[], given?: string): HostView {
+function findVolumeHost(node: NodeApi, names: readonly string[], given?: string): HostView {
   if (given !== undefined) return findHost(node, given);
   const rows = volumeRows(node);
   const places = names.map((name) => {

@@ -3,7 +3,7 @@ import { compareText } from '../../../crdt/codec.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import { hostNames } from '../../host-names.ts';
 import { dueRun, nextRunMs } from '../../jobs/due-run.ts';
-import { isAsked, knownRuns, tickOf } from '../../jobs/runs.ts';
+import { isManual, knownRuns, tickOf } from '../../jobs/runs.ts';
 import type { RunRecord } from '../../jobs/runs.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { zoneOffset } from '../../time-zones.ts';
@@ -19,12 +19,12 @@ export function jobsOf(node: NodeApi, wallMs: number): readonly JobHistory[] {
 }
 
 /** Removes the run history from a job row. */
-export function briefly({ runs: _runs, ...row }: JobHistory): JobRow {
+export function withoutRuns({ runs: _runs, ...row }: JobHistory): JobRow {
   return row;
 }
 
 /** Explains why the run with this number has not started yet. */
-export function waitingWords(
+export function waitingMessage(
   { name, runs }: Pick<JobHistory, 'name' | 'runs'>,
   number: number,
 ): string {
@@ -66,7 +66,7 @@ function rowOf(record: RunRecord, { names, wallMs }: Around): RunRow {
   return {
     number,
     due: isoOf(tickOf(number) * 1_000),
-    isAsked: isAsked(number),
+    isAsked: isManual(number),
     host: names.get(host) ?? host.slice(0, 12),
     state,
     started: isoOf(startedMs),

@@ -10,10 +10,10 @@ import type { Operation, OperationContext } from '../operation.ts';
 import { editAndPlan } from '../planning/planning.ts';
 import { findService } from '../services/named-service.ts';
 import { changeCommon } from '../services/service-change.ts';
-import { roundedSeconds } from '../time-words.ts';
+import { roundedSeconds } from '../format-time.ts';
 import { until } from '../until.ts';
 import type { JobHistory, JobRow, RunRow } from './job-answers.ts';
-import { briefly, jobsOf, waitingWords } from './job-rows.ts';
+import { withoutRuns, jobsOf, waitingMessage } from './job-rows.ts';
 
 const jobShape = { ...envParam, job: z.string().min(1).max(63) };
 
@@ -27,7 +27,7 @@ export const jobOperations: readonly Operation[] = [
     isMutation: false,
     params: params(envParam),
     run: (context, given): Promise<readonly JobRow[]> =>
-      Promise.resolve(jobsOf(memberOf(context, given), context.clock.wallMs()).map(briefly)),
+      Promise.resolve(jobsOf(memberOf(context, given), context.clock.wallMs()).map(withoutRuns)),
   }),
   define({
     group: 'job',
@@ -62,7 +62,7 @@ export const jobOperations: readonly Operation[] = [
       const options = { wait: false, timeoutMs: given.timeoutMs };
       await editAndPlan(context, options, { message: `run ${job.name}`, puts: [put] });
       const number = runNumber(askedS, true);
-      context.progress(waitingWords(historyOf(node, job, context.clock.wallMs()), number));
+      context.progress(waitingMessage(historyOf(node, job, context.clock.wallMs()), number));
       return await untilRun(context, job, { ...given, number });
     },
   }),

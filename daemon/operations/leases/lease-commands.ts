@@ -12,8 +12,8 @@ import type { NodeApi } from '../../node-api.ts';
 import { nodeOf } from '../member-access.ts';
 import { runOn, selfHost } from '../find-host.ts';
 import { until } from '../until.ts';
-import type { Holder, LeaseSubject, LeaseWorld } from './lease-world.ts';
-import { holderOf, hostName, statusOfLease, worldOf } from './lease-world.ts';
+import type { Holder, LeaseSubject, LeaseWorld } from './lease-view.ts';
+import { holderOf, hostName, statusOfLease, worldOf } from './lease-view.ts';
 import type { OperationContext } from '../operation.ts';
 
 /**
@@ -28,7 +28,7 @@ const guardMsMax = 5_000;
  * How long to retry a command while a new guard process restores the leases that its predecessor parked. This is longer
  * than guards defer such commands.
  */
-const takenUpMsMax = 15_000;
+const guardRestoreMsMax = 15_000;
 const askAgainMs = 200;
 /** A wait longer than this is reported to the user. */
 const quietMs = 1_000;
@@ -56,12 +56,12 @@ export async function waitForGuard(context: OperationContext): Promise<void> {
   const leases = leasesOf(context);
   if (leases.status() !== null) return;
   const { clock } = context;
-  const saidMs = clock.monotonicMs() + quietMs;
-  let isSaid = false;
+  const reportAtMs = clock.monotonicMs() + quietMs;
+  let isReported = false;
   const look = (): true | null => {
     if (leases.status() !== null) return true;
-    if (!isSaid && clock.monotonicMs() >= saidMs) {
-      isSaid = true;
+    if (!isReported && clock.monotonicMs() >= reportAtMs) {
+      isReported = true;
       context.progress("waiting for this host's guard process");
     }
     return null;
@@ -88,8 +88,8 @@ export async function command(
 ): Promise<GuardReply & { readonly isOk: true }> {
   const node = nodeOf(context);
   await waitForGuard(context);
-  const endMs = context.clock.monotonicMs() + takenUpMsMax;
-  let reply = await answered(context, what, endMs);
+  const endMs = context.clock.monotonicMs() + guardRestoreMsMax;
+  let reply = await sendCommand(context, what, endMs);
   // A guard that has just started has not received its configuration yet and has done nothing, so it is safe to retry.
   while (
     reply === null ||
@@ -99,14 +99,14 @@ export async function command(
     context.clock.setTimer(askAgainMs, pause.resolve);
     await pause.promise;
     context.signal.throwIfAborted();
-    reply = await answered(context, what, endMs);
+    reply = await sendCommand(context, what, endMs);
   }
   if (reply.isOk) return reply;
-  throw refusalOf(reply, node, about);
+  throw guardError(reply, node, about);
 }
 
 /** Sends a command once. Returns null if the guard restarted before replying, after waiting for the new guard. */
-async function answered(
+async function sendCommand(
   context: OperationContext,
   what: GuardCommand,
   endMs: number,
@@ -124,7 +124,7 @@ async function answered(
 }
 
 /** Converts the guard's rejection to an error, replacing the host and lease IDs that the guard uses with names. */
-export function refusalOf(
+export function guardError(
   reply: GuardReply & { readonly isOk: false },
   node: NodeApi,
   about: { readonly name: string },
@@ -216,24 +216,25 @@ export async function withSteps<T>(
   act: () => Promise<T>,
 ): Promise<T> {
   const { clock } = context;
-  let said = '';
+  let lastMessage = '';
   let sinceMs = clock.monotonicMs();
-  const say = (): void => {
-    const words = stepWords(leaseWorld(context, {}), subject);
-    if (words === said) return;
-    if (said !== '') context.progress(words);
-    said = words;
+  const report = (): void => {
+    const words = formatLeaseStep(leaseWorld(context, {}), subject);
+    if (words === lastMessage) return;
+    if (lastMessage !== '') context.progress(words);
+    lastMessage = words;
     sinceMs = clock.monotonicMs();
   };
-  const sayAgain = (): void => {
-    say();
+  const repeat = (): void => {
+    report();
     const forMs = clock.monotonicMs() - sinceMs;
-    if (forMs >= stillEveryMs) context.progress(`${said} (${Math.round(forMs / 1_000)} s so far)`);
-    timer = clock.setTimer(stillEveryMs, sayAgain);
+    if (forMs >= stillEveryMs)
+      context.progress(`${lastMessage} (${Math.round(forMs / 1_000)} s so far)`);
+    timer = clock.setTimer(stillEveryMs, repeat);
   };
-  say();
-  const unsubscribe = leasesOf(context).onChange(say);
-  let timer = clock.setTimer(stillEveryMs, sayAgain);
+  report();
+  const unsubscribe = leasesOf(context).onChange(report);
+  let timer = clock.setTimer(stillEveryMs, repeat);
   try {
     return await act();
   } finally {
@@ -242,7 +243,7 @@ export async function withSteps<T>(
   }
 }
 
-function stepWords(world: LeaseWorld, subject: LeaseSubject): string {
+function formatLeaseStep(world: LeaseWorld, subject: LeaseSubject): string {
   const { title } = subject;
   const holder = holderOf(world, subject.name);
   const own = statusOfLease(world, subject.name);

@@ -8,9 +8,9 @@ import { ClusterError } from '../../errors.ts';
 import { define, envParam, params } from '../define.ts';
 import { votersOf } from '../environments/quorum.ts';
 import { findHost, runOn, selfHost } from '../find-host.ts';
-import { storageOfLease } from '../services/bound-work.ts';
+import { storageOfLease } from '../services/host-bound-services.ts';
 import type { MoveAnswer, ParkAnswer, YieldAnswer } from './lease-answers.ts';
-import { isParkedForLong, yieldWork } from '../../exclusive/leave.ts';
+import { isParkedByOperator, yieldWork } from '../../exclusive/leave.ts';
 import { isSystemdStopping } from '../../guard/host-stopping.ts';
 import { isHeld } from '../../plan/holders.ts';
 import {
@@ -23,13 +23,13 @@ import {
   worldWithHolder,
 } from './lease-commands.ts';
 import { findLease, leaseNameParam } from './lease-names.ts';
-import { lostUnder } from './lost-switch.ts';
+import { lostPrimaryOfLease } from './promote-replica.ts';
 import { moveAnswer } from './lease-rows.ts';
-import type { LeaseSubject, LeaseWorld } from './lease-world.ts';
-import { holderOf, hostName, statusOfLease } from './lease-world.ts';
+import type { LeaseSubject, LeaseWorld } from './lease-view.ts';
+import { holderOf, hostName, statusOfLease } from './lease-view.ts';
 import type { Operation, OperationContext } from '../operation.ts';
-import { copiesOf, newer } from '../storage/storage-copies.ts';
-import type { CopyOn } from '../storage/storage-copies.ts';
+import { replicasOf, newer } from '../storage/storage-copies.ts';
+import type { HostReplica } from '../storage/storage-copies.ts';
 
 const hostParam = z.string().min(1).max(64);
 
@@ -67,7 +67,7 @@ async function yieldAll(
   const { self } = world.node;
   const work = world.subjects.filter(({ name, objects }) => {
     const own = statusOfLease(world, name);
-    const isKept = keepsParked && own !== null && isParkedForLong(own);
+    const isKept = keepsParked && own !== null && isParkedByOperator(own);
     return objects.length > 0 && holderOf(world, name)?.host === self.host && !isKept;
   });
   const isShutdown = await isSystemdStopping();
@@ -185,7 +185,7 @@ async function forceActive(
   const holder = holderOf(world, name);
   const from = holder === null ? null : hostName(world, holder.host);
   assertNotLost(world, subject);
-  const copies = copiesUnder(world, subject);
+  const copies = replicasOfLease(world, subject);
   assertHasFiles(copies, target, { isNamed: given.host !== undefined || given.here, ...given });
   const plan = [...forcePlan(subject, from, target.name), ...copyLines(copies, target.name)];
   const epoch = holder?.epoch ?? 0;
@@ -199,7 +199,7 @@ async function forceActive(
       plan,
     });
   }
-  const of = whoIsDead(world, subject, given.of);
+  const of = declaredDeadHost(world, subject, given.of);
   if (target.id !== world.node.self.host) {
     const empty = given.empty ? { empty: true } : {};
     const call = { name, of: of ?? '', confirm: name, here: true, ...empty };
@@ -214,7 +214,7 @@ async function forceActive(
   const reply = await withSteps(context, subject, () =>
     command(context, { kind: 'force-active', name, of }, { name: title }),
   ).catch((error: unknown) => {
-    throw withWayOut(error, subject);
+    throw withSwitchAdvice(error, subject);
   });
   const after = leaseWorld(context, given);
   return moveAnswer(after, subject, {
@@ -230,7 +230,7 @@ async function forceActive(
  * so it has to release it through a switch.
  */
 function assertNotLost(world: LeaseWorld, subject: LeaseSubject): void {
-  const lost = lostUnder(world, subject);
+  const lost = lostPrimaryOfLease(world, subject);
   if (lost === null || holderOf(world, subject.name) === null) return;
   throw new ClusterError('CONFLICT', {
     reason: `${lost.host.name} is online and holds ${subject.title}, although its primary data is missing`,
@@ -239,16 +239,16 @@ function assertNotLost(world: LeaseWorld, subject: LeaseSubject): void {
 }
 
 /** Adds advice to a LEASE_BUSY error, which means that the host declared dead is still renewing the lease. */
-function withWayOut(error: unknown, { name, title }: LeaseSubject): unknown {
+function withSwitchAdvice(error: unknown, { name, title }: LeaseSubject): unknown {
   if (!(error instanceof ClusterError) || error.code !== 'LEASE_BUSY') return error;
   const called = title.split(' ').slice(1).join(' ') || name;
   const reason = `${String(error.details['reason'])}; to move the lease from a host that is online, run \`trellis lease switch ${called}\``;
   return new ClusterError('LEASE_BUSY', { ...error.details, reason }, error);
 }
 
-function copiesUnder(world: LeaseWorld, subject: LeaseSubject): readonly CopyOn[] {
+function replicasOfLease(world: LeaseWorld, subject: LeaseSubject): readonly HostReplica[] {
   const storage = storageOfLease(world.view, subject);
-  return storage === null || storage.isShared === true ? [] : copiesOf(world.node, storage);
+  return storage === null || storage.isShared === true ? [] : replicasOf(world.node, storage);
 }
 
 /**
@@ -256,7 +256,7 @@ function copiesUnder(world: LeaseWorld, subject: LeaseSubject): readonly CopyOn[
  * operator must confirm the choice explicitly.
  */
 function assertHasFiles(
-  copies: readonly CopyOn[],
+  copies: readonly HostReplica[],
   target: { readonly id: HostId; readonly name: string },
   given: { readonly isNamed: boolean; readonly empty: boolean },
 ): void {
@@ -282,7 +282,7 @@ function assertHasFiles(
   });
 }
 
-function copyLines(copies: readonly CopyOn[], target: string): string[] {
+function copyLines(copies: readonly HostReplica[], target: string): string[] {
   if (copies.length === 0) return [];
   const own = copies.find(({ name }) => name === target);
   const others = copies.filter((copy) => copy !== own && copy.hasFiles);
@@ -299,7 +299,11 @@ function copyLines(copies: readonly CopyOn[], target: string): string[] {
  * Returns the host declared dead. Throws if the lease has since moved to another host, because the operator did not
  * declare that one dead.
  */
-function whoIsDead(world: LeaseWorld, { name, title }: LeaseSubject, of?: string): HostId | null {
+function declaredDeadHost(
+  world: LeaseWorld,
+  { name, title }: LeaseSubject,
+  of?: string,
+): HostId | null {
   const holder = holderOf(world, name)?.host ?? null;
   if (of === undefined) return holder;
   const dead = of === '' ? null : findHost(world.node, of).id;

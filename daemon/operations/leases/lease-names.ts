@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { ClusterError } from '../../errors.ts';
 import { leaseLimits } from '../../lease/model.ts';
-import type { LeaseSubject, LeaseWorld } from './lease-world.ts';
+import type { LeaseSubject, LeaseWorld } from './lease-view.ts';
 
 const wordsMax = 4;
 

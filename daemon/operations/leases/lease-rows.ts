@@ -7,7 +7,7 @@ import type { StorageFact } from '../../../crdt/facts/storage-fact.ts';
 import { withHostNames } from '../../host-names.ts';
 import { profiles } from '../../lease/profiles.ts';
 import type { ProfileName } from '../../lease/model.ts';
-import { isoOf } from '../time-words.ts';
+import { isoOf } from '../format-time.ts';
 import { hostFactOf } from '../hosts/host-rows.ts';
 import type {
   CandidateReason,
@@ -20,14 +20,14 @@ import type {
   MoveAnswer,
   QuorumAnswer,
 } from './lease-answers.ts';
-import type { Holder, LeaseSubject, LeaseWorld } from './lease-world.ts';
+import type { Holder, LeaseSubject, LeaseWorld } from './lease-view.ts';
 import {
   candidatesOfLease,
   holderOf,
   hostName,
   passedOverOf,
   statusOfLease,
-} from './lease-world.ts';
+} from './lease-view.ts';
 import { quorumOf } from '../environments/quorum.ts';
 import { whyNowhere } from '../services/service-slots.ts';
 
@@ -57,7 +57,7 @@ export function leaseRow(
     profile: own?.profile ?? subject.settings?.profile ?? null,
     onLoss: own?.onLoss ?? subject.settings?.onLoss ?? null,
     frozen: isFrozen(world, subject),
-    trouble: troubleOf(world, subject, { holder, quorum }),
+    trouble: leaseProblems(world, subject, { holder, quorum }),
   };
 }
 
@@ -100,13 +100,13 @@ function isStopped({ view }: LeaseWorld, { storage, services }: LeaseSubject): b
   return services.every((name) => view.services.get(name)?.isEnabled === false);
 }
 
-function troubleOf(
+function leaseProblems(
   world: LeaseWorld,
   subject: LeaseSubject,
   seen: { holder: Holder | null; quorum: QuorumAnswer },
 ): string[] {
   const { holder, quorum } = seen;
-  const lines = placeless(world, subject);
+  const lines = unplaceableLines(world, subject);
   if (holder === null && subject.objects.length > 0 && !isStopped(world, subject)) {
     // The web UI matches this text in `ui/views/leases.tsx` to avoid showing it twice.
     lines.push('nobody holds it');
@@ -130,7 +130,7 @@ function troubleOf(
  * Lists the lease's services that cannot be placed on any host. The lease may still be held, for its other services or
  * for the storage alone.
  */
-function placeless({ node, view }: LeaseWorld, { services }: LeaseSubject): string[] {
+function unplaceableLines({ node, view }: LeaseWorld, { services }: LeaseSubject): string[] {
   const found = node.committedPlan()?.plan.unplaceable ?? [];
   return found.flatMap((one) => {
     const service = services.includes(one.service) ? view.services.get(one.service) : undefined;
@@ -193,8 +193,9 @@ function reasonsAgainst(world: LeaseWorld, subject: LeaseSubject, id: HostId): C
     add('engine-down', `its container engine is ${engine}`);
   if (subject.storage !== null) addStorage(world, subject.storage, host.node, add);
   const why =
-    fact?.unfit.find((one) => one.name === subject.name)?.why ?? ownWhy(world, subject, id);
-  if (why !== undefined) addUnfit(reasons, why);
+    fact?.unfit.find((one) => one.name === subject.name)?.why ??
+    localGuardReason(world, subject, id);
+  if (why !== undefined) addGuardReason(reasons, why);
   return reasons;
 }
 
@@ -202,7 +203,11 @@ function hasGate(subject: LeaseSubject): boolean {
   return subject.objects.length > 0 || subject.name.startsWith('lock/');
 }
 
-function ownWhy(world: LeaseWorld, subject: LeaseSubject, id: HostId): string | undefined {
+function localGuardReason(
+  world: LeaseWorld,
+  subject: LeaseSubject,
+  id: HostId,
+): string | undefined {
   const own = id === world.node.self.host ? statusOfLease(world, subject.name) : null;
   return own === null || own.mayAcquire ? undefined : own.why;
 }
@@ -224,14 +229,14 @@ function addStorage(
 }
 
 /** Adds the reason that the host's guard reported, unless it would only repeat a reason that was already found. */
-function addUnfit(reasons: CandidateReason[], why: string): void {
+function addGuardReason(reasons: CandidateReason[], why: string): void {
   if (/did not start/i.test(why)) reasons.push({ code: 'start-failed', text: why });
   else if (reasons.length === 0)
     reasons.push({ code: 'unfit', text: why === '' ? 'it is not eligible' : why });
 }
 
 /** Computes how many more host failures, of any hosts, a lease tolerates, and what the limiting factor is. */
-export function survivalOf(
+export function faultToleranceOf(
   world: LeaseWorld,
   subject: LeaseSubject,
   quorum: QuorumAnswer = quorumOf(world),
@@ -244,15 +249,15 @@ export function survivalOf(
       limit: 'with two voters, there is no automatic failover',
     };
   const others = orderedRows(world, subject).filter((row) => !row.isHolder);
-  const takers = others.filter((row) => row.mayTake);
-  if (quorum.survives <= takers.length) {
+  const targets = others.filter((row) => row.mayTake);
+  if (quorum.survives <= targets.length) {
     const limit = `${quorum.needed} of ${quorum.voters.length} voters must be online`;
     return { survives: quorum.survives, limit };
   }
-  if (takers.length > 0)
+  if (targets.length > 0)
     return {
-      survives: takers.length,
-      limit: `can fail over to ${takers.map(({ host }) => host).join(', ')}`,
+      survives: targets.length,
+      limit: `can fail over to ${targets.map(({ host }) => host).join(', ')}`,
     };
   const why = others.map(
     ({ host, reasons }) => `${host}: ${reasons.map(({ text }) => text).join(', ')}`,
@@ -294,7 +299,7 @@ export function leaseDetails(world: LeaseWorld, subject: LeaseSubject): LeaseDet
     timing: timingOf(row.profile),
     history,
     quorum,
-    survives: survivalOf(world, subject, quorum).survives,
+    survives: faultToleranceOf(world, subject, quorum).survives,
     seenFrom: self,
   };
 }
@@ -321,7 +326,7 @@ export function exclusiveRows(world: LeaseWorld): ExclusiveRow[] {
     .filter(({ objects }) => objects.length > 0)
     .flatMap((subject) => {
       const row = leaseRow(world, subject, quorum);
-      const survival = survivalOf(world, subject, quorum);
+      const survival = faultToleranceOf(world, subject, quorum);
       return subject.services
         .filter((name) => world.view.services.get(name)?.isEnabled === true)
         .map((service): ExclusiveRow => {

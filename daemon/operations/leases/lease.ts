@@ -6,9 +6,9 @@ import { z } from 'zod';
 import { pointerOf } from '../../../crdt/document/pointer.ts';
 import { ClusterError } from '../../errors.ts';
 import type { GuardCommand, GuardReply } from '../../lease/guard-api.ts';
-import { isOfOneHost } from '../../plan/storage-files.ts';
+import { isHostLocal } from '../../plan/storage-files.ts';
 import type { EditAnswer } from '../edit-answers.ts';
-import { storageOfLease, waysToMove } from '../services/bound-work.ts';
+import { storageOfLease, replicationAdvice } from '../services/host-bound-services.ts';
 import { define, editParams, envParam, params } from '../define.ts';
 import { findHost, runOn } from '../find-host.ts';
 import type { CandidateRow, LeaseDetails, LeaseRow, MoveAnswer } from './lease-answers.ts';
@@ -16,9 +16,9 @@ import { command, leaseWorld, moveTimeLimitMs, onHolder, withSteps } from './lea
 import { forceOperation, parkOperations } from './lease-maintenance.ts';
 import { findLease, leaseNameParam } from './lease-names.ts';
 import { candidateRows, leaseDetails, leaseRows, moveAnswer } from './lease-rows.ts';
-import type { LeaseSubject, LeaseWorld } from './lease-world.ts';
-import { candidatesOfLease, holderOf, hostName } from './lease-world.ts';
-import { rescue, rescueOf, rescuePlan, takeUp } from './lost-switch.ts';
+import type { LeaseSubject, LeaseWorld } from './lease-view.ts';
+import { candidatesOfLease, holderOf, hostName } from './lease-view.ts';
+import { rescue, rescueOf, rescuePlan, promoteLocalReplica } from './promote-replica.ts';
 import type { Operation, OperationContext } from '../operation.ts';
 import { editAndPlan } from '../planning/planning.ts';
 
@@ -124,12 +124,12 @@ async function switchOver(
   const asked = leaseWorld(context, given);
   const subject = findLease(asked, given.name);
   if (given.here && given.lost !== undefined)
-    return await takeUp(context, subject, { lost: given.lost, dryRun: given.dryRun });
+    return await promoteLocalReplica(context, subject, { lost: given.lost, dryRun: given.dryRun });
   // Skip this for forwarded calls: the holder has no login with which to call a third host.
   if (!given.here && !isFrozen(asked, subject)) {
     const found = rescueOf(asked, subject, given.to);
     if (found !== null && given.dryRun) {
-      const plan = rescuePlan(found, workWords(subject));
+      const plan = rescuePlan(found, formatWorkload(subject));
       const from = found.isHeld ? found.lost.host.name : null;
       return moveAnswer(asked, subject, { from, to: null, epoch: 0, tookMs: 0, plan });
     }
@@ -144,17 +144,17 @@ async function switchOver(
     const { name, title } = subject;
     if (target?.id === holder.host)
       return moveAnswer(world, subject, { from, to: from, epoch: holder.epoch, tookMs: 0 });
-    assertTakes(world, subject, target);
+    assertCanSwitch(world, subject, target);
     const startedMs = context.clock.monotonicMs();
     const reason = `switched by ${context.caller.session?.operator ?? 'root'}`;
     const what = { kind: 'switch', name, to: target?.id ?? null, reason } as const;
     const reply = await withSteps(context, subject, () => command(context, what, { name: title }));
     const after = leaseWorld(context, given);
     const seen = holderOf(after, name);
-    const taker = reply.holder ?? target?.id ?? seen?.host ?? null;
+    const newHolder = reply.holder ?? target?.id ?? seen?.host ?? null;
     return moveAnswer(after, subject, {
       from,
-      to: taker === null ? null : hostName(world, taker),
+      to: newHolder === null ? null : hostName(world, newHolder),
       epoch: reply.epoch ?? seen?.epoch ?? 0,
       tookMs: Math.round(context.clock.monotonicMs() - startedMs),
     });
@@ -166,7 +166,7 @@ function isFrozen({ view }: LeaseWorld, { settings }: LeaseSubject): boolean {
 }
 
 /** Rejects a switch that the guard would reject, with a more helpful message than the guard can give. */
-function assertTakes(
+function assertCanSwitch(
   world: LeaseWorld,
   subject: LeaseSubject,
   target: { readonly id: string; readonly name: string } | null,
@@ -178,9 +178,9 @@ function assertTakes(
     throw new ClusterError('LEASE_FROZEN', { name, reason });
   }
   const storage = storageOfLease(world.view, subject);
-  const advice = storage !== null && isOfOneHost(storage) ? [waysToMove(storage)] : [];
+  const advice = storage !== null && isHostLocal(storage) ? [replicationAdvice(storage)] : [];
   if (target === null) {
-    if (rows.some((row) => row.mayTake || isAnswerable(row))) return;
+    if (rows.some((row) => row.mayTake || mayBeOutdated(row))) return;
     const why = rows.map((row) => `${row.host}: ${row.reasons.map(({ text }) => text).join(', ')}`);
     const reason =
       why.length === 0 ? 'there is no other candidate' : [...why, ...advice].join('; ');
@@ -193,7 +193,7 @@ function assertTakes(
     throw new ClusterError('LEASE_DENIED', { name, host, reason });
   }
   const [first] = row.reasons;
-  if (first === undefined || isAnswerable(row)) return;
+  if (first === undefined || mayBeOutdated(row)) return;
   const reason = row.reasons.map(({ text }) => text).join(', ');
   if (first.code === 'gate-fault') throw new ClusterError('GATE_FAULT', { host, reason });
   if (first.code === 'not-in-sync')
@@ -205,7 +205,7 @@ function assertTakes(
  * Whether the reasons against a candidate may be outdated, for example because its guard has restarted or a missing
  * container has been created. The holder then asks the candidate directly and soon gets a definite result.
  */
-function isAnswerable({ place, reasons }: CandidateRow): boolean {
+function mayBeOutdated({ place, reasons }: CandidateRow): boolean {
   if (place === null || reasons.length === 0) return false;
   return reasons.every(({ code }) => code === 'guard-down' || code === 'unfit');
 }
@@ -218,7 +218,7 @@ function switchPlan(world: LeaseWorld, subject: LeaseSubject, to: string | undef
     // The lease is already on the requested host, so nothing would stop and there is nothing to confirm.
     from === target
       ? []
-      : [`gracefully stop ${workWords(subject)} on ${from} and start it on ${where}`],
+      : [`gracefully stop ${formatWorkload(subject)} on ${from} and start it on ${where}`],
   );
 }
 
@@ -230,7 +230,7 @@ async function release(
   const subject = findLease(asked, given.name);
   if (given.dryRun) {
     return planned(asked, subject, (from) => [
-      `stop ${workWords(subject)} on ${from} and release ${subject.title}`,
+      `stop ${formatWorkload(subject)} on ${from} and release ${subject.title}`,
       candidateRows(asked, subject).some((row) => row.mayTake)
         ? 'another candidate may take over; this host will not reacquire the lease for 15 s'
         : candidatesOfLease(asked, subject).length > 1
@@ -242,7 +242,7 @@ async function release(
   return onHolder(context, call, subject, async (world, holder) => {
     const startedMs = context.clock.monotonicMs();
     const reason = `released by ${context.caller.session?.operator ?? 'root'}`;
-    const reply = await giveUp(context, world, subject, reason);
+    const reply = await releaseOrHandOver(context, world, subject, reason);
     const tookMs = Math.round(context.clock.monotonicMs() - startedMs);
     return moveAnswer(leaseWorld(context, given), subject, {
       from: hostName(world, holder.host),
@@ -258,7 +258,7 @@ async function release(
  * a candidate is ready, because a host that acquires a released lease starts from its current replica, without the
  * latest writes.
  */
-async function giveUp(
+async function releaseOrHandOver(
   context: OperationContext,
   world: LeaseWorld,
   subject: LeaseSubject,
@@ -301,7 +301,7 @@ function planned(
   });
 }
 
-export function workWords({ services, title }: LeaseSubject): string {
+export function formatWorkload({ services, title }: LeaseSubject): string {
   return services.length === 0 ? `the workload of ${title}` : services.join(', ');
 }
 

@@ -4,8 +4,8 @@
  * reported.
  */
 import type { OutputLine } from '../../../plugins/api.ts';
-import { exactMomentOf } from '../../../plugins/shared/moments.ts';
-import { change, followRuns } from './follow-logs.ts';
+import { timestampFromMs } from '../../../plugins/shared/timestamps.ts';
+import { nextPoll, followRuns } from './follow-logs.ts';
 import type { LogRun } from './follow-logs.ts';
 import { endsOf, sendEnd, sendLine, spanOf, tailDefault } from './log-lines.ts';
 import type { EndedRun, LinesJob } from './log-lines.ts';
@@ -14,7 +14,7 @@ import type { OutputGap } from '../wire.ts';
 
 /** How long to wait for the engine to report an exit after the last line. */
 const endMsMax = 2_000;
-const lastWordsMax = 1_000;
+const finalLinesMax = 1_000;
 
 /** Follows an instance's output, and resolves when no more is expected on this host. */
 export async function followLines(context: OperationContext, job: LinesJob): Promise<void> {
@@ -26,25 +26,25 @@ class LineFollower {
   readonly #context: OperationContext;
   readonly #job: LinesJob;
   /** Exact timestamp of the newest line or exit that was sent or was too old to send. '' if there is none. */
-  #toldAt: string;
+  #sentUntil: string;
   #isFirst = true;
 
   constructor(context: OperationContext, job: LinesJob) {
     this.#context = context;
     this.#job = job;
     const isNewOnly = job.options.tail === 0;
-    const begin = isNewOnly ? exactMomentOf(context.clock.wallMs()) : spanOf(context, job).after;
-    this.#toldAt = begin ?? '';
+    const begin = isNewOnly ? timestampFromMs(context.clock.wallMs()) : spanOf(context, job).after;
+    this.#sentUntil = begin ?? '';
   }
 
   async follow({ containerId, isAgain }: LogRun): Promise<void> {
     const { runtime, options } = this.#job;
     const { signal } = this.#context;
-    const goesOn = this.#isFirst && options.after !== undefined;
-    if (goesOn) await this.#catchUp(containerId);
-    const tail = this.#isFirst && !goesOn ? options.tail : undefined;
-    const since = this.#isFirst || isAgain ? this.#toldAt : '';
-    let hasSpoken = false;
+    const isResuming = this.#isFirst && options.after !== undefined;
+    if (isResuming) await this.#catchUp(containerId);
+    const tail = this.#isFirst && !isResuming ? options.tail : undefined;
+    const since = this.#isFirst || isAgain ? this.#sentUntil : '';
+    let hasOutput = false;
     for await (const line of runtime.lines(containerId, {
       follow: true,
       signal,
@@ -52,15 +52,15 @@ class LineFollower {
       ...(since === '' ? {} : { since }),
     })) {
       // Exits before the first line belong to output that was not requested.
-      if ((isAgain || goesOn) && line.at <= since) continue;
-      if (this.#isFirst && !goesOn && !hasSpoken) this.#toldAt = line.at;
-      hasSpoken = true;
-      await this.#tell(line);
+      if ((isAgain || isResuming) && line.at <= since) continue;
+      if (this.#isFirst && !isResuming && !hasOutput) this.#sentUntil = line.at;
+      hasOutput = true;
+      await this.#send(line);
     }
     if (signal.aborted) return;
     const end = await this.#end();
-    await this.#tellLastWords(containerId, end);
-    for (const one of this.#newEnds()) await this.#tellEnd(one);
+    await this.#sendFinalLines(containerId, end);
+    for (const one of this.#newEnds()) await this.#sendExit(one);
     this.#isFirst = false;
   }
 
@@ -76,31 +76,31 @@ class LineFollower {
     const ends = this.#newEnds();
     const found = await runtime.pastLines(
       { instance, containerId },
-      { after: this.#toldAt, before: null, tail: tail + 1, signal: this.#context.signal },
+      { after: this.#sentUntil, before: null, tail: tail + 1, signal: this.#context.signal },
     );
     const lines = found.slice(-tail);
     const at = lines[0]?.at;
     if (found.length > tail && at !== undefined)
       await io.send({ host, instance, at, isGap: true } satisfies OutputGap);
-    for (const line of lines) await this.#tell(line);
-    for (const end of ends) if (end.endedAt > this.#toldAt) await this.#tellEnd(end);
+    for (const line of lines) await this.#send(line);
+    for (const end of ends) if (end.endedAt > this.#sentUntil) await this.#sendExit(end);
   }
 
-  async #tell(line: OutputLine): Promise<void> {
-    for (const end of this.#newEnds()) if (end.endedAt < line.at) await this.#tellEnd(end);
+  async #send(line: OutputLine): Promise<void> {
+    for (const end of this.#newEnds()) if (end.endedAt < line.at) await this.#sendExit(end);
     await sendLine(this.#job, line);
     // Lines from stdout and stderr can arrive slightly out of order.
-    if (line.at > this.#toldAt) this.#toldAt = line.at;
+    if (line.at > this.#sentUntil) this.#sentUntil = line.at;
   }
 
-  async #tellEnd(end: EndedRun): Promise<void> {
+  async #sendExit(end: EndedRun): Promise<void> {
     await sendEnd(this.#job, end);
-    this.#toldAt = end.endedAt;
+    this.#sentUntil = end.endedAt;
   }
 
   #newEnds(): readonly EndedRun[] {
     const { runtime, fact } = this.#job;
-    return endsOf(runtime.runs(fact.instance)).filter(({ endedAt }) => endedAt > this.#toldAt);
+    return endsOf(runtime.runs(fact.instance)).filter(({ endedAt }) => endedAt > this.#sentUntil);
   }
 
   /** Waits for the exit of the attempt that was being followed. Returns null if it is not reported in time. */
@@ -108,22 +108,22 @@ class LineFollower {
     const { clock, signal } = this.#context;
     const untilMs = clock.monotonicMs() + endMsMax;
     while (this.#newEnds().length === 0 && clock.monotonicMs() < untilMs && !signal.aborted)
-      await change(this.#context);
+      await nextPoll(this.#context);
     return this.#newEnds().at(-1) ?? null;
   }
 
-  async #tellLastWords(containerId: string, end: EndedRun | null): Promise<void> {
+  async #sendFinalLines(containerId: string, end: EndedRun | null): Promise<void> {
     const { runtime, fact, options } = this.#job;
-    const isSilent = this.#toldAt === '';
+    const isSilent = this.#sentUntil === '';
     const lines = await runtime.pastLines(
       { instance: fact.instance, containerId },
       {
-        after: isSilent ? null : this.#toldAt,
+        after: isSilent ? null : this.#sentUntil,
         before: end?.endedAt ?? null,
-        tail: isSilent ? (options.tail ?? lastWordsMax) : lastWordsMax,
+        tail: isSilent ? (options.tail ?? finalLinesMax) : finalLinesMax,
         signal: this.#context.signal,
       },
     );
-    for (const line of lines) await this.#tell(line);
+    for (const line of lines) await this.#send(line);
   }
 }

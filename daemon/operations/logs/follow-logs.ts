@@ -7,7 +7,7 @@ import type { HostId } from '../../../crdt/ids.ts';
 import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
 import type { ContainerRuntime } from '../../../plugins/api.ts';
 import { asClusterError, ClusterError } from '../../errors.ts';
-import { knownRuns, runUnderWay } from '../../jobs/runs.ts';
+import { knownRuns, runInProgress } from '../../jobs/runs.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { nodeOf } from '../member-access.ts';
 import { selfHost } from '../find-host.ts';
@@ -15,7 +15,7 @@ import { instancesOf } from '../hosts/host-rows.ts';
 import type { OperationContext } from '../operation.ts';
 
 /** Polling interval. Status facts lag slightly behind the container engine. */
-const lookMs = 250;
+const pollMs = 250;
 /** Initial delay before retrying an unreachable host. The delay grows with each failure. */
 const retryMsMin = 2_000;
 const retryMsMax = 60_000;
@@ -76,7 +76,7 @@ async function nextRun(
         Date.parse(startedAt ?? '') < last.readMs);
     if (startedAt !== null && !(isAgain && isRead)) return { containerId, startedAt, isAgain };
     if (isOver(node, fact)) return null;
-    await change(context);
+    await nextPoll(context);
   }
   return null;
 }
@@ -84,7 +84,7 @@ async function nextRun(
 /** Whether an instance will produce no more output, because its job finished or its service was stopped or removed. */
 function isOver(node: NodeApi, { service, serviceId, isDone, run }: InstanceFact): boolean {
   // The previous run's container is marked as done while the container for a new run is still being created.
-  const isAwaited = run !== undefined && runUnderWay(knownRuns(node).get(serviceId)) !== null;
+  const isAwaited = run !== undefined && runInProgress(knownRuns(node).get(serviceId)) !== null;
   return (isDone === true && !isAwaited) || isStopped(node, service);
 }
 
@@ -93,7 +93,7 @@ function isStopped(node: NodeApi, service: string): boolean {
 }
 
 /** An instance on a host. */
-export interface LogPlace {
+export interface LogSource {
   readonly host: { readonly id: HostId; readonly name: string };
   readonly fact: InstanceFact;
 }
@@ -110,11 +110,11 @@ export interface LogSince {
  * if the login is missing or has expired, and that instance is not retried. This function resolves when no more output
  * is expected, and fails with LOGIN_REQUIRED if all remaining instances need a login.
  */
-export async function followPlaces(
+export async function followSources(
   context: OperationContext,
   services: readonly string[],
-  find: () => readonly LogPlace[],
-  read: (place: LogPlace, since: LogSince | null) => Promise<string | null>,
+  find: () => readonly LogSource[],
+  read: (place: LogSource, since: LogSince | null) => Promise<string | null>,
 ): Promise<void> {
   const node = nodeOf(context);
   const beganMs = context.clock.monotonicMs();
@@ -126,7 +126,7 @@ export async function followPlaces(
   const ended = new Map<string, { containerId: string; atMs: number; restMs: number }>();
   const first = new Set(find().map(keyOf));
   const closed = new Set<string>();
-  const follow = async (place: LogPlace): Promise<void> => {
+  const follow = async (place: LogSource): Promise<void> => {
     const key = keyOf(place);
     const before = ended.get(key);
     const isFirst = first.delete(key);
@@ -173,11 +173,11 @@ export async function followPlaces(
     const areDone = places.length > 0 && places.every(({ fact }) => isOver(node, fact));
     if (active.size === 0 && (areDone || services.every((service) => isStopped(node, service))))
       break;
-    const isLeft = (place: LogPlace): boolean =>
+    const isLeft = (place: LogSource): boolean =>
       !closed.has(keyOf(place)) && !isOver(node, place.fact);
     if (active.size === 0 && closed.size > 0 && !places.some(isLeft))
       throw new ClusterError('LOGIN_REQUIRED', { action: 'reading logs from other hosts' });
-    await change(context);
+    await nextPoll(context);
   }
   if (faults.length === 0) await Promise.all(works);
   if (faults.length > 0) throw asClusterError(faults[0]);
@@ -188,16 +188,16 @@ export function needsLogin(error: unknown): boolean {
   return asClusterError(error).code === 'LOGIN_REQUIRED';
 }
 
-function keyOf({ host, fact }: LogPlace): string {
+function keyOf({ host, fact }: LogSource): string {
   return `${host.id} ${fact.instance}`;
 }
 
-function hasRun({ fact }: LogPlace): boolean {
+function hasRun({ fact }: LogSource): boolean {
   return fact.state === 'running' || fact.lastEnd !== undefined;
 }
 
 /** How long an instance has been running, by its host's clock. */
-function ranMs(node: NodeApi, { host, fact }: LogPlace): number {
+function ranMs(node: NodeApi, { host, fact }: LogSource): number {
   const view = node.hosts().find(({ id }) => id === host.id);
   if (view === undefined) return 0;
   const { atMs, ageMs } = instancesOf(node, view);
@@ -205,10 +205,10 @@ function ranMs(node: NodeApi, { host, fact }: LogPlace): number {
 }
 
 /** Resolves after one polling interval, or as soon as the client disconnects. */
-export function change(context: OperationContext): Promise<void> {
+export function nextPoll(context: OperationContext): Promise<void> {
   const { clock, signal } = context;
   return new Promise((resolve) => {
-    const timer = clock.setTimer(lookMs, done);
+    const timer = clock.setTimer(pollMs, done);
     signal.addEventListener('abort', done);
     function done(): void {
       timer.cancel();

@@ -5,18 +5,18 @@
 import type { RunRecord } from '../../jobs/runs.ts';
 import type { StreamIo } from '../operation.ts';
 import type { FailedLog } from '../wire.ts';
-import type { LogPlace } from './follow-logs.ts';
+import type { LogSource } from './follow-logs.ts';
 import { sendLine } from './log-lines.ts';
 import type { LineOptions } from './log-lines.ts';
 
-export interface MeantRun {
+export interface SelectedRun {
   readonly run: RunRecord;
   /** Number of later runs on the same host, which is this run's attempt number there. */
   readonly attempt: number;
 }
 
 /** Selects the run for an attempt number from `runs` (newest first), or returns null if there is no such run. */
-export function runMeant(runs: readonly RunRecord[], attempt = 0): MeantRun | null {
+export function selectRun(runs: readonly RunRecord[], attempt = 0): SelectedRun | null {
   // A skipped run is recorded as lost at its start time and has no output.
   const begun = runs.filter(
     ({ state, startedMs, endedMs }) => state !== 'lost' || endedMs !== startedMs,
@@ -27,12 +27,12 @@ export function runMeant(runs: readonly RunRecord[], attempt = 0): MeantRun | nu
 }
 
 /** Whether the instance's current container is the one in which the run happened. */
-export function holdsRun({ host, fact }: LogPlace, run: RunRecord): boolean {
+export function holdsRun({ host, fact }: LogSource, run: RunRecord): boolean {
   return host.id === run.host && fact.run === run.number && fact.state !== 'created';
 }
 
 /** Filters out standby instances of exclusive services, which have no attempts to show. */
-export function withoutStandbys(places: readonly LogPlace[]): readonly LogPlace[] {
+export function withoutStandbys(places: readonly LogSource[]): readonly LogSource[] {
   const tried = places.filter(
     ({ fact }) => typeof fact.lease !== 'string' || !['created', 'waiting'].includes(fact.state),
   );
@@ -40,7 +40,7 @@ export function withoutStandbys(places: readonly LogPlace[]): readonly LogPlace[
 }
 
 /** Sends the lines saved in a run's record, and returns an explanation of why the rest is unavailable. */
-export async function sendKept(
+export async function sendSavedOutput(
   { output = [] }: RunRecord,
   to: {
     readonly host: string;
@@ -53,9 +53,9 @@ export async function sendKept(
   const { host, instance, options, io } = to;
   const lines = output.slice(Math.max(0, output.length - (options.tail ?? output.length)));
   for (const line of lines) await sendLine({ host, fact: { instance }, options, io }, line);
-  const fate = to.isHostSilent
+  const whereabouts = to.isHostSilent
     ? `is on ${host}, which is not responding`
     : `is no longer available on ${host}`;
   const kept = lines.length === 0 ? '' : '; only the last lines were saved';
-  return { instance, host, reason: `the output of that run ${fate}${kept}`, isGone: true };
+  return { instance, host, reason: `the output of that run ${whereabouts}${kept}`, isGone: true };
 }

@@ -4,9 +4,9 @@
  */
 import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
 import type { ContainerRuntime, InstanceRun, OutputLine } from '../../../plugins/api.ts';
-import { exactMomentOf } from '../../../plugins/shared/moments.ts';
+import { timestampFromMs } from '../../../plugins/shared/timestamps.ts';
 import { ClusterError } from '../../errors.ts';
-import { readMoment } from '../moment-param.ts';
+import { parseTime } from '../time-param.ts';
 import type { OperationContext, StreamIo } from '../operation.ts';
 import type { OutputChunk, OutputEnd, OutputText } from '../wire.ts';
 
@@ -64,10 +64,10 @@ export function spanOf(
   const nowMs = context.clock.wallMs();
   const { sinceMs, attempt } = options;
   const since = laterOf(
-    sinceMs === undefined ? null : exactMomentOf(Math.max(0, nowMs - sinceMs)),
-    options.after === undefined ? null : readMoment(options.after, nowMs),
+    sinceMs === undefined ? null : timestampFromMs(Math.max(0, nowMs - sinceMs)),
+    options.after === undefined ? null : parseTime(options.after, nowMs),
   );
-  const before = options.before === undefined ? null : readMoment(options.before, nowMs);
+  const before = options.before === undefined ? null : parseTime(options.before, nowMs);
   const runs = runtime.runs(fact.instance);
   if (attempt === undefined || (attempt === 0 && runs.length === 0))
     return { after: since, before, endedAt: null };
@@ -100,17 +100,17 @@ export async function sendPast(context: OperationContext, job: LinesJob): Promis
   const { signal } = context;
   const lines = await runtime.pastLines({ instance, containerId }, { after, before, tail, signal });
   // Skip exits before the first returned line, because they belong to output that was not requested.
-  const now = exactMomentOf(context.clock.wallMs());
+  const now = timestampFromMs(context.clock.wallMs());
   const first = lines.length < tail ? (after ?? '') : (lines[0]?.at ?? now);
   const ends = endsOf(runtime.runs(instance)).filter(
     ({ endedAt: at }) => at > first && (before === null || at < before || at === endedAt),
   );
-  let told = 0;
+  let sent = 0;
   for (const line of lines) {
-    for (; (ends[told]?.endedAt ?? line.at) < line.at; told++) await sendEnd(job, ends[told]);
+    for (; (ends[sent]?.endedAt ?? line.at) < line.at; sent++) await sendEnd(job, ends[sent]);
     await sendLine(job, line);
   }
-  for (; told < ends.length; told++) await sendEnd(job, ends[told]);
+  for (; sent < ends.length; sent++) await sendEnd(job, ends[sent]);
 }
 
 export type EndedRun = InstanceRun & { readonly endedAt: string };

@@ -13,19 +13,19 @@ import { nodeOf, removedError } from '../member-access.ts';
 import { instancesOf } from '../hosts/host-rows.ts';
 import { hostNames } from '../../host-names.ts';
 import { knownRuns } from '../../jobs/runs.ts';
-import { holdsRun, runMeant, sendKept, withoutStandbys } from './job-output.ts';
-import type { MeantRun } from './job-output.ts';
+import { holdsRun, selectRun, sendSavedOutput, withoutStandbys } from './job-output.ts';
+import type { SelectedRun } from './job-output.ts';
 import { withNamedInstance } from './named-instance.ts';
 import { followLines } from './follow-lines.ts';
-import { followPlaces, followRuns, needsLogin } from './follow-logs.ts';
-import type { LogPlace } from './follow-logs.ts';
+import { followSources, followRuns, needsLogin } from './follow-logs.ts';
+import type { LogSource } from './follow-logs.ts';
 import { assertFollowable, isByLine, sendPast } from './log-lines.ts';
-import { worldOf } from '../leases/lease-world.ts';
-import { momentParam, readMoment } from '../moment-param.ts';
+import { worldOf } from '../leases/lease-view.ts';
+import { timeParam, parseTime } from '../time-param.ts';
 import { findService, serviceNamed } from '../services/named-service.ts';
 import type { Operation, OperationContext, StreamIo } from '../operation.ts';
-import { servicesOfProject } from '../projects/project-work.ts';
-import { toldRows } from '../leases/voterless.ts';
+import { servicesOfProject } from '../projects/project-lifecycle.ts';
+import { displayedServiceRows } from '../leases/no-quorum.ts';
 import type {
   ClientLine,
   Collected,
@@ -58,11 +58,11 @@ const logsShape = {
   /** Also report when a process exits (`OutputEnd`). */
   ends: z.boolean().optional(),
   /** Only return output from before this time. To page backward, pass the time of the oldest line received. */
-  before: momentParam.optional(),
+  before: timeParam.optional(),
   /**
    * Only return output from after this time. To resume after a disconnect, pass the time of the newest line received.
    */
-  after: momentParam.optional(),
+  after: timeParam.optional(),
   /** Only return the output of one attempt: 0 is the current or most recent one, and 1 is the one before it. */
   attempt: z.int().min(0).max(attemptMax).optional(),
 };
@@ -93,7 +93,7 @@ const serviceLogsShape = {
    * Only return output from after this time: either one time for all instances, or one per 'HOST/INSTANCE', since each
    * instance's last line has a different time.
    */
-  after: z.union([momentParam, z.record(z.string().max(300), momentParam)]).optional(),
+  after: z.union([timeParam, z.record(z.string().max(300), timeParam)]).optional(),
 };
 
 type LogsParams = z.infer<ReturnType<typeof params<typeof logsShape>>>;
@@ -152,9 +152,9 @@ export const logsOperations: readonly Operation[] = [
   }),
 ];
 
-type Found = LogPlace;
+type Found = LogSource;
 
-interface Which {
+interface InstanceSelector {
   readonly services: readonly string[];
   readonly host?: string | undefined;
   readonly instance?: string | undefined;
@@ -164,7 +164,7 @@ interface Which {
  * Returns the instances that have a container on an online host, local ones first. With `isPast`, instances that
  * currently have no container are included.
  */
-function instancesThere(node: NodeApi, given: Which, isPast = false): Found[] {
+function liveInstancesOf(node: NodeApi, given: InstanceSelector, isPast = false): Found[] {
   const wanted = given.host === undefined ? null : findHost(node, given.host);
   const found: Found[] = [];
   for (const host of node.hosts()) {
@@ -180,10 +180,14 @@ function instancesThere(node: NodeApi, given: Which, isPast = false): Found[] {
   return found.toSorted((a, b) => isSelf(b) - isSelf(a));
 }
 
-/** Like `instancesThere`, but throws NOT_FOUND if there are no instances. */
-function findInstances(context: OperationContext, given: Which, isPast = false): Found[] {
+/** Like `liveInstancesOf`, but throws NOT_FOUND if there are no instances. */
+function findInstances(
+  context: OperationContext,
+  given: InstanceSelector,
+  isPast = false,
+): Found[] {
   const node = nodeOf(context);
-  const found = instancesThere(node, given, isPast);
+  const found = liveInstancesOf(node, given, isPast);
   if (found.length > 0) return found;
   const [service = ''] = given.services;
   findService(node, service);
@@ -206,7 +210,7 @@ function whyNoneRuns(
   service: string,
 ): { reason: string; todo: string } | null {
   const world = worldOf(nodeOf(context), context.leases);
-  const row = toldRows(world).find(({ name }) => name === service);
+  const row = displayedServiceRows(world).find(({ name }) => name === service);
   const todo = row?.todo ?? `run \`trellis ps ${service}\` for details`;
   if (row?.condition === 'done')
     return { reason: row.cause ?? `${service} is a job that has finished`, todo };
@@ -225,9 +229,9 @@ async function serviceLogs(
   const typed = withNamedInstance(node, asked);
   const { env: _, service: __, project: ___, before, after, ...others } = typed;
   const { host, instance, ...rest } = others;
-  const given: Which = { services: servicesMeant(node, typed), host, instance };
+  const given: InstanceSelector = { services: selectedServices(node, typed), host, instance };
   // Resolve relative times once here, so that all hosts use the same timestamp.
-  const exact = (text: string): string => readMoment(text, context.clock.wallMs()) ?? text;
+  const exact = (text: string): string => parseTime(text, context.clock.wallMs()) ?? text;
   const options: LogsParams = {
     ...rest,
     ...(before === undefined ? {} : { before: exact(before) }),
@@ -242,18 +246,18 @@ async function serviceLogs(
   const isPast = !follow && (after !== undefined || isByLine(options));
   const isWhole =
     !follow && [before, after, options.sinceMs, host].every((one) => one === undefined);
-  const meant = isWhole ? jobRunMeant(node, given, options.attempt) : null;
+  const meant = isWhole ? selectedJobRun(node, given, options.attempt) : null;
   if (meant !== null) return await runLogs(context, { given, meant, options });
   const all = findInstances(context, given, isPast).slice(0, followedMax);
   const found = follow || options.attempt === undefined ? all : withoutStandbys(all);
   const { io, result } = ioOf(context);
   await io.send({ instances: found.map(({ fact }) => fact.instance) });
-  const failed = silentInstances(node, given, found);
+  const failed = unreachableInstances(node, given, found);
   if (follow) {
-    await followPlaces(
+    await followSources(
       context,
       given.services,
-      () => instancesThere(node, given).slice(0, followedMax),
+      () => liveInstancesOf(node, given).slice(0, followedMax),
       (one, since) => {
         const { tail: _tail, sinceMs: _sinceMs, ...rest } = options;
         const later = { tail: undefined, sinceMs: undefined, ...rest, ...since };
@@ -270,42 +274,46 @@ async function serviceLogs(
 }
 
 /** Returns the requested job run, or null if the request is not for a single job or the run does not exist. */
-function jobRunMeant(node: NodeApi, { services }: Which, attempt?: number): MeantRun | null {
+function selectedJobRun(
+  node: NodeApi,
+  { services }: InstanceSelector,
+  attempt?: number,
+): SelectedRun | null {
   const job = services.length === 1 ? node.envView().services.get(services[0] ?? '') : undefined;
-  return job?.run === undefined ? null : runMeant(knownRuns(node).get(job.id) ?? [], attempt);
+  return job?.run === undefined ? null : selectRun(knownRuns(node).get(job.id) ?? [], attempt);
 }
 
 /** Sends a job run's output from the host where it ran, or the saved lines if the output is gone. */
 async function runLogs(
   context: OperationContext,
-  { given, meant, options }: { given: Which; meant: MeantRun; options: LogsParams },
+  { given, meant, options }: { given: InstanceSelector; meant: SelectedRun; options: LogsParams },
 ): Promise<LogsAnswer> {
   const node = nodeOf(context);
   const { run, attempt } = meant;
-  const one = instancesThere(node, given, true).find(({ host }) => host.id === run.host);
+  const one = liveInstancesOf(node, given, true).find(({ host }) => host.id === run.host);
   const instance = one?.fact.instance ?? `${given.services[0]}-0`;
   const host = hostNames(node).get(run.host) ?? run.host.slice(0, 12);
   const { io, result } = ioOf(context);
   await io.send({ instances: [instance] });
-  let hasSpoken = false;
+  let hasOutput = false;
   if (one !== undefined) {
     const isThere = holdsRun(one, run) || run.state === 'running';
     // Raw bytes come only from the current container, whereas reading by attempt also covers containers that were since
     // recreated.
     const isOfTry = options.attempt !== undefined || (!isThere && !isByLine(options));
     const send: StreamIo['send'] = (message) => {
-      hasSpoken = true;
+      hasOutput = true;
       return io.send(message);
     };
     const asked = isOfTry ? { ...options, attempt } : options;
     const reason = await readOne(context, { one, options: asked, io: { send, input: noInput } });
     if (reason !== null) return { ...result(), failed: [{ instance, host, reason }] };
-    if (isThere || hasSpoken || options.tail === 0) return { ...result(), failed: [] };
+    if (isThere || hasOutput || options.tail === 0) return { ...result(), failed: [] };
   }
   const isHostSilent = node
     .hosts()
     .some(({ id, liveness }) => id === run.host && liveness === 'dead');
-  const gone = await sendKept(run, { host, instance, isHostSilent, options, io });
+  const gone = await sendSavedOutput(run, { host, instance, isHostSilent, options, io });
   return { ...result(), failed: [gone] };
 }
 
@@ -313,7 +321,7 @@ async function runLogs(
  * Returns the requested services. Throws INVALID unless exactly one of `service` and `project` is given, and NOT_FOUND
  * for an unknown project.
  */
-function servicesMeant(
+function selectedServices(
   node: NodeApi,
   { service, project }: Pick<ServiceLogsParams, 'service' | 'project'>,
 ): readonly string[] {
@@ -324,7 +332,11 @@ function servicesMeant(
 }
 
 /** Lists the instances on dead hosts, except those that now run on another host. */
-function silentInstances(node: NodeApi, given: Which, found: readonly Found[]): FailedLog[] {
+function unreachableInstances(
+  node: NodeApi,
+  given: InstanceSelector,
+  found: readonly Found[],
+): FailedLog[] {
   const there = new Set(found.map(({ fact }) => fact.instance));
   return node
     .hosts()
@@ -363,7 +375,7 @@ async function readOne(
     // have.
     if (isHere && options.attempt === undefined) throw error;
     const isOlder = !isHere && asClusterError(error).code === 'USAGE';
-    const reason = isOlder ? olderWords : reasonOf(error);
+    const reason = isOlder ? olderReleaseMessage : reasonOf(error);
     context.progress(`${instance} on ${one.host.name}: ${reason}`);
     if (options.follow && needsLogin(error)) throw error;
     // Do not retry a host with an older release, because it would reject the request again.
@@ -371,7 +383,7 @@ async function readOne(
   }
 }
 
-const olderWords =
+const olderReleaseMessage =
   'its release supports only raw log output; upgrade that host, or omit the options for lines, attempts and time ranges';
 
 async function localLogs(

@@ -6,7 +6,7 @@ import { linkMsMax, LoginLinks } from '../../trust/login-links.ts';
 import { LoginThrottle } from '../../trust/limits.ts';
 import type { LoginAnswer, LoginLinkAnswer } from './operator-answers.ts';
 import { define, envParam, params } from '../define.ts';
-import { isoOf } from '../time-words.ts';
+import { isoOf } from '../format-time.ts';
 import { refuseRemoved, sessionOf } from '../member-access.ts';
 import { clusterOf } from '../cluster/lifecycle.ts';
 import type { Operation } from '../operation.ts';

@@ -5,13 +5,13 @@ import { nameSchema } from '../../../crdt/records.ts';
 import { ClusterError } from '../../errors.ts';
 import { hostNames } from '../../host-names.ts';
 import type { EditSession } from '../../node-api.ts';
-import { endOfLogin, loginsToEnd } from '../../trust/ends.ts';
+import { createLoginRevocation, loginsToRevoke } from '../../trust/revocations.ts';
 import type { RosterSession } from '../../trust/roster-access.ts';
 import type { LoginRow, LoginsAnswer, LogoutAnswer } from './operator-answers.ts';
-import type { UnheardHost } from '../unheard-host.ts';
+import type { UnheardHost } from '../unreachable-host.ts';
 import { askHosts } from '../ask-hosts.ts';
 import { define, envParam, params } from '../define.ts';
-import { isoOf } from '../time-words.ts';
+import { isoOf } from '../format-time.ts';
 import { sessionOf } from '../member-access.ts';
 import { clusterOf } from '../cluster/lifecycle.ts';
 import type { ClusterAccess, Lifecycle } from '../cluster/lifecycle.ts';
@@ -37,9 +37,9 @@ function list(lifecycle: Lifecycle): Operation {
       const cluster = clusterOf(lifecycle);
       const here = rowsHere(cluster);
       if (context.caller.via === 'peer') return { logins: here, unheard: [] };
-      const { answers, unheard } = await eachOther(cluster, context, 'logins', {});
+      const { answers, unheard } = await askOtherHosts(cluster, context, 'logins', {});
       const there = (answers as readonly LoginsAnswer[]).flatMap(({ logins }) => logins);
-      const signed = rowsOfUnheard(cluster, unheard, context.clock.wallMs());
+      const signed = rowsOfUnreachable(cluster, unheard, context.clock.wallMs());
       return { logins: [...here, ...there, ...signed], unheard };
     },
   });
@@ -65,7 +65,7 @@ function logout(lifecycle: Lifecycle, tokens: TokenIssuer): Operation {
       const { caller } = context;
       if (given.all || given.login !== undefined) {
         const session = sessionOf(context, 'revoking other logins');
-        return endLogins(cluster, context, session, given.login ?? null);
+        return revokeLogins(cluster, context, session, given.login ?? null);
       }
       if (caller.via === 'socket') {
         const operators = await cluster.logout(given.operator ?? null);
@@ -75,7 +75,7 @@ function logout(lifecycle: Lifecycle, tokens: TokenIssuer): Operation {
             name: given.operator,
             list: 'trellis operator logins',
           });
-        return { operators, next: nextHere(cluster) };
+        return { operators, next: currentOperator(cluster) };
       }
       const session = sessionOf(context, 'logout');
       if (caller.via === 'https') {
@@ -92,7 +92,7 @@ function logout(lifecycle: Lifecycle, tokens: TokenIssuer): Operation {
  * operator's. Every host is contacted, because a login that has signed nothing is known only to its own host. The
  * caller's login is revoked last, because it has to sign the other revocations.
  */
-async function endLogins(
+async function revokeLogins(
   cluster: ClusterAccess,
   context: OperationContext,
   session: EditSession,
@@ -107,14 +107,14 @@ async function endLogins(
     .flatMap((one) => roster.session(one.id) ?? [])
     .filter(isMeant);
   const mayEnd = ({ operatorKey }: RosterSession): boolean =>
-    roster.mayEndLoginsOf(session.id, operatorKey);
+    roster.mayRevokeLoginsOf(session.id, operatorKey);
   const toEnd = here.filter(mayEnd);
   const ended = new Map(toEnd.map((one) => endedOf(cluster, one)));
   let refused = here.length - toEnd.length;
   let notReached: readonly UnheardHost[] = [];
   if (context.caller.via !== 'peer') {
     const call = id === null ? { all: true } : { login: id };
-    const { answers, unheard } = await eachOther(cluster, context, 'logout', call);
+    const { answers, unheard } = await askOtherHosts(cluster, context, 'logout', call);
     notReached = unheard;
     for (const answer of answers as readonly LogoutAnswer[]) {
       for (const one of answer.ended) ended.set(one.session ?? one.login, one);
@@ -124,11 +124,12 @@ async function endLogins(
     const sign = (bytes: Uint8Array): Uint8Array => sessions.sign(session.id, bytes);
     // If a host has already closed a browser session, do not also revoke the login that it was started under.
     const isOpen = (one: RosterSession): boolean => isMeant(one) && !ended.has(one.id);
-    for (const one of loginsToEnd(roster, session.id, isOpen)) {
+    for (const one of loginsToRevoke(roster, session.id, isOpen)) {
       ended.set(...endedOf(cluster, one));
-      await cluster.keep(endOfLogin(roster, one, { by: session.id, reason, sign }));
+      await cluster.keep(createLoginRevocation(roster, one, { by: session.id, reason, sign }));
     }
-    if (id !== null && ended.size === 0) throw noneEnded({ id, session, refused, notReached });
+    if (id !== null && ended.size === 0)
+      throw nothingRevokedError({ id, session, refused, notReached });
   }
   for (const one of toEnd) if (one.id !== session.id) sessions.close(one.id);
   if (toEnd.some((one) => one.id === session.id)) await endOwn(cluster, context, session);
@@ -137,7 +138,7 @@ async function endLogins(
     ended: [...ended.values()],
     refused,
     notReached,
-    ...(context.caller.via === 'socket' ? { next: nextHere(cluster) } : {}),
+    ...(context.caller.via === 'socket' ? { next: currentOperator(cluster) } : {}),
   };
 }
 
@@ -155,7 +156,7 @@ function endedOf(
     : [one.loginKey, login];
 }
 
-function noneEnded(tried: {
+function nothingRevokedError(tried: {
   readonly id: string;
   readonly session: EditSession;
   readonly refused: number;
@@ -184,7 +185,7 @@ function nameOf(roster: ClusterAccess['roster'], { operatorKey }: RosterSession)
 }
 
 /** Returns the operator whose login this host's socket uses from now on, or null if no operator is logged in. */
-function nextHere({ sessions }: ClusterAccess): string | null {
+function currentOperator({ sessions }: ClusterAccess): string | null {
   return sessions.current()?.operator ?? null;
 }
 
@@ -198,7 +199,7 @@ async function endOwn(
 }
 
 /** Runs the same operation on all other hosts. */
-function eachOther(
+function askOtherHosts(
   { node }: ClusterAccess,
   context: OperationContext,
   command: string,
@@ -222,7 +223,7 @@ function rowsHere({ node, sessions }: ClusterAccess): readonly LoginRow[] {
 }
 
 /** For hosts that did not respond, lists the logins that are known from records they signed there. */
-function rowsOfUnheard(
+function rowsOfUnreachable(
   { node, roster }: ClusterAccess,
   unheard: readonly UnheardHost[],
   nowWallMs: number,

@@ -8,18 +8,18 @@ import type { OperatorRecord } from '../../../crdt/records.ts';
 import { systemCrypto } from '../../crypto.ts';
 import { ClusterError } from '../../errors.ts';
 import type { EditSession } from '../../node-api.ts';
-import { endOf } from '../../trust/ends.ts';
-import type { Ending } from '../../trust/ends.ts';
+import { createRevocation } from '../../trust/revocations.ts';
+import type { RevocationSigner } from '../../trust/revocations.ts';
 import { inviteState } from '../../trust/invites.ts';
-import { makeLogin } from '../../trust/login.ts';
-import { makeOperatorCode } from '../../trust/operator-codes.ts';
-import type { Rights } from '../../trust/operator-codes.ts';
-import { generatePassphrase, makeOperator, resealOperator } from '../../trust/operators.ts';
+import { createLogin } from '../../trust/login.ts';
+import { createOperatorCode } from '../../trust/operator-codes.ts';
+import type { OperatorPermissions } from '../../trust/operator-codes.ts';
+import { generatePassphrase, createOperator, resealOperator } from '../../trust/operators.ts';
 import { assertStrongPassphrase } from '../../trust/passphrase.ts';
 import { parseRecovery } from '../../trust/recovery.ts';
 import type { OperatorRow } from './operator-answers.ts';
 import { define, envParam, params } from '../define.ts';
-import { isoOf } from '../time-words.ts';
+import { isoOf } from '../format-time.ts';
 import { sessionOf } from '../member-access.ts';
 import { clusterOf } from '../cluster/lifecycle.ts';
 import type { ClusterAccess, Lifecycle } from '../cluster/lifecycle.ts';
@@ -104,9 +104,9 @@ function add(lifecycle: Lifecycle): Operation {
       const older = cluster.roster.operatorCodes().filter((one) => one.name === name);
       const ending = { by: session.id, reason: 'replaced by a new code', sign };
       for (const { publicKey } of older)
-        await end(cluster, { subject: 'operator', id: hex(publicKey) }, ending);
+        await revoke(cluster, { subject: 'operator', id: hex(publicKey) }, ending);
       const expiresAtWallMs = context.clock.wallMs() + ttlMs;
-      const made = makeOperatorCode({
+      const made = createOperatorCode({
         clusterId: cluster.node.clusterId,
         name,
         rights: rightsOf(right, env),
@@ -191,13 +191,13 @@ function remove(lifecycle: Lifecycle): Operation {
       const answer = { name, wasInvited: keys.size === 0, changes: changes.length, plan };
       if (dryRun) return answer;
       const ending = { by: session.id, reason: `removed by ${session.operator}`, sign };
-      for (const { id } of open) await end(cluster, { subject: 'invite', id }, ending);
+      for (const { id } of open) await revoke(cluster, { subject: 'invite', id }, ending);
       for (const { publicKey } of codes)
-        await end(cluster, { subject: 'operator', id: hex(publicKey) }, ending);
+        await revoke(cluster, { subject: 'operator', id: hex(publicKey) }, ending);
       // Revoke the caller's own key last, because it signs the other revocations.
       const own = roster.session(session.id)?.operatorKey;
       for (const id of [...keys].toSorted((a, b) => Number(a === own) - Number(b === own)))
-        await end(cluster, { subject: 'operator', id }, ending);
+        await revoke(cluster, { subject: 'operator', id }, ending);
       return answer;
     },
   });
@@ -259,7 +259,7 @@ async function renewKey(
     });
   }
   const { operator } = session;
-  const made = await makeOperator({
+  const made = await createOperator({
     clusterId,
     name: operator,
     passphrase: next,
@@ -270,9 +270,9 @@ async function renewKey(
   });
   await cluster.keep(made.record);
   const nowWallMs = context.clock.wallMs();
-  const login = makeLogin({ clusterId, operator, operatorKeys: made.keys, nowWallMs });
+  const login = createLogin({ clusterId, operator, operatorKeys: made.keys, nowWallMs });
   const later = cluster.begin(login, context.caller.via === 'socket');
-  await end(
+  await revoke(
     cluster,
     { subject: 'operator', id: key },
     {
@@ -317,7 +317,7 @@ function recover(lifecycle: Lifecycle): Operation {
       assertStrongPassphrase(chosen, [request.name, node.clusterName]);
       const authority = systemCrypto.keyPair(found.seed);
       const sign = (bytes: Uint8Array): Uint8Array => authority.sign(bytes);
-      const out = endedBy(roster, request.without);
+      const out = operatorsToRemove(roster, request.without);
       const taken = roster.operators().some(({ name }) => name === request.name);
       if (taken && !request.without.includes(request.name)) {
         throw new ClusterError('CONFLICT', {
@@ -326,7 +326,7 @@ function recover(lifecycle: Lifecycle): Operation {
         });
       }
       const { clusterId } = node;
-      const made = await makeOperator({
+      const made = await createOperator({
         clusterId,
         name: request.name,
         passphrase: chosen,
@@ -334,13 +334,17 @@ function recover(lifecycle: Lifecycle): Operation {
         sign,
       });
       await cluster.keep(made.record);
-      const ending: Ending = { by: 'authority', reason: 'removed with the recovery key', sign };
+      const ending: RevocationSigner = {
+        by: 'authority',
+        reason: 'removed with the recovery key',
+        sign,
+      };
       for (const { publicKey } of out)
-        await end(cluster, { subject: 'operator', id: hex(publicKey) }, ending);
+        await revoke(cluster, { subject: 'operator', id: hex(publicKey) }, ending);
       const nowWallMs = context.clock.wallMs();
       const operatorKeys = made.keys;
       cluster.begin(
-        makeLogin({ clusterId, operator: request.name, operatorKeys, nowWallMs }),
+        createLogin({ clusterId, operator: request.name, operatorKeys, nowWallMs }),
         true,
       );
       return {
@@ -357,7 +361,7 @@ function recover(lifecycle: Lifecycle): Operation {
  * Returns the operators that the recovery removes. If operators have removed each other, the recovery must settle that
  * dispute, because hosts disagree on whose changes are valid until it does.
  */
-function endedBy(
+function operatorsToRemove(
   roster: ClusterAccess['roster'],
   without: readonly string[],
 ): readonly OperatorRecord[] {
@@ -387,12 +391,12 @@ function signerOf(cluster: ClusterAccess, context: OperationContext, action: str
   return { session, sign: (bytes) => cluster.sessions.sign(session.id, bytes) };
 }
 
-function end(
+function revoke(
   cluster: ClusterAccess,
-  ended: Parameters<typeof endOf>[1],
-  ending: Ending,
+  ended: Parameters<typeof createRevocation>[1],
+  ending: RevocationSigner,
 ): Promise<void> {
-  return cluster.keep(endOf(cluster.roster, ended, ending));
+  return cluster.keep(createRevocation(cluster.roster, ended, ending));
 }
 
 /** Includes the passphrase in the response if it was generated. It is not stored anywhere. */
@@ -404,7 +408,7 @@ function counted(count: number, what: string): string {
   return `${count} ${what}${count === 1 ? '' : 's'}`;
 }
 
-function rightsOf(right: string, env: string | undefined): Rights {
+function rightsOf(right: string, env: string | undefined): OperatorPermissions {
   return [{ right, ...(env === undefined ? {} : { env }) }];
 }
 

@@ -2,15 +2,15 @@
 import { compareText } from '../../../crdt/codec.ts';
 import { pointerOf } from '../../../crdt/document/pointer.ts';
 import { alertsOfAll } from '../../alerts/watch.ts';
-import { overIn } from '../../alerts/find-alerts.ts';
+import { resolvedAlertIds } from '../../alerts/find-alerts.ts';
 import type { LeaseApi } from '../../exclusive/api.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { envDoc } from '../member-access.ts';
-import { isoOf } from '../time-words.ts';
+import { isoOf } from '../format-time.ts';
 import { selfHost } from '../find-host.ts';
 import { groupBy } from '../services/service-rows.ts';
-import { serviceAlertKind, watchedServices } from '../services/service-troubles.ts';
-import type { ServiceTrouble } from '../services/service-troubles.ts';
+import { serviceAlertKind, watchedServices } from '../services/service-problems.ts';
+import type { ServiceProblem } from '../services/service-problems.ts';
 import type { AlertRow } from './overview-answers.ts';
 
 /**
@@ -25,23 +25,23 @@ export function alertRows(node: NodeApi, leases: LeaseApi | null, nowWallMs: num
 export function alertsNow(
   node: NodeApi,
   leases: LeaseApi | null,
-  { nowWallMs, services }: { nowWallMs: number; services: readonly ServiceTrouble[] },
+  { nowWallMs, services }: { nowWallMs: number; services: readonly ServiceProblem[] },
 ): {
   readonly rows: AlertRow[];
   /** The IDs of alerts that were computed for this call and that no host has raised yet. */
   readonly unraised: ReadonlySet<string>;
 } {
-  const troubles = new Map(services.map((one) => [`${serviceAlertKind}:${one.service}`, one]));
-  const over = overHere(node, leases);
+  const problems = new Map(services.map((one) => [`${serviceAlertKind}:${one.service}`, one]));
+  const over = resolvedLocally(node, leases);
   const reports = alertsOfAll(node).filter(
     ({ host, alert }) =>
-      (alert.kind !== serviceAlertKind || troubles.has(alert.id)) &&
-      !isForced(alert, troubles.get(alert.id)) &&
+      (alert.kind !== serviceAlertKind || problems.has(alert.id)) &&
+      !isForced(alert, problems.get(alert.id)) &&
       (host.id === node.self.host || !over.has(alert.id)),
   );
   const told = new Set(reports.map(({ alert }) => alert.id));
-  const hushed = hushedBy(reports.map(({ alert }) => alert));
-  const fresh = [...troubles]
+  const hushed = coveredByLeaseAlert(reports.map(({ alert }) => alert));
+  const fresh = [...problems]
     .filter(([id, { isLasting, service }]) => isLasting && !told.has(id) && !hushed(service))
     .map(([id, { service, text, todo }]): Report => ({
       host: selfHost(node),
@@ -58,7 +58,7 @@ export function alertsNow(
   const reader = node.reader(envDoc(node));
   const rows = [...groupBy([...reports, ...fresh], ({ alert }) => alert.id)]
     .map(([id, group]) => {
-      const now = troubles.get(id);
+      const now = problems.get(id);
       const row = rowOf(id, group, reader);
       const isSaid = now === undefined || now.isTrying === true;
       return isSaid ? row : { ...row, text: now.text, todo: now.todo };
@@ -71,20 +71,20 @@ export function alertsNow(
  * Whether the alert recommends a forced takeover that has already happened. Such an alert is hidden as soon as the
  * service restarts.
  */
-function isForced({ todo }: Report['alert'], now: ServiceTrouble | undefined): boolean {
+function isForced({ todo }: Report['alert'], now: ServiceProblem | undefined): boolean {
   return now?.isTrying === true && todo.includes('trellis lease force-active');
 }
 
 /** Returns the IDs of alerts that this host knows to be resolved, although other hosts may still report them. */
-function overHere(node: NodeApi, leases: LeaseApi | null): ReadonlySet<string> {
+function resolvedLocally(node: NodeApi, leases: LeaseApi | null): ReadonlySet<string> {
   const names = new Map(node.hosts().map(({ id, name }) => [id, name]));
   const hosts = node.members().map((one) => ({ ...one, name: names.get(one.host) ?? '' }));
   const hasQuorum = leases?.status()?.hasQuorum === true;
-  return new Set([...overIn({ hosts }), ...(hasQuorum ? [`no-quorum:${node.env}`] : [])]);
+  return new Set([...resolvedAlertIds({ hosts }), ...(hasQuorum ? [`no-quorum:${node.env}`] : [])]);
 }
 
 /** Returns a test for services whose failure is already reported by an alert about their lease. */
-function hushedBy(alerts: readonly Report['alert'][]): (service: string) => boolean {
+function coveredByLeaseAlert(alerts: readonly Report['alert'][]): (service: string) => boolean {
   const titles = new Set(alerts.flatMap((one) => (one.kind === 'all-failed' ? [one.subject] : [])));
   return (service) => titles.has(`service ${service}`);
 }

@@ -3,7 +3,7 @@ import { z } from 'zod';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import { pointerOf } from '../../../crdt/document/pointer.ts';
 import { ClusterError } from '../../errors.ts';
-import { findingsIn, fingerprintOf, wordsOf } from '../../live/findings.ts';
+import { findingsIn, fingerprintOf, textHash } from '../../live/findings.ts';
 import { isInformational } from './finding-kinds.ts';
 import type { Finding } from '../../live/topics.ts';
 import { alertRows } from './alert-rows.ts';
@@ -46,7 +46,7 @@ export const alertOperations: readonly Operation[] = [
 ];
 
 /** An alert or finding that can be acknowledged. */
-interface Seeable {
+interface Acknowledgeable {
   readonly id: string;
   readonly isSeen: boolean;
   /** The start time of the newest problem that it covers, or 0 if unknown. */
@@ -65,7 +65,7 @@ async function acknowledge(
   const session = sessionOf(context, 'alert ack');
   const node = memberOf(context, given);
   const situation = situationOf(node, context.clock.wallMs(), context.leases);
-  const all = seeables(situation.alerts, findingsIn(situation));
+  const all = acknowledgeables(situation.alerts, findingsIn(situation));
   if (given.id === undefined && !given.all)
     throw new ClusterError('USAGE', {
       reason: 'specify an alert or finding, or use --all',
@@ -91,12 +91,12 @@ async function acknowledge(
 }
 
 /** Returns all alerts and findings that can be acknowledged, by ID. Informational findings are left out. */
-function seeables(
+function acknowledgeables(
   rows: readonly AlertRow[],
   findings: readonly Finding[],
-): ReadonlyMap<string, Seeable> {
+): ReadonlyMap<string, Acknowledgeable> {
   const all = new Map(
-    rows.map(({ id, since, acknowledged }): [string, Seeable] => [
+    rows.map(({ id, since, acknowledged }): [string, Acknowledgeable] => [
       id,
       { id, isSeen: acknowledged !== null, newestMs: Date.parse(since), hashes: [], alerts: [] },
     ]),
@@ -109,20 +109,23 @@ function seeables(
       id,
       isSeen: acknowledged !== null && all.get(id)?.isSeen !== false,
       newestMs: Math.max(Date.parse(since ?? '') || 0, ...known.map(({ newestMs }) => newestMs)),
-      hashes: [wordsOf(finding), fingerprintOf(finding)],
+      hashes: [textHash(finding), fingerprintOf(finding)],
       alerts,
     });
   }
   return all;
 }
 
-function withAlerts(all: ReadonlyMap<string, Seeable>, one: Seeable): readonly Seeable[] {
+function withAlerts(
+  all: ReadonlyMap<string, Acknowledgeable>,
+  one: Acknowledgeable,
+): readonly Acknowledgeable[] {
   const others = one.alerts.filter((id) => id !== one.id);
   return [one, ...others.flatMap((id) => all.get(id) ?? [])];
 }
 
 /** Looks up an alert or finding by its ID or a unique prefix. */
-function chosenOne(all: ReadonlyMap<string, Seeable>, id: string): Seeable {
+function chosenOne(all: ReadonlyMap<string, Acknowledgeable>, id: string): Acknowledgeable {
   const exact = all.get(id);
   if (exact !== undefined) return exact;
   const found = [...all.values()].filter((one) => one.id.startsWith(id));

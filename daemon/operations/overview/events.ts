@@ -5,10 +5,10 @@ import { hostNames } from '../../host-names.ts';
 import type { EventEntry, NodeApi } from '../../node-api.ts';
 import type { EventRow } from './overview-answers.ts';
 import { define, envParam, params } from '../define.ts';
-import { isoOf } from '../time-words.ts';
+import { isoOf } from '../format-time.ts';
 import { nodeOf } from '../member-access.ts';
 import { ioOf } from '../logs/logs.ts';
-import { momentParam, readMoment } from '../moment-param.ts';
+import { timeParam, parseTime } from '../time-param.ts';
 import type { Operation, OperationContext } from '../operation.ts';
 
 const eventsMax = 10_000;
@@ -28,9 +28,9 @@ export const eventsOperations: readonly Operation[] = [
       follow: z.boolean().default(false),
       max: z.int().min(0).max(eventsMax).default(eventsDefault),
       /** List only events at or after this time. */
-      from: momentParam.optional(),
+      from: timeParam.optional(),
       /** List only events before this time. */
-      until: momentParam.optional(),
+      until: timeParam.optional(),
     }),
     run: listEvents,
   }),
@@ -82,7 +82,7 @@ async function listEvents(
 
 /** Converts a time parameter to milliseconds, or returns null if it was not given. */
 function msOf(moment: string | undefined, nowMs: number): number | null {
-  return moment === undefined ? null : Date.parse(readMoment(moment, nowMs) ?? '');
+  return moment === undefined ? null : Date.parse(parseTime(moment, nowMs) ?? '');
 }
 
 /**

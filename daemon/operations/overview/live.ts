@@ -12,21 +12,21 @@ import { systemRandom } from '../../random.ts';
 import type { InstanceRow } from '../services/service-answers.ts';
 import { define, envParam, params } from '../define.ts';
 import { findHost } from '../find-host.ts';
-import { isoOf } from '../time-words.ts';
+import { isoOf } from '../format-time.ts';
 import { nodeOf } from '../member-access.ts';
 import { withValuesHidden } from '../history/conflicts.ts';
 import { ioOf } from '../logs/logs.ts';
 import type { Operation, OperationContext } from '../operation.ts';
-import { RowMemory } from '../row-memory.ts';
+import { RowCache } from '../row-cache.ts';
 import { situationOf } from './situation.ts';
 import type { Situation } from './situation.ts';
 
 /** The maximum number of concurrent subscribers. */
 const followersMax = 64;
 /** The heartbeat interval. A subscriber that misses three heartbeats considers this host down. */
-const beatMs = 3_000;
+const heartbeatMs = 3_000;
 /** How often to poll the instances of the service or host that a subscriber has open. */
-const instancesLookMs = 1_000;
+const instancesPollMs = 1_000;
 
 const sharedTopics = [
   'cluster',
@@ -78,7 +78,7 @@ const tables = new WeakMap<NodeApi, Shared>();
 function sharedOf(node: NodeApi, { clock, leases }: OperationContext): Shared {
   const known = tables.get(node);
   if (known !== undefined) return known;
-  const memory = new RowMemory();
+  const memory = new RowCache();
   const read = (): Snapshot => {
     const seen = situationOf(node, clock.wallMs(), leases, memory);
     made.seen = seen;
@@ -120,7 +120,7 @@ async function follow(context: OperationContext, given: z.infer<typeof liveParam
       const rows = shared.table.since(seen, topics);
       const instances = own?.changes() ?? null;
       const nowMs = context.clock.monotonicMs();
-      if (!rows.isEmpty || instances !== null || nowMs - sentAtMs >= beatMs) {
+      if (!rows.isEmpty || instances !== null || nowMs - sentAtMs >= heartbeatMs) {
         const set = context.isViewer === true ? withConflictsHidden(rows.set) : rows.set;
         await io.send({
           mark: `${shared.run}.${rows.change}`,
@@ -132,7 +132,7 @@ async function follow(context: OperationContext, given: z.infer<typeof liveParam
         sentAtMs = nowMs;
       }
       seen = rows.change;
-      await wake.within(own === null ? beatMs : instancesLookMs);
+      await wake.within(own === null ? heartbeatMs : instancesPollMs);
     }
     return null;
   } finally {

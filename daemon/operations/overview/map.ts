@@ -1,17 +1,17 @@
 /** `trellis map`: draws hosts, services and storage as one diagram, in JSON, SVG or PDF. */
 import { z } from 'zod';
 import { ClusterError } from '../../errors.ts';
-import type { MapAnswer, MapFile } from '../../map/answer.ts';
-import { idOf } from '../../map/known.ts';
-import type { Known } from '../../map/known.ts';
+import type { MapAnswer, MapFile } from '../../map/response.ts';
+import { boxId } from '../../map/input.ts';
+import type { MapInput } from '../../map/input.ts';
 import { byNetwork } from '../../map/lanes.ts';
-import { formats, pdfOf } from '../../map/pdf.ts';
-import { mapOf, mapPages } from '../../map/places.ts';
-import { svgOf } from '../../map/svg.ts';
-import { breathe } from '../turns.ts';
+import { formats, renderPdf } from '../../map/pdf.ts';
+import { layoutMap, mapPages } from '../../map/layout.ts';
+import { renderSvg } from '../../map/svg.ts';
+import { yieldToEventLoop } from '../yielding.ts';
 import { define, envParam, params } from '../define.ts';
 import { memberOf } from '../member-access.ts';
-import { knownBy } from './map-known.ts';
+import { knownBy } from './map-input.ts';
 import type { Operation, OperationContext } from '../operation.ts';
 
 /** The maximum number of hosts, services and storage volumes that are drawn individually. */
@@ -48,22 +48,26 @@ async function drawMap(context: OperationContext, given: MapParams): Promise<Map
   const known = knownBy(node, context.leases, context.clock.wallMs());
   const { format, by, lane, theme, paper } = given;
   const isWhole = given.all || format === 'pdf';
-  refuseNonsense(known, given, isWhole);
+  validateMapParams(known, given, isWhole);
   const selected = given.select === undefined ? undefined : selectedIn(known, given.select);
-  await breathe();
+  await yieldToEventLoop();
   if (format === 'pdf') {
     const pages = mapPages(known, { by }, formats[paper]);
-    await breathe();
-    const text = pdfOf(pages, formats[paper]);
+    await yieldToEventLoop();
+    const text = renderPdf(pages, formats[paper]);
     return { format, base64: Buffer.from(text, 'latin1').toString('base64'), pages: pages.length };
   }
-  const map = mapOf(known, { by, lane, isWhole, selected });
+  const map = layoutMap(known, { by, lane, isWhole, selected });
   if (lane !== undefined && !map.lanes.some(({ name }) => name === lane))
     throw new ClusterError('NOT_FOUND', { kind: 'lane', name: lane, list: 'trellis map' });
-  return format === 'svg' ? { format, text: svgOf(map, { theme, selected }) } : map;
+  return format === 'svg' ? { format, text: renderSvg(map, { theme, selected }) } : map;
 }
 
-function refuseNonsense(known: Known, { by, select, format }: MapParams, isWhole: boolean): void {
+function validateMapParams(
+  known: MapInput,
+  { by, select, format }: MapParams,
+  isWhole: boolean,
+): void {
   const refuse = (reason: string): never => {
     throw new ClusterError('INVALID', { reason });
   };
@@ -81,9 +85,9 @@ function refuseNonsense(known: Known, { by, select, format }: MapParams, isWhole
 }
 
 /** Finds the selected object by name, or by box ID if several objects share a name. */
-function selectedIn(known: Known, name: string): string {
+function selectedIn(known: MapInput, name: string): string {
   const things = [...known.hosts, ...known.services, ...known.storage];
-  const ids = things.map((thing) => idOf(thing, known.env));
+  const ids = things.map((thing) => boxId(thing, known.env));
   if (ids.includes(name)) return name;
   const choices = ids.filter((_, place) => things[place]?.name === name);
   const [id] = choices;

@@ -1,8 +1,8 @@
 /** Findings for instances that cannot move to their planned host, and for overbooked hosts. */
-import { instanceName, line, plain, ranks, things } from '../../live/findings-draft.ts';
+import { instanceName, line, plain, ranks, objectRefs } from '../../live/findings-draft.ts';
 import type { Draft } from '../../live/findings-draft.ts';
-import { leftWords, todosOf, waitsForWindow } from '../hosts/left-work.ts';
-import type { DrainedHost } from '../hosts/left-work.ts';
+import { formatRemaining, todosOf, waitsForWindow } from '../hosts/remaining-instances.ts';
+import type { DrainedHost } from '../hosts/remaining-instances.ts';
 import type { WaitingMove } from '../hosts/waiting-moves.ts';
 import type { Situation } from './situation.ts';
 
@@ -45,13 +45,13 @@ function drainFinding({ host: { name }, isDone, left }: DrainedHost): Draft[] {
       kind: 'host',
       subject: name,
       objects: [
-        ...things('host', [name]),
-        ...things(
+        ...objectRefs('host', [name]),
+        ...objectRefs(
           'instance',
           held.map(({ instance }) => instanceName({ instance, host: name })),
         ),
       ],
-      text: line('its drain is blocked', leftWords(held)),
+      text: line('its drain is blocked', formatRemaining(held)),
       todo:
         todos.length > 0
           ? todos.join('; ')
@@ -66,7 +66,7 @@ function moveFinding(move: WaitingMove): Draft {
     id: `move:${move.instance}`,
     kind: 'plan',
     subject: move.service,
-    objects: things('instance', [instanceName(move)]),
+    objects: objectRefs('instance', [instanceName(move)]),
     text: move.text,
     todo: move.todo ?? "wait for the maintenance window, or change the service's window",
   };

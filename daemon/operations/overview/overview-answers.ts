@@ -5,7 +5,7 @@
 import type { EventEntry } from '../../node-api.ts';
 import type { ExclusiveRow, QuorumAnswer } from '../leases/lease-answers.ts';
 import type { HostState } from '../hosts/host-answers.ts';
-import type { UnheardHost } from '../unheard-host.ts';
+import type { UnheardHost } from '../unreachable-host.ts';
 import type { ServiceRow } from '../services/service-answers.ts';
 import type { EditAnswer } from '../edit-answers.ts';
 

@@ -3,7 +3,7 @@
  * liveness of hosts, even if the host that raised the alarm has not noticed the recovery yet.
  */
 import type { HostView } from '../../../crdt/model.ts';
-import { areTooMany } from '../../plan/failover.ts';
+import { isMassFailure } from '../../plan/failover.ts';
 import type { EventRow } from './overview-answers.ts';
 
 /** Whether the cause of an alarm event has been resolved. `hosts` are all hosts of the environment. */
@@ -11,7 +11,7 @@ export function isPastAlarm({ kind, host }: EventRow, hosts: readonly HostView[]
   const others = hosts.filter(({ name, liveness }) => name !== host && liveness !== 'left');
   const dead = others.filter(({ liveness }) => liveness === 'dead');
   const isBack = hosts.some(({ name, liveness }) => name === host && liveness === 'alive');
-  if (kind === 'failover.brake') return !areTooMany(dead.length, others.length);
+  if (kind === 'failover.brake') return !isMassFailure(dead.length, others.length);
   if (kind === 'failover.isolated') return isBack && dead.length < others.length;
   // A daemon emits this event about itself after it has restarted.
   return kind === 'lease.daemon-down' && isBack;

@@ -7,10 +7,10 @@ import { hostNames } from '../../host-names.ts';
 import type { LeaseApi } from '../../exclusive/api.ts';
 import type { CommittedPlan, NodeApi } from '../../node-api.ts';
 import { zoneOffset } from '../../time-zones.ts';
-import { servicesOnStorage } from '../../plan/data-places.ts';
+import { servicesOnStorage } from '../../plan/data-placements.ts';
 import { mayFailOver } from '../../plan/failover.ts';
 import { leaseNameOfService } from '../../plan/leases.ts';
-import { alertCopies } from '../../alerts/storage.ts';
+import { storageReplicas } from '../../alerts/storage.ts';
 import type { Acknowledgement } from './alert-rows.ts';
 import { acknowledgementOf, alertsNow } from './alert-rows.ts';
 import type { ConflictRow } from '../history/history-answers.ts';
@@ -20,30 +20,30 @@ import type { InstanceRow } from '../services/service-answers.ts';
 import { envDoc, removedError } from '../member-access.ts';
 import { conflictRows } from '../history/conflicts.ts';
 import { eventRows } from './events.ts';
-import { exclusiveServices, hostRows, instanceRows, isHeardOf } from '../hosts/host-rows.ts';
+import { exclusiveServices, hostRows, instanceRows, hasKnownState } from '../hosts/host-rows.ts';
 import type { ExclusiveRow, QuorumAnswer } from '../leases/lease-answers.ts';
 import { exclusiveRows } from '../leases/lease-rows.ts';
-import { guardedServices, worldOf } from '../leases/lease-world.ts';
-import type { LeaseWorld } from '../leases/lease-world.ts';
-import { drainedHosts, drainRemarks } from '../hosts/left-work.ts';
-import type { DrainedHost } from '../hosts/left-work.ts';
+import { guardedServices, worldOf } from '../leases/lease-view.ts';
+import type { LeaseWorld } from '../leases/lease-view.ts';
+import { drainedHosts, drainRemarks } from '../hosts/remaining-instances.ts';
+import type { DrainedHost } from '../hosts/remaining-instances.ts';
 import { waitingMoves } from '../hosts/waiting-moves.ts';
 import type { WaitingMove } from '../hosts/waiting-moves.ts';
-import { overbookedHosts } from '../../plan/overbooked.ts';
-import type { Overbooked } from '../../plan/overbooked.ts';
-import { lostOriginals } from '../storage/lost-original.ts';
-import type { LostOriginal } from '../storage/lost-original.ts';
+import { overcommittedHosts } from '../../plan/overcommitted.ts';
+import type { Overcommitted } from '../../plan/overcommitted.ts';
+import { lostPrimaries } from '../storage/lost-primary.ts';
+import type { LostPrimary } from '../storage/lost-primary.ts';
 import { isPastAlarm } from './past-alarms.ts';
 import { isPlanStale, stepsWaiting } from '../planning/planning.ts';
 import { quorumOf } from '../environments/quorum.ts';
 import { roleRows } from '../hosts/role.ts';
-import type { RowMemory } from '../row-memory.ts';
-import { extraInstances, serviceStandings, unheldStorage } from '../services/service-rows.ts';
-import type { ServiceStanding } from '../services/service-standing.ts';
-import { troublesIn } from '../services/service-troubles.ts';
-import { silentAlertKind, silentSince } from '../hosts/silence.ts';
-import { withRefusals } from '../leases/untaken.ts';
-import { withoutVoters } from '../leases/voterless.ts';
+import type { RowCache } from '../row-cache.ts';
+import { extraInstances, serviceStatuses, unheldStorage } from '../services/service-rows.ts';
+import type { ServiceStatus } from '../services/service-status.ts';
+import { problemsIn } from '../services/service-problems.ts';
+import { daemonDownAlertKind, silentSince } from '../hosts/unreachable-since.ts';
+import { withFailoverBlockers } from '../leases/failover-blockers.ts';
+import { markUnknownWithoutQuorum } from '../leases/no-quorum.ts';
 
 /**
  * How long an alarm event affects the status. Unlike an alert, an event has no end, so it counts only while it is
@@ -62,7 +62,7 @@ export interface Situation {
   readonly removed: ClusterError | null;
   readonly world: LeaseWorld;
   readonly events: readonly EventRow[];
-  readonly services: readonly ServiceStanding[];
+  readonly services: readonly ServiceStatus[];
   /** The instances on reachable hosts, as `ps` lists them. */
   readonly instances: readonly InstanceRow[];
   /** The names of services that have not been planned yet. */
@@ -78,7 +78,7 @@ export interface Situation {
   readonly homes: ReadonlySet<string>;
   /** For each storage whose replicas are all on dead hosts, the name of one of those hosts. */
   readonly uncopied: ReadonlyMap<string, string>;
-  readonly lostOriginals: readonly LostOriginal[];
+  readonly lostOriginals: readonly LostPrimary[];
   /** The display name of each lease. */
   readonly titles: ReadonlyMap<string, string>;
   /** The display names of frozen leases, which no host acquires automatically. */
@@ -107,7 +107,7 @@ export interface Situation {
   /** Status lines about drained hosts. */
   readonly drains: readonly string[];
   readonly moves: readonly WaitingMove[];
-  readonly overbooked: readonly Overbooked[];
+  readonly overbooked: readonly Overcommitted[];
   readonly stepsWaiting: number;
   /** Looks up the acknowledgement of an alert or finding. */
   acknowledgement(id: string): Acknowledgement | null;
@@ -121,7 +121,7 @@ export function situationOf(
   node: NodeApi,
   nowWallMs: number,
   leases: LeaseApi | null = null,
-  memory?: RowMemory,
+  memory?: RowCache,
 ): Situation {
   const world = worldOf(node, leases);
   const removed = removedError(node);
@@ -140,14 +140,14 @@ export function situationOf(
   const guarded = guardedServices(world);
   // Compute the instance rows once, so that services and their instances are consistent with each other.
   const everywhere = instanceRows(node, { guarded, memory, all: true });
-  const instances = everywhere.filter(isHeardOf(node, guarded));
-  const services = withoutVoters(
-    withRefusals(serviceStandings(node, guarded, instances, memory), world),
+  const instances = everywhere.filter(hasKnownState(node, guarded));
+  const services = markUnknownWithoutQuorum(
+    withFailoverBlockers(serviceStatuses(node, guarded, instances, memory), world),
     world,
     around.quorum,
   );
   const hosts = hostRows(node);
-  const alerts = alertsNow(node, leases, { nowWallMs, services: troublesIn(services) });
+  const alerts = alertsNow(node, leases, { nowWallMs, services: problemsIn(services) });
   const committed = node.committedPlan();
   return {
     ...around,
@@ -160,7 +160,7 @@ export function situationOf(
     bound: boundIn(node),
     homes: homesIn(node),
     uncopied: uncopiedBy(node, alerts.rows),
-    lostOriginals: lostOriginals(node),
+    lostOriginals: lostPrimaries(node),
     titles: new Map(world.subjects.map(({ name, title }) => [name, title])),
     frozen: frozenIn(world),
     extra: unwanted(node, guarded.size === 0 ? instances : instanceRows(node, {})),
@@ -169,7 +169,7 @@ export function situationOf(
       hosts,
       events,
       quiet: new Set(
-        alerts.rows.flatMap((row) => (row.kind === silentAlertKind ? [row.subject] : [])),
+        alerts.rows.flatMap((row) => (row.kind === daemonDownAlertKind ? [row.subject] : [])),
       ),
       wallMs: nowWallMs,
     }),
@@ -224,10 +224,10 @@ const nothing: Omit<
 };
 
 /** Caches the overbooked hosts of each plan, because they are needed on every poll. */
-const overbookedBy = new WeakMap<CommittedPlan, readonly Overbooked[]>();
+const overbookedBy = new WeakMap<CommittedPlan, readonly Overcommitted[]>();
 
-function overbookedIn(committed: CommittedPlan): readonly Overbooked[] {
-  const found = overbookedBy.get(committed) ?? overbookedHosts(committed);
+function overbookedIn(committed: CommittedPlan): readonly Overcommitted[] {
+  const found = overbookedBy.get(committed) ?? overcommittedHosts(committed);
   overbookedBy.set(committed, found);
   return found;
 }
@@ -303,7 +303,7 @@ function uncopiedBy(node: NodeApi, alerts: readonly AlertRow[]): ReadonlyMap<str
     node.hosts().flatMap(({ name, liveness }) => (liveness === 'dead' ? [name] : [])),
   );
   return new Map(
-    alertCopies(node)
+    storageReplicas(node)
       .filter(({ others }) => others.every(({ name }) => dead.has(name)))
       .flatMap(({ storage, others: [first] }) =>
         first === undefined ? [] : [[storage, first.name] as const],

@@ -10,13 +10,13 @@ import type { HostRow, RoleRow } from '../hosts/host-answers.ts';
 import type { ServiceRow } from '../services/service-answers.ts';
 import type { ExclusiveRow, QuorumAnswer } from '../leases/lease-answers.ts';
 import { allLostWrites } from '../storage/lost-writes.ts';
-import { setAside } from '../storage/set-aside.ts';
+import { quarantinedData } from '../storage/quarantined-data.ts';
 import type { Operation } from '../operation.ts';
-import { serviceAlertKind } from '../services/service-troubles.ts';
+import { serviceAlertKind } from '../services/service-problems.ts';
 import { situationOf } from './situation.ts';
 import type { Situation } from './situation.ts';
-import { isServiceRight } from '../services/work-state.ts';
-import { runText } from '../services/work-words.ts';
+import { isServiceHealthy } from '../services/conditions.ts';
+import { runText } from '../services/health-classes.ts';
 
 export const statusOperations: readonly Operation[] = [
   define({
@@ -75,7 +75,9 @@ function storageRemarks({ world }: Situation): Pick<StatusAnswer, 'setAside' | '
   const lost = [...allLostWrites(world.node)].map(([name, one]) => ({ name, ...one }));
   const lineOf = ({ name, text, todo }: Record<'name' | 'text' | 'todo', string>): string =>
     `storage ${name}: ${text}; ${todo}`;
-  const aside = [...lost.filter((one) => one.aside !== null), ...setAside(world)].map(lineOf);
+  const aside = [...lost.filter((one) => one.aside !== null), ...quarantinedData(world)].map(
+    lineOf,
+  );
   const replication = [
     ...lost.filter((one) => one.aside === null).map(lineOf),
     ...storageProgress(world.node).map(({ summary, details }) => `${summary} (${details})`),
@@ -120,7 +122,7 @@ function instanceDifferences({ extra, moves }: Situation): readonly Difference[]
 }
 
 /** A reference to a cluster object that a difference or finding is about. */
-export interface Thing {
+export interface ObjectRef {
   /**
    * The object type: 'service', 'instance', 'host', 'role', 'storage', 'conflict', 'problem', 'event', 'alert',
    * 'voters' or 'plan'.
@@ -131,7 +133,7 @@ export interface Thing {
 
 export interface Difference {
   readonly text: string;
-  readonly about: readonly Thing[];
+  readonly about: readonly ObjectRef[];
 }
 
 /**
@@ -145,7 +147,7 @@ export function differencesIn(seen: Situation): readonly Difference[] {
   const services = seen.services.map(({ row }) => row);
   return [
     ...services
-      .filter((row) => !isServiceRight(row))
+      .filter((row) => !isServiceHealthy(row))
       .map((row) => about('service', row.name, serviceDifference(row))),
     ...instanceDifferences(seen),
     ...seen.hosts.flatMap((host) => hostDifference(host, seen.silentSince.get(host.name))),

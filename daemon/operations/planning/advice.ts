@@ -6,13 +6,13 @@ import {
   adviceToGrow,
   adviceToMove,
   adviceToRelieve,
-  adviceToSpare,
+  adviceToRemoveHost,
   emptiestHosts,
-  movedForRoom,
+  movedForCapacity,
   spareHosts,
 } from '../../plan/advice.ts';
 import type { Planned, Recommendation } from '../../plan/advice.ts';
-import { overbookedHosts } from '../../plan/overbooked.ts';
+import { overcommittedHosts } from '../../plan/overcommitted.ts';
 import { plan } from '../../plan/plan.ts';
 import type { Plan, PlanInputs } from '../../../crdt/plan.ts';
 import { define, envParam, params } from '../define.ts';
@@ -20,8 +20,8 @@ import type { PlanAnswer } from '../edit-answers.ts';
 import type { AdviceAnswer } from './advice-answers.ts';
 import { nodeOf } from '../member-access.ts';
 import type { Operation, OperationContext } from '../operation.ts';
-import { breathe } from '../turns.ts';
-import { commitSeen, otherPlanParams, withoutMoves } from './other-plan.ts';
+import { yieldToEventLoop } from '../yielding.ts';
+import { commitSeen, movePlanParams, withoutMoves } from './move-plan.ts';
 import { propose } from './planning.ts';
 import { adviceToSpread } from './spread.ts';
 
@@ -44,11 +44,11 @@ export const adviceOperations: readonly Operation[] = [
     access: 'operator',
     privilege: 'none',
     isMutation: true,
-    params: params(otherPlanParams),
+    params: params(movePlanParams),
     run: async (context, given): Promise<PlanAnswer> => {
       const node = nodeOf(context, given);
       const now = plannedNow(node);
-      const moved = movedForRoom(now, makePlan);
+      const moved = movedForCapacity(now, makePlan);
       const proposal = propose(node, moved ?? now.inputs);
       return moved === null ? withoutMoves(proposal) : await commitSeen(context, proposal, given);
     },
@@ -70,14 +70,14 @@ async function advise(context: OperationContext, node: NodeApi): Promise<AdviceA
   const recommendations: Recommendation[] = [];
   const add = async (found: Recommendation | null): Promise<void> => {
     if (found !== null) recommendations.push(found);
-    await breathe();
+    await yieldToEventLoop();
   };
   await add(adviceToSpread(node));
-  if (now.plan.unplaceable.length === 0 && overbookedHosts(now).length === 0) {
+  if (now.plan.unplaceable.length === 0 && overcommittedHosts(now).length === 0) {
     const hosts = emptiestHosts(now);
     for (const [index, host] of hosts.entries()) {
       if (index > 0) context.progress(`checking host ${index + 1} of ${hosts.length}`);
-      const advice = adviceToSpare(now, host, makePlan);
+      const advice = adviceToRemoveHost(now, host, makePlan);
       await add(advice);
       // Stop at the first removable host. Each check assumes that all other hosts remain, so two results could not be
       // combined.

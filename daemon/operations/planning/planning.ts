@@ -13,29 +13,29 @@ import { ClusterError } from '../../errors.ts';
 import type { CommittedPlan, DocName, NodeApi } from '../../node-api.ts';
 import { systemCrypto } from '../../crypto.ts';
 import type { LeaseName } from '../../lease/model.ts';
-import { judgeOf } from '../../plan/fates.ts';
-import type { Judge } from '../../plan/fates.ts';
-import { homelessWarnings } from '../../plan/homeless.ts';
+import { createActionPredictor } from '../../plan/planned-actions.ts';
+import type { ActionPredictor } from '../../plan/planned-actions.ts';
+import { missingRoleWarnings } from '../../plan/unplaced-services.ts';
 import { displaced, interruptions } from '../../plan/interruptions.ts';
-import { replacedAtOnce } from '../../plan/changes.ts';
+import { replacedAtOnce } from '../../plan/rollout-records.ts';
 import { pinWarnings } from '../../plan/lease-warnings.ts';
 import { plan as makePlan } from '../../plan/plan.ts';
 import { diffPlans } from '../../plan/plan-diff.ts';
 import { objectWarnings, plannedObjects } from '../../plan/planned-objects.ts';
 import { plannedServices } from '../../plan/planned-services.ts';
-import { summaryOf } from '../../plan/plan-words.ts';
+import { summaryOf } from '../../plan/plan-summary.ts';
 import { sharedMemoryWarnings } from '../../plan/shared-memory.ts';
 import { twoHostWarnings } from '../../plan/sole-voter.ts';
 import { completeSteps } from '../../plan/step-effects.ts';
-import { unfitWarnings } from '../../plan/unfit-images.ts';
+import { incompatibleImageWarnings } from '../../plan/incompatible-images.ts';
 import type { EditAnswer, PlanAnswer } from '../edit-answers.ts';
 import { editDocument, tryDocument } from '../edit-document.ts';
 import { liveInstances } from '../hosts/live-instances.ts';
 import { envDoc, nodeOf, sessionOf } from '../member-access.ts';
 import { waitForSpread } from '../until.ts';
-import { heldSteps } from './held-steps.ts';
-import { withHolds } from './held-words.ts';
-import { leftUnserved } from './last-serving.ts';
+import { adjustStepsForLeases } from './lease-steps.ts';
+import { withDelays } from './delayed-moves.ts';
+import { leftUnserved } from './last-ready.ts';
 import type { OperationContext } from '../operation.ts';
 import { inputsAfter, viewAfter } from './plan-after.ts';
 import {
@@ -43,7 +43,7 @@ import {
   runningRevisions,
   withFirstStarts,
 } from '../services/running-instances.ts';
-import { stepLines } from './step-words.ts';
+import { stepLines } from './format-steps.ts';
 
 const planIdChars = 12;
 
@@ -55,7 +55,7 @@ export interface Proposal {
   readonly isNews: boolean;
 }
 
-interface Supposing {
+interface WhatIf {
   /** The environment after an edit that has not been written yet. */
   readonly view?: EnvView;
   /** The reason to show for moves that were requested by writing them into `inputs.previous`. */
@@ -68,7 +68,7 @@ interface Supposing {
 }
 
 /** Moves that an edit requests and that the planner would not make on its own. */
-export interface AskedMoves {
+export interface RequestedMoves {
   readonly reason: string;
   into(inputs: PlanInputs): PlanInputs;
 }
@@ -77,10 +77,10 @@ export interface AskedMoves {
 export function propose(
   node: NodeApi,
   inputs: PlanInputs = node.planInputs(),
-  { view = node.envView(), asked, lost }: Supposing = {},
+  { view = node.envView(), asked, lost }: WhatIf = {},
 ): Proposal {
   const { plan, judge, ...found } = outcomeOf(node, inputs, asked);
-  const held = withHolds(withFirstStarts(node, found.steps), {
+  const held = withDelays(withFirstStarts(node, found.steps), {
     inputs,
     placements: plan.placements,
     view,
@@ -95,8 +95,8 @@ export function propose(
     ...plan.warnings,
     ...pinWarnings(inputs, former),
     ...twoHostWarnings(inputs, plan.placements),
-    ...homelessWarnings(inputs, former),
-    ...unfitWarnings(inputs, former),
+    ...missingRoleWarnings(inputs, former),
+    ...incompatibleImageWarnings(inputs, former),
     ...sharedMemoryWarnings(inputs, former),
     ...unserved.map(({ warning }) => warning),
     ...objectWarnings(inputs, former),
@@ -115,7 +115,7 @@ export function propose(
   const id = inputHash.slice(0, planIdChars);
   const powers = newPrivileges(inputs, before?.inputs ?? {});
   const more = powers.length === 0 ? {} : { powers };
-  const said = { id, inputHash, steps, warnings, unplaceable, recommendations: [], ...more };
+  const base = { id, inputHash, steps, warnings, unplaceable, recommendations: [], ...more };
   const isNews =
     before === null
       ? isWorthPlanning(inputs)
@@ -125,14 +125,14 @@ export function propose(
   const own = plannedServices(steps, { before, after: { inputs, plan }, window, isFrozen });
   const lines = { ...own, services: [...own.services, ...objects] };
   const quiet = isNews && steps.length === 0 ? { isQuiet: true as const } : {};
-  return { inputs, plan, answer: { ...said, ...lines, ...quiet, interrupts, summary }, isNews };
+  return { inputs, plan, answer: { ...base, ...lines, ...quiet, interrupts, summary }, isNews };
 }
 
 /**
  * Includes the host privileges that this change grants, even if a concurrent apply has already committed it. Privileges
  * of the services in `names` are listed first.
  */
-export function withPowers(
+export function withPrivileges(
   { answer }: Proposal,
   before: Proposal,
   names: readonly string[],
@@ -147,7 +147,7 @@ function outcomeOf(
   node: NodeApi,
   inputs: PlanInputs,
   asked?: string,
-): { readonly plan: Plan; readonly steps: readonly PlanStep[]; readonly judge: Judge } {
+): { readonly plan: Plan; readonly steps: readonly PlanStep[]; readonly judge: ActionPredictor } {
   const sha256 = (bytes: Uint8Array): Uint8Array => systemCrypto.sha256(bytes);
   const plan = makePlan(inputs, sha256);
   const before = node.committedPlan();
@@ -157,14 +157,21 @@ function outcomeOf(
   );
   const holders = node.leaseHolders();
   const holderOf = (lease: LeaseName): HostId | null => holders.get(lease)?.host ?? null;
-  const differences = heldSteps(diffPlans(before, after, asked), {
+  const differences = adjustStepsForLeases(diffPlans(before, after, asked), {
     before: before?.inputs ?? null,
     after: inputs,
     holderOf: (lease) => names.get(holderOf(lease) ?? ('' as HostId)) ?? null,
   });
   const { clusterId } = node;
   const revisionOf = runningRevisions(node);
-  const judge = judgeOf({ before, after, steps: differences, clusterId, sha256, revisionOf });
+  const judge = createActionPredictor({
+    before,
+    after,
+    steps: differences,
+    clusterId,
+    sha256,
+    revisionOf,
+  });
   return { plan, steps: completeSteps(differences, { before, after, judge, holderOf }), judge };
 }
 
@@ -262,7 +269,7 @@ export function commit(context: OperationContext, proposal: Proposal): Promise<s
 export function proposePresent(
   node: NodeApi,
   atOnce: readonly string[] = [],
-  moves?: AskedMoves,
+  moves?: RequestedMoves,
 ): Proposal {
   const present = node.planInputs();
   const inputs = moves?.into(present) ?? present;
@@ -278,7 +285,7 @@ async function planAndCommit(
 ): Promise<PlanAnswer> {
   const node = nodeOf(context);
   const proposal = proposePresent(node, atOnce, moves);
-  const answer = withNews(node, proposal);
+  const answer = withNewWarnings(node, proposal);
   if (proposal.isNews) await commit(context, proposal);
   return answer;
 }
@@ -290,12 +297,12 @@ export function proposeAfter(
   { without, atOnce = [], moves }: Pick<EditOptions, 'without' | 'atOnce' | 'moves'> = {},
 ): Proposal {
   const inputs = inputsAfter(node, puts, without);
-  const supposing = { view: viewAfter(node, puts), asked: moves?.reason };
-  return propose(node, replacedAtOnce(moves?.into(inputs) ?? inputs, atOnce), supposing);
+  const whatIf = { view: viewAfter(node, puts), asked: moves?.reason };
+  return propose(node, replacedAtOnce(moves?.into(inputs) ?? inputs, atOnce), whatIf);
 }
 
 /** Returns the plan with only those warnings that the active plan does not already have. */
-function withNews(node: NodeApi, { answer }: Proposal): PlanAnswer {
+function withNewWarnings(node: NodeApi, { answer }: Proposal): PlanAnswer {
   return { ...answer, warnings: freshWarnings(answer.warnings, warningsNow(node), []) };
 }
 
@@ -331,7 +338,7 @@ export interface EditOptions {
   readonly without?: HostId | undefined;
   /** Services whose instances are replaced on all hosts at once instead of in a rolling update. */
   readonly atOnce?: readonly string[] | undefined;
-  readonly moves?: AskedMoves | undefined;
+  readonly moves?: RequestedMoves | undefined;
 }
 
 /**
@@ -380,7 +387,7 @@ export async function editAndPlan(
     : await editDocument(context, edit, doc);
   const plan = (): PlanAnswer | Promise<PlanAnswer> =>
     dryRun
-      ? withNews(node, proposeAfter(node, edit.puts, options))
+      ? withNewWarnings(node, proposeAfter(node, edit.puts, options))
       : planAndCommit(context, options);
   const planned = isPlanned ? await plan() : null;
   const words = planned === null ? [] : stepLines(planned, before);

@@ -3,7 +3,7 @@ import type { NodeApi } from '../../node-api.ts';
 import { zoneOffset } from '../../time-zones.ts';
 import type { PlanAnswer } from '../edit-answers.ts';
 import { exclusiveServices } from '../hosts/host-rows.ts';
-import { drainedHosts, isHeldUp } from '../hosts/left-work.ts';
+import { drainedHosts, isHeldUp } from '../hosts/remaining-instances.ts';
 import { waitingMoves } from '../hosts/waiting-moves.ts';
 import { propose } from './planning.ts';
 import { adviceToSpread } from './spread.ts';

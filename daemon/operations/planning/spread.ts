@@ -8,12 +8,12 @@ import { systemCrypto } from '../../crypto.ts';
 import type { NodeApi } from '../../node-api.ts';
 import type { Recommendation } from '../../plan/advice.ts';
 import { plan } from '../../plan/plan.ts';
-import { moveWords, spreadOut } from '../../plan/rebalancing.ts';
+import { formatMoves, spreadOut } from '../../plan/rebalancing.ts';
 import { define, params } from '../define.ts';
 import type { PlanAnswer } from '../edit-answers.ts';
 import { nodeOf, sessionOf } from '../member-access.ts';
 import type { Operation } from '../operation.ts';
-import { commitSeen, otherPlanParams, withoutMoves } from './other-plan.ts';
+import { commitSeen, movePlanParams, withoutMoves } from './move-plan.ts';
 import { propose } from './planning.ts';
 
 const movesNamedMax = 5;
@@ -26,7 +26,7 @@ export const spreadOperations: readonly Operation[] = [
     access: 'operator',
     privilege: 'none',
     isMutation: true,
-    params: params(otherPlanParams),
+    params: params(movePlanParams),
     run: async (context, given): Promise<PlanAnswer> => {
       const node = nodeOf(context, given);
       sessionOf(context, 'plan spread');
@@ -43,7 +43,7 @@ export function adviceToSpread(node: NodeApi): Recommendation | null {
   const inputs = node.planInputs();
   const found = spreadOut(inputs, makePlan);
   if (found === null) return null;
-  const moves = firstOf(moveWords(found.moves, inputs), movesNamedMax);
+  const moves = firstOf(formatMoves(found.moves, inputs), movesNamedMax);
   return { text: `rebalance instances: ${moves}`, command: 'trellis plan spread' };
 }
 

@@ -1,5 +1,5 @@
 /** Response types for projects, shared by the daemon and its clients. */
-import type { OthersVolume } from '../../../plugins/api.ts';
+import type { UnmanagedVolume } from '../../../plugins/api.ts';
 import type { FormerProject } from '../desired/apply-answers.ts';
 import type { WorkState } from '../services/service-answers.ts';
 
@@ -57,7 +57,7 @@ export interface ProjectGround {
    * Non-empty volumes in this host's container engine that Trellis does not manage. Omitted if the project already
    * exists or the volumes are unknown.
    */
-  readonly volumes?: readonly OthersVolume[];
+  readonly volumes?: readonly UnmanagedVolume[];
   /** Other projects that were last applied from this host. Omitted if the project already exists. */
   readonly others?: readonly FormerProject[];
   /** The directory names of a new project's volumes that already contain files on this host. */

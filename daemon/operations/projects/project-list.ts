@@ -5,11 +5,11 @@ import type { NodeApi } from '../../node-api.ts';
 import { define, envParam, params } from '../define.ts';
 import { memberOf } from '../member-access.ts';
 import { instanceRows } from '../hosts/host-rows.ts';
-import { guardedServices, holderOf, hostName, worldOf } from '../leases/lease-world.ts';
-import type { LeaseWorld } from '../leases/lease-world.ts';
+import { guardedServices, holderOf, hostName, worldOf } from '../leases/lease-view.ts';
+import type { LeaseWorld } from '../leases/lease-view.ts';
 import type { Operation } from '../operation.ts';
-import { groupBy, serviceStandings } from '../services/service-rows.ts';
-import { withoutVoters } from '../leases/voterless.ts';
+import { groupBy, serviceStatuses } from '../services/service-rows.ts';
+import { markUnknownWithoutQuorum } from '../leases/no-quorum.ts';
 import type { ProjectRow } from './project-answers.ts';
 
 export const projectListOperations: readonly Operation[] = [
@@ -35,7 +35,7 @@ function projectRows(node: NodeApi, world: LeaseWorld): ProjectRow[] {
     instances.filter(({ state }) => state === 'running'),
     ({ service }) => service,
   );
-  const standings = withoutVoters(serviceStandings(node, guarded, instances), world);
+  const standings = markUnknownWithoutQuorum(serviceStatuses(node, guarded, instances), world);
   const conditions = new Map(standings.map(({ row }) => [row.name, row.condition]));
   // Services created by individual commands have no file, so they belong to no project.
   const services = [...node.envView().services.values()].filter(

@@ -11,7 +11,7 @@ import { nameSchema } from '../../../crdt/records.ts';
 import type { HostId, ObjectId } from '../../../crdt/ids.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
-import type { OthersVolume } from '../../../plugins/api.ts';
+import type { UnmanagedVolume } from '../../../plugins/api.ts';
 import { asClusterError, ClusterError } from '../../errors.ts';
 import { hostNames } from '../../host-names.ts';
 import type { NodeApi } from '../../node-api.ts';
@@ -23,12 +23,12 @@ import { define, envParam, params } from '../define.ts';
 import { nodeOf } from '../member-access.ts';
 import { until } from '../until.ts';
 import { filesOf } from '../desired/file-salt.ts';
-import { lookOn, withFiles } from '../storage/first-files.ts';
+import { inspectPathOn, withFiles } from '../storage/initial-hosts.ts';
 import { lackingParts, partsSchema } from '../hosts/host-parts.ts';
 import { instancesOf } from '../hosts/host-rows.ts';
 import { imageChecks } from '../images/image-checks.ts';
 import { declaredPorts } from '../images/image-ports.ts';
-import { worldOf } from '../leases/lease-world.ts';
+import { worldOf } from '../leases/lease-view.ts';
 import type { Operation, OperationContext } from '../operation.ts';
 import { originRow, projectsFromHere } from './project-origin.ts';
 import { roleRows } from '../hosts/role.ts';
@@ -58,7 +58,7 @@ export const projectOperations: readonly Operation[] = [
     }),
     run: async (context, given): Promise<ProjectGround> => {
       const node = nodeOf(context, given);
-      await untilGuarded(context);
+      await waitForGuardStatus(context);
       const faults = gateFaults(context, node);
       const storage = node.envView().storage.get(given.project);
       const hosts = node.hosts().filter(({ liveness }) => liveness !== 'left');
@@ -66,7 +66,8 @@ export const projectOperations: readonly Operation[] = [
       const path = `${projectsDir}/${given.project}`;
       const full = storage === undefined ? await withFiles(context, alive, path) : [];
       const self = full.find(({ id }) => id === node.self.host);
-      const begun = self === undefined ? null : await lookOn(context, self, `${path}/volumes`);
+      const begun =
+        self === undefined ? null : await inspectPathOn(context, self, `${path}/volumes`);
       const volumes = storage === undefined ? await volumesHere(context) : null;
       const voter =
         storage === undefined && alive.length === 2 ? soleVoterOf(node.planInputs()) : null;
@@ -156,7 +157,7 @@ function portsOn(
  * Lists this host's volumes that Trellis does not manage. Returns null if there is no container engine or it does not
  * respond.
  */
-async function volumesHere(context: OperationContext): Promise<readonly OthersVolume[] | null> {
+async function volumesHere(context: OperationContext): Promise<readonly UnmanagedVolume[] | null> {
   if (context.runtime === null) return null;
   try {
     return await context.runtime.othersVolumes();
@@ -171,7 +172,7 @@ async function volumesHere(context: OperationContext): Promise<readonly OthersVo
 /**
  * Waits briefly for the guard's status. If it is still unknown afterwards, the host counts as unable to hold leases.
  */
-async function untilGuarded(context: OperationContext): Promise<void> {
+async function waitForGuardStatus(context: OperationContext): Promise<void> {
   const { leases, clock } = context;
   const deadlineMs = clock.monotonicMs() + guardWaitMs;
   const isOver = (): boolean => leases?.status() !== null || clock.monotonicMs() >= deadlineMs;
@@ -185,7 +186,7 @@ async function untilGuarded(context: OperationContext): Promise<void> {
 /** Maps each host that cannot run exclusive services to the reason. Hosts that are not listed can run them. */
 function gateFaults(context: OperationContext, node: NodeApi): ReadonlyMap<HostId, string> {
   const { facts, status } = worldOf(node, context.leases);
-  const said = new Map(facts.map(({ host, fact }) => [host.id, fact.gateFault]));
-  said.set(node.self.host, status === null ? 'no guard is running' : status.gateFault);
-  return new Map([...said].flatMap(([host, fault]) => (fault === null ? [] : [[host, fault]])));
+  const reported = new Map(facts.map(({ host, fact }) => [host.id, fact.gateFault]));
+  reported.set(node.self.host, status === null ? 'no guard is running' : status.gateFault);
+  return new Map([...reported].flatMap(([host, fault]) => (fault === null ? [] : [[host, fault]])));
 }

@@ -2,12 +2,12 @@
 import type { HostView } from '../../../crdt/model.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import type { NodeApi } from '../../node-api.ts';
-import { mayKeepData } from '../../plan/kept-data.ts';
+import { mayKeepData } from '../../plan/volume-data.ts';
 import { leaseNameOf, leaseOf } from '../../plan/leases.ts';
 import { reportedVolumes } from '../../plan/reported.ts';
-import { volumeWords } from './bound-work.ts';
-import { copiesOf } from '../storage/storage-copies.ts';
-import type { CopyOn } from '../storage/storage-copies.ts';
+import { describeVolume } from './host-bound-services.ts';
+import { replicasOf } from '../storage/storage-copies.ts';
+import type { HostReplica } from '../storage/storage-copies.ts';
 
 export interface AwaitedFiles {
   /** The name of the storage, or null if the data is in an anonymous volume of the image. */
@@ -34,7 +34,7 @@ export function awaitedFiles(
   if (storage === undefined) return awaitedData(node, service, home);
   if (storage.isShared === true) return null;
   const isCopied = storage.driver === 'sync';
-  const all = copiesOf(node, storage);
+  const all = replicasOf(node, storage);
   const copies = all.filter(({ hasFiles }) => hasFiles);
   const isOne = leaseOf(service, storage) !== null || service.count.perRole?.max === 1;
   const newest = isOne ? copies[0] : copies.find(({ host }) => host === home?.id);
@@ -46,7 +46,7 @@ export function awaitedFiles(
   const holder = node
     .leaseHolders()
     .get(leaseNameOf(node.env, { kind: 'storage', id: storage.id }));
-  const isForced = ({ host, isAlive, age }: CopyOn): boolean =>
+  const isForced = ({ host, isAlive, age }: HostReplica): boolean =>
     isAlive && (host === holder?.host || age[0] > newest.age[0]);
   if (isCopied && all.some(isForced)) return null;
   const [next] = living;
@@ -72,7 +72,7 @@ function awaitedData(
     const volumes = reportedVolumes(node.fact('docker', host.node)?.value);
     const volume = volumes.find((one) => one.service === service.name && one.hasData === true);
     if (volume === undefined) continue;
-    const path = volumeWords(volume.path);
+    const path = describeVolume(volume.path);
     return { storage: null, path, host: host.name, next: null, isCopied: false };
   }
   return null;

@@ -28,7 +28,7 @@ export function dependentsOf(
 }
 
 /** Formats messages such as 'shop-job is waiting for shop-cache'. */
-export function waitingWords(waiting: readonly WaitingService[]): readonly string[] {
+export function formatWaiting(waiting: readonly WaitingService[]): readonly string[] {
   const named = waiting.slice(0, namedMax);
   const more = waiting.length - named.length;
   return [

@@ -2,7 +2,7 @@
  * Looks up services by name. A Compose service can also be found by the short name from its file, if that is
  * unambiguous.
  */
-import { clusterName, isOfCompose } from '../../../crdt/compose/project-name.ts';
+import { clusterName, isComposeService } from '../../../crdt/compose/project-name.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import { nearest } from '../../../crdt/file/file-tree.ts';
 import { firstOf } from '../../../crdt/listed.ts';
@@ -39,7 +39,7 @@ export function serviceNamed(node: NodeApi, name: string): string {
 }
 
 function isCalled(service: Service, name: string): boolean {
-  if (!isOfCompose(service)) return false;
+  if (!isComposeService(service)) return false;
   // Check the project-prefixed name first, because a service with host networking has no network aliases.
   if (clusterName(service.source, name) === service.name) return true;
   return Object.values(service.networks ?? {}).some((names) => names.includes(name));

@@ -8,7 +8,7 @@ import { imagePortsOf } from '../../../crdt/containers/image-ports.ts';
 import { serviceAddressOf } from '../../../crdt/addresses/service-address.ts';
 import { virtualAddressOf } from '../../../crdt/addresses/virtual-address.ts';
 import type { NodeApi } from '../../node-api.ts';
-import { isReached } from '../../plan/render-settings.ts';
+import { isRoutable } from '../../plan/render-settings.ts';
 import type { NameRow } from './service-answers.ts';
 import { define, envParam, params } from '../define.ts';
 import { findHost, runOn } from '../find-host.ts';
@@ -42,7 +42,7 @@ export function serviceName(node: NodeApi, service: string): string {
 function nameRows(node: NodeApi): NameRow[] {
   const view = node.envView();
   return [...view.services.values()]
-    .filter(isReached)
+    .filter(isRoutable)
     .toSorted((a, b) => compareText(a.name, b.name))
     .flatMap((service) => {
       const place = view.addresses?.get(service.name);

@@ -3,8 +3,8 @@ import { z } from 'zod';
 import { define, envParam, params } from '../define.ts';
 import { memberOf } from '../member-access.ts';
 import type { Operation } from '../operation.ts';
-import type { ChangeAnswer } from './change-answers.ts';
-import { changesIn, changesOf } from './change-progress.ts';
+import type { ChangeAnswer } from './rollout-answers.ts';
+import { activeRollouts, latestRollouts } from './rollout-progress.ts';
 import { findService } from './named-service.ts';
 
 export const progressOperations: readonly Operation[] = [
@@ -27,8 +27,8 @@ export const progressOperations: readonly Operation[] = [
       const node = memberOf(context, given);
       const changes =
         given.service === undefined
-          ? changesIn(node)
-          : changesOf(node, new Set([findService(node, given.service).id]));
+          ? activeRollouts(node)
+          : latestRollouts(node, new Set([findService(node, given.service).id]));
       return Promise.resolve([...changes.values()]);
     },
   }),

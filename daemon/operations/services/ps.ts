@@ -6,11 +6,11 @@ import { memberOf } from '../member-access.ts';
 import type { InstanceRow } from './service-answers.ts';
 import { allAwaitedFiles } from './awaited-files.ts';
 import { instanceRows } from '../hosts/host-rows.ts';
-import { guardedServices, worldOf } from '../leases/lease-world.ts';
+import { guardedServices, worldOf } from '../leases/lease-view.ts';
 import { findService, serviceNamed } from './named-service.ts';
 import type { Operation } from '../operation.ts';
-import { servicesOfProject } from '../projects/project-work.ts';
-import { toldRows } from '../leases/voterless.ts';
+import { servicesOfProject } from '../projects/project-lifecycle.ts';
+import { displayedServiceRows } from '../leases/no-quorum.ts';
 
 export const psOperations: readonly Operation[] = [
   define({
@@ -40,7 +40,7 @@ export const psOperations: readonly Operation[] = [
       // A deleted service may still have instances, so an unknown name is an error only if none was found.
       if (service !== undefined && rows.length === 0) {
         const { name } = findService(node, service);
-        const row = toldRows(world).find((one) => one.name === name);
+        const row = displayedServiceRows(world).find((one) => one.name === name);
         if (typeof row?.cause === 'string') context.progress(row.cause);
         // Include unreachable hosts, since the service has no instances anywhere else.
         return Promise.resolve(instanceRows(node, { service, host, all: true, guarded, awaited }));

@@ -7,18 +7,18 @@ import { z } from 'zod';
 import { compareText } from '../../../crdt/codec.ts';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import { rolledBackPointer } from '../../../crdt/file/apply-file.ts';
-import type { SaidOf } from '../../../crdt/kinds/kinds.ts';
+import type { SpecOf } from '../../../crdt/kinds/kinds.ts';
 import { objectToLeaves } from '../../../crdt/kinds/object.ts';
 import { listed } from '../../../crdt/listed.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import type { ServiceChange } from '../../../crdt/plan.ts';
 import { ClusterError } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
-import { wayBackOf } from '../../plan/changes.ts';
-import { describedAs } from '../../plan/revisions.ts';
-import { formerName } from '../../plan/version-words.ts';
+import { rollbackTargetOf } from '../../plan/rollout-records.ts';
+import { withContainerSettingsOf } from '../../plan/revisions.ts';
+import { previousVersionName } from '../../plan/version-diff.ts';
 import { define, params } from '../define.ts';
-import { asPlanned, formerPuts } from '../files/file-edits.ts';
+import { asPlanned, restorePreviousPuts } from '../files/file-edits.ts';
 import { putOf } from '../images/image.ts';
 import { nodeOf } from '../member-access.ts';
 import type { Operation } from '../operation.ts';
@@ -39,19 +39,22 @@ export const rollbackOperations: readonly Operation[] = [
     }),
     run: (context, given) => {
       const node = nodeOf(context, given);
-      const backs =
+      const targets =
         given.service === undefined
           ? lastChanged(node)
-          : [backOf(node, findService(node, given.service))];
-      const services = backs.map(({ service }) => service);
-      const [first] = backs;
+          : [requireRollbackTarget(node, findService(node, given.service))];
+      const services = targets.map(({ service }) => service);
+      const [first] = targets;
       const to =
-        first === undefined || backs.length > 1
+        first === undefined || targets.length > 1
           ? ''
-          : ` to ${formerName(first.former, first.service)}`;
+          : ` to ${previousVersionName(first.former, first.service)}`;
       const message = `roll back ${listed(services.map(({ name }) => name))}${to}`;
-      const also = backs.flatMap(({ images, former }) => [...images, ...formerPuts(node, former)]);
-      const formers = new Map(backs.map(({ service, former }) => [service.id, former]));
+      const also = targets.flatMap(({ images, former }) => [
+        ...images,
+        ...restorePreviousPuts(node, former),
+      ]);
+      const formers = new Map(targets.map(({ service, former }) => [service.id, former]));
       return changeServices(context, given, { services, message, also }, (service) =>
         differences(service, formers.get(service.id) ?? service),
       );
@@ -60,7 +63,7 @@ export const rollbackOperations: readonly Operation[] = [
 ];
 
 /** The rollback target of one service. */
-interface Back {
+interface RollbackTarget {
   readonly service: Service;
   /** The number of the rollout that is reverted. */
   readonly number: number;
@@ -70,13 +73,13 @@ interface Back {
 }
 
 /** Returns the rollback target of a service, or null if it has no previous version. */
-function wayBack(node: NodeApi, service: Service): Back | null {
+function findRollbackTarget(node: NodeApi, service: Service): RollbackTarget | null {
   const change = changesOf(node).find((one) => one.service === service.id);
   const held = node.envView().images.get(service.image);
-  const way = wayBackOf(change, asPlanned(node, service), held === undefined ? [] : [held]);
+  const way = rollbackTargetOf(change, asPlanned(node, service), held === undefined ? [] : [held]);
   if (way === null) return null;
   const { number, formerImage } = way;
-  const former = describedAs(way.former, service);
+  const former = withContainerSettingsOf(way.former, service);
   const isOther =
     formerImage !== null &&
     node.envView().images.get(formerImage.reference)?.manifest !== formerImage.manifest;
@@ -88,8 +91,8 @@ function changesOf(node: NodeApi): readonly ServiceChange[] {
 }
 
 /** Returns the rollback target of a service, or throws CONFLICT if it has no previous version. */
-function backOf(node: NodeApi, service: Service): Back {
-  const back = wayBack(node, service);
+function requireRollbackTarget(node: NodeApi, service: Service): RollbackTarget {
+  const back = findRollbackTarget(node, service);
   if (back !== null) return back;
   throw new ClusterError('CONFLICT', {
     reason: `${service.name} has no previous version to roll back to`,
@@ -98,15 +101,15 @@ function backOf(node: NodeApi, service: Service): Back {
 }
 
 /** Returns the rollback targets of all services in the most recent rollout. Throws CONFLICT if there is none. */
-function lastChanged(node: NodeApi): readonly Back[] {
+function lastChanged(node: NodeApi): readonly RollbackTarget[] {
   const services = new Map([...node.envView().services.values()].map((one) => [one.id, one]));
-  const backs = changesOf(node).flatMap(({ service: id }) => {
+  const targets = changesOf(node).flatMap(({ service: id }) => {
     const service = services.get(id);
-    return (service === undefined ? null : wayBack(node, service)) ?? [];
+    return (service === undefined ? null : findRollbackTarget(node, service)) ?? [];
   });
-  const newest = Math.max(...backs.map(({ number }) => number));
-  if (backs.length > 0)
-    return backs
+  const newest = Math.max(...targets.map(({ number }) => number));
+  if (targets.length > 0)
+    return targets
       .filter(({ number }) => number === newest)
       .toSorted((a, b) => compareText(a.service.name, b.service.name));
   throw new ClusterError('CONFLICT', {
@@ -118,7 +121,7 @@ function lastChanged(node: NodeApi): readonly Back[] {
 /** Returns the edits that turn `now` into `wanted`, plus a list of the reverted fields for the next `apply`. */
 function differences(now: Service, wanted: Service): readonly Omit<LeafPut, 'object'>[] {
   const leavesOf = (service: Service) =>
-    objectToLeaves('service', service as unknown as SaidOf<'service'>);
+    objectToLeaves('service', service as unknown as SpecOf<'service'>);
   const [before, after] = [leavesOf(now), leavesOf(wanted)];
   const puts = [...new Set([...before.keys(), ...after.keys()])].flatMap((pointer) => {
     const value = after.get(pointer) ?? null;

@@ -2,9 +2,9 @@
  * Response types for services and instances, shared with the CLI. These types are public API: add fields, but never
  * change or remove one.
  */
-import type { InstanceEnd } from '../../../crdt/facts/instances-fact.ts';
+import type { InstanceExit } from '../../../crdt/facts/instances-fact.ts';
 import type { JobRow } from '../jobs/job-answers.ts';
-import type { ChangeAnswer } from './change-answers.ts';
+import type { ChangeAnswer } from './rollout-answers.ts';
 
 export interface InstanceRow {
   readonly service: string;
@@ -44,7 +44,7 @@ export interface InstanceRow {
    * How the process last exited, even if it has restarted since. Null if it has not exited or the host does not report
    * it.
    */
-  readonly lastEnd: InstanceEnd | null;
+  readonly lastEnd: InstanceExit | null;
   /** The result of the last failed health check, such as '404 for /missing'. */
   readonly healthAnswer: string | null;
   /** The full output of the last health check, if it is longer than `healthAnswer`. */

@@ -1,14 +1,14 @@
 /** Applies one edit to one or more services, and optionally waits until it has taken effect on all hosts. */
 import type { Service } from '../../../crdt/objects.ts';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
-import { readsTheSame } from '../../../crdt/kinds/object.ts';
+import { areEquivalent } from '../../../crdt/kinds/object.ts';
 import { z } from 'zod';
 import type { EditAnswer } from '../edit-answers.ts';
 import { editParams, watchMsDefault, watchMsParam } from '../define.ts';
 import { envDoc, nodeOf } from '../member-access.ts';
 import type { OperationContext } from '../operation.ts';
 import { editAndPlan } from '../planning/planning.ts';
-import { portWarnings } from './port-words.ts';
+import { portWarnings } from './port-warnings.ts';
 import { waitForServices } from './waiting.ts';
 import { changeIsMade } from '../wire.ts';
 
@@ -76,7 +76,7 @@ export async function changeServices(
     const now = reader.leaves(service.id);
     const after = new Map(now);
     for (const { pointer, value } of wanted) after.set(pointer, value);
-    return readsTheSame('service', now, after) ? [] : wanted;
+    return areEquivalent('service', now, after) ? [] : wanted;
   });
   const { timeoutMs, watchMs = watchMsDefault, noPlan, dryRun, seenPlan } = given;
   const wait = !dryRun && (given.wait || given.watchMs !== undefined);

@@ -5,31 +5,31 @@ import type { Placement } from '../../../crdt/plan.ts';
 import { hostNames } from '../../host-names.ts';
 import { knownRuns } from '../../jobs/runs.ts';
 import type { NodeApi } from '../../node-api.ts';
-import type { ChangeAnswer } from './change-answers.ts';
-import { changesIn } from './change-progress.ts';
+import type { ChangeAnswer } from './rollout-answers.ts';
+import { activeRollouts } from './rollout-progress.ts';
 import type { InstanceRow, ServiceRow } from './service-answers.ts';
-import { placeless } from '../../plan/homeless.ts';
+import { unplaceableEntry } from '../../plan/unplaced-services.ts';
 import { leaseOf, leaseSubjects } from '../../plan/leases.ts';
 import { awaitedFiles } from './awaited-files.ts';
-import type { RowMemory } from '../row-memory.ts';
+import type { RowCache } from '../row-cache.ts';
 import { exclusiveServices, instanceRows } from '../hosts/host-rows.ts';
 import type { GuardedServices } from '../hosts/host-rows.ts';
-import { jobStanding } from '../jobs/job-standing.ts';
+import { jobStatus } from '../jobs/job-status.ts';
 import { notPlanned, slotsOf, tried } from './service-slots.ts';
-import { isAllUp, isServiceRight, isUpNow, judgeService } from './work-state.ts';
-import type { ServiceStanding } from './service-standing.ts';
-import type { Judgement, SeenSlot } from './work-state.ts';
+import { isAllUp, isServiceHealthy, isUpNow, evaluateService } from './conditions.ts';
+import type { ServiceStatus } from './service-status.ts';
+import type { Evaluation, SeenSlot } from './conditions.ts';
 
 /**
  * Returns the status of every service. Callers that already have the instance rows can pass them. With `memory`,
  * `steadyMs` may be stale.
  */
-export function serviceStandings(
+export function serviceStatuses(
   node: NodeApi,
   guarded: GuardedServices = new Map(),
   rows: readonly InstanceRow[] = instanceRows(node, { guarded }),
-  memory?: RowMemory,
-): ServiceStanding[] {
+  memory?: RowCache,
+): ServiceStatus[] {
   const committed = node.committedPlan();
   const placements = groupBy(committed?.plan.placements ?? [], (one) => one.serviceName);
   const instances = groupBy(rows, (one) => one.service);
@@ -41,20 +41,20 @@ export function serviceStandings(
   const runs = knownRuns(node);
   const restored = restoredImages(node);
   // In a minority partition, this host cannot know which exclusive services the majority is running.
-  const isLargerPart = hearsMost(node);
-  const standings = [...node.envView().services.values()]
+  const isLargerPart = reachesMajority(node);
+  const statuses = [...node.envView().services.values()]
     .map((service) => {
       const placed = placements.get(service.name) ?? [];
       const isPlanned = planned.has(service.id);
       const told = unplaced.get(service.name) ?? [];
       const isUntold = isPlanned && placed.length + told.length === 0 && committed !== null;
-      const untold = isUntold ? placeless(service, committed.inputs) : null;
+      const untold = isUntold ? unplaceableEntry(service, committed.inputs) : null;
       const nowhere = untold === null ? told : [untold];
       const wanted = isPlanned ? placed.length + nowhere.length : minimumOf(node, service);
       const all = instances.get(service.name) ?? [];
       const held = exclusive.get(service.name);
       const image = restored.get(service.id) ?? service.image;
-      const make = (): ServiceStanding => {
+      const make = (): ServiceStatus => {
         // For an exclusive service, count only the instance on the lease holder.
         const own = held === undefined ? all : all.filter(({ epoch }) => epoch !== null);
         const isUnheld = held !== undefined && held.holder === null;
@@ -67,11 +67,11 @@ export function serviceStandings(
           isFenced: held !== undefined && isLargerPart,
           filesAwaited: (home) => (service.isEnabled ? awaitedFiles(node, service, home) : null),
         });
-        const judged = isPlanned ? judgeService(slots) : notPlanned(service, wanted);
+        const judged = isPlanned ? evaluateService(slots) : notPlanned(service, wanted);
         const counts = { ...serviceRow(service, wanted, placed, own), image };
-        const standing = standingOf(counts, judged, slots);
-        if (service.run === undefined) return standing;
-        return jobStanding(service, standing, { runs: runs.get(service.id) ?? [], hosts: names });
+        const status = statusOf(counts, judged, slots);
+        if (service.run === undefined) return status;
+        return jobStatus(service, status, { runs: runs.get(service.id) ?? [], hosts: names });
       };
       if (memory === undefined || !isPlanned || held !== undefined) return make();
       const homes = placed.flatMap(({ host }) => [
@@ -86,11 +86,11 @@ export function serviceStandings(
       );
     })
     .toSorted((a, b) => compareText(a.row.name, b.row.name));
-  const together = withCompany(standings, (name) => {
+  const together = withLeaseBlockers(statuses, (name) => {
     const held = exclusive.get(name);
     return held === undefined || held.holder !== null ? null : held.lease;
   });
-  return withChanges(withAwaited(together, node.envView().services), changesIn(node));
+  return withChanges(withAwaited(together, node.envView().services), activeRollouts(node));
 }
 
 /**
@@ -107,19 +107,19 @@ function restoredImages(node: NodeApi): ReadonlyMap<string, string> {
 
 /** Adds the rollout progress to the status of services that have no other problem. */
 function withChanges(
-  standings: readonly ServiceStanding[],
+  statuses: readonly ServiceStatus[],
   changes: ReadonlyMap<string, ChangeAnswer>,
-): ServiceStanding[] {
-  return standings.map((standing) => {
-    const change = changes.get(standing.row.name);
-    if (change === undefined || change.state === 'done') return standing;
-    const { row, judged } = standing;
-    if (row.condition !== 'running' && row.condition !== 'starting') return { ...standing, change };
+): ServiceStatus[] {
+  return statuses.map((status) => {
+    const change = changes.get(status.row.name);
+    if (change === undefined || change.state === 'done') return status;
+    const { row, judged } = status;
+    if (row.condition !== 'running' && row.condition !== 'starting') return { ...status, change };
     const hasFailed = change.state === 'back' || change.state === 'halted';
     const state = hasFailed || change.isHeld === true ? 'outdated' : 'starting';
     const said = { cause: change.cause, todo: change.todo };
     return {
-      ...standing,
+      ...status,
       change,
       row: { ...row, condition: state, ...said },
       judged: { ...judged, state, ...said, host: null, isLasting: hasFailed },
@@ -129,24 +129,24 @@ function withChanges(
 
 /** Explains that a service is waiting for a dependency, if no other cause is known. */
 function withAwaited(
-  standings: readonly ServiceStanding[],
+  statuses: readonly ServiceStatus[],
   services: ReadonlyMap<string, Service>,
-): ServiceStanding[] {
+): ServiceStatus[] {
   const missing = new Set(
-    standings.flatMap(({ row }) => (row.enabled && !isServiceRight(row) ? [row.name] : [])),
+    statuses.flatMap(({ row }) => (row.enabled && !isServiceHealthy(row) ? [row.name] : [])),
   );
-  return standings.map((standing) => {
-    const { row, judged } = standing;
-    if (row.condition !== 'starting' || row.cause !== null || row.running > 0) return standing;
+  return statuses.map((status) => {
+    const { row, judged } = status;
+    if (row.condition !== 'starting' || row.cause !== null || row.running > 0) return status;
     const { waitFor = {} } = services.get(row.name) ?? {};
     const other = Object.keys(waitFor).find((name) => missing.has(name));
-    if (other === undefined) return standing;
+    if (other === undefined) return status;
     const cause = `${row.name} is waiting for ${other}`;
-    return { ...standing, row: { ...row, cause }, judged: { ...judged, cause } };
+    return { ...status, row: { ...row, cause }, judged: { ...judged, cause } };
   });
 }
 
-function hearsMost(node: NodeApi): boolean {
+function reachesMajority(node: NodeApi): boolean {
   const own = node.hosts().filter(({ env, liveness }) => env === node.env && liveness !== 'left');
   return own.filter(({ liveness }) => liveness === 'dead').length * 2 < own.length;
 }
@@ -155,35 +155,35 @@ function hearsMost(node: NodeApi): boolean {
  * Whether the status can be cached. That requires all slots to be running, because the cause of a failure can depend on
  * any other state.
  */
-function isSettled({ slots }: ServiceStanding): boolean {
+function isSettled({ slots }: ServiceStatus): boolean {
   return slots.every(({ instances }) => instances.some(({ state }) => state === 'running'));
 }
 
 /** Explains that a service is blocked by a failing service with the same lease, since they start together. */
-function withCompany(
-  standings: readonly ServiceStanding[],
+function withLeaseBlockers(
+  statuses: readonly ServiceStatus[],
   unheldLeaseOf: (service: string) => string | null,
-): ServiceStanding[] {
+): ServiceStatus[] {
   const failing = new Map<string, string>();
-  for (const { row } of standings) {
+  for (const { row } of statuses) {
     const lease = unheldLeaseOf(row.name);
     if (lease !== null && row.condition === 'failing') failing.set(lease, row.name);
   }
-  return standings.map((standing) => {
-    const { row } = standing;
+  return statuses.map((status) => {
+    const { row } = status;
     const other = failing.get(unheldLeaseOf(row.name) ?? '');
     const isWaiting = row.condition === 'starting' && row.cause === null;
-    if (other === undefined || !isWaiting) return standing;
+    if (other === undefined || !isWaiting) return status;
     const cause = `${row.name} starts together with ${other}, which cannot start`;
-    return { ...standing, row: { ...row, cause }, judged: { ...standing.judged, cause } };
+    return { ...status, row: { ...row, cause }, judged: { ...status.judged, cause } };
   });
 }
 
-function standingOf(
-  counts: Omit<ServiceRow, keyof Said>,
-  judged: Judgement,
+function statusOf(
+  counts: Omit<ServiceRow, keyof Explanation>,
+  judged: Evaluation,
   slots: readonly SeenSlot[],
-): ServiceStanding {
+): ServiceStatus {
   const isIdle = !counts.enabled && judged.state !== 'stopping';
   const isDegraded = judged.state === 'down' && counts.healthy > 0;
   const row: ServiceRow = {
@@ -193,7 +193,7 @@ function standingOf(
     todo: isIdle ? null : judged.todo,
   };
   const steady = slots.map(({ instances }) => Math.max(0, ...instances.map(steadyMsOf)));
-  const isRight = isServiceRight(row) || (judged.isUp === true && isAllUp(slots));
+  const isRight = isServiceHealthy(row) || (judged.isUp === true && isAllUp(slots));
   return { row, judged, steadyMs: isRight && counts.enabled ? Math.min(...steady) : 0, slots };
 }
 
@@ -202,7 +202,7 @@ function steadyMsOf({ state, steadyMs }: SeenSlot['instances'][number]): number 
   return state === 'done' ? Number.POSITIVE_INFINITY : steadyMs;
 }
 
-type Said = Pick<ServiceRow, 'condition' | 'cause' | 'todo'>;
+type Explanation = Pick<ServiceRow, 'condition' | 'cause' | 'todo'>;
 
 /**
  * Computes a service's counts by slot rather than by container, so a slot that briefly runs on two hosts counts once.
@@ -216,7 +216,7 @@ function serviceRow(
   wanted: number,
   placed: readonly Placement[],
   instances: readonly InstanceRow[],
-): Omit<ServiceRow, keyof Said> {
+): Omit<ServiceRow, keyof Explanation> {
   const slots = new Set(placed.map(({ slot }) => slot));
   // A completed job counts as running.
   const running = instances.filter(

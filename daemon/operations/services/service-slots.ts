@@ -1,14 +1,14 @@
-/** Pairs each planned slot of a service with its observed instances, as input for `work-state.ts`. */
-import { isOfCompose } from '../../../crdt/compose/project-name.ts';
+/** Pairs each planned slot of a service with its observed instances, as input for `conditions.ts`. */
+import { isComposeService } from '../../../crdt/compose/project-name.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import type { Placement, Unplaceable } from '../../../crdt/plan.ts';
-import { roleless } from '../../plan/eligibility.ts';
+import { missingRoleReason } from '../../plan/eligibility.ts';
 import { isJob } from '../../plan/render-settings.ts';
 import type { InstanceRow } from './service-answers.ts';
 import type { AwaitedFiles } from './awaited-files.ts';
-import { isRefused } from './work-state.ts';
-import type { Judgement, SeenSlot } from './work-state.ts';
+import { isRefused } from './conditions.ts';
+import type { Evaluation, SeenSlot } from './conditions.ts';
 
 export function slotsOf(
   service: Service,
@@ -30,7 +30,7 @@ export function slotsOf(
     isStopped,
     isOnce: service.restart === 'never' || service.run !== undefined,
     isJob: isJob(service),
-    isOfCompose: isOfCompose(service),
+    isOfCompose: isComposeService(service),
   };
   const placed = seen.placed.map(({ slot, host }): SeenSlot => {
     const home = seen.hosts.get(host);
@@ -70,13 +70,13 @@ function placeless(service: Service, unplaceable: Unplaceable): SeenSlot {
 }
 
 export function whyNowhere({ role }: Pick<Service, 'role'>, { perHost }: Unplaceable): string {
-  const isRoleless = perHost.every(({ reason }) => reason === roleless(role));
+  const isRoleless = perHost.every(({ reason }) => reason === missingRoleReason(role));
   return isRoleless
     ? `no host has the role ${role}`
     : perHost.map(({ host, reason }) => `${host}: ${reason}`).join('; ');
 }
 
-export function notPlanned({ name }: Service, wanted: number): Judgement {
+export function notPlanned({ name }: Service, wanted: number): Evaluation {
   const isIdle = wanted === 0;
   return {
     state: isIdle ? 'running' : 'down',

@@ -1,8 +1,8 @@
 /** The operations behind the `trellis service` commands that list, scale, start, stop and restart services. */
-import { hideInObject } from '../../../crdt/file/hidden-text.ts';
+import { hideInObject } from '../../../crdt/file/redaction.ts';
 import { z } from 'zod';
 import { compareText } from '../../../crdt/codec.ts';
-import { isOfCompose } from '../../../crdt/compose/project-name.ts';
+import { isComposeService } from '../../../crdt/compose/project-name.ts';
 import type { Range, Service } from '../../../crdt/objects.ts';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import { perHostMax, perRoleMax } from '../../../crdt/kinds/count.ts';
@@ -14,17 +14,17 @@ import type { ServiceDetails, ServiceRow } from './service-answers.ts';
 import { define, envParam, params } from '../define.ts';
 import { memberOf, nodeOf } from '../member-access.ts';
 import { instanceRows } from '../hosts/host-rows.ts';
-import { briefly, jobsOf } from '../jobs/job-rows.ts';
-import { guardedServices, worldOf } from '../leases/lease-world.ts';
-import type { LeaseWorld } from '../leases/lease-world.ts';
-import { changesOf } from './change-progress.ts';
+import { withoutRuns, jobsOf } from '../jobs/job-rows.ts';
+import { guardedServices, worldOf } from '../leases/lease-view.ts';
+import type { LeaseWorld } from '../leases/lease-view.ts';
+import { latestRollouts } from './rollout-progress.ts';
 import { findService } from './named-service.ts';
 import { serviceName } from './names.ts';
 import type { Operation, OperationContext } from '../operation.ts';
 import { changeCommon, changeServices, changeShape, nowParam, workPuts } from './service-change.ts';
 import type { Change } from './service-change.ts';
 import { isExclusive } from './service-rows.ts';
-import { toldRows } from '../leases/voterless.ts';
+import { displayedServiceRows } from '../leases/no-quorum.ts';
 
 const name = z.string().min(1).max(63);
 const common = { group: 'service', ...changeCommon } as const;
@@ -40,7 +40,7 @@ export const serviceOperations: readonly Operation[] = [
     params: params(envParam),
     run: (context, given): Promise<ServiceRow[]> => {
       const node = memberOf(context, given);
-      return Promise.resolve([...toldRows(worldOf(node, context.leases))]);
+      return Promise.resolve([...displayedServiceRows(worldOf(node, context.leases))]);
     },
   }),
   define({
@@ -56,7 +56,7 @@ export const serviceOperations: readonly Operation[] = [
       const world = worldOf(node, context.leases);
       const service = findService(node, given.service);
       const job = jobsOf(node, context.clock.wallMs()).find((one) => one.name === service.name);
-      const more = job === undefined ? {} : { job: briefly(job) };
+      const more = job === undefined ? {} : { job: withoutRuns(job) };
       const spec = context.isViewer === true ? hideInObject('service', service) : service;
       return Promise.resolve({ ...details(world, service), spec, ...more });
     },
@@ -120,7 +120,7 @@ function change(
 /** Throws CONFLICT if an exclusive service would be scaled to anything but one instance. */
 function refuseMany(node: NodeApi, service: Service, range: Range): void {
   if (!isExclusive(node, service) || (range.min === 1 && range.max === 1)) return;
-  if (isOfCompose(service))
+  if (isComposeService(service))
     throw new ClusterError('CONFLICT', {
       reason: `service ${service.name} is part of the Compose project ${service.source}, which runs one instance of each service`,
       todo: `add a second service to the Compose file, or stop this one with \`trellis service stop ${service.name}\``,
@@ -160,7 +160,7 @@ function rangeOf(text: string, most: number): Range {
 function details(world: LeaseWorld, service: Service): ServiceDetails {
   const { node } = world;
   const guarded = guardedServices(world);
-  const row = toldRows(world).find((one) => one.name === service.name);
+  const row = displayedServiceRows(world).find((one) => one.name === service.name);
   if (row === undefined)
     throw new ClusterError('NOT_FOUND', {
       kind: 'service',
@@ -169,7 +169,7 @@ function details(world: LeaseWorld, service: Service): ServiceDetails {
     });
   const names = hostNames(node);
   const { numbers } = node.envView();
-  const change = changesOf(node, new Set([service.id])).get(service.name);
+  const change = latestRollouts(node, new Set([service.id])).get(service.name);
   return {
     ...row,
     id: service.id,

@@ -6,7 +6,7 @@ import { z } from 'zod';
 import { objectInFile } from '../../../crdt/kinds/object.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import { ClusterError } from '../../errors.ts';
-import { apply } from '../desired/carry-out.ts';
+import { apply } from '../desired/run-apply.ts';
 import type { ApplyAnswer } from '../desired/desired-answers.ts';
 import {
   define,
@@ -59,8 +59,8 @@ export const updateOperations: readonly Operation[] = [
       return await apply(context, {
         ...given,
         fileName: `service ${service.name}`,
-        was: textOf(service),
-        text: textOf(wanted),
+        was: serviceFileText(service),
+        text: serviceFileText(wanted),
         noPlan: false,
         noPush: false,
         pull: false,
@@ -72,7 +72,7 @@ export const updateOperations: readonly Operation[] = [
 ];
 
 /** Serializes a service as a Trellis file in JSON, which is valid YAML. */
-function textOf(service: Service): string {
+function serviceFileText(service: Service): string {
   return JSON.stringify({
     apiVersion: 'trellis/v1',
     services: { [service.name]: objectInFile('service', service) },

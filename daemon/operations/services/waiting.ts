@@ -10,19 +10,19 @@ import { ClusterError } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { reportedInstances } from '../../plan/reported.ts';
 import { nodeOf } from '../member-access.ts';
-import { roundedSeconds } from '../time-words.ts';
+import { roundedSeconds } from '../format-time.ts';
 import { until } from '../until.ts';
-import { dependentsOf, waitingWords } from './dependents.ts';
+import { dependentsOf, formatWaiting } from './dependents.ts';
 import { hostFactOf, instanceRows, instancesOf } from '../hosts/host-rows.ts';
-import { withoutPastRuns } from '../jobs/job-standing.ts';
+import { withoutPastRuns } from '../jobs/job-status.ts';
 import { lastLines } from '../logs/last-lines.ts';
 import type { OperationContext } from '../operation.ts';
-import { extraInstances, serviceStandings } from './service-rows.ts';
-import type { ChangeAnswer } from './change-answers.ts';
-import { failsAsBefore } from './change-progress.ts';
-import type { ServiceStanding } from './service-standing.ts';
-import { UntoldEnds } from './untold-ends.ts';
-import { isRemarkable, isServiceRight } from './work-state.ts';
+import { extraInstances, serviceStatuses } from './service-rows.ts';
+import type { ChangeAnswer } from './rollout-answers.ts';
+import { failsAsBefore } from './rollout-progress.ts';
+import type { ServiceStatus } from './service-status.ts';
+import { UnreportedExits } from './unreported-exits.ts';
+import { hasWarning, isServiceHealthy } from './conditions.ts';
 
 /**
  * How long a failure must be reported before it counts. Host and instance status arrive separately, so a briefer one
@@ -63,13 +63,13 @@ export interface Wait {
 export async function waitForServices(context: OperationContext, wanted: Wait): Promise<void> {
   const node = nodeOf(context);
   const waiting = new Waiting(context, wanted);
-  const ends = new UntoldEnds(context, wanted.watchMs);
+  const ends = new UnreportedExits(context, wanted.watchMs);
   const namesNow = (): ReadonlySet<string> =>
     new Set(wanted.services ?? node.envView().services.keys());
   const endMs = context.clock.monotonicMs() + wanted.timeoutMs;
   let isSure = false;
   while (!isSure) {
-    const failed = await until<readonly ServiceStanding[]>(context, {
+    const failed = await until<readonly ServiceStatus[]>(context, {
       timeoutMs: Math.max(1, endMs - context.clock.monotonicMs()),
       check: () => {
         const found = waiting.look();
@@ -78,11 +78,11 @@ export async function waitForServices(context: OperationContext, wanted: Wait): 
       timedOut: () => waiting.timedOut(),
     });
     if (failed.length > 0) throw await failureOf(context, failed);
-    isSure = wanted.watchMs === 0 || !(await ends.haveCome(namesNow()));
+    isSure = wanted.watchMs === 0 || !(await ends.discoverExits(namesNow()));
   }
-  for (const { row, change } of serviceStandings(node)) {
+  for (const { row, change } of serviceStatuses(node)) {
     if (wanted.services?.includes(row.name) === false) continue;
-    if (isRemarkable(row)) context.progress(`${row.cause}: ${row.todo}`);
+    if (hasWarning(row)) context.progress(`${row.cause}: ${row.todo}`);
     if (change?.isHeld === true) context.progress(change.cause ?? '');
   }
 }
@@ -96,7 +96,7 @@ class Waiting {
   /** When each host was first seen with the new plan. */
   readonly #planSeenMs = new Map<string, number>();
   /** The progress lines already sent, so that none is repeated. */
-  readonly #said = new Set<string>();
+  readonly #reported = new Set<string>();
   #missing: readonly string[] = [];
   /** Why each new instance is not ready yet. */
   #tried: readonly string[] = [];
@@ -117,8 +117,8 @@ class Waiting {
   /**
    * Polls once. Returns the failed services, an empty list if all are running, or null if the outcome is still open.
    */
-  look(): readonly ServiceStanding[] | null {
-    const seen = look(this.#node, this.#wanted);
+  look(): readonly ServiceStatus[] | null {
+    const seen = readWaitState(this.#node, this.#wanted);
     // A failed rollout is a failure even if all instances are healthy on the previous version.
     const backOnes = seen.own.filter(({ change }) => change !== undefined && hasGoneWrong(change));
     if (backOnes.length > 0) return backOnes;
@@ -127,13 +127,15 @@ class Waiting {
     // Hosts often switch between busy and idle, so mention them only when no service is pending.
     const work = seen.missing.filter((one) => !one.startsWith('host '));
     const named = work.length > 0 ? work : seen.missing.toSorted();
-    if (named.length > 0) this.#tell(`waiting for ${named.join(', ')}`);
+    if (named.length > 0) this.#report(`waiting for ${named.join(', ')}`);
     const nowMs = this.#context.clock.monotonicMs();
     // Ignore alerts at first, because they may be about the previous configuration.
     const isNews = nowMs - this.#beganMs >= alertAfterMs;
-    const hindrance = isNews ? whatHinders(this.#node, seen.missing, this.#wanted.services) : null;
-    if (hindrance !== null) this.#tell(`it ${hindrance}`);
-    for (const words of isNews ? [...seen.waits, ...this.#copies()] : []) this.#tell(words);
+    const blocker = isNews
+      ? describeBlocker(this.#node, seen.missing, this.#wanted.services)
+      : null;
+    if (blocker !== null) this.#report(`it ${blocker}`);
+    for (const words of isNews ? [...seen.waits, ...this.#copies()] : []) this.#report(words);
     for (const { name } of seen.onPlan)
       this.#planSeenMs.set(name, this.#planSeenMs.get(name) ?? nowMs);
     const certain = new Set(
@@ -157,9 +159,9 @@ class Waiting {
     );
   }
 
-  #tell(line: string): void {
-    if (this.#said.has(line) || this.#said.size >= linesMax) return;
-    this.#said.add(line);
+  #report(line: string): void {
+    if (this.#reported.has(line) || this.#reported.size >= linesMax) return;
+    this.#reported.add(line);
     this.#context.progress(line);
   }
 
@@ -174,14 +176,14 @@ class Waiting {
 
   timedOut(): ClusterError {
     const missing = this.#missing;
-    const hindrance = whatHinders(this.#node, missing, this.#wanted.services);
+    const blocker = describeBlocker(this.#node, missing, this.#wanted.services);
     return new ClusterError('TIMED_OUT', {
       what: `waiting for ${missing.join(', ') || 'services to stay up'}`,
       seconds: roundedSeconds(this.#wanted.timeoutMs),
       todo: [
         ...this.#tried.slice(0, failuresNamedMax),
         ...this.#copies(),
-        `the change was saved, and ${hindrance ?? 'it continues in the background; check `trellis status`'}`,
+        `the change was saved, and ${blocker ?? 'it continues in the background; check `trellis status`'}`,
       ].join('; '),
       missing,
     });
@@ -192,7 +194,7 @@ class Waiting {
  * Describes an alert that blocks the awaited services or their hosts, or returns null. Alerts about other services are
  * ignored.
  */
-function whatHinders(
+function describeBlocker(
   node: NodeApi,
   missing: readonly string[],
   services: Wait['services'],
@@ -245,18 +247,18 @@ function untakenWork(node: NodeApi, missing: readonly string[]): ReadonlySet<str
   );
 }
 
-interface Look {
+interface WaitState {
   readonly missing: string[];
   readonly isSteady: boolean;
-  readonly own: readonly ServiceStanding[];
+  readonly own: readonly ServiceStatus[];
   /** The hosts that have received the committed plan, so that their reports are current. */
   readonly onPlan: readonly HostView[];
   /** Messages that explain why rollouts of the services are paused. */
   readonly waits: readonly string[];
 }
 
-function look(node: NodeApi, { services, watchMs }: Wait): Look {
-  const all = serviceStandings(node).map(withoutPastRuns);
+function readWaitState(node: NodeApi, { services, watchMs }: Wait): WaitState {
+  const all = serviceStatuses(node).map(withoutPastRuns);
   const own = all.filter(({ row }) => services === null || services.includes(row.name));
   const alive = node
     .hosts()
@@ -264,23 +266,23 @@ function look(node: NodeApi, { services, watchMs }: Wait): Look {
   const onPlan = alive.filter((host) => hasPlan(node, host));
   const behind = alive.filter((host) => !onPlan.includes(host)).map(({ name }) => name);
   // A host that is busy only because it keeps retrying another service does not block this wait.
-  const others = all.filter((one) => !own.includes(one) && !isServiceRight(one.row));
+  const others = all.filter((one) => !own.includes(one) && !isServiceHealthy(one.row));
   const troubled = new Set(others.map(({ judged }) => judged.host));
-  const strange = new Set(all.filter((one) => !own.includes(one)).map(({ row }) => row.name));
-  const right = new Set(own.filter(({ row }) => isServiceRight(row)).map(({ row }) => row.name));
+  const unrelated = new Set(all.filter((one) => !own.includes(one)).map(({ row }) => row.name));
+  const right = new Set(own.filter(({ row }) => isServiceHealthy(row)).map(({ row }) => row.name));
   // Without a monitoring period, wait only for the hosts that run the services, not for standby hosts.
   const holders = new Set(own.map(({ judged }) => judged.host));
   const busy = alive
     .filter((host) => hostFactOf(node, host)?.isBusy === true && !troubled.has(host.name))
     .filter((host) => watchMs > 0 || holders.has(host.name))
-    .filter((host) => !isTrying(node, host, strange, right))
+    .filter((host) => !isTrying(node, host, unrelated, right))
     .map(({ name }) => name);
   const late = [...new Set([...behind, ...busy])].map((name) => `host ${name}`);
   // A service that crashed earlier and is running now does not have to outlast its previous runs.
   const lacking = own
-    .filter((one) => (!isServiceRight(one.row) && one.steadyMs === 0) || isChanging(one))
+    .filter((one) => (!isServiceHealthy(one.row) && one.steadyMs === 0) || isChanging(one))
     .filter((one) => !isHeld(one))
-    .map(whatLacks);
+    .map(describePending);
   // Also wait for instances that were scaled down or removed from the file to stop.
   const known = new Set(all.map(({ row }) => row.name));
   const extra = extraInstances(node)
@@ -296,18 +298,18 @@ function look(node: NodeApi, { services, watchMs }: Wait): Look {
 }
 
 /**
- * Whether a host is busy only with retries that do not matter to this wait. `strange` are services that are not being
+ * Whether a host is busy only with retries that do not matter to this wait. `unrelated` are services that are not being
  * waited for; `right` are services that already run as desired.
  */
 function isTrying(
   node: NodeApi,
   host: HostView,
-  strange: ReadonlySet<string>,
+  unrelated: ReadonlySet<string>,
   right: ReadonlySet<string>,
 ): boolean {
   return reportedInstances(node.fact('docker', host.node)?.value).some(
     ({ service, state }) =>
-      (strange.has(service) && ['waiting', 'pulling', 'failed'].includes(state)) ||
+      (unrelated.has(service) && ['waiting', 'pulling', 'failed'].includes(state)) ||
       (right.has(service) && state === 'failed'),
   );
 }
@@ -327,7 +329,7 @@ function hasGoneWrong({ state }: Pick<ChangeAnswer, 'state'>): boolean {
  * Whether a failing instance is still being evaluated by the rollout, which decides within its own timeout what happens
  * next.
  */
-function isOnTrial({ judged, change }: ServiceStanding): boolean {
+function isOnTrial({ judged, change }: ServiceStatus): boolean {
   const isTried = change?.slots.some(
     ({ state, host }) => state === 'replacing' && host === judged.host,
   );
@@ -335,14 +337,14 @@ function isOnTrial({ judged, change }: ServiceStanding): boolean {
 }
 
 /** Whether the failing instances run the previous version, which the rollout is about to replace. */
-function isBeingCorrected(node: NodeApi, standing: ServiceStanding): boolean {
+function isBeingCorrected(node: NodeApi, standing: ServiceStatus): boolean {
   const { row, judged } = standing;
   if (judged.host === null || !isChanging(standing) || isHeld(standing)) return false;
   return failsAsBefore(node, row.name, judged.host);
 }
 
 /** Uses the rollout's explanation for a failed rollout, which is more useful than the exit status of one instance. */
-function withCauseOfChange(standing: ServiceStanding): ServiceStanding {
+function withCauseOfChange(standing: ServiceStatus): ServiceStatus {
   const { row, change } = standing;
   if (change === undefined || !hasGoneWrong(change)) return standing;
   return { ...standing, row: { ...row, cause: change.cause, todo: change.todo } };
@@ -355,16 +357,16 @@ function triedIn(change: ChangeAnswer | undefined): readonly string[] {
 }
 
 /** Whether the rollout is paused on purpose, which may take longer than a command should wait. */
-function isHeld({ change }: ServiceStanding): boolean {
+function isHeld({ change }: ServiceStatus): boolean {
   return change?.isHeld === true;
 }
 
 /** Whether the rollout is unfinished and could still be rolled back. */
-function isChanging({ change }: ServiceStanding): boolean {
+function isChanging({ change }: ServiceStatus): boolean {
   return change?.state === 'going' || change?.state === 'waiting';
 }
 
-function whatLacks(standing: ServiceStanding): string {
+function describePending(standing: ServiceStatus): string {
   const { row, change } = standing;
   const { name, running, healthy, desired } = row;
   if (desired === 0) return `${name} to stop`;
@@ -391,17 +393,17 @@ class Failures {
    * Returns all failing services, final failures first. Returns none until one failure is final and the other services
    * have had time to fail too.
    */
-  look(standings: readonly ServiceStanding[], nowMs: number): readonly ServiceStanding[] {
+  look(standings: readonly ServiceStatus[], nowMs: number): readonly ServiceStatus[] {
     const failing = standings.filter((standing) => this.#isFailing(standing, nowMs));
     const certain = failing.filter((standing) => this.#isCertain(standing, nowMs));
     if (certain.length === 0) return [];
     this.#certainMs ??= nowMs;
-    const isOpen = standings.some((one) => !failing.includes(one) && !isServiceRight(one.row));
+    const isOpen = standings.some((one) => !failing.includes(one) && !isServiceHealthy(one.row));
     if (isOpen && nowMs - this.#certainMs < othersAfterMs) return [];
     return [...certain, ...failing.filter((one) => !certain.includes(one))];
   }
 
-  #isFailing({ row, judged }: ServiceStanding, nowMs: number): boolean {
+  #isFailing({ row, judged }: ServiceStatus, nowMs: number): boolean {
     // A service looks as if it is starting between two attempts, so do not reset its timer.
     if (judged.state === 'starting' || judged.isUp === true) return false;
     if (judged.isLasting === false) {
@@ -412,7 +414,7 @@ class Failures {
     return true;
   }
 
-  #isCertain({ row, judged }: ServiceStanding, nowMs: number): boolean {
+  #isCertain({ row, judged }: ServiceStatus, nowMs: number): boolean {
     const afterMs = judged.isLasting === true ? certainAfterMs : hopelessAfterMs;
     const isEarly = judged.isTrying === true && this.#needsOthers(row.name);
     const sinceMs = this.#sinceMs.get(row.name) ?? nowMs;
@@ -422,7 +424,7 @@ class Failures {
 
 async function failureOf(
   context: OperationContext,
-  standings: readonly ServiceStanding[],
+  standings: readonly ServiceStatus[],
 ): Promise<ClusterError> {
   const failed = standings.map(withCauseOfChange);
   const [first] = failed;
@@ -439,7 +441,7 @@ async function failureOf(
   );
   return new ClusterError('SERVICE_FAILED', {
     services: names,
-    reason: [...withMore(causes, failuresNamedMax), ...waitingWords(waiting)].join('; '),
+    reason: [...withMore(causes, failuresNamedMax), ...formatWaiting(waiting)].join('; '),
     todo: (isAlone ? first?.row.todo : null) ?? 'run `trellis status` for details',
     waiting,
     failures: failed.map(({ row: { name, cause, todo } }) => ({ service: name, cause, todo })),

@@ -3,18 +3,18 @@ import { listed } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { ServicePort } from '../../../crdt/objects.ts';
 import { certificateId } from '../../../crdt/sites/certificate-id.ts';
-import { domainsOf, listenedFor } from '../../../crdt/sites/resolve.ts';
+import { domainsOf, listenPorts } from '../../../crdt/sites/resolve.ts';
 import type { ResolvedSite } from '../../../crdt/sites/resolve.ts';
 import { letsEncrypt } from '../../../crdt/sites/site-settings.ts';
-import { takenWords } from '../../../plugins/balancer/listeners.ts';
-import { standingsOf } from '../../certificates/standing.ts';
+import { describePortConflict } from '../../../plugins/balancer/listeners.ts';
+import { certificateStatuses } from '../../certificates/status.ts';
 import { ClusterError } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { askHosts } from '../ask-hosts.ts';
 import type { PlanAnswer } from '../edit-answers.ts';
 import { nodeOf } from '../member-access.ts';
 import type { OperationContext } from '../operation.ts';
-import { dnsWords } from './dns-words.ts';
+import { formatDnsStatus } from './format-dns.ts';
 import type { NewService } from './new-service.ts';
 import type { BalancerLook, NameInDns, SiteAddAnswer } from './site-answers.ts';
 
@@ -30,7 +30,7 @@ interface Adding {
   readonly takeover: readonly ServicePort[];
 }
 
-const lookMsMax = 5_000;
+const probeMsMax = 5_000;
 const hostsNamedMax = 5;
 
 /** Builds the steps for adding a site. Throws CONFLICT if no load balancer could serve it. */
@@ -75,7 +75,7 @@ export async function addSteps(
     })),
     ...names
       .filter(({ isRight }) => !isRight)
-      .map((dns) => ({ who: 'you', what: dnsWords(dns), why: '' })),
+      .map((dns) => ({ who: 'you', what: formatDnsStatus(dns), why: '' })),
   ];
 }
 
@@ -83,23 +83,26 @@ async function balancerSteps(
   context: OperationContext,
   { one, balancers, plan, takeover }: Adding,
 ): Promise<readonly Step[]> {
-  const ports = listenedFor(one);
+  const ports = listenPorts(one);
   const call = { group: 'lb', command: 'look', params: { ports } };
-  const { answers, unheard } = await askHosts(context, balancers, call, lookMsMax);
-  const looks = (answers as readonly BalancerLook[]).map((look) => ({
+  const { answers, unheard } = await askHosts(context, balancers, call, probeMsMax);
+  const probes = (answers as readonly BalancerLook[]).map((look) => ({
     ...look,
     taken: look.taken.filter(({ port }) => !takeover.some(({ host }) => host === port)),
   }));
-  const taken = looks.flatMap((look) =>
-    look.taken.map(({ port, by }) => ({ host: look.host, ...takenWords(port, by, look.host) })),
+  const taken = probes.flatMap((look) =>
+    look.taken.map(({ port, by }) => ({
+      host: look.host,
+      ...describePortConflict(port, by, look.host),
+    })),
   );
   const [first] = taken;
-  if (first !== undefined && looks.every((look) => look.taken.length > 0) && unheard.length === 0)
+  if (first !== undefined && probes.every((look) => look.taken.length > 0) && unheard.length === 0)
     throw new ClusterError('CONFLICT', {
       reason: `${first.host}: ${first.reason}`,
       todo: first.todo,
     });
-  const lacking = looks.filter(({ isInstalled }) => !isInstalled).map(({ host }) => host);
+  const lacking = probes.filter(({ isInstalled }) => !isInstalled).map(({ host }) => host);
   const line = plan?.services?.find(({ name }) => name === `site ${one.site.name}`);
   const isNew =
     nodeOf(context)
@@ -121,7 +124,7 @@ async function balancerSteps(
             why: isNew ? `role ${one.role}` : line.how,
           },
         ]),
-    ...openingSteps(looks),
+    ...openingSteps(probes),
     ...taken.map(({ host, reason, todo }) => ({ who: host, what: reason, why: todo })),
     ...unheard.map(({ host, reason }) => ({
       who: host,
@@ -131,8 +134,8 @@ async function balancerSteps(
   ];
 }
 
-function openingSteps(looks: readonly BalancerLook[]): readonly Step[] {
-  const all = looks.flatMap(({ host, openings = [] }) => openings.map((what) => ({ host, what })));
+function openingSteps(probes: readonly BalancerLook[]): readonly Step[] {
+  const all = probes.flatMap(({ host, openings = [] }) => openings.map((what) => ({ host, what })));
   return [...Map.groupBy(all, ({ what }) => what)].map(([what, each]) => ({
     who: who(each.map(({ host }) => host)),
     what,
@@ -142,7 +145,7 @@ function openingSteps(looks: readonly BalancerLook[]): readonly Step[] {
 
 function certificateSteps(node: NodeApi, { one, balancers }: Adding): readonly Step[] {
   if (one.tls !== 'acme') return [];
-  const standings = standingsOf(node);
+  const standings = certificateStatuses(node);
   const domains = domainsOf(one).filter((domain) => !standings.has(certificateId('acme', domain)));
   if (domains.length === 0) return [];
   const { acmeDirectory = letsEncrypt } = node.envView().siteSettings ?? {};

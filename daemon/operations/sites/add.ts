@@ -11,8 +11,8 @@ import { resolveSites } from '../../../crdt/sites/resolve.ts';
 import { ClusterError, asClusterError } from '../../errors.ts';
 import { balancersOf } from '../../plan/sites/balancers.ts';
 import { define, envParam, params, seenPlanParam, timeoutMsParam } from '../define.ts';
-import { apply } from '../desired/carry-out.ts';
-import { compare, parse, parseWas } from '../desired/compare-file.ts';
+import { apply } from '../desired/run-apply.ts';
+import { compare, parse, parseOriginalText } from '../desired/compare-file.ts';
 import { firstRoleName } from '../hosts/first-role.ts';
 import { nodeOf } from '../member-access.ts';
 import type { OperationContext } from '../operation.ts';
@@ -26,8 +26,8 @@ import { newService, serviceNameFor } from './new-service.ts';
 import type { NewService } from './new-service.ts';
 import { portsToTake, unpublishPuts } from './port-takeover.ts';
 import type { SiteAddAnswer, SiteRow } from './site-answers.ts';
-import { siteStandings } from './site-rows.ts';
-import { waitForSites } from './waiting.ts';
+import { siteStatuses } from './site-rows.ts';
+import { waitForSites } from './wait-for-sites.ts';
 
 const word = z.string().min(1).max(500);
 const addParams = params({
@@ -78,7 +78,7 @@ async function add(context: OperationContext, given: Given): Promise<SiteAddAnsw
   if (typed === undefined)
     throw usage("specify the site's domain, for example --domain shop.example.com");
   const name = siteName(typed);
-  const { text, was, service, made, notes } = await textsOf(context, name, given);
+  const { text, was, service, made, notes } = await generateFile(context, name, given);
   const file = {
     text,
     was,
@@ -129,7 +129,7 @@ async function add(context: OperationContext, given: Given): Promise<SiteAddAnsw
       site: dryRun ? null : await rowAfter(context, name, !given.noWait),
     };
   } catch (error) {
-    throw inOwnWords(error);
+    throw toParamError(error);
   }
 }
 
@@ -137,7 +137,7 @@ async function add(context: OperationContext, given: Given): Promise<SiteAddAnsw
  * Generates the file to apply. `was` describes the current site, so that only the fields given in the command are
  * written.
  */
-async function textsOf(
+async function generateFile(
   context: OperationContext,
   name: string,
   given: Given,
@@ -222,7 +222,10 @@ async function inputsWith(
   file: Parameters<typeof compare>[1],
 ): Promise<PlanInputs> {
   const node = nodeOf(context);
-  const [wanted, was] = [await parse(context, node, file), await parseWas(context, node, file)];
+  const [wanted, was] = [
+    await parse(context, node, file),
+    await parseOriginalText(context, node, file),
+  ];
   return inputsAfter(node, compare(context, file, wanted, was).result.edit.puts);
 }
 
@@ -237,7 +240,7 @@ async function rowAfter(
   const node = nodeOf(context);
   const { clock } = context;
   const row = (): SiteRow | null =>
-    siteStandings(node, clock.wallMs()).find((one) => one.row.name === name)?.row ?? null;
+    siteStatuses(node, clock.wallMs()).find((one) => one.row.name === name)?.row ?? null;
   if (!isPatient || isSettled(node, row()?.certificate ?? null)) return row();
   context.progress(`HTTP is available on ${row()?.balancers.join(', ')}; ordering a certificate`);
   const endMs = clock.monotonicMs() + certificateMsMax;
@@ -261,7 +264,7 @@ function usage(reason: string): ClusterError {
  * Converts a file error to a parameter error without line numbers, because the file was generated and the user never
  * saw it.
  */
-function inOwnWords(error: unknown): unknown {
+function toParamError(error: unknown): unknown {
   const { code, details } = asClusterError(error);
   if (code !== 'FILE_INVALID') return error;
   const errors = Array.isArray(details['errors'])

@@ -5,30 +5,30 @@
 import { z } from 'zod';
 import { balancerTopic } from '../../../crdt/facts/balancer-fact.ts';
 import { siteKind } from '../../../crdt/kinds/site.ts';
-import { includeFault, includedLines } from '../../../crdt/sites/include-lines.ts';
-import { listenedFor, resolveSites } from '../../../crdt/sites/resolve.ts';
+import { includeError, includedLines } from '../../../crdt/sites/include-lines.ts';
+import { listenPorts, resolveSites } from '../../../crdt/sites/resolve.ts';
 import { isSiteName } from '../../../crdt/sites/site-name.ts';
 import { adoptedPointer, programPathPattern } from '../../../crdt/sites/site-settings.ts';
 import { siteTimeoutMsDefault } from '../../../crdt/sites/site.ts';
 import type { RunningBalancer } from '../../../plugins/balancer/plugin.ts';
-import { usualFile } from '../../../plugins/balancer/administrator.ts';
+import { defaultConfigFile } from '../../../plugins/balancer/adopted-haproxy.ts';
 import { ClusterError } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { desiredSite } from '../../plan/sites/render-balancer.ts';
 import { define, editParams, envParam, params } from '../define.ts';
 import type { EditAnswer } from '../edit-answers.ts';
 import { findHost, runOn, selfHost } from '../find-host.ts';
-import { askFirewall } from '../firewall/own-firewall.ts';
+import { queryFirewall } from '../firewall/query-firewall.ts';
 import { memberOf, nodeOf } from '../member-access.ts';
 import type { Operation, OperationContext } from '../operation.ts';
 import { commit, editAndPlan, propose } from '../planning/planning.ts';
 import type { EditOptions } from '../planning/planning.ts';
-import { roundedSeconds } from '../time-words.ts';
+import { roundedSeconds } from '../format-time.ts';
 import type { HostTools } from '../tools.ts';
 import { until } from '../until.ts';
 import type { BalancerLook, BalancerRow, BalancerTrial, SiteAnswers } from './site-answers.ts';
-import { carryingHosts } from './site-rows.ts';
-import type { Carrying } from './site-rows.ts';
+import { balancerReports } from './site-rows.ts';
+import type { BalancerReport } from './site-rows.ts';
 
 const host = z.string().min(1).max(64).optional();
 const path = z
@@ -44,7 +44,7 @@ const triedSite = z.strictObject({
   include: z
     .string()
     .max(200_000)
-    .refine((text) => includeFault(text) === null, 'must be valid haproxy backend lines'),
+    .refine((text) => includeError(text) === null, 'must be valid haproxy backend lines'),
 });
 
 export function balancerOperations(tools: HostTools): readonly Operation[] {
@@ -71,7 +71,7 @@ export function balancerOperations(tools: HostTools): readonly Operation[] {
         ports: z.array(z.int().min(1).max(65_535)).max(8).optional(),
         site: z.string().max(500).optional(),
       }),
-      run: (context, given) => lookHere(nodeOf(context), tools, given),
+      run: (context, given) => inspectLocalBalancer(nodeOf(context), tools, given),
     }),
     define({
       ...viewer,
@@ -96,7 +96,7 @@ export function balancerOperations(tools: HostTools): readonly Operation[] {
         sites: z.array(triedSite).max(siteKind.countMax).optional(),
         adopted: path.optional(),
       }),
-      run: (context, given) => tryHere(nodeOf(context), tools, given),
+      run: (context, given) => validateLocally(nodeOf(context), tools, given),
     }),
     define({
       group: 'lb',
@@ -111,7 +111,7 @@ export function balancerOperations(tools: HostTools): readonly Operation[] {
       params: params({
         ...editParams,
         host,
-        file: path.default(usualFile),
+        file: path.default(defaultConfigFile),
         off: z.boolean().default(false),
       }),
       run: adopt,
@@ -123,7 +123,7 @@ function balancerOf(tools: HostTools): RunningBalancer {
   return tools.plugin(balancerTopic) as RunningBalancer;
 }
 
-export async function lookHere(
+export async function inspectLocalBalancer(
   node: NodeApi,
   tools: HostTools,
   {
@@ -134,7 +134,8 @@ export async function lookHere(
   const balancer = balancerOf(tools);
   const counts =
     site === undefined ? [] : (await balancer.counts()).filter((one) => one.site === site);
-  const openings = ports.length === 0 ? [] : await askFirewall(tools, (one) => one.openings(ports));
+  const openings =
+    ports.length === 0 ? [] : await queryFirewall(tools, (one) => one.openings(ports));
   return {
     host: selfHost(node).name,
     ...(await balancer.readiness(ports)),
@@ -153,7 +154,7 @@ function sitesOn(node: NodeApi, id: string): ReturnType<typeof resolveSites> {
 
 function balancerRows(node: NodeApi): readonly BalancerRow[] {
   const { adopted: paths = {} } = node.envView().siteSettings ?? {};
-  const rows = [...carryingHosts(node).values()].flatMap((carrying): BalancerRow[] => {
+  const rows = [...balancerReports(node).values()].flatMap((carrying): BalancerRow[] => {
     const {
       fact,
       host: { id, name, address },
@@ -171,7 +172,7 @@ function balancerRows(node: NodeApi): readonly BalancerRow[] {
         (check) => `${check.pool} on ${check.host} is failing its health check: ${check.answer}`,
       ),
     ];
-    const ports = [...new Set(sites.flatMap(listenedFor))].toSorted((a, b) => a - b);
+    const ports = [...new Set(sites.flatMap(listenPorts))].toSorted((a, b) => a - b);
     const said = { reason: fact?.reason || null, version: fact?.version || null };
     return [
       {
@@ -190,7 +191,7 @@ function balancerRows(node: NodeApi): readonly BalancerRow[] {
 }
 
 function stateOf(
-  { host: { liveness }, fact, isOfNow }: Carrying,
+  { host: { liveness }, fact, isOfNow }: BalancerReport,
   adopted: string | null,
 ): BalancerRow['state'] {
   if (liveness === 'dead') return 'unheard';
@@ -210,7 +211,7 @@ export async function waitForBalancers(
   const node = nodeOf(context);
   const behind = (): readonly string[] => {
     const rows = new Map(balancerRows(node).map((row) => [row.host, row]));
-    return [...carryingHosts(node).values()].flatMap(({ host: { name, liveness }, fact }) => {
+    return [...balancerReports(node).values()].flatMap(({ host: { name, liveness }, fact }) => {
       const state =
         rows.get(name)?.state ?? (fact === null || fact.state === 'off' ? 'running' : 'coming');
       return liveness !== 'dead' && state !== 'running'
@@ -264,7 +265,7 @@ async function configuration(
  * Validates a configuration with this host's haproxy. If `sites` is omitted, the sites that the host currently serves
  * are used.
  */
-function tryHere(
+function validateLocally(
   node: NodeApi,
   tools: HostTools,
   given: {
@@ -306,8 +307,8 @@ async function adopt(context: OperationContext, given: AdoptGiven): Promise<Edit
   const node = nodeOf(context, given);
   const on = given.host === undefined ? selfHost(node) : findHost(node, given.host);
   const { deeds, warnings } = given.off
-    ? { deeds: offDeeds(node, on), warnings: [] }
-    : await adoptDeeds(context, on, given.file);
+    ? { deeds: unadoptActions(node, on), warnings: [] }
+    : await adoptActions(context, on, given.file);
   const puts = [
     {
       object: 'settings' as const,
@@ -320,8 +321,8 @@ async function adopt(context: OperationContext, given: AdoptGiven): Promise<Edit
     : `lb adopt ${given.file} on ${on.name}`;
   const edited = await editAndPlan(context, { ...given, deeds, noPlan: true }, { message, puts });
   // Users who did not preview the plan must still learn that the sites in their own configuration are no longer served.
-  const isUntold = given.off && given.dryRun !== true && edited.hash !== null;
-  const all = [...(isUntold ? [deeds.join(': ')] : warnings), ...(edited.warnings ?? [])];
+  const needsWarning = given.off && given.dryRun !== true && edited.hash !== null;
+  const all = [...(needsWarning ? [deeds.join(': ')] : warnings), ...(edited.warnings ?? [])];
   const answer = all.length === 0 ? edited : { ...edited, warnings: all };
   if (given.dryRun === true) return answer;
   // Hosts do not act until a plan exists.
@@ -330,7 +331,7 @@ async function adopt(context: OperationContext, given: AdoptGiven): Promise<Edit
   return answer;
 }
 
-function offDeeds(
+function unadoptActions(
   node: NodeApi,
   { id, name }: { readonly id: string; readonly name: string },
 ): readonly string[] {
@@ -345,7 +346,7 @@ function offDeeds(
  * Describes what adopting a file will do. Throws CONFLICT if haproxy rejects the file combined with the lines that
  * Trellis adds.
  */
-async function adoptDeeds(
+async function adoptActions(
   context: OperationContext,
   on: Parameters<typeof runOn>[1],
   file: string,

@@ -3,8 +3,13 @@ import { balancerTopic, readBalancerFact } from '../../../crdt/facts/balancer-fa
 import { certificateId, certificateName, isOrdered } from '../../../crdt/sites/certificate-id.ts';
 import type { SiteSettings } from '../../../crdt/sites/site.ts';
 import { orderDueMs } from '../../certificates/schedule.ts';
-import { isAsWanted, needsOf, reportsOf, standingsOf } from '../../certificates/standing.ts';
-import type { NodeOfSites, Standing } from '../../certificates/standing.ts';
+import {
+  matchesSettings,
+  needsOf,
+  reportsOf,
+  certificateStatuses,
+} from '../../certificates/status.ts';
+import type { NodeOfSites, CertificateStatus } from '../../certificates/status.ts';
 import type { NodeApi } from '../../node-api.ts';
 import type { CertificateRow } from './site-answers.ts';
 
@@ -16,10 +21,12 @@ export function certificateRows(
   nowMs: number,
 ): ReadonlyMap<string, CertificateRow> {
   const settings = node.envView().siteSettings ?? {};
-  return new Map([...standingsOf(node)].map(([id, one]) => [id, rowOf(one, settings, nowMs)]));
+  return new Map(
+    [...certificateStatuses(node)].map(([id, one]) => [id, rowOf(one, settings, nowMs)]),
+  );
 }
 
-function rowOf(standing: Standing, settings: SiteSettings, nowMs: number): CertificateRow {
+function rowOf(standing: CertificateStatus, settings: SiteSettings, nowMs: number): CertificateRow {
   const { id, need, best, holders } = standing;
   const iso = (ms: number | undefined): string | null =>
     ms === undefined ? null : new Date(ms).toISOString();
@@ -39,7 +46,7 @@ function rowOf(standing: Standing, settings: SiteSettings, nowMs: number): Certi
 
 type State = Pick<CertificateRow, 'state' | 'reason'>;
 
-function orderedState({ best, last }: Standing, nowMs: number): State {
+function orderedState({ best, last }: CertificateStatus, nowMs: number): State {
   const reason = last?.reason ?? null;
   if (best !== null && best.untilMs <= nowMs) return { state: 'expired', reason };
   if (last !== null && last.state !== 'waiting') return { state: 'failing', reason };
@@ -48,9 +55,9 @@ function orderedState({ best, last }: Standing, nowMs: number): State {
     : { state: 'valid', reason };
 }
 
-function uploadedState({ best }: Standing, settings: SiteSettings, nowMs: number): State {
+function uploadedState({ best }: CertificateStatus, settings: SiteSettings, nowMs: number): State {
   if (best === null) return { state: 'missing', reason: 'no reachable host has the certificate' };
-  if (!isAsWanted(best, settings))
+  if (!matchesSettings(best, settings))
     return {
       state: 'missing',
       reason: 'no reachable host has the certificate, and a different one with this name is active',

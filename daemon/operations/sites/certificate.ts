@@ -7,8 +7,8 @@ import { readDomain } from '../../../crdt/sites/site-name.ts';
 import { certificatePointer } from '../../../crdt/sites/site-settings.ts';
 import { covers, readCertificate } from '../../certificates/pem.ts';
 import type { SiteCertificate } from '../../certificates/pem.ts';
-import { needsOf } from '../../certificates/standing.ts';
-import { dateWords } from '../../certificates/troubles.ts';
+import { needsOf } from '../../certificates/status.ts';
+import { formatUtcMinute } from '../../certificates/alerts.ts';
 import { ClusterError } from '../../errors.ts';
 import { define, editParams, envParam, params, timeoutMsParam } from '../define.ts';
 import type { EditAnswer } from '../edit-answers.ts';
@@ -18,7 +18,7 @@ import { memberOf, nodeOf } from '../member-access.ts';
 import type { Operation, OperationContext } from '../operation.ts';
 import { editAndPlan } from '../planning/planning.ts';
 import type { EditOptions } from '../planning/planning.ts';
-import { roundedSeconds } from '../time-words.ts';
+import { roundedSeconds } from '../format-time.ts';
 import type { HostTools } from '../tools.ts';
 import { until } from '../until.ts';
 import { certificateRows, isSettled } from './certificate-rows.ts';
@@ -135,7 +135,7 @@ async function put(
   tryDocument(context, edit);
   tools.certificates().upload(name, read);
   const receipt = await editDocument(context, edit);
-  const certificate = await inForce(context, id, given.timeoutMs);
+  const certificate = await waitUntilActive(context, id, given.timeoutMs);
   const warnings = read.lacksChain
     ? [
         "the upload does not include the issuer's intermediate certificates, so many clients will reject it: upload the full chain",
@@ -147,13 +147,14 @@ async function put(
 function usable(text: string, nowMs: number): SiteCertificate {
   const read = readCertificate(text);
   if ('fault' in read) throw invalid(`the certificate cannot be used: ${read.fault}`);
-  if (read.untilMs <= nowMs) throw invalid(`the certificate expired at ${dateWords(read.untilMs)}`);
+  if (read.untilMs <= nowMs)
+    throw invalid(`the certificate expired at ${formatUtcMinute(read.untilMs)}`);
   if (read.fromMs > nowMs + earlyMsMax)
-    throw invalid(`the certificate is not valid until ${dateWords(read.fromMs)}`);
+    throw invalid(`the certificate is not valid until ${formatUtcMinute(read.fromMs)}`);
   return read;
 }
 
-function inForce(
+function waitUntilActive(
   context: OperationContext,
   id: string,
   timeoutMs: number,
@@ -221,7 +222,7 @@ async function renew(
   if (need.hosts.includes(node.self.host)) {
     context.progress(`renewing the certificate for ${name}`);
     await tools.certificates().renew(id);
-    return await inForce(context, id, given.timeoutMs);
+    return await waitUntilActive(context, id, given.timeoutMs);
   }
   const balancer = node
     .hosts()

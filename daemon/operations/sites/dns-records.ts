@@ -8,7 +8,7 @@ import { domainsOf } from '../../../crdt/sites/resolve.ts';
 import type { ResolvedSite } from '../../../crdt/sites/resolve.ts';
 import { isAddressName } from '../../../crdt/sites/site-name.ts';
 import { isAddress } from '../../../crdt/facts/fact-fields.ts';
-import { addressesOf } from '../../certificates/look.ts';
+import { addressesOf } from '../../certificates/domain-check.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { hostFactOf } from '../hosts/host-rows.ts';
 import type { DnsRecordRow, NameInDns } from './site-answers.ts';
@@ -56,9 +56,9 @@ export async function namesInDns(
 }
 
 function addressesOfHost(node: NodeApi, host: HostView): readonly string[] {
-  const said = (host.meta[publicAddressKey] ?? '').split(/[\s,]+/).filter(isAddress);
+  const declared = (host.meta[publicAddressKey] ?? '').split(/[\s,]+/).filter(isAddress);
   return [
-    ...said,
+    ...declared,
     ...(host.address === null ? [] : [host.address]),
     ...(hostFactOf(node, host)?.addresses ?? []),
   ];

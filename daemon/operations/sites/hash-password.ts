@@ -1,7 +1,7 @@
 /** `trellis site hash-password`: creates an entry for a site's `basicAuth`. Nothing is stored. */
 import { randomBytes } from 'node:crypto';
 import { z } from 'zod';
-import { userPattern, userWords } from '../../../crdt/sites/basic-auth.ts';
+import { userPattern, userNameRule } from '../../../crdt/sites/basic-auth.ts';
 import { define, envParam, params } from '../define.ts';
 
 /** The bcrypt cost is low because haproxy computes the hash for every request. This value takes about 4 ms. */
@@ -18,7 +18,7 @@ export const hashPasswordOperation = define({
   privilege: 'none',
   params: params({
     ...envParam,
-    user: z.string().regex(userPattern, `must be ${userWords}`),
+    user: z.string().regex(userPattern, `must be ${userNameRule}`),
     password: z
       .string()
       .regex(/^\P{Cc}+$/u, 'must be one line of text')

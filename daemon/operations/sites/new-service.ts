@@ -13,7 +13,7 @@ import { pushImage } from '../images/image.ts';
 import { nodeOf } from '../member-access.ts';
 import type { OperationContext } from '../operation.ts';
 
-export interface ServiceWish {
+export interface ServiceOptions {
   readonly image: string;
   readonly port?: string | undefined;
   readonly role?: string | undefined;
@@ -36,25 +36,25 @@ const usualPorts = [80, 8080, 8000, 3000];
 
 export async function newService(
   context: OperationContext,
-  wish: ServiceWish,
+  options: ServiceOptions,
 ): Promise<NewService> {
-  const hints = await hintsOf(context, wish);
+  const hints = await hintsOf(context, options);
   const { labels, volumes } = hints;
-  const { port, why } = portOf(wish, hints);
-  const role = wish.role ?? roleOf(nodeOf(context), labels['trellis.role']);
-  const health = wish.health ?? labels['trellis.health'];
+  const { port, why } = portOf(options, hints);
+  const role = options.role ?? roleOf(nodeOf(context), labels['trellis.role']);
+  const health = options.health ?? labels['trellis.health'];
   // Run a single instance if the image has volumes, because instances on different hosts would each have separate data.
-  const count = wish.count ?? (volumes.length > 0 ? 1 : null);
+  const count = options.count ?? (volumes.length > 0 ? 1 : null);
   const forData =
-    wish.count === undefined ? `, because the image stores data in ${volumes[0]}` : '';
+    options.count === undefined ? `, because the image stores data in ${volumes[0]}` : '';
   return {
     fields: {
       role,
-      image: wish.image,
+      image: options.image,
       count: count ?? { perHost: 1 },
       ports: [{ name: 'http', container: port }],
       ...(health === undefined ? {} : { health: { http: health } }),
-      ...(wish.environment === undefined ? {} : { env: wish.environment }),
+      ...(options.environment === undefined ? {} : { env: options.environment }),
     },
     portWords: `port ${port}${why}`,
     placeWords: `${count === null ? 'one per host' : `${count} in total${forData}`}, role ${role}`,
@@ -64,7 +64,7 @@ export async function newService(
 /** Reads an image's ports, volumes and labels. An image that no host has is pulled only if no port was given. */
 async function hintsOf(
   context: OperationContext,
-  { image, port }: ServiceWish,
+  { image, port }: ServiceOptions,
 ): Promise<ImageHints> {
   const held = nodeOf(context).envView().images.get(image);
   const bare = { ports: held?.ports ?? [], volumes: [], labels: {} };
@@ -81,12 +81,12 @@ async function hintsOf(
 }
 
 function portOf(
-  { port, image }: ServiceWish,
+  { port, image }: ServiceOptions,
   { ports, labels }: ImageHints,
 ): { port: number; why: string } {
-  const said = port ?? labels['trellis.port'];
-  if (said !== undefined && /^\d{1,5}$/.test(said))
-    return { port: Number(said), why: port === undefined ? ' (from an image label)' : '' };
+  const declared = port ?? labels['trellis.port'];
+  if (declared !== undefined && /^\d{1,5}$/.test(declared))
+    return { port: Number(declared), why: port === undefined ? ' (from an image label)' : '' };
   const tcp = ports.filter((one) => one.endsWith('/tcp')).map((one) => Number.parseInt(one, 10));
   const usual = usualPorts.filter((one) => tcp.includes(one));
   if (port === undefined && tcp.length === 1)

@@ -4,7 +4,7 @@ import { pointerOf } from '../../../crdt/document/pointer.ts';
 import type { DesiredFile } from '../../../crdt/file/desired-file.ts';
 import type { Service, ServicePort } from '../../../crdt/objects.ts';
 import type { PlanHost, PlanInputs } from '../../../crdt/plan.ts';
-import { listenedFor, resolveSites } from '../../../crdt/sites/resolve.ts';
+import { listenPorts, resolveSites } from '../../../crdt/sites/resolve.ts';
 import type { ResolvedSite } from '../../../crdt/sites/resolve.ts';
 import { balancersOf } from '../../plan/sites/balancers.ts';
 import { hostTakenBy } from '../../plan/sites/site-warnings.ts';
@@ -16,7 +16,7 @@ export function portsToTake(
 ): readonly ServicePort[] {
   const balancers = balancersOf(one, hosts);
   return service.ports.filter((port) =>
-    listenedFor(one).some(
+    listenPorts(one).some(
       (number) => hostTakenBy({ ...service, ports: [port] }, number, balancers) !== undefined,
     ),
   );
@@ -40,21 +40,21 @@ export function unpublishPuts(service: Service, ports: readonly ServicePort[]): 
 export function withoutTakenPorts(file: DesiredFile, inputs: PlanInputs | undefined): DesiredFile {
   if (inputs?.sites === undefined) return file;
   const sites = Map.groupBy(resolveSites(inputs), ({ site }) => site.service);
-  const services = file.services.map((said) => {
-    const { ports = [], publish = {} } = said;
+  const services = file.services.map((declared) => {
+    const { ports = [], publish = {} } = declared;
     const published = ports.map(
       (port) => ({ protocol: 'tcp', expose: 'members', ...port }) as const,
     );
     const taken = new Set(
-      (sites.get(said.name) ?? []).flatMap((one) => {
+      (sites.get(declared.name) ?? []).flatMap((one) => {
         if (one.service === null || one.service.source === one.site.source) return [];
         const service = { ...one.service, ports: published, publish };
         return portsToTake(one, service, inputs.hosts).map(({ name }) => name);
       }),
     );
-    if (taken.size === 0) return said;
+    if (taken.size === 0) return declared;
     return {
-      ...said,
+      ...declared,
       ports: ports.map((port) => {
         const { host: _host, expose: _expose, ...unpublished } = port;
         return taken.has(port.name) ? unpublished : port;

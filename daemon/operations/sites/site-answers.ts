@@ -3,7 +3,7 @@
  * stable API: add fields, but never change or remove one.
  */
 import type { EditAnswer } from '../edit-answers.ts';
-import type { UnheardHost } from '../unheard-host.ts';
+import type { UnheardHost } from '../unreachable-host.ts';
 
 export interface SiteRow {
   readonly name: string;

@@ -4,17 +4,17 @@ import type { BalancerFact } from '../../../crdt/facts/balancer-fact.ts';
 import { listed } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { certificateId } from '../../../crdt/sites/certificate-id.ts';
-import { listenedFor, resolveSites } from '../../../crdt/sites/resolve.ts';
+import { listenPorts, resolveSites } from '../../../crdt/sites/resolve.ts';
 import type { ResolvedSite } from '../../../crdt/sites/resolve.ts';
 import { isWildcard } from '../../../crdt/sites/site-name.ts';
-import { takenWords } from '../../../plugins/balancer/listeners.ts';
+import { describePortConflict } from '../../../plugins/balancer/listeners.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { balancersOf } from '../../plan/sites/balancers.ts';
 import { poolKey } from '../../plan/sites/render-balancer.ts';
 import { certificateRows } from './certificate-rows.ts';
 import type { CertificateRow, SiteOnHost, SiteRow } from './site-answers.ts';
 
-export interface Carrying {
+export interface BalancerReport {
   readonly host: HostView;
   /** The host's load balancer report, or null if it has not published one. */
   readonly fact: BalancerFact | null;
@@ -22,7 +22,7 @@ export interface Carrying {
   readonly isOfNow: boolean;
 }
 
-export interface HostStanding extends Omit<SiteOnHost, 'count'> {
+export interface SiteHostStatus extends Omit<SiteOnHost, 'count'> {
   /**
    * Why the site is down on this host. `balancer`: a load balancer error that waiting will not fix. `service`: no
    * instance passes the health check. `errors`: requests fail although the check passes. `daemon`: the host is
@@ -31,19 +31,19 @@ export interface HostStanding extends Omit<SiteOnHost, 'count'> {
   readonly cause: 'balancer' | 'service' | 'errors' | 'daemon' | null;
 }
 
-export interface SiteStanding {
+export interface SiteStatus {
   readonly one: ResolvedSite;
-  readonly balancers: readonly Carrying[];
-  readonly hosts: readonly HostStanding[];
+  readonly balancers: readonly BalancerReport[];
+  readonly hosts: readonly SiteHostStatus[];
   readonly row: SiteRow;
 }
 
 /** Returns the status of every site, sorted by name. */
-export function siteStandings(node: NodeApi, nowMs: number): readonly SiteStanding[] {
+export function siteStatuses(node: NodeApi, nowMs: number): readonly SiteStatus[] {
   const committed = node.committedPlan();
   const sites = committed === null ? [] : resolveSites(committed.inputs);
   if (committed === null || sites.length === 0) return [];
-  const all = carryingHosts(node);
+  const all = balancerReports(node);
   const certificates = certificateRows(node, nowMs);
   return sites.map((one) => {
     const balancers = balancersOf(one, committed.inputs.hosts).flatMap(
@@ -72,7 +72,7 @@ export function siteStandings(node: NodeApi, nowMs: number): readonly SiteStandi
 }
 
 /** Returns the load balancer report of every member of the environment, by host ID. */
-export function carryingHosts(node: NodeApi): ReadonlyMap<string, Carrying> {
+export function balancerReports(node: NodeApi): ReadonlyMap<string, BalancerReport> {
   const plan = node.committedPlan()?.pointerHash;
   const members = node
     .hosts()
@@ -85,9 +85,12 @@ export function carryingHosts(node: NodeApi): ReadonlyMap<string, Carrying> {
   );
 }
 
-function onHost(one: ResolvedSite, { host, fact, isOfNow }: Carrying): Omit<HostStanding, 'host'> {
+function onHost(
+  one: ResolvedSite,
+  { host, fact, isOfNow }: BalancerReport,
+): Omit<SiteHostStatus, 'host'> {
   const { name } = host;
-  const down = (cause: HostStanding['cause'], reason: string, todo: string) =>
+  const down = (cause: SiteHostStatus['cause'], reason: string, todo: string) =>
     ({ state: 'down', cause, reason, todo }) as const;
   const coming = (reason: string) =>
     ({ state: 'coming', cause: null, reason, todo: null }) as const;
@@ -106,8 +109,8 @@ function onHost(one: ResolvedSite, { host, fact, isOfNow }: Carrying): Omit<Host
     fact.empty.includes(poolKey(one) ?? '');
   if (fact === null || (!isOfNow && !isStillDown))
     return coming(`${name} has not applied the plan yet`);
-  const taken = fact.taken.find(({ port }) => listenedFor(one).includes(port));
-  const words = taken === undefined ? null : takenWords(taken.port, taken.by, name);
+  const taken = fact.taken.find(({ port }) => listenPorts(one).includes(port));
+  const words = taken === undefined ? null : describePortConflict(taken.port, taken.by, name);
   if (words !== null) return down('balancer', `${name}: ${words.reason}`, words.todo);
   const leftOut = fact.leftOut.find(({ site }) => site === one.site.name);
   if (leftOut !== undefined)
@@ -133,14 +136,14 @@ function onHost(one: ResolvedSite, { host, fact, isOfNow }: Carrying): Omit<Host
   const answers = fact.down
     .filter((check) => check.pool === pool)
     .map((check) => `${check.host}: ${check.answer}`);
-  const said = answers.length === 0 ? '' : ` (${listed(answers)})`;
-  const reason = `no instance of ${service} is responding on port ${one.port?.container}${said}`;
+  const details = answers.length === 0 ? '' : ` (${listed(answers)})`;
+  const reason = `no instance of ${service} is responding on port ${one.port?.container}${details}`;
   return down('service', reason, `check \`trellis ps ${service}\` and \`trellis logs ${service}\``);
 }
 
 function overall(
   { role }: ResolvedSite,
-  hosts: readonly HostStanding[],
+  hosts: readonly SiteHostStatus[],
 ): Pick<SiteRow, 'state' | 'reason' | 'todo'> {
   if (hosts.length === 0)
     return {

@@ -18,14 +18,14 @@ import { editAndPlan } from '../planning/planning.ts';
 import type { EditOptions } from '../planning/planning.ts';
 import type { HostTools } from '../tools.ts';
 import { addOperation } from './add.ts';
-import { balancerOperations, lookHere, waitForBalancers } from './balancer.ts';
+import { balancerOperations, inspectLocalBalancer, waitForBalancers } from './balancer.ts';
 import { certificateRows } from './certificate-rows.ts';
 import { certificateOperations } from './certificate.ts';
 import { namesInDns } from './dns-records.ts';
 import { hashPasswordOperation } from './hash-password.ts';
 import { findSite, siteName } from './named-site.ts';
 import type { BalancerLook, SiteDetails } from './site-answers.ts';
-import { siteStandings } from './site-rows.ts';
+import { siteStatuses } from './site-rows.ts';
 
 const site = z.string().min(1).max(500);
 const countMsMax = 3_000;
@@ -44,7 +44,7 @@ export function siteOperations(tools: HostTools): readonly Operation[] {
       params: params(envParam),
       run: (context, given) =>
         Promise.resolve(
-          siteStandings(memberOf(context, given), context.clock.wallMs()).map(({ row }) => row),
+          siteStatuses(memberOf(context, given), context.clock.wallMs()).map(({ row }) => row),
         ),
     }),
     define({
@@ -81,7 +81,7 @@ async function show(
 ): Promise<SiteDetails> {
   const node = memberOf(context, given);
   const nowMs = context.clock.wallMs();
-  const all = siteStandings(node, nowMs);
+  const all = siteStatuses(node, nowMs);
   const { name } = findSite(
     all.map(({ one }) => one.site),
     given.site,
@@ -94,7 +94,7 @@ async function show(
       one,
       balancers.map(({ host }) => host),
     ),
-    others.length === balancers.length ? [] : lookHere(node, tools, { site: name }),
+    others.length === balancers.length ? [] : inspectLocalBalancer(node, tools, { site: name }),
     askHosts(context, others, { group: 'lb', command: 'look', params: { site: name } }, countMsMax),
   ]);
   const counts = new Map(

@@ -4,11 +4,11 @@
 import type { Failover } from '../../../crdt/facts/storage-fact.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import type { NodeApi } from '../../node-api.ts';
-import { isoOf } from '../time-words.ts';
+import { isoOf } from '../format-time.ts';
 import { newestReport, reportsOn } from './replicas.ts';
 import type { HostReport } from './replicas.ts';
 import type { LostWrites } from './storage-answers.ts';
-import { spanOf } from './storage-copies.ts';
+import { formatSpan } from './storage-copies.ts';
 
 /** Returns the lost writes of all storage, by storage name. */
 export function allLostWrites(node: NodeApi): ReadonlyMap<string, LostWrites> {
@@ -29,12 +29,15 @@ export function lostWrites(node: NodeApi, storage: Storage): LostWrites | null {
     fact?.asides?.find(
       (one) => one.storage === storage.id && one.name.split('.')[0] === `aside-${failover.epoch}`,
     )?.name;
-  const previous = reports.find((one) => asideOn(one) !== undefined || isAway(one, failover));
+  const previous = reports.find(
+    (one) => asideOn(one) !== undefined || isUnreconciledPrimary(one, failover),
+  );
   if (previous === undefined) return null;
   const [host, aside] = [previous.host.name, asideOn(previous)];
   const { atMs, dataAtMs, missingMs } = failover;
   const data = dataAtMs === null ? 'a replica of unknown age' : `data from ${timeOf(dataAtMs)}`;
-  const writes = missingMs === null ? 'the last writes' : `about ${spanOf(missingMs)} of writes`;
+  const writes =
+    missingMs === null ? 'the last writes' : `about ${formatSpan(missingMs)} of writes`;
   const which = `${storage.name} ${aside} --host ${host}`;
   return {
     host,
@@ -51,7 +54,7 @@ export function lostWrites(node: NodeApi, storage: Storage): LostWrites | null {
 }
 
 /** Whether a host is the previous primary and has not yet compared its data with the new primary's. */
-function isAway({ host, row }: HostReport, failover: Failover): boolean {
+function isUnreconciledPrimary({ host, row }: HostReport, failover: Failover): boolean {
   return row === undefined
     ? host.id === failover.host && host.liveness === 'dead'
     : row.state === 'active' && row.epoch === failover.epoch;

@@ -6,9 +6,9 @@ import { ClusterError } from '../../errors.ts';
 import { askHosts } from '../ask-hosts.ts';
 import { selfHost } from '../find-host.ts';
 import { nodeOf } from '../member-access.ts';
-import { readMoment } from '../moment-param.ts';
+import { parseTime } from '../time-param.ts';
 import type { OperationContext } from '../operation.ts';
-import { isoOf } from '../time-words.ts';
+import { isoOf } from '../format-time.ts';
 import type { HostTools } from '../tools.ts';
 import { reportsOn } from './replicas.ts';
 import type { SnapshotRow, SnapshotsAnswer } from './storage-answers.ts';
@@ -72,7 +72,7 @@ export function findSnapshot(
   }
   if (named[0] !== undefined) return named[0];
   const list = `trellis storage snapshots ${name}`;
-  const moment = nowMs === undefined ? null : readMoment(wanted, nowMs);
+  const moment = nowMs === undefined ? null : parseTime(wanted, nowMs);
   // Labels and IDs never contain a colon, so this must be a malformed time.
   if (moment === null && nowMs !== undefined && wanted.includes(':'))
     throw new ClusterError('INVALID', {

@@ -2,7 +2,7 @@
  * Response types for storage, shared with the CLI's views. These are a stable API: add fields, but never change or
  * remove one.
  */
-import type { UnheardHost } from '../unheard-host.ts';
+import type { UnheardHost } from '../unreachable-host.ts';
 
 /**
  * Data that was quarantined next to a storage's path, because it was in the way or may exist nowhere else. It is kept

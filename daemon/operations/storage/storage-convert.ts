@@ -21,9 +21,9 @@ import {
   servicesOn,
   snapshotProblems,
 } from './replicas.ts';
-import { isBeforeConvert } from './set-aside.ts';
+import { isBeforeConvert } from './quarantined-data.ts';
 import type { ConvertAnswer } from './storage-answers.ts';
-import { explained, storagePluginOf } from './storage-plugin.ts';
+import { withPluginError, storagePluginOf } from './storage-plugin.ts';
 
 /** The timeout is long because all data is copied and then read again for verification. */
 const timeLimitMs = 24 * 3_600_000;
@@ -124,7 +124,7 @@ async function convert(
   };
   let timer = context.clock.setTimer(0, report);
   try {
-    await explained(`convert ${name}`, plugin.convert(id, to));
+    await withPluginError(`convert ${name}`, plugin.convert(id, to));
   } finally {
     timer.cancel();
   }

@@ -10,7 +10,7 @@ import type { Storage } from '../../../crdt/objects.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { storageFactOf, storageTopic } from '../../exclusive/storage-facts.ts';
 
-export interface CopyOn {
+export interface HostReplica {
   readonly host: HostId;
   readonly name: string;
   readonly isAlive: boolean;
@@ -30,33 +30,34 @@ export interface CopyOn {
 type Row = StorageFact['storage'][number];
 
 /** Returns a storage's replicas on current members, newest first and then by host name. */
-export function copiesOf(
+export function replicasOf(
   node: NodeApi,
   storage: Pick<Storage, 'id' | 'driver'>,
-): readonly CopyOn[] {
+): readonly HostReplica[] {
   return node
     .hosts()
     .filter(({ env, liveness }) => env === node.env && liveness !== 'left')
     .flatMap((host) => {
       const row = storageFactOf(node, host)?.storage.find(({ id }) => id === storage.id);
-      return row === undefined ? [] : [copyOn(node, host, row, storage.driver === 'sync')];
+      return row === undefined ? [] : [toHostReplica(node, host, row, storage.driver === 'sync')];
     })
     .toSorted((a, b) => newer(b, a) || compareText(a.name, b.name));
 }
 
 /** Compares two replicas. The result is positive if `a` has newer files than `b`. */
-export function newer(a: CopyOn, b: CopyOn): number {
+export function newer(a: HostReplica, b: HostReplica): number {
   const has = Number(a.hasFiles) - Number(b.hasFiles);
   return has || a.age[0] - b.age[0] || a.age[1] - b.age[1];
 }
 
-function copyOn(node: NodeApi, host: HostView, row: Row, isCopied: boolean): CopyOn {
+function toHostReplica(node: NodeApi, host: HostView, row: Row, isCopied: boolean): HostReplica {
   const isAlive = host.liveness === 'alive' || host.liveness === 'suspect';
   const isWhole = row.state === 'active' || row.state === 'replica' || row.epoch > 0;
   const isLost = isCopied && isAlive && row.isLost === true;
   const hasFiles = isCopied ? isWhole && !isLost && row.hasFiles !== false : row.hasFiles === true;
-  const saidMs = node.fact(storageTopic, host.node)?.ageMs ?? null;
-  const since = isAlive || saidMs === null ? '' : `, as reported ${spanOf(saidMs)} ago`;
+  const reportAgeMs = node.fact(storageTopic, host.node)?.ageMs ?? null;
+  const since =
+    isAlive || reportAgeMs === null ? '' : `, as reported ${formatSpan(reportAgeMs)} ago`;
   return {
     host: host.id,
     name: host.name,
@@ -78,11 +79,11 @@ function contentOf(row: Row, isCopied: boolean): string {
   if (!isCopied)
     return row.use === undefined || row.use === 0 ? 'files that were never used' : 'its files';
   if (row.state === 'active') return `the primary data at epoch ${row.epoch}`;
-  const lag = row.lagMs === null ? 'lag unknown' : `${spanOf(row.lagMs)} behind`;
+  const lag = row.lagMs === null ? 'lag unknown' : `${formatSpan(row.lagMs)} behind`;
   return `a replica at epoch ${row.epoch}, ${lag}`;
 }
 
-export function spanOf(ms: number): string {
+export function formatSpan(ms: number): string {
   if (ms < 120_000) return `${Math.round(ms / 1_000)} s`;
   if (ms < 7_200_000) return `${Math.round(ms / 60_000)} min`;
   if (ms < 172_800_000) return `${Math.round(ms / 3_600_000)} h`;
@@ -93,13 +94,13 @@ export function spanOf(ms: number): string {
  * Lists the data that exists only on this host, one line each: storage without an up-to-date replica on an online host,
  * and quarantined data. All of it stays on the host's disk.
  */
-export function onlyHere(node: NodeApi, self: HostView): readonly string[] {
+export function localOnlyData(node: NodeApi, self: HostView): readonly string[] {
   const alone = [...node.envView().storage.values()].filter((storage) => {
-    const copies = copiesOf(node, storage);
+    const copies = replicasOf(node, storage);
     const own = copies.find(({ host }) => host === self.id);
     if (own?.hasFiles !== true || storage.isShared === true) return false;
     const others = copies.filter((copy) => copy !== own && copy.isAlive);
-    const isElsewhere = (other: CopyOn): boolean =>
+    const isElsewhere = (other: HostReplica): boolean =>
       storage.driver === 'sync'
         ? other.isInSync && other.age[0] >= own.age[0]
         : newer(other, own) > 0;

@@ -8,7 +8,7 @@ export function storagePluginOf(tools: Pick<HostTools, 'plugin'>): RunningStorag
 }
 
 /** Converts a plugin failure to a CONFLICT error that includes the plugin's reason. `action` completes 'cannot …'. */
-export async function explained<T>(action: string, work: Promise<T>): Promise<T> {
+export async function withPluginError<T>(action: string, work: Promise<T>): Promise<T> {
   try {
     return await work;
   } catch (error) {

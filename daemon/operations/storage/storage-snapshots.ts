@@ -23,7 +23,7 @@ import {
 } from './replicas.ts';
 import { findSnapshot, listSnapshots, snapshotRow } from './snapshot-list.ts';
 import type { RollbackAnswer, SnapshotAnswer, SnapshotRow } from './storage-answers.ts';
-import { explained, storagePluginOf } from './storage-plugin.ts';
+import { withPluginError, storagePluginOf } from './storage-plugin.ts';
 
 /** The timeout is long because services may have a long stop grace period. */
 const timeLimitMs = 3_600_000;
@@ -118,7 +118,7 @@ async function take(
     return (await runOn(context, primary, call)) as SnapshotAnswer;
   }
   const taking = storagePluginOf(tools).takeSnapshot(storage.id, label ?? '');
-  const taken = await explained(`take a snapshot of ${name}`, taking);
+  const taken = await withPluginError(`take a snapshot of ${name}`, taking);
   return { name, snapshot: snapshotRow({ ...taken, reason: 'manual' }, primary.name) };
 }
 
@@ -180,7 +180,7 @@ async function removeHere(
           todo: 'wait until the host has caught up',
         }),
     });
-  await explained(`delete snapshot ${id}`, plugin.removeSnapshot(storage.id, name));
+  await withPluginError(`delete snapshot ${id}`, plugin.removeSnapshot(storage.id, name));
 }
 
 async function rollBack(
@@ -224,7 +224,7 @@ async function rollBack(
   context.progress(`stopping the services of ${name} and rolling back`);
   const target = localSnapshot(tools, storage, snapshot.id);
   const rolling = storagePluginOf(tools).rollBack(storage.id, target.name);
-  const before = await explained(`roll back ${name}`, rolling);
+  const before = await withPluginError(`roll back ${name}`, rolling);
   return {
     ...answer,
     undo: snapshotRow({ ...before, reason: 'before-rollback' }, primary.name).id,

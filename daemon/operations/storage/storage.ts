@@ -11,7 +11,7 @@ import { storagePathProblem } from '../../../crdt/storage-path.ts';
 import { ClusterError } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { storageFactOf, storageFilesOf } from '../../exclusive/storage-facts.ts';
-import { roleless } from '../../plan/eligibility.ts';
+import { missingRoleReason } from '../../plan/eligibility.ts';
 import type { EditAnswer } from '../edit-answers.ts';
 import { define, editParams, envParam, params } from '../define.ts';
 import { findHost, runOn } from '../find-host.ts';
@@ -21,7 +21,7 @@ import type { Operation, OperationContext } from '../operation.ts';
 import { editAndPlan, refuseUnseen } from '../planning/planning.ts';
 import { findStorage } from './replicas.ts';
 import type { StorageRow } from './storage-answers.ts';
-import { asideOperations } from './storage-asides.ts';
+import { quarantineOperations } from './storage-quarantine.ts';
 import { convertOperation } from './storage-convert.ts';
 import { storageRows } from './storage-rows.ts';
 import { snapshotOperations } from './storage-snapshots.ts';
@@ -77,9 +77,9 @@ export function storageOperations(tools: HostTools): readonly Operation[] {
         on: hostParam,
         here: z.boolean().default(false),
       }),
-      run: (context, given) => begin(context, tools, given),
+      run: (context, given) => initialize(context, tools, given),
     }),
-    ...asideOperations(tools),
+    ...quarantineOperations(tools),
     ...snapshotOperations(tools),
     convertOperation(tools),
   ];
@@ -97,7 +97,7 @@ interface BeginGiven {
   readonly timeoutMs: number;
 }
 
-async function begin(
+async function initialize(
   context: OperationContext,
   tools: HostTools,
   given: BeginGiven,
@@ -105,8 +105,8 @@ async function begin(
   const node = nodeOf(context, given);
   const storage = findStorage(node, given.name);
   const host = findHost(node, given.on);
-  assertMayBegin(node, storage, host);
-  const deeds = beginPlan(node, storage, host);
+  assertMayInitialize(node, storage, host);
+  const deeds = initializationPlan(node, storage, host);
   const isHere = host.id === node.self.host;
   // A forwarded call has no plan ID and writes no edit.
   const puts = [beginPut(node, storage, host)];
@@ -141,7 +141,7 @@ function useOf({ use }: { readonly use: number }): number {
   return use;
 }
 
-function assertMayBegin(node: NodeApi, storage: Storage, host: HostView): void {
+function assertMayInitialize(node: NodeApi, storage: Storage, host: HostView): void {
   const refuse = (reason: string, todo: string): never => {
     throw new ClusterError('CONFLICT', { reason, todo });
   };
@@ -153,7 +153,7 @@ function assertMayBegin(node: NodeApi, storage: Storage, host: HostView): void {
     );
   if (!host.roles.includes(role))
     refuse(
-      `${host.name} ${roleless(role)}`,
+      `${host.name} ${missingRoleReason(role)}`,
       `run \`trellis role add ${role} --host ${host.name}\``,
     );
   const isCopied = node
@@ -169,17 +169,18 @@ function assertMayBegin(node: NodeApi, storage: Storage, host: HostView): void {
 }
 
 /** Describes what initialization does with the existing files on each host. */
-function beginPlan(node: NodeApi, storage: Storage, host: HostView): readonly string[] {
+function initializationPlan(node: NodeApi, storage: Storage, host: HostView): readonly string[] {
   const { name, path, id } = storage;
-  const said = (one: HostView) => storageFactOf(node, one)?.storage.find((row) => row.id === id);
-  const here = said(host)?.hasFiles;
+  const reportOf = (one: HostView) =>
+    storageFactOf(node, one)?.storage.find((row) => row.id === id);
+  const here = reportOf(host)?.hasFiles;
   const with_ =
     here === undefined ? 'any files that exist there' : here ? 'the existing files' : 'no files';
   const followers = [...node.envView().services.values()].filter(({ follows }) => follows === name);
   const who = followers.length === 0 ? name : followers.map((one) => one.name).join(', ');
   const others = node
     .hosts()
-    .filter((one) => one.id !== host.id && said(one)?.hasFiles === true)
+    .filter((one) => one.id !== host.id && reportOf(one)?.hasFiles === true)
     .map((one) => `the files in ${path} on ${one.name} are kept but not used`);
   return [`${who} will start on ${host.name} in ${path}, with ${with_}`, ...others];
 }

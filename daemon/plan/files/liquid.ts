@@ -35,8 +35,8 @@ function engine(): Liquid {
     ownPropertyOnly: true,
     operators: {
       ...defaultOperators,
-      '==': isAlike,
-      '!=': (a: unknown, b: unknown) => !isAlike(a, b),
+      '==': isLooselyEqual,
+      '!=': (a: unknown, b: unknown) => !isLooselyEqual(a, b),
       contains: meteredContains,
     },
     // An empty in-memory template store disables Liquid's file system access.
@@ -53,7 +53,7 @@ function engine(): Liquid {
 }
 
 /** Compares scalars as strings, so that `4` equals "4". Config values are always strings, however they were written. */
-function isAlike(a: unknown, b: unknown): boolean {
+function isLooselyEqual(a: unknown, b: unknown): boolean {
   const isPlain = (one: unknown): boolean => ['string', 'number', 'boolean'].includes(typeof one);
   if (isPlain(a) && isPlain(b)) return String(a) === String(b);
   return (defaultOperators['=='] as (one: unknown, other: unknown) => boolean)(a, b);
@@ -87,33 +87,33 @@ function readNames(template: string): TemplateNames {
     );
     return { names };
   } catch (error) {
-    return { fault: faultOf(error) };
+    return { fault: formatTemplateError(error) };
   }
 }
 
-export interface Filled {
+export interface RenderedTemplate {
   readonly content: { readonly text: string } | { readonly fault: string };
   /** The cost of rendering, in the units of `template-cost.ts`. */
   readonly work: number;
 }
 
-export function fill(template: string, scope: object): Filled {
+export function renderTemplate(template: string, scope: object): RenderedTemplate {
   const context = new MeteredContext(engine(), scope);
   return { content: render(template, context), work: context.work };
 }
 
-function render(template: string, context: MeteredContext): Filled['content'] {
+function render(template: string, context: MeteredContext): RenderedTemplate['content'] {
   try {
     const parsed = new MeteredParser(engine(), context).parse(template);
     const text = String(engine().renderSync(parsed, context));
     if (text.length <= outputCharsMax) return { text };
     return { fault: `the output exceeds ${outputCharsMax >> 20} MB` };
   } catch (error) {
-    return { fault: faultOf(error) };
+    return { fault: formatTemplateError(error) };
   }
 }
 
-function faultOf(error: unknown): string {
+function formatTemplateError(error: unknown): string {
   const message = error instanceof Error ? error.message : String(error);
   const words = message
     .replace(/, line:\d+, col:\d+$/, '')

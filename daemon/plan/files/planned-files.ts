@@ -4,17 +4,17 @@
  */
 import { compareText } from '../../../crdt/codec.ts';
 import { mayRead } from '../../../crdt/compose/unreadable-files.ts';
-import { bodiesOf, textOfValue } from '../../../crdt/files/model.ts';
-import type { ConfigFile, ConfigValue, Given } from '../../../crdt/files/model.ts';
-import { missingWords } from '../../../crdt/files/problems.ts';
-import { fieldWords } from '../../../crdt/kinds/object.ts';
+import { bodiesOf, effectiveValue } from '../../../crdt/files/model.ts';
+import type { ConfigFile, ConfigValue, ResolvedInputs } from '../../../crdt/files/model.ts';
+import { missingValueMessage } from '../../../crdt/files/problems.ts';
+import { fieldTitles } from '../../../crdt/kinds/object.ts';
 import { listed } from '../../../crdt/listed.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
 import type { PlannedService } from '../planned-services.ts';
-import { changedFields } from '../version-words.ts';
-import { fileFaults } from './file-faults.ts';
-import { lineNews, quoted } from './given-words.ts';
+import { changedFields } from '../version-diff.ts';
+import { fileErrors } from './file-errors.ts';
+import { diffLines, quoted } from './file-diff.ts';
 import { givenToHosts } from './render-files.ts';
 
 type Line = Omit<PlannedService, 'name'> | null;
@@ -30,8 +30,8 @@ export function plannedFiles(
 }
 
 export function fileWarnings(inputs: PlanInputs): readonly string[] {
-  const faults = fileFaults(inputs);
-  const missing = (inputs.values ?? []).flatMap((value) => missingWords(value) ?? []);
+  const faults = fileErrors(inputs);
+  const missing = (inputs.values ?? []).flatMap((value) => missingValueMessage(value) ?? []);
   return [...faults, ...missing.filter((words) => !faults.some((one) => one.endsWith(words)))];
 }
 
@@ -58,7 +58,10 @@ export function unreadableIn({
 }
 
 /** Returns the services, and the host files (as 'file NAME'), whose resolved values and files match the predicate. */
-export function usersOf(inputs: PlanInputs, has: (given: Given) => boolean): readonly string[] {
+export function usersOf(
+  inputs: PlanInputs,
+  has: (given: ResolvedInputs) => boolean,
+): readonly string[] {
   const services = inputs.services.filter(({ given }) => given !== undefined && has(given));
   const onHosts = [...givenToHosts(inputs)].filter(([, one]) => !('lack' in one) && has(one));
   return [
@@ -88,16 +91,16 @@ function valueLine(
   if (is === undefined) return { what: 'is removed', how: '' };
   const users = usersOf(after, ({ values }) => values.some(([name]) => name === is.name));
   const how = users.length === 0 ? 'not used' : `used by ${listed(users)}`;
-  if (was === undefined) return { what: valueWords(is), how };
-  if (textOfValue(was) !== textOfValue(is))
-    return { what: `${valueWords(was)} → ${valueWords(is)}`, how };
+  if (was === undefined) return { what: formatValue(is), how };
+  if (effectiveValue(was) !== effectiveValue(is))
+    return { what: `${formatValue(was)} → ${formatValue(is)}`, how };
   const fields = changedFields(was, is).filter((field) => !['id', 'source'].includes(field));
   if (fields.length === 0) return null;
-  return { what: fieldWords('value', fields), how: `the value is still ${valueWords(is)}` };
+  return { what: fieldTitles('value', fields), how: `the value is still ${formatValue(is)}` };
 }
 
-function valueWords(value: ConfigValue): string {
-  const text = textOfValue(value);
+function formatValue(value: ConfigValue): string {
+  const text = effectiveValue(value);
   if (text === undefined || text === null) return 'not set';
   return `${quoted(text)}${value.own === undefined ? ' (default)' : ''}`;
 }
@@ -109,10 +112,10 @@ function fileLine(was: ConfigFile | undefined, is: ConfigFile | undefined): Line
   if (was === undefined) return { what: 'is new', how: placeOf(is).join() };
   const fields = changedFields(was, is).filter((field) => !['id', 'source'].includes(field));
   if (fields.length === 0) return null;
-  const words = new Set(fieldWords('file', fields).split(', '));
+  const words = new Set(fieldTitles('file', fields).split(', '));
   return {
     what: [...words].join(', '),
-    how: [...lineNews(linesIn(was), linesIn(is)), ...placeOf(is)].join('; '),
+    how: [...diffLines(linesIn(was), linesIn(is)), ...placeOf(is)].join('; '),
   };
 }
 

@@ -3,7 +3,7 @@
  * its roles. Pure.
  */
 import { encode } from '../../../crdt/codec.ts';
-import type { Given, GivenFile } from '../../../crdt/files/model.ts';
+import type { ResolvedInputs, ResolvedFile } from '../../../crdt/files/model.ts';
 import { hex } from '../../../crdt/ids.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
@@ -16,10 +16,10 @@ import type {
   ViewFiles,
 } from '../../../plugins/files-api.ts';
 import type { RenderInput } from '../render-input.ts';
-import { contentOf, ownerFault } from './fill-files.ts';
-import type { Content } from './fill-files.ts';
-import { Supply } from './given.ts';
-import type { Giving } from './given.ts';
+import { contentOf, ownerError } from './file-content.ts';
+import type { Content } from './file-content.ts';
+import { ValueResolver } from './resolve-values.ts';
+import type { Resolution } from './resolve-values.ts';
 
 const hashChars = 16;
 
@@ -35,7 +35,11 @@ function hashOf(value: unknown, input: Rendering): string {
  */
 const hashes = new WeakMap<Content, string>();
 
-function desiredFile(file: GivenFile, given: Given, input: Rendering): DesiredFile | string {
+function desiredFile(
+  file: ResolvedFile,
+  given: ResolvedInputs,
+  input: Rendering,
+): DesiredFile | string {
   const { name, mode, owner, drift } = file;
   const { env, self } = input;
   const content = contentOf(file, given, { env, name: self.name, meta: self.meta });
@@ -56,7 +60,7 @@ export function containerFiles(service: Service, input: Rendering): InstanceFile
     const file = given?.files.find((one) => one.name === name);
     if (given === undefined || file === undefined)
       return failed(`the plan does not contain the file ${name}`);
-    const made = ownerFault(file) ?? desiredFile(file, given, input);
+    const made = ownerError(file) ?? desiredFile(file, given, input);
     if (typeof made === 'string') return failed(made);
     files.push({ ...made, mount, onChange: file.onChange });
   }
@@ -71,7 +75,7 @@ export function containerFiles(service: Service, input: Rendering): InstanceFile
  * Returns the file settings that cannot change while a container runs, for the container hash. Returns an empty object
  * if there are no files, so that the hash of such containers is unaffected.
  */
-export function lastingFiles(of: ContainerFiles | undefined): object {
+export function immutableFileSettings(of: ContainerFiles | undefined): object {
   if (of === undefined) return {};
   const lasting = of.files.map(({ name, mount, isKept, onChange, hash }) => [
     name,
@@ -82,13 +86,13 @@ export function lastingFiles(of: ContainerFiles | undefined): object {
   return { files: lasting };
 }
 
-const givings = new WeakMap<PlanInputs, ReadonlyMap<string, Giving>>();
+const givings = new WeakMap<PlanInputs, ReadonlyMap<string, Resolution>>();
 
 /** Resolves the values for each file that is installed directly on hosts, by file name. */
-export function givenToHosts(inputs: PlanInputs): ReadonlyMap<string, Giving> {
+export function givenToHosts(inputs: PlanInputs): ReadonlyMap<string, Resolution> {
   const known = givings.get(inputs);
   if (known !== undefined) return known;
-  const supply = new Supply(inputs);
+  const supply = new ValueResolver(inputs);
   const placed = (inputs.configFiles ?? []).filter(({ path }) => path !== undefined);
   const made = new Map(placed.map(({ name }) => [name, supply.forFile(name)]));
   givings.set(inputs, made);

@@ -93,8 +93,8 @@ export function meteredFilter(name: string, filter: FilterImplOptions): FilterHa
     if (searchFilters.includes(name)) charge(this.context, searchCost(input, first));
     if (propertyFilters.includes(name)) charge(this.context, propertyCost(name, input, args));
     // Collapse whitespace first, because Liquid's regular expression takes quadratic time on long runs of it.
-    const splitsWords = name === 'split' && textOf(first) === ' ';
-    const given = splitsWords ? textOf(input).replaceAll(/[ \t\n\v\f\r]+/g, ' ') : input;
+    const splitsWords = name === 'split' && toLiquidString(first) === ' ';
+    const given = splitsWords ? toLiquidString(input).replaceAll(/[ \t\n\v\f\r]+/g, ' ') : input;
     const result: unknown = toValueSync(handler.call(this, given, ...args));
     charge(this.context, sizeOf(result));
     return result;
@@ -102,9 +102,11 @@ export function meteredFilter(name: string, filter: FilterImplOptions): FilterHa
 }
 
 /** Converts a filter argument to a string the same way Liquid does. */
-function textOf(value: unknown): string {
+function toLiquidString(value: unknown): string {
   const plain: unknown = toValue(value);
-  return Array.isArray(plain) ? plain.map(textOf).join('') : String((plain ?? '') as string);
+  return Array.isArray(plain)
+    ? plain.map(toLiquidString).join('')
+    : String((plain ?? '') as string);
 }
 
 /**
@@ -112,7 +114,7 @@ function textOf(value: unknown): string {
  * outside the metered context.
  */
 function propertyCost(name: string, input: unknown, [given, expected]: unknown[]): number {
-  const property = textOf(given);
+  const property = toLiquidString(given);
   if (property.length > propertyCharsMax || (name === 'where' && property.includes('(')))
     throw new Error(`${name} requires a property name of at most ${propertyCharsMax} characters`);
   const items = Array.isArray(input) ? input.length : 1;

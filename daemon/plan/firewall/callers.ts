@@ -8,8 +8,8 @@ import type { HostId } from '../../../crdt/ids.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
 import { isEligible } from '../eligibility.ts';
-import { numberedPorts } from './firewall-world.ts';
-import type { FirewallWorld } from './firewall-world.ts';
+import { numberedPorts } from './firewall-inputs.ts';
+import type { FirewallInputs } from './firewall-inputs.ts';
 
 const knownCallers = new WeakMap<PlanInputs, ReadonlyMap<string, readonly string[]>>();
 const knownHosts = new WeakMap<PlanInputs, ReadonlyMap<string, readonly HostId[]>>();
@@ -58,7 +58,7 @@ function networksOf({ networks = {} }: Service): readonly string[] {
  * Returns a lookup of each service's hosts. Hosts with an instance count in both modes, because a host may still be
  * running a service for which it is no longer eligible.
  */
-export function hostsOfServices(world: FirewallWorld): (service: string) => readonly HostId[] {
+export function hostsOfServices(world: FirewallInputs): (service: string) => readonly HostId[] {
   const actual = Map.groupBy(world.instances, ({ serviceName }) => serviceName);
   const potential = world.settings.hosts === 'potential' ? potentialHosts(world.inputs) : null;
   return (service) => [

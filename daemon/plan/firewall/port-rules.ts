@@ -7,18 +7,18 @@ import { isHostAddress } from '../../../crdt/addresses/host-address.ts';
 import { compareText } from '../../../crdt/codec.ts';
 import { fieldsOf } from '../../../crdt/facts/fact-fields.ts';
 import type { HostId } from '../../../crdt/ids.ts';
-import { listenedFor, resolveSites } from '../../../crdt/sites/resolve.ts';
+import { listenPorts, resolveSites } from '../../../crdt/sites/resolve.ts';
 import type { DesiredFirewall, DesiredRule } from '../../../plugins/firewall-api.ts';
 import { balancersOf } from '../sites/balancers.ts';
 import { callersOf, hostsOfServices } from './callers.ts';
-import { isChosen, numberedPorts } from './firewall-world.ts';
-import type { FirewallWorld, NumberedPort } from './firewall-world.ts';
+import { isChosen, numberedPorts } from './firewall-inputs.ts';
+import type { FirewallInputs, NumberedPort } from './firewall-inputs.ts';
 
 /** The index of the host group that contains all cluster members. */
 const membersGroup = 0;
 
 export function portRules(
-  world: FirewallWorld,
+  world: FirewallInputs,
   members: readonly HostId[],
 ): Pick<DesiredFirewall, 'rules' | 'groups'> {
   const groups = new Map([[members.join(), { place: membersGroup, hosts: members }]]);
@@ -46,11 +46,11 @@ interface OthersPorts {
  * Finds ports that another process is using on this host, according to its `names` status fact. Trellis must not close
  * those ports.
  */
-function othersPorts({ self, hosts, facts }: FirewallWorld): OthersPorts {
+function othersPorts({ self, hosts, facts }: FirewallInputs): OthersPorts {
   const node = hosts.find(({ id }) => id === self)?.node;
-  const said = fieldsOf(facts('names').find(({ owner }) => owner === node)?.value);
+  const reported = fieldsOf(facts('names').find(({ owner }) => owner === node)?.value);
   const listOf = (name: string): readonly unknown[] =>
-    Array.isArray(said[name]) ? said[name] : [];
+    Array.isArray(reported[name]) ? reported[name] : [];
   const taken = new Set(listOf('taken'));
   const open = new Set(listOf('open').map((key) => String(key).split(' ')[0]));
   const disputed = new Set(
@@ -65,11 +65,11 @@ function othersPorts({ self, hosts, facts }: FirewallWorld): OthersPorts {
   };
 }
 
-function siteRules({ inputs, self }: FirewallWorld): readonly DesiredRule[] {
+function siteRules({ inputs, self }: FirewallInputs): readonly DesiredRule[] {
   const roles = inputs.hosts.find(({ id }) => id === self)?.roles ?? [];
   const carried = resolveSites(inputs)
     .filter(({ role }) => roles.includes(role))
-    .flatMap((one) => listenedFor(one).map((port) => ({ ...one, listened: port })));
+    .flatMap((one) => listenPorts(one).map((port) => ({ ...one, listened: port })));
   return [...Map.groupBy(carried, ({ listened }) => listened)].map(([port, sites]) => {
     // Only TCP sites are filtered by source address here. Domains share a port, so the load balancer filters their
     // clients.
@@ -89,7 +89,7 @@ function siteRules({ inputs, self }: FirewallWorld): readonly DesiredRule[] {
  * Returns the rules for fixed ports. As in port forwarding, a local service takes precedence over a service that
  * publishes the same port on every host.
  */
-function fixedRules(world: FirewallWorld, others: OthersPorts): readonly DesiredRule[] {
+function fixedRules(world: FirewallInputs, others: OthersPorts): readonly DesiredRule[] {
   const here = new Set(
     world.instances.filter(({ host }) => host === world.self).map(({ serviceName }) => serviceName),
   );
@@ -121,25 +121,25 @@ function portKey({ protocol, port }: DesiredRule): string {
 }
 
 function numberRules(
-  world: FirewallWorld,
+  world: FirewallInputs,
   others: OthersPorts,
   groupOf: (hosts: readonly HostId[]) => number,
 ): readonly DesiredRule[] {
   const hostsOf = hostsOfServices(world);
   const isDeclared = ['declared', 'closed'].includes(world.settings.policy);
-  const declaredFor = isDeclared ? declaredVisitors(world, hostsOf) : null;
+  const declaredFor = isDeclared ? declaredClients(world, hostsOf) : null;
   return numberedPorts(world.inputs).flatMap((one): DesiredRule[] => {
     if (isChosen(one) || others.hasNumber(one)) return [];
     if (!hostsOf(one.service.name).includes(world.self)) return [];
-    const visitors = declaredFor?.(one) ?? null;
+    const clients = declaredFor?.(one) ?? null;
     return [
       {
         kind: 'number',
         protocol: one.port.protocol,
         port: one.number,
         at: world.advertise,
-        from: { group: visitors === null ? membersGroup : groupOf(visitors.hosts), networks: [] },
-        askedBy: `${one.key}${visitors === null ? '' : `, ${visitors.words}`}`,
+        from: { group: clients === null ? membersGroup : groupOf(clients.hosts), networks: [] },
+        askedBy: `${one.key}${clients === null ? '' : `, ${clients.words}`}`,
       },
     ];
   });
@@ -149,8 +149,8 @@ function numberRules(
  * Returns a lookup of the hosts that may connect to a port. The lookup returns null if any member may need to forward
  * traffic to it.
  */
-function declaredVisitors(
-  { inputs }: FirewallWorld,
+function declaredClients(
+  { inputs }: FirewallInputs,
   hostsOf: (service: string) => readonly HostId[],
 ): (port: NumberedPort) => { readonly hosts: readonly HostId[]; readonly words: string } | null {
   const callers = callersOf(inputs);

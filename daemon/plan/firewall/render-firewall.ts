@@ -13,13 +13,13 @@ import type {
   DesiredInside,
   FirewallMember,
 } from '../../../plugins/firewall-api.ts';
-import type { HostSurroundings } from '../host-surroundings.ts';
+import type { HostContext } from '../host-context.ts';
 import { callersOf } from './callers.ts';
-import { isChosen, numberedPorts } from './firewall-world.ts';
-import type { FirewallWorld } from './firewall-world.ts';
+import { isChosen, numberedPorts } from './firewall-inputs.ts';
+import type { FirewallInputs } from './firewall-inputs.ts';
 import { portRules } from './port-rules.ts';
 
-export function renderFirewall(around: HostSurroundings): Pick<DesiredView, 'firewall'> {
+export function renderFirewall(around: HostContext): Pick<DesiredView, 'firewall'> {
   const { self, view, committed, document, hosts, live } = around;
   if ((document.needs ?? firstLevel) < firewallLevel) return {};
   const firewall = firewallOf({
@@ -40,7 +40,7 @@ export function renderFirewall(around: HostSurroundings): Pick<DesiredView, 'fir
   return { firewall };
 }
 
-export function firewallOf(world: FirewallWorld): DesiredFirewall {
+export function firewallOf(world: FirewallInputs): DesiredFirewall {
   const { policy } = world.settings;
   const members = membersOf(world);
   const ports = numberedPorts(world.inputs);
@@ -59,7 +59,7 @@ export function firewallOf(world: FirewallWorld): DesiredFirewall {
 }
 
 function ownAddressOf(
-  { clusterId, addresses }: FirewallWorld,
+  { clusterId, addresses }: FirewallInputs,
   service: string,
 ): string | undefined {
   const place = addresses?.get(service);
@@ -67,18 +67,18 @@ function ownAddressOf(
 }
 
 /** Includes dead hosts, because their containers may still be running. */
-function membersOf({ hosts, facts }: FirewallWorld): readonly FirewallMember[] {
-  const said = new Map(facts('host').map(({ owner, value }) => [owner, value]));
+function membersOf({ hosts, facts }: FirewallInputs): readonly FirewallMember[] {
+  const declared = new Map(facts('host').map(({ owner, value }) => [owner, value]));
   return hosts
     .filter(({ liveness }) => liveness !== 'left')
     .toSorted((a, b) => compareText(a.id, b.id))
     .map(({ id, node, name, address }) => {
-      const all = [address ?? [], readHostFact(said.get(node))?.addresses ?? []].flat();
+      const all = [address ?? [], readHostFact(declared.get(node))?.addresses ?? []].flat();
       return { host: id, name, addresses: [...new Set(all)].toSorted(compareText) };
     });
 }
 
-function insideOf(world: FirewallWorld): DesiredInside {
+function insideOf(world: FirewallInputs): DesiredInside {
   const own = world.instances
     .filter(({ host }) => host === world.self)
     .map(({ serviceName, slot }) => [`${serviceName}-${slot}`, serviceName] as const)
@@ -104,13 +104,13 @@ function insideOf(world: FirewallWorld): DesiredInside {
  * Resolves the port settings for this host. Host settings override role settings, which override settings for all
  * hosts. If two roles conflict, the one that allows the port wins.
  */
-function hostPortsOf({ settings, hosts, self }: FirewallWorld): readonly DesiredHostPort[] {
+function hostPortsOf({ settings, hosts, self }: FirewallInputs): readonly DesiredHostPort[] {
   const roles = hosts.find(({ id }) => id === self)?.roles ?? [];
   const scopes = new Set(['all', `host ${self}`, ...roles.map((role) => `role ${role}`)]);
   const rankOf = ({ scope }: PortSetting): number =>
     ['all', 'role', 'host'].findIndex((kind) => scope.startsWith(kind));
-  const said = settings.ports.filter(({ scope }) => scopes.has(scope));
-  return [...Map.groupBy(said, portRangeText).values()].flatMap((all) => {
+  const declared = settings.ports.filter(({ scope }) => scopes.has(scope));
+  return [...Map.groupBy(declared, portRangeText).values()].flatMap((all) => {
     const rank = Math.max(...all.map(rankOf));
     const nearest = all.filter((one) => rankOf(one) === rank);
     const allowing = nearest.filter(({ from }) => from !== false);
@@ -120,7 +120,7 @@ function hostPortsOf({ settings, hosts, self }: FirewallWorld): readonly Desired
       lists.length === allowing.length && lists.length > 0
         ? [...new Set(lists.flat())]
         : allowing.length > 0;
-    const where = counting.map(({ scope }) => scopeWords(scope)).join(', ');
+    const where = counting.map(({ scope }) => formatScope(scope)).join(', ');
     const askedBy = `${from === false ? 'closed' : 'allowed'} for ${where}`;
     return counting
       .slice(0, 1)
@@ -128,7 +128,7 @@ function hostPortsOf({ settings, hosts, self }: FirewallWorld): readonly Desired
   });
 }
 
-function scopeWords(scope: string): string {
+function formatScope(scope: string): string {
   if (scope === 'all') return 'all hosts';
   return scope.startsWith('host ') ? 'this host' : scope;
 }

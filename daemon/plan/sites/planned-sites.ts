@@ -1,32 +1,32 @@
 /** Describes the sites in a plan for display, with one line for each that is added, removed or changed. Pure. */
 import { compareText } from '../../../crdt/codec.ts';
-import { fieldWords } from '../../../crdt/kinds/object.ts';
+import { fieldTitles } from '../../../crdt/kinds/object.ts';
 import { listed } from '../../../crdt/listed.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
 import { resolveSites } from '../../../crdt/sites/resolve.ts';
 import type { ResolvedSite } from '../../../crdt/sites/resolve.ts';
 import type { PlannedService } from '../planned-services.ts';
-import { changedFields } from '../version-words.ts';
+import { changedFields } from '../version-diff.ts';
 import { balancersOf } from './balancers.ts';
 
 export function plannedSites(
   before: PlanInputs | null,
   after: PlanInputs,
 ): readonly PlannedService[] {
-  const was = carried(before);
-  const is = carried(after);
+  const was = servedSites(before);
+  const is = servedSites(after);
   return [...new Set([...was.keys(), ...is.keys()])].toSorted(compareText).flatMap((name) => {
     const line = lineOf(was.get(name), is.get(name));
     return line === null ? [] : [{ name: `site ${name}`, ...line }];
   });
 }
 
-interface Carried extends ResolvedSite {
+interface ServedSite extends ResolvedSite {
   /** The names of the site's load balancer hosts. */
   readonly hosts: readonly string[];
 }
 
-function carried(inputs: PlanInputs | null): ReadonlyMap<string, Carried> {
+function servedSites(inputs: PlanInputs | null): ReadonlyMap<string, ServedSite> {
   if (inputs === null) return new Map();
   return new Map(
     resolveSites(inputs).map((one) => {
@@ -37,27 +37,27 @@ function carried(inputs: PlanInputs | null): ReadonlyMap<string, Carried> {
 }
 
 function lineOf(
-  was: Carried | undefined,
-  is: Carried | undefined,
+  was: ServedSite | undefined,
+  is: ServedSite | undefined,
 ): Omit<PlannedService, 'name'> | null {
   if (is === undefined) return { what: 'is removed', how: 'its service keeps running' };
   if (was === undefined)
-    return { what: `${targetOf(is)}, through ${hostWords(is.hosts)}`, how: tlsWords(is) };
+    return { what: `${targetOf(is)}, through ${formatHosts(is.hosts)}`, how: describeTls(is) };
   const fields = changedFields(was.site, is.site).filter(
     (field) => !['id', 'source', 'service', 'port', 'lb', 'aliases', 'allow'].includes(field),
   );
   const isMoved = was.hosts.join() !== is.hosts.join();
   const news = [
     ...(targetOf(was) === targetOf(is) ? [] : [targetOf(is)]),
-    ...(fields.length === 0 ? [] : [fieldWords('site', fields)]),
-    ...listNews('aliases', [was.site.aliases, is.site.aliases], 'none'),
-    ...listNews('allows', [was.site.allow, is.site.allow], 'everyone'),
-    ...(isMoved ? [`load balancers ${hostWords(was.hosts)} → ${hostWords(is.hosts)}`] : []),
+    ...(fields.length === 0 ? [] : [fieldTitles('site', fields)]),
+    ...describeListChange('aliases', [was.site.aliases, is.site.aliases], 'none'),
+    ...describeListChange('allows', [was.site.allow, is.site.allow], 'everyone'),
+    ...(isMoved ? [`load balancers ${formatHosts(was.hosts)} → ${formatHosts(is.hosts)}`] : []),
   ];
   if (news.length === 0) return null;
   const left = was.hosts.filter((host) => !is.hosts.includes(host));
   const how = [
-    ...(was.tls === is.tls ? [] : [tlsWords(is)]),
+    ...(was.tls === is.tls ? [] : [describeTls(is)]),
     left.length === 0
       ? 'without downtime'
       : `clients that DNS still sends to ${listed(left)} will get no response`,
@@ -65,7 +65,7 @@ function lineOf(
   return { what: news.join(', '), how: how.join('; ') };
 }
 
-function listNews(
+function describeListChange(
   title: string,
   lists: readonly (readonly string[] | undefined)[],
   none: string,
@@ -81,11 +81,11 @@ function targetOf({ site, port }: ResolvedSite): string {
   return port === null ? 'has no backend' : `routes to ${site.service}:${port.container}`;
 }
 
-function hostWords(names: readonly string[]): string {
+function formatHosts(names: readonly string[]): string {
   return names.length === 0 ? 'no host' : listed(names);
 }
 
-function tlsWords({ place, tls }: ResolvedSite): string {
+function describeTls({ place, tls }: ResolvedSite): string {
   if (place.kind === 'tcp') return 'plain TCP';
   if (tls === 'off') return 'plain HTTP';
   return tls === 'acme'

@@ -14,7 +14,7 @@ import { siteTimeoutMsDefault } from '../../../crdt/sites/site.ts';
 import type { DesiredView, RoutePort } from '../../../plugins/api.ts';
 import type { Candidate, DesiredPool, DesiredSite } from '../../../plugins/balancer-api.ts';
 import { isEligible } from '../eligibility.ts';
-import type { HostSurroundings } from '../host-surroundings.ts';
+import type { HostContext } from '../host-context.ts';
 import type { LiveInstance } from '../render-input.ts';
 import { siteRequests, withSiteRequests } from './site-requests.ts';
 import type { SiteRequests } from './site-requests.ts';
@@ -27,7 +27,7 @@ import { siteNames } from './site-names.ts';
 const plainPath = /^\/[\w./~?=&%:,+-]{0,200}$/;
 
 export function renderBalancer(
-  around: HostSurroundings,
+  around: HostContext,
 ): Partial<Pick<DesiredView, 'balancer' | 'siteNames' | 'balanced' | 'instances'>> {
   const { inputs, pointerHash } = around.committed;
   const { trust = [], adopted: paths = {} } = around.document.siteSettings ?? {};
@@ -74,12 +74,14 @@ export function desiredSite(one: ResolvedSite, pools: ReadonlySet<string>): Desi
 
 function poolsOf(
   sites: readonly ResolvedSite[],
-  around: HostSurroundings,
+  around: HostContext,
   requests: SiteRequests,
 ): readonly DesiredPool[] {
   const routes = new Map(around.view.routes.map((route) => [route.service, route]));
   const live = Map.groupBy(around.live, ({ service }) => service);
-  const said = new Map(around.facts('names').map(({ owner, value }) => [owner, readLeads(value)]));
+  const reported = new Map(
+    around.facts('names').map(({ owner, value }) => [owner, readLeads(value)]),
+  );
   const pools = new Map<string, DesiredPool>();
   for (const one of sites) {
     const { service, port } = one;
@@ -93,7 +95,7 @@ function poolsOf(
       const address = host.id === around.self ? around.view.advertise : host.address;
       if (address === null || address === '') return [];
       const serving = servingOn({ id: host.id, address }, route, { instances, self: around.self });
-      const leads = said.get(host.node)?.[key] ?? '';
+      const leads = reported.get(host.node)?.[key] ?? '';
       return [{ host: host.id, name: host.name, address, serving, leads }];
     });
     const plain = isExclusive ? null : checkOf(service, port, around.committed.inputs);
@@ -109,7 +111,7 @@ function poolsOf(
 function hostsOf(
   service: Service,
   instances: readonly LiveInstance[],
-  { committed, hosts }: HostSurroundings,
+  { committed, hosts }: HostContext,
 ): readonly HostView[] {
   const ids = new Set([
     ...committed.inputs.hosts.filter((host) => isEligible(service, host)).map(({ id }) => id),

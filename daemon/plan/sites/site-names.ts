@@ -8,11 +8,11 @@ import { domainsOf } from '../../../crdt/sites/resolve.ts';
 import type { ResolvedSite } from '../../../crdt/sites/resolve.ts';
 import { isAddressName, isWildcard } from '../../../crdt/sites/site-name.ts';
 import type { SiteName } from '../../../plugins/balancer-api.ts';
-import type { HostSurroundings } from '../host-surroundings.ts';
+import type { HostContext } from '../host-context.ts';
 
 export function siteNames(
   sites: readonly ResolvedSite[],
-  around: HostSurroundings,
+  around: HostContext,
 ): readonly SiteName[] {
   const hasProxy = around.document.siteSettings?.trust !== undefined;
   const addresses = new Map<string, string | null>();
@@ -32,7 +32,7 @@ export function siteNames(
  * Returns the address of the nearest load balancer: this host, or otherwise the live host that shares the most metadata
  * with it.
  */
-function nearest(role: string, { self, committed, hosts, view }: HostSurroundings): string | null {
+function nearest(role: string, { self, committed, hosts, view }: HostContext): string | null {
   const carriers = committed.inputs.hosts.filter(({ roles }) => roles.includes(role));
   const ids = new Set(carriers.map(({ id }) => id));
   if (ids.has(self)) return view.advertise === '' ? null : view.advertise;

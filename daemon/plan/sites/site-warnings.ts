@@ -4,7 +4,7 @@ import { formatDuration } from '../../../crdt/durations.ts';
 import { updateDefaults } from '../../../crdt/kinds/update.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import type { PlanHost, PlanInputs } from '../../../crdt/plan.ts';
-import { listenedFor, resolveSites } from '../../../crdt/sites/resolve.ts';
+import { listenPorts, resolveSites } from '../../../crdt/sites/resolve.ts';
 import type { ResolvedSite } from '../../../crdt/sites/resolve.ts';
 import { siteTimeoutMsDefault } from '../../../crdt/sites/site.ts';
 import { isEligible } from '../eligibility.ts';
@@ -16,7 +16,7 @@ export function siteWarnings(inputs: PlanInputs): readonly string[] {
     if (balancersOf(one, inputs.hosts).length === 0)
       return [`site ${site.name} is not served because no host has the role ${role}`];
     if (fault !== null) return [`site ${site.name} has no backend: ${fault}`];
-    return isStickyInVain(one, inputs.hosts)
+    return isStickyIneffective(one, inputs.hosts)
       ? [
           `site ${site.name} uses sticky sessions, which work per host, but a host runs several instances of ${site.service}: set \`count: { perHost: 1 }\` on the service`,
         ]
@@ -40,7 +40,7 @@ function shortDrain({ site, place, service }: ResolvedSite): readonly string[] {
   ];
 }
 
-function isStickyInVain({ site, service }: ResolvedSite, hosts: readonly PlanHost[]): boolean {
+function isStickyIneffective({ site, service }: ResolvedSite, hosts: readonly PlanHost[]): boolean {
   if (site.isSticky !== true || service === null) return false;
   const { perHost, perRole } = service.count;
   if (perHost !== undefined) return perHost.max > 1;
@@ -54,7 +54,7 @@ function isStickyInVain({ site, service }: ResolvedSite, hosts: readonly PlanHos
 export function portClashes(inputs: PlanInputs): readonly string[] {
   const wanted = new Map<string, { readonly port: number; readonly one: ResolvedSite }>();
   for (const one of resolveSites(inputs).toReversed())
-    for (const port of listenedFor(one)) wanted.set(`${port} ${one.role}`, { port, one });
+    for (const port of listenPorts(one)) wanted.set(`${port} ${one.role}`, { port, one });
   return [...wanted.values()].flatMap(({ port, one }) => {
     const balancers = balancersOf(one, inputs.hosts);
     return inputs.services.flatMap((service) => {

@@ -1,5 +1,5 @@
 /** Warns about hosts that did not respond, so that missing entries are not mistaken for a lack of activity. */
-import type { UnheardHost } from '../../operations/unheard-host.ts';
+import type { UnheardHost } from '../../operations/unreachable-host.ts';
 import { Sign } from '../parts/sign.tsx';
 
 export function Unheard({ hosts }: { readonly hosts: readonly UnheardHost[] }) {

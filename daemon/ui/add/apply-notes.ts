@@ -1,9 +1,9 @@
 /** Builds notes about effects of an apply on existing resources that the plan's steps do not show. */
 import type { ApplyAnswer } from '../../operations/desired/desired-answers.ts';
-import { apartGroups } from '../../operations/desired/apart-words.ts';
-import { unseenImageWords } from '../../operations/images/image-words.ts';
-import { replicationLines } from '../../operations/storage/replication-words.ts';
-import { settledWords } from '../../operations/storage/settled-words.ts';
+import { splitNetworkGroups } from '../../operations/desired/split-networks.ts';
+import { formatUnseenImage } from '../../operations/images/format-image-notes.ts';
+import { replicationLines } from '../../operations/storage/format-replication.ts';
+import { formatExistingStorage } from '../../operations/storage/format-existing-storage.ts';
 
 type Noted = Pick<
   ApplyAnswer,
@@ -36,13 +36,13 @@ export function notesOf({
         ? `${path} will no longer be used; its files are not deleted`
         : `${service} will use ${instead} instead; the files in ${path} are neither copied nor deleted`,
     ),
-    ...apartGroups(apart).map(
+    ...splitNetworkGroups(apart).map(
       ({ services, networks }) =>
         `${services} share ${networks} only while they run on the same host`,
     ),
-    ...settled.map(settledWords),
+    ...settled.map(formatExistingStorage),
     ...replicationLines(replication),
-    ...unseenImages.map(unseenImageWords),
+    ...unseenImages.map(formatUnseenImage),
     ...stopped.map((name) => `${name} is stopped and will remain stopped until you start it`),
     ...foreign.map(
       ({ object, source, fields }) =>

@@ -4,7 +4,11 @@
  */
 import { sha256 } from '@noble/hashes/sha2.js';
 import { bytesToHex } from '@noble/hashes/utils.js';
-import type { PackRefusal, ProjectFiles, Rights } from '../../../crdt/compose/project-files.ts';
+import type {
+  PackError,
+  ProjectFiles,
+  FilePermissions,
+} from '../../../crdt/compose/project-files.ts';
 import { decodeLeniently } from '../../../crdt/file/file-text.ts';
 import { Salting } from '../../compose/salt.ts';
 import type { ProjectSalt } from '../../compose/salt.ts';
@@ -26,7 +30,7 @@ export class BesideFiles implements ProjectFiles {
   /** Directories, such as './data', that the Compose file mounts but the user has not uploaded. */
   readonly missing = new Set<string>();
   readonly #files: ReadonlyMap<string, Uint8Array>;
-  readonly #known = new Map<string, { readonly hash: string } | PackRefusal>();
+  readonly #known = new Map<string, { readonly hash: string } | PackError>();
   readonly #salting = new Salting();
 
   constructor(files: readonly BesideFile[]) {
@@ -60,18 +64,18 @@ export class BesideFiles implements ProjectFiles {
     return 'missing';
   }
 
-  pack(path: string, rights?: Rights): { readonly hash: string } | PackRefusal {
+  pack(path: string, rights?: FilePermissions): { readonly hash: string } | PackError {
     const key = JSON.stringify([plain(path), rights]);
     const known = this.#known.get(key) ?? this.#pack(path, rights);
     this.#known.set(key, known);
     return known;
   }
 
-  packText(text: string, rights: Rights): { readonly hash: string } | PackRefusal {
+  packText(text: string, rights: FilePermissions): { readonly hash: string } | PackError {
     return this.#keep(tarOf([{ path: '', bytes: new TextEncoder().encode(text), rights }]));
   }
 
-  #pack(path: string, rights: Rights = {}): { readonly hash: string } | PackRefusal {
+  #pack(path: string, rights: FilePermissions = {}): { readonly hash: string } | PackError {
     const file = this.#files.get(plain(path));
     return this.#keep(
       tarOf(
@@ -82,7 +86,7 @@ export class BesideFiles implements ProjectFiles {
     );
   }
 
-  #keep(plain: Uint8Array): { readonly hash: string } | PackRefusal {
+  #keep(plain: Uint8Array): { readonly hash: string } | PackError {
     const { hash, archive } = this.#salting.named(plain, (bytes) => bytesToHex(sha256(bytes)));
     const others = [...this.packed].filter(([known]) => known !== hash);
     const sum = others.reduce((bytes, [, one]) => bytes + one.length, 0);

@@ -4,7 +4,7 @@
  */
 import { isComposeText } from '../../compose/compose-text.ts';
 import { readProject } from '../../compose/read-project.ts';
-import type { Bringer } from '../../compose/read-project.ts';
+import type { ComposeClient } from '../../compose/read-project.ts';
 import { call } from '../data/api.ts';
 import { BesideFiles } from './beside.ts';
 import type { BesideFile } from './beside.ts';
@@ -63,7 +63,7 @@ export async function bringFile(given: BroughtFile): Promise<Brought> {
   if (!isComposeText(text))
     return { params: { text, fileName, source: source || commandSource }, notes: [] };
   const files = new BesideFiles(given.beside);
-  const bringer: Bringer = {
+  const bringer: ComposeClient = {
     params: { ...given.choices },
     isApplied: true,
     files,

@@ -2,7 +2,7 @@
  * Parses text that the user pastes into the new-service form: a `docker run` command, some of its flags, or the
  * `environment` section of a Compose file.
  */
-import { shellWord } from '../../../crdt/compose/words.ts';
+import { shellWord } from '../../../crdt/compose/shell-words.ts';
 import { isDockerRun, plainName, programOf, readRuns } from './docker-run.ts';
 import type { Run } from './docker-run.ts';
 import type { FormField } from './form-file.ts';

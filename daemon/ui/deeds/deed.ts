@@ -4,7 +4,7 @@
  */
 import { signal } from '@preact/signals';
 import type { PlanAnswer } from '../../operations/edit-answers.ts';
-import type { ChangeAnswer } from '../../operations/services/change-answers.ts';
+import type { ChangeAnswer } from '../../operations/services/rollout-answers.ts';
 
 export interface Deed {
   /** The dialog title, such as 'Scale mail to 3'. */

@@ -2,7 +2,7 @@
  * Shows a service's rollout: the old and new versions, the status of each instance, why it is blocked, and a rollback
  * button.
  */
-import type { ChangeAnswer } from '../../operations/services/change-answers.ts';
+import type { ChangeAnswer } from '../../operations/services/rollout-answers.ts';
 import { consider } from '../deeds/deed.ts';
 import { Age } from '../parts/age.tsx';
 import { Badge } from '../parts/badge.tsx';

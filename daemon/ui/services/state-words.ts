@@ -1,6 +1,6 @@
 /** Formats short status summaries for one service and for a list of services. */
 import type { LiveService } from '../../live/topics.ts';
-import { runText, totalsText, workClass } from '../../operations/services/work-words.ts';
+import { runText, totalsText, workClass } from '../../operations/services/health-classes.ts';
 import { progressMark } from './progress-words.ts';
 
 type Counted = Pick<LiveService, 'condition' | 'desired' | 'running' | 'healthy'>;

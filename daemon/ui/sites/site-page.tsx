@@ -1,7 +1,7 @@
 /** The page of one site, with its load balancers, request counts, certificates and DNS records. */
 import { useComputed } from '@preact/signals';
-import { certificateWords } from '../../operations/sites/certificate-words.ts';
-import { dnsWords } from '../../operations/sites/dns-words.ts';
+import { formatCertificateStatus } from '../../operations/sites/format-certificate.ts';
+import { formatDnsStatus } from '../../operations/sites/format-dns.ts';
 import type { CertificateRow, SiteDetails } from '../../operations/sites/site-answers.ts';
 import { useAnswer } from '../data/answer.ts';
 import { nowMs } from '../data/clock.ts';
@@ -130,7 +130,7 @@ function Names({ site: { certificates, names }, tone }: PartProps) {
                   tone={one.isRight ? tone('valid') : 'warn'}
                   label={one.isRight ? 'OK' : 'Check DNS'}
                 />,
-                dnsWords(one),
+                formatDnsStatus(one),
               ]}
             />
           ))}
@@ -144,7 +144,7 @@ function Names({ site: { certificates, names }, tone }: PartProps) {
               cells={[
                 <b>{row.name}</b>,
                 <Badge tone={tone(row.state)} label={statusLabel(row.state)} />,
-                <Words text={capitalize(certificateWords(row, nowMs.value))} />,
+                <Words text={capitalize(formatCertificateStatus(row, nowMs.value))} />,
                 row.kind === 'acme' && row.state !== 'valid' && (
                   <RightButton onClick={() => renew(row)}>Request now</RightButton>
                 ),

@@ -1,8 +1,8 @@
 /** Manages the /etc/fstab entries for pools and storage paths, so that they are mounted at boot without the daemon. */
 import { existsSync } from 'node:fs';
 import { realpath } from 'node:fs/promises';
-import { readText } from '../../shared/kept-file.ts';
-import { isThere, oneAtATime, writeFileAtomic } from '../files.ts';
+import { readText } from '../../shared/atomic-file.ts';
+import { exists, oneAtATime, writeFileAtomic } from '../files.ts';
 import { run } from './commands.ts';
 
 interface FstabEntry {
@@ -19,7 +19,7 @@ const marker = 'x-trellis';
  */
 const bootOptions = `nofail,x-systemd.before=local-fs.target,${marker}`;
 
-const inTurn = oneAtATime();
+const serialized = oneAtATime();
 
 /** Returns the path of fstab. Tests that run several hosts in one process override it. */
 function fstabPath(): string {
@@ -28,8 +28,8 @@ function fstabPath(): string {
 
 /** Sets the fstab entry for a mount point, or removes it if `entry` is null. Other lines are unchanged. */
 export async function setFstabEntry(point: string, entry: FstabEntry | null): Promise<void> {
-  await inTurn(async () => {
-    const file = (await isThere(fstabPath())) ? await realpath(fstabPath()) : fstabPath();
+  await serialized(async () => {
+    const file = (await exists(fstabPath())) ? await realpath(fstabPath()) : fstabPath();
     const before = (await readText(file)) ?? '';
     const after = withFstabEntry(before, point, entry);
     if (after === before) return;

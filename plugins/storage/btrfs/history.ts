@@ -1,7 +1,7 @@
 /** Tracks this host's snapshots of one storage, and deletes them when they expire. */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { StorageParts } from '../replicator.ts';
-import { roomAt } from '../room.ts';
+import { diskSpaceAt } from '../disk-space.ts';
 import { retain, sortSnapshots } from './snapshots.ts';
 import type { KeepReason, Snapshot } from './snapshots.ts';
 import type { Subvolumes } from './subvolumes.ts';
@@ -92,7 +92,7 @@ export class History {
   async evictIfFull(): Promise<void> {
     const { context, standing } = this.#parts;
     if (context.clock.monotonicMs() < this.#evictedMs + evictionIntervalMs) return;
-    const { freeBytes, floorBytes } = await roomAt(this.#subvolumes.directory);
+    const { freeBytes, floorBytes } = await diskSpaceAt(this.#subvolumes.directory);
     if (freeBytes >= 2 * floorBytes) return;
     const inUse = this.#inUse();
     const oldest = this.#all.find(({ name, kind }) => kind !== 'manual' && !inUse.includes(name));

@@ -1,7 +1,7 @@
 /** Detects when a service that uses a storage gets a different image, which triggers a snapshot. */
 import { join } from 'node:path';
 import type { DesiredInstance } from '../../api.ts';
-import { keepFile, readText } from '../../shared/kept-file.ts';
+import { writeIfChanged, readText } from '../../shared/atomic-file.ts';
 import { workDirectory } from '../files.ts';
 
 export class ImageRecord {
@@ -25,7 +25,7 @@ export class ImageRecord {
     const added = lines.filter((line) => !before.includes(line));
     if (added.length === 0) return false;
     this.#known = lines;
-    await keepFile(this.#file, lines.join('\n'), 0o600);
+    await writeIfChanged(this.#file, lines.join('\n'), 0o600);
     const services = new Set(before.map((line) => line.split(' ')[0]));
     return added.some((line) => services.has(line.split(' ')[0]));
   }

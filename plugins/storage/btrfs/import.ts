@@ -1,9 +1,9 @@
 /** Copies between a plain directory and a subvolume, and verifies the result. */
 import { join } from 'node:path';
-import { sizeOf } from '../../shared/sizes.ts';
+import { formatBytes } from '../../shared/sizes.ts';
 import { bytesIn } from '../files.ts';
 import type { StorageParts } from '../replicator.ts';
-import { withinRoom } from '../room.ts';
+import { whileSpaceLasts } from '../disk-space.ts';
 import { localOptions } from '../rsync/copy.ts';
 import { isSubvolume, noTimeoutMs, run, syncFileSystem } from './commands.ts';
 import type { Subvolumes } from './subvolumes.ts';
@@ -36,9 +36,9 @@ export async function prepareImport(source: string, subvolumes: Subvolumes): Pro
 }
 
 /** Makes a first pass while services are still writing, which shortens their downtime. */
-export async function copyRoughly(parts: Parts, source: string, target: string): Promise<void> {
-  parts.standing.progress = `copying ${sizeOf(await bytesIn(source))} of files`;
-  await withinRoom(target, parts.stopped, (signal) =>
+export async function copyFirstPass(parts: Parts, source: string, target: string): Promise<void> {
+  parts.standing.progress = `copying ${formatBytes(await bytesIn(source))} of files`;
+  await whileSpaceLasts(target, parts.stopped, (signal) =>
     run(['sh', '-c', tolerateChanges, 'sh', ...rsyncArguments(source, target)], {
       signal,
       timeoutMs: noTimeoutMs,
@@ -50,7 +50,7 @@ export async function copyRoughly(parts: Parts, source: string, target: string):
 export async function copyVerified(parts: Parts, source: string, target: string): Promise<void> {
   const { standing, stopped } = parts;
   const rsync = (options: readonly string[]): Promise<string> =>
-    withinRoom(target, stopped, (signal) =>
+    whileSpaceLasts(target, stopped, (signal) =>
       run(['rsync', ...options, ...rsyncArguments(source, target)], {
         signal,
         timeoutMs: noTimeoutMs,

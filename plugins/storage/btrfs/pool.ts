@@ -9,10 +9,10 @@
  */
 import { mkdir, readFile, readdir, rename, rm, rmdir, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { sizeOf } from '../../shared/sizes.ts';
+import { formatBytes } from '../../shared/sizes.ts';
 import { Disks, mountAt } from '../disks.ts';
-import { isThere, oneAtATime } from '../files.ts';
-import { NoRoomError, roomAt } from '../room.ts';
+import { exists, oneAtATime } from '../files.ts';
+import { NoRoomError, diskSpaceAt } from '../disk-space.ts';
 import { run, runScript } from './commands.ts';
 import { setFstabEntry } from './fstab.ts';
 
@@ -38,7 +38,7 @@ export class Pool {
   readonly mountPoint: string;
   readonly #directory: string;
   readonly #image: string;
-  readonly #inTurn = oneAtATime();
+  readonly #serialized = oneAtATime();
   /** The pool's loop device, or null until this process has opened the pool. */
   #device: string | null = null;
   /** The pool's directory in /sys/fs/btrfs, or null if sysfs is not available. */
@@ -76,26 +76,26 @@ export class Pool {
 
   /** Returns why the pool cannot be created, or null if it exists or can be. */
   async problem(): Promise<string | null> {
-    if (await isThere(this.#image)) return null;
-    if (!(await isThere('/dev/loop-control'))) return 'the kernel has no loop devices';
+    if (await exists(this.#image)) return null;
+    if (!(await exists('/dev/loop-control'))) return 'the kernel has no loop devices';
     const available = await availableOn(dirname(this.#directory));
     if (available >= imageBytesMin) return null;
-    return `a pool needs ${sizeOf(imageBytesMin)} in ${dirname(this.#directory)}, and ${sizeOf(available)} is available`;
+    return `a pool needs ${formatBytes(imageBytesMin)} in ${dirname(this.#directory)}, and ${formatBytes(available)} is available`;
   }
 
   /** Whether the pool's image was deleted. An unmounted disk is detected earlier, when the storage path is checked. */
   async isMissing(): Promise<boolean> {
-    return !(await isThere(this.#image));
+    return !(await exists(this.#image));
   }
 
   /** Mounts the pool if necessary. */
   async open(): Promise<void> {
-    await this.#inTurn(() => this.#mount());
+    await this.#serialized(() => this.#mount());
   }
 
   /** Creates a storage's directory in the pool, and the pool itself if necessary. */
   async add(directory: string): Promise<void> {
-    await this.#inTurn(async () => {
+    await this.#serialized(async () => {
       if (await this.isMissing()) await this.#create();
       await this.#mount();
       await mkdir(join(directory, 'snapshots'), { recursive: true, mode: 0o700 });
@@ -105,7 +105,7 @@ export class Pool {
 
   /** Deletes the pool if it contains no storage. */
   async removeIfEmpty(): Promise<void> {
-    await this.#inTurn(async () => {
+    await this.#serialized(async () => {
       if (!(await this.isMissing())) {
         await this.#mount();
         if ((await readdir(this.mountPoint)).length > 0) return;
@@ -115,37 +115,37 @@ export class Pool {
       if ((await mountAt(this.mountPoint)) !== null) await run(['umount', '-l', this.mountPoint]);
       await rm(this.#image, { force: true });
       for (const directory of [this.mountPoint, this.#directory])
-        if (await isThere(directory)) await rmdir(directory);
+        if (await exists(directory)) await rmdir(directory);
     });
   }
 
   /** Grows the pool for `bytes` of new data. If the disk is too small, rejects with NoRoomError without growing it. */
   async reserve(bytes: number): Promise<void> {
-    const { freeBytes, floorBytes } = await roomAt(this.mountPoint);
+    const { freeBytes, floorBytes } = await diskSpaceAt(this.mountPoint);
     const available = Math.max(0, freeBytes - floorBytes) + (await availableOn(this.#directory));
     if (available < bytes)
       throw new NoRoomError(
-        `the data needs ${sizeOf(bytes)} in the pool ${this.#directory}, and ${sizeOf(available)} is available on that disk`,
+        `the data needs ${formatBytes(bytes)} in the pool ${this.#directory}, and ${formatBytes(available)} is available on that disk`,
       );
     await this.maintain(bytes);
   }
 
   /** Grows the pool, as far as its disk allows, until it has its headroom plus `extraBytes` free. */
   async maintain(extraBytes = 0): Promise<void> {
-    await this.#inTurn(async () => {
+    await this.#serialized(async () => {
       const device = this.#device;
       if (device === null) return;
       const { size, blocks } = await stat(this.#image);
       // Reallocate the image, because `fstrim` punches holes in it.
       if (blocks * 512 < size - growthBytesMin)
         await run(['fallocate', '-l', `${size}`, this.#image]);
-      const room = await roomAt(this.mountPoint);
-      const freeBytes = room.freeBytes - (await this.#cachedBytes());
-      const usedBytes = room.totalBytes - freeBytes;
+      const space = await diskSpaceAt(this.mountPoint);
+      const freeBytes = space.freeBytes - (await this.#cachedBytes());
+      const usedBytes = space.totalBytes - freeBytes;
       // Growing takes time, so after a burst of writes, reserve space for several more of the same size.
       const burstBytes = 4 * Math.max(0, usedBytes - this.#usedBytes);
       this.#usedBytes = usedBytes;
-      const disk = await roomAt(this.#directory);
+      const disk = await diskSpaceAt(this.#directory);
       const least = Math.min(headroomBytes, disk.totalBytes * headroomShareMax);
       const wanted = Math.max(least, usedBytes / 4, burstBytes);
       if (freeBytes - extraBytes >= wanted * 0.8) return;
@@ -216,13 +216,13 @@ export class Pool {
 
 async function sysfsOf(device: string): Promise<string | null> {
   const root = '/sys/fs/btrfs';
-  for (const name of (await isThere(root)) ? await readdir(root) : [])
-    if (await isThere(join(root, name, 'devices', basename(device)))) return join(root, name);
+  for (const name of (await exists(root)) ? await readdir(root) : [])
+    if (await exists(join(root, name, 'devices', basename(device)))) return join(root, name);
   return null;
 }
 
 /** Returns how many bytes a pool may take from the file system that contains `path`. */
 async function availableOn(path: string): Promise<number> {
-  const { freeBytes, floorBytes } = await roomAt(path);
+  const { freeBytes, floorBytes } = await diskSpaceAt(path);
   return Math.max(0, freeBytes - floorBytes);
 }

@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { reasonOf } from '../../shared/reason.ts';
 import { CopyError } from '../copy-error.ts';
 import { bytesIn } from '../files.ts';
-import { Recognition } from '../recognition.ts';
+import { DirectoryIdentity } from '../directory-identity.ts';
 import type { IncomingRequest, StorageParts } from '../replicator.ts';
-import { intervalMsOf } from '../standing.ts';
+import { intervalMsOf } from '../storage-status.ts';
 import { jsonPart } from '../wire.ts';
 import { snapshot } from './commands.ts';
 import type { History } from './history.ts';
@@ -27,7 +27,7 @@ const measureShare = 0.005;
 const measureIntervalMsMin = 5_000;
 
 export class SnapshotPrimary {
-  readonly recognition: Recognition;
+  readonly recognition: DirectoryIdentity;
   readonly #parts: StorageParts;
   readonly #subvolumes: Subvolumes;
   readonly #history: History;
@@ -45,7 +45,7 @@ export class SnapshotPrimary {
     this.#parts = parts;
     this.#subvolumes = subvolumes;
     this.#history = history;
-    this.recognition = new Recognition(parts, subvolumes.live);
+    this.recognition = new DirectoryIdentity(parts, subvolumes.live);
   }
 
   /**

@@ -1,9 +1,9 @@
 /** Implements replication with btrfs snapshots: promotion and demotion, and the operator's snapshot commands. */
 import { lstat, realpath } from 'node:fs/promises';
-import type { Recognition } from '../recognition.ts';
+import type { DirectoryIdentity } from '../directory-identity.ts';
 import type { IncomingRequest, Replicator, StorageParts } from '../replicator.ts';
 import { rootsOf } from '../roots.ts';
-import type { Active } from '../standing.ts';
+import type { Active } from '../storage-status.ts';
 import { promoted, type StorageState } from '../state.ts';
 import { deleteSubvolumes } from './commands.ts';
 import { History } from './history.ts';
@@ -46,7 +46,7 @@ export class SnapshotReplicator implements Replicator {
     return opened;
   }
 
-  get recognition(): Recognition {
+  get recognition(): DirectoryIdentity {
     return this.#primary.recognition;
   }
 

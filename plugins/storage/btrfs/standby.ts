@@ -2,12 +2,12 @@
  * Snapshot replication on a standby: receives the primary's next snapshot, which becomes the replica once it is on
  * disk.
  */
-import { sizeOf } from '../../shared/sizes.ts';
+import { formatBytes } from '../../shared/sizes.ts';
 import { CopyError } from '../copy-error.ts';
-import { limited } from '../limited.ts';
+import { withTimeouts } from '../stream-timeouts.ts';
 import type { StorageParts } from '../replicator.ts';
-import { withinRoom } from '../room.ts';
-import type { Active } from '../standing.ts';
+import { whileSpaceLasts } from '../disk-space.ts';
+import type { Active } from '../storage-status.ts';
 import { copied } from '../state.ts';
 import { jsonPart, readAnswer, readEnd, readPart, type SnapshotOffer } from '../wire.ts';
 import { isSubvolume, syncFileSystem } from './commands.ts';
@@ -44,7 +44,7 @@ export class SnapshotStandby {
     const { id, role, epoch, version } = standing.state;
     const have = role === 'copy' && epoch === active.epoch ? version : 0;
     const request = { id, epoch: active.epoch, isSnapshot: true, isLast, have, args: [] };
-    const stream = limited(await ports.open(active.host, signal), undefined, signal);
+    const stream = withTimeouts(await ports.open(active.host, signal), undefined, signal);
     try {
       const messages = stream.messages[Symbol.asyncIterator]();
       this.isWaiting = !isLast;
@@ -89,7 +89,9 @@ export class SnapshotStandby {
     if (parent === null) await this.#subvolumes.reserve(standing.newestBytes);
     const into = await this.#subvolumes.begin(name);
     try {
-      await withinRoom(into, stop, (signal) => receiveSnapshot({ into, pipes, signal }, chunks));
+      await whileSpaceLasts(into, stop, (signal) =>
+        receiveSnapshot({ into, pipes, signal }, chunks),
+      );
       if (!(await isSubvolume(`${into}/files`)))
         throw new CopyError('STORAGE_COPY_FAILED', 'the stream contained no snapshot');
       await syncFileSystem(into);
@@ -136,7 +138,7 @@ export class SnapshotStandby {
       const part = await nextPart(messages);
       if (part.kind === 'json') {
         if (readEnd(part.value)?.exit === 0) return;
-        throw refusalOf(part.value);
+        throw toCopyError(part.value);
       }
       bytes += part.bytes.length;
       if (this.#nowMs() - startedMs > progressAfterMs) {
@@ -144,8 +146,8 @@ export class SnapshotStandby {
         standing.fault = null;
         standing.progress =
           parent === null
-            ? `initial copy: ${sizeOf(bytes)} of about ${sizeOf(standing.newestBytes)}`
-            : `catching up: ${sizeOf(bytes)} received`;
+            ? `initial copy: ${formatBytes(bytes)} of about ${formatBytes(standing.newestBytes)}`
+            : `catching up: ${formatBytes(bytes)} received`;
       }
       yield part.bytes;
     }
@@ -161,7 +163,7 @@ async function readOffer(messages: AsyncIterator<Uint8Array>): Promise<SnapshotO
   const part = await nextPart(messages);
   const value = part.kind === 'json' ? part.value : null;
   const answer = readAnswer(value);
-  if (answer?.isOk !== true) throw refusalOf(value);
+  if (answer?.isOk !== true) throw toCopyError(value);
   return answer.snapshot;
 }
 
@@ -178,7 +180,7 @@ async function nextPart(
   }
 }
 
-function refusalOf(value: unknown): CopyError {
+function toCopyError(value: unknown): CopyError {
   const answer = readAnswer(value);
   return answer?.isOk === false
     ? new CopyError(answer.code, answer.why)

@@ -13,10 +13,10 @@ import { createHash } from 'node:crypto';
 import { mkdir, readdir, readlink, rename, rm, stat, symlink } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { runTool } from '../../shared/tools.ts';
-import { Asides } from '../asides.ts';
+import { Quarantine } from '../quarantine.ts';
 import { mountAt } from '../disks.ts';
-import { hasEntries, isThere, removeIfEmpty, workDirectory } from '../files.ts';
-import { assertRoom } from '../room.ts';
+import { hasEntries, exists, removeIfEmpty, workDirectory } from '../files.ts';
+import { assertFreeSpace } from '../disk-space.ts';
 import { deleteSubvolumes, isSubvolume, run, snapshot, snapshotsDiffer } from './commands.ts';
 import { setFstabEntry } from './fstab.ts';
 import { Pool } from './pool.ts';
@@ -34,7 +34,7 @@ export class Subvolumes {
   readonly imported: string;
   /** The pool that contains the subvolumes, or null on a btrfs partition. */
   readonly pool: Pool | null;
-  readonly #asides: Asides;
+  readonly #asides: Quarantine;
 
   private constructor(path: string, directory: string) {
     this.path = path;
@@ -43,7 +43,7 @@ export class Subvolumes {
     this.next = join(directory, 'next');
     this.imported = join(directory, 'import');
     this.pool = Pool.holding(directory);
-    this.#asides = new Asides(workDirectory(path));
+    this.#asides = new Quarantine(workDirectory(path));
   }
 
   /** Returns a path's subvolumes, or null if it does not use snapshots on this host. */
@@ -175,7 +175,7 @@ export class Subvolumes {
 
   /** Rejects with NoRoomError if `bytes` of new data do not fit. */
   async reserve(bytes: number): Promise<void> {
-    await (this.pool === null ? assertRoom(this.directory, bytes) : this.pool.reserve(bytes));
+    await (this.pool === null ? assertFreeSpace(this.directory, bytes) : this.pool.reserve(bytes));
   }
 
   /** Lists the complete snapshots, in no particular order. */
@@ -214,7 +214,7 @@ export class Subvolumes {
    */
   async release(): Promise<void> {
     if ((await this.pool?.isMissing()) === false) await this.pool?.open();
-    if (await isThere(this.#snapshots)) {
+    if (await exists(this.#snapshots)) {
       for (const { name, kind, label, epoch, version } of await this.list())
         if (kind === 'manual')
           await this.setAside(this.filesOf(name), `snapshot-${label || `${epoch}-${version}`}`);

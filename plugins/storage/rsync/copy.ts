@@ -8,7 +8,7 @@ import type { Duplex } from 'node:stream';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { CopyError } from '../copy-error.ts';
-import { limited } from '../limited.ts';
+import { withTimeouts } from '../stream-timeouts.ts';
 import type { StorageStream } from '../ports.ts';
 import {
   bytesPart,
@@ -70,7 +70,7 @@ const partialExit = 23;
  * Whether another pass may fix this rsync error. A file that shrinks while it is read causes one, but an unreadable
  * file that is not being written to would fail again.
  */
-export function isPassing(exit: number, isWrittenTo: boolean): boolean {
+export function isRetryable(exit: number, isWrittenTo: boolean): boolean {
   return exit === vanishedExit || (exit === partialExit && isWrittenTo);
 }
 
@@ -109,15 +109,15 @@ export async function pull(options: {
     },
   );
   const ended = exitOf(child);
-  const errors = textOf(child.stderr);
+  const errors = collectText(child.stderr);
   try {
-    return await talk(child, ended, options);
+    return await runTransfer(child, ended, options);
   } catch (error) {
     child.kill('SIGKILL');
-    const said = errors();
-    throw error instanceof CopyError || said === ''
+    const stderr = errors();
+    throw error instanceof CopyError || stderr === ''
       ? error
-      : new CopyError('STORAGE_COPY_FAILED', said);
+      : new CopyError('STORAGE_COPY_FAILED', stderr);
   } finally {
     await ended;
     // Closing the pipes makes the relay's processes exit.
@@ -125,7 +125,7 @@ export async function pull(options: {
   }
 }
 
-async function talk(
+async function runTransfer(
   child: ChildProcess,
   ended: Promise<number>,
   options: Parameters<typeof pull>[0],
@@ -133,11 +133,11 @@ async function talk(
   const [incoming, outgoing] = [child.stdio[relayIn], child.stdio[relayOut]] as [Duplex, Duplex];
   const chunks = outgoing[Symbol.asyncIterator]() as AsyncIterator<Buffer>;
   const { args, rest } = await readArgs(chunks);
-  const stream = limited(await options.open());
+  const stream = withTimeouts(await options.open());
   // Stop waiting for the other host if the local rsync fails.
   void ended.then((exit) => {
     // These exit codes mean that the pass completed, and the primary's final message has the details.
-    if (![0, vanishedExit, partialExit].includes(exit)) stream.abort(endOfRsync(exit));
+    if (![0, vanishedExit, partialExit].includes(exit)) stream.abort(describeRsyncExit(exit));
   });
   try {
     await stream.send(jsonPart({ v: 1, ...options.request, args }));
@@ -148,8 +148,8 @@ async function talk(
     const end = await receive(stream, incoming, options.onBegin);
     incoming.end();
     const exit = await ended;
-    if (isPassing(exit, end.version === null)) return { ...end, version: null };
-    if (exit !== 0) throw new CopyError('STORAGE_COPY_FAILED', endOfRsync(exit));
+    if (isRetryable(exit, end.version === null)) return { ...end, version: null };
+    if (exit !== 0) throw new CopyError('STORAGE_COPY_FAILED', describeRsyncExit(exit));
     return end;
   } finally {
     stream.abort('the transfer finished');
@@ -180,7 +180,7 @@ async function receive(
       const end = readEnd(part.value);
       if (end === null)
         throw new CopyError('STORAGE_COPY_FAILED', 'the primary sent an invalid final message');
-      if (isPassing(end.exit, end.version === null)) return { ...end, version: null };
+      if (isRetryable(end.exit, end.version === null)) return { ...end, version: null };
       if (end.exit !== 0) throw new CopyError('STORAGE_COPY_FAILED', end.why);
       return end;
     }
@@ -209,7 +209,7 @@ export async function serve(
     env: { PATH: process.env['PATH'] ?? '', LC_ALL: 'C' },
   });
   const ended = exitOf(child);
-  const errors = textOf(child.stderr);
+  const errors = collectText(child.stderr);
   const [input, output] = [child.stdin, child.stdout];
   input.on('error', () => undefined);
   const fed = feed(messages, input);
@@ -217,7 +217,7 @@ export async function serve(
   fed.catch(() => child.kill('SIGKILL'));
   for await (const chunk of output) await stream.send(bytesPart(chunk as Buffer));
   const exit = await ended;
-  return { exit, why: exit === 0 ? '' : errors() || endOfRsync(exit) };
+  return { exit, why: exit === 0 ? '' : errors() || describeRsyncExit(exit) };
 }
 
 async function feed(
@@ -275,7 +275,7 @@ function exitOf(child: ChildProcess): Promise<number> {
   });
 }
 
-function textOf(stream: NodeJS.ReadableStream | null): () => string {
+function collectText(stream: NodeJS.ReadableStream | null): () => string {
   let text = '';
   stream?.on('data', (chunk: Buffer) => {
     if (text.length < errorCharsMax) text += chunk.toString();
@@ -284,7 +284,7 @@ function textOf(stream: NodeJS.ReadableStream | null): () => string {
 }
 
 /** Describes an rsync exit code. 127 is the shell's code for "command not found". */
-export function endOfRsync(exit: number | null): string {
+export function describeRsyncExit(exit: number | null): string {
   return exit === 127
     ? 'rsync is not installed on one of the hosts; run `trellis doctor` there for install instructions'
     : `rsync exited with code ${exit}`;

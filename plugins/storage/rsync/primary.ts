@@ -1,13 +1,13 @@
 /** Replication with rsync on the primary: scans the files for changes, and lets standbys copy them. */
 import { join } from 'node:path';
 import { reasonOf } from '../../shared/reason.ts';
-import { sizeOf } from '../../shared/sizes.ts';
+import { formatBytes } from '../../shared/sizes.ts';
 import { CopyError } from '../copy-error.ts';
 import type { Layout } from '../layout.ts';
 import type { StorageStream } from '../ports.ts';
-import { Recognition } from '../recognition.ts';
+import { DirectoryIdentity } from '../directory-identity.ts';
 import type { IncomingRequest, StorageParts } from '../replicator.ts';
-import type { Standing } from '../standing.ts';
+import type { StorageStatus } from '../storage-status.ts';
 import { jsonPart, type CopyRequest } from '../wire.ts';
 import { serve } from './copy.ts';
 import { Flush } from './flush.ts';
@@ -21,10 +21,10 @@ const busyBytesMin = 64_000_000;
 
 export class RsyncPrimary {
   readonly staging: StagingCopy;
-  readonly recognition: Recognition;
+  readonly recognition: DirectoryIdentity;
   readonly #parts: StorageParts;
   readonly #layout: Layout;
-  readonly #standing: Standing;
+  readonly #standing: StorageStatus;
   readonly #flush: Flush;
   #busy: Scan['busy'] = { bytes: 0, largest: '', largestBytes: 0 };
   #busyBytesMax = busyBytesMax;
@@ -35,7 +35,7 @@ export class RsyncPrimary {
     this.#layout = layout;
     this.#standing = standing;
     this.#flush = new Flush(layout.path);
-    this.recognition = new Recognition(parts, layout.path);
+    this.recognition = new DirectoryIdentity(parts, layout.path);
     this.staging = new StagingCopy({
       from: layout.path,
       to: layout.snapshot,
@@ -98,10 +98,10 @@ export class RsyncPrimary {
   #assertSmallEnough(): void {
     const { bytes, largest, largestBytes } = this.#busy;
     if (bytes <= this.#busyBytesMax) return;
-    const file = `${join(this.#layout.path, largest)} (${sizeOf(largestBytes)})`;
+    const file = `${join(this.#layout.path, largest)} (${formatBytes(largestBytes)})`;
     throw new CopyError(
       'STORAGE_COPY_FAILED',
-      `${file} keeps changing, and rsync can replicate at most ${sizeOf(this.#busyBytesMax)} of such files; run \`trellis storage convert ${this.#standing.desired.name}\``,
+      `${file} keeps changing, and rsync can replicate at most ${formatBytes(this.#busyBytesMax)} of such files; run \`trellis storage convert ${this.#standing.desired.name}\``,
     );
   }
 

@@ -5,9 +5,9 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { reasonOf } from '../../shared/reason.ts';
-import type { Recognition } from '../recognition.ts';
+import type { DirectoryIdentity } from '../directory-identity.ts';
 import type { IncomingRequest, Replicator, StorageParts } from '../replicator.ts';
-import { intervalMsOf, type Active } from '../standing.ts';
+import { intervalMsOf, type Active } from '../storage-status.ts';
 import { RsyncPrimary } from './primary.ts';
 import { scanAtRest } from './scan.ts';
 import { RsyncStandby } from './standby.ts';
@@ -32,7 +32,7 @@ export class RsyncReplicator implements Replicator {
     this.#standby = new RsyncStandby(parts);
   }
 
-  get recognition(): Recognition {
+  get recognition(): DirectoryIdentity {
     return this.#primary.recognition;
   }
 

@@ -94,7 +94,7 @@ export async function scanFlushed(
  * Resets the timestamps of files that changed during a copy, so that the next pass copies them again. They may have
  * been read half-written, with a timestamp that would not reveal it.
  */
-export async function distrust(root: string, changedSinceMs: number): Promise<void> {
+export async function invalidateRecentFiles(root: string, changedSinceMs: number): Promise<void> {
   const late = new Map<bigint, { readonly path: Buffer; linksElsewhere: bigint }>();
   await walk(root, (path, found) => {
     if (!found.isFile() || found.mtimeNs / 1_000_000n < changedSinceMs) return;
@@ -112,11 +112,11 @@ export async function distrust(root: string, changedSinceMs: number): Promise<vo
  * Visits all entries, skipping directories that have disappeared, and returns their count. Names are bytes, because
  * they may not be valid text.
  */
-async function walk(root: string, look: (path: Buffer, found: Entry) => void): Promise<number> {
+async function walk(root: string, visit: (path: Buffer, found: Entry) => void): Promise<number> {
   const directories: Buffer[] = [Buffer.alloc(0)];
   let entries = 0;
   const top = await lstatOrNull(Buffer.from(root));
-  if (top !== null) look(Buffer.alloc(0), top);
+  if (top !== null) visit(Buffer.alloc(0), top);
   for (let directory = directories.pop(); directory !== undefined; directory = directories.pop()) {
     const names = (await namesIn(inside(root, directory))).toSorted((a, b) => a.compare(b));
     entries += names.length;
@@ -132,7 +132,7 @@ async function walk(root: string, look: (path: Buffer, found: Entry) => void): P
         if (found === null) continue;
         const path = paths[index] ?? Buffer.alloc(0);
         if (found.isDirectory()) directories.push(path);
-        look(path, found);
+        visit(path, found);
       }
     }
   }

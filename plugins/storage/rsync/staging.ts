@@ -8,9 +8,9 @@ import { mkdir, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { CopyError } from '../copy-error.ts';
-import { assertRoom, NoRoomError, withinRoom } from '../room.ts';
-import { isPassing, localOptions } from './copy.ts';
-import { distrust } from './scan.ts';
+import { assertFreeSpace, NoRoomError, whileSpaceLasts } from '../disk-space.ts';
+import { isRetryable, localOptions } from './copy.ts';
+import { invalidateRecentFiles } from './scan.ts';
 
 /** The initial limit for pausing services. It doubles after a pause turns out to be too short, as on a busy host. */
 const pauseMsMin = 500;
@@ -100,12 +100,12 @@ export class StagingCopy {
     // Discard a copy left by an earlier process, which may have stopped in the middle of a pass.
     if (!this.#isTrusted) {
       await rm(to, { recursive: true, force: true });
-      await assertRoom(dirname(to), this.#options.bytes());
+      await assertFreeSpace(dirname(to), this.#options.bytes());
     }
     await mkdir(to, { recursive: true, mode: 0o700 });
     this.#isTrusted = true;
     try {
-      await withinRoom(to, this.#stop.signal, (signal) => this.#copy(signal));
+      await whileSpaceLasts(to, this.#stop.signal, (signal) => this.#copy(signal));
     } catch (error) {
       // Free the space, which the services need more than a partial copy does.
       if (error instanceof NoRoomError) await this.#remove();
@@ -122,8 +122,8 @@ export class StagingCopy {
     const { to, monotonicMs } = this.#options;
     const openedWallMs = await this.#options.flush();
     const exit = await this.#pass(openPassMsMax, signal);
-    await distrust(to, openedWallMs - stampMsMax);
-    if (exit !== 0 && !isPassing(exit, true))
+    await invalidateRecentFiles(to, openedWallMs - stampMsMax);
+    if (exit !== 0 && !isRetryable(exit, true))
       throw new CopyError('STORAGE_COPY_FAILED', `rsync exited with code ${exit}`);
     await sleep(Math.max(0, this.#pauseAgainMs - monotonicMs()));
     // Flush now, so that little is left to flush during the pause.
@@ -147,23 +147,23 @@ export class StagingCopy {
     this.#pauseAgainMs = pausedMs + Math.max(freshMs, 2 * pauseMs);
     const pausedWallMs = Date.now();
     let version = 0;
-    let isWhole = false;
+    let isComplete = false;
     let exit = tooLateExit;
     try {
       version = await count();
       await flush();
       const leftMs = Math.max(1, Math.round(pausedMs + pauseMs - monotonicMs()));
       exit = await this.#pass(leftMs, signal);
-      isWhole = exit === 0;
+      isComplete = exit === 0;
     } finally {
-      isWhole = (await resume()) && isWhole;
+      isComplete = (await resume()) && isComplete;
     }
     // Allow twice as much time for the next pause, which may need longer than this one.
-    const nextMs = 2 * (isWhole ? monotonicMs() - pausedMs : pauseMs);
+    const nextMs = 2 * (isComplete ? monotonicMs() - pausedMs : pauseMs);
     this.#pauseMs = Math.min(pauseMsMax, Math.max(pauseMsMin, Math.ceil(nextMs)));
     this.#takenMs = monotonicMs();
-    if (isWhole) return version;
-    await distrust(to, pausedWallMs - stampMsMax);
+    if (isComplete) return version;
+    await invalidateRecentFiles(to, pausedWallMs - stampMsMax);
     const isLate = exit === 0 || exit === tooLateExit;
     if (isLate && pauseMs === pauseMsMax) this.#options.onTooSlow();
     const why = isLate

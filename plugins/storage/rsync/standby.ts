@@ -7,11 +7,11 @@ import { syncFileSystem } from '../btrfs/commands.ts';
 import { CopyError } from '../copy-error.ts';
 import type { Layout } from '../layout.ts';
 import type { StorageParts } from '../replicator.ts';
-import { assertRoom, NoRoomError, withinRoom } from '../room.ts';
-import type { Active, Standing } from '../standing.ts';
+import { assertFreeSpace, NoRoomError, whileSpaceLasts } from '../disk-space.ts';
+import type { Active, StorageStatus } from '../storage-status.ts';
 import type { CopyRequest } from '../wire.ts';
 import { pull } from './copy.ts';
-import { distrust, scanTree } from './scan.ts';
+import { invalidateRecentFiles, scanTree } from './scan.ts';
 import { freshMs } from './staging.ts';
 
 /** The number of passes over the live data before the standby requests a consistent staging copy. */
@@ -25,11 +25,11 @@ const stampMsMax = 1_000;
 export class RsyncStandby {
   readonly #parts: StorageParts;
   readonly #layout: Layout;
-  readonly #standing: Standing;
+  readonly #standing: StorageStatus;
   /** Until this time, a staging copy is requested right away, because the storage changed during every pass. */
   #restlessUntilMs = Number.NEGATIVE_INFINITY;
   /** True after a transfer ran out of disk space. The next one only starts when there is enough for all of it. */
-  #isTight = false;
+  #wasDiskFull = false;
 
   constructor(parts: StorageParts) {
     this.#parts = parts;
@@ -40,15 +40,15 @@ export class RsyncStandby {
   async pull(active: Active, isLast: boolean, stop: AbortSignal): Promise<void> {
     try {
       await mkdir(this.#layout.next, { recursive: true, mode: 0o700 });
-      await this.#assertRoom();
-      const { version, atMs } = await withinRoom(this.#layout.next, stop, (signal) =>
+      await this.#checkFreeSpace();
+      const { version, atMs } = await whileSpaceLasts(this.#layout.next, stop, (signal) =>
         this.#passes(active, isLast, signal),
       );
-      this.#isTight = false;
+      this.#wasDiskFull = false;
       await this.#finish(active.epoch, version);
       this.#standing.copied({ epoch: active.epoch, version }, atMs);
     } catch (error) {
-      if (error instanceof NoRoomError) await this.#giveRoom();
+      if (error instanceof NoRoomError) await this.#freeSpace();
       throw error;
     }
   }
@@ -84,16 +84,16 @@ export class RsyncStandby {
    * Checks free space before a first transfer or after a full disk. Other transfers hard-link unchanged files, which
    * take no space.
    */
-  async #assertRoom(): Promise<void> {
+  async #checkFreeSpace(): Promise<void> {
     const basis = await this.#layout.basis(this.#standing.state);
     const isBegun = (await readdir(this.#layout.next)).length > 0;
-    if (this.#isTight || !(isBegun || basis?.isProven === true))
-      await assertRoom(this.#layout.next, this.#standing.newestBytes);
+    if (this.#wasDiskFull || !(isBegun || basis?.isProven === true))
+      await assertFreeSpace(this.#layout.next, this.#standing.newestBytes);
   }
 
   /** Deletes the partial transfer, which is useless on a full disk. */
-  async #giveRoom(): Promise<void> {
-    this.#isTight = true;
+  async #freeSpace(): Promise<void> {
+    this.#wasDiskFull = true;
     await this.#layout.dropNext();
   }
 
@@ -126,7 +126,7 @@ export class RsyncStandby {
     } finally {
       // Nothing was copied if the primary never responded.
       if (copied === null && beganWallMs !== null)
-        await distrust(this.#layout.next, beganWallMs - stampMsMax);
+        await invalidateRecentFiles(this.#layout.next, beganWallMs - stampMsMax);
     }
   }
 

@@ -11,8 +11,8 @@ import { parseDesiredFile } from '../../../crdt/file/desired-file.ts';
 import { includedLines } from '../../../crdt/sites/include-lines.ts';
 import { placeOfSite } from '../../../crdt/sites/site-name.ts';
 import type { DesiredSite } from '../../../plugins/balancer-api.ts';
-import { tryFiles } from '../../../plugins/balancer/generations.ts';
-import { extent } from '../../run/extent.ts';
+import { validateFiles } from '../../../plugins/balancer/generations.ts';
+import { testSize } from '../../run/test-size.ts';
 import { candidate, filesOf, site, startHaproxy, thumbprint } from './haproxy.ts';
 import type { Routes } from './haproxy.ts';
 
@@ -59,7 +59,7 @@ const plainName = fc.oneof(
 );
 
 /** Inserts a character that is special to HAProxy into one of eight generated strings. */
-const spoilt = (text: fc.Arbitrary<string>): fc.Arbitrary<string> =>
+const sometimesCorrupted = (text: fc.Arbitrary<string>): fc.Arbitrary<string> =>
   fc.oneof(
     { weight: 7, arbitrary: text },
     fc
@@ -67,13 +67,16 @@ const spoilt = (text: fc.Arbitrary<string>): fc.Arbitrary<string> =>
       .map(([one, bad, at]) => one.slice(0, at) + bad + one.slice(at)),
   );
 
-const network = spoilt(
+const network = sometimesCorrupted(
   fc.constantFrom('127.0.0.2', '127.0.0.2/31', '10.1.2.3/8', '2001:DB8::1/32', '::1'),
 );
-const said = fc.record(
+const siteFields = fc.record(
   {
     tls: fc.constantFrom('off', 'acme'),
-    aliases: fc.array(spoilt(domain.map((one) => `alias.${one}`)), { minLength: 1, maxLength: 2 }),
+    aliases: fc.array(sometimesCorrupted(domain.map((one) => `alias.${one}`)), {
+      minLength: 1,
+      maxLength: 2,
+    }),
     allow: fc.array(network, { minLength: 1, maxLength: 3 }),
     sticky: fc.boolean(),
     timeout: fc.constantFrom('1s', '5m', '7d'),
@@ -95,7 +98,7 @@ const pools = [true, false].map((isExclusive, at) => ({
 }));
 
 /** Keeps each generated site that the parser accepts together with the ones before it. */
-function accepted(wishes: readonly (readonly [string, object])[]): readonly DesiredSite[] {
+function accepted(entries: readonly (readonly [string, object])[]): readonly DesiredSite[] {
   const services = { web: { role: 'web', image: 'web:1', ports: [80] } };
   const existing = { services: new Map(), siteSettings: { acmeDnsHook: '/hook' } };
   const read = (sites: object) =>
@@ -105,7 +108,7 @@ function accepted(wishes: readonly (readonly [string, object])[]): readonly Desi
       existing,
     );
   let sites = {};
-  for (const [name, fields] of wishes) {
+  for (const [name, fields] of entries) {
     const more = { ...sites, [name]: { service: 'web', ...fields } };
     if ('ok' in read(more)) sites = more;
   }
@@ -131,9 +134,12 @@ function accepted(wishes: readonly (readonly [string, object])[]): readonly Desi
 }
 
 const routes: fc.Arbitrary<Routes> = fc
-  .tuple(fc.array(fc.tuple(spoilt(plainName), said), { minLength: 3, maxLength: 12 }), fc.boolean())
-  .map(([wishes, hasTrust]) => ({
-    sites: accepted([['z.test', {}], ...wishes]),
+  .tuple(
+    fc.array(fc.tuple(sometimesCorrupted(plainName), siteFields), { minLength: 3, maxLength: 12 }),
+    fc.boolean(),
+  )
+  .map(([entries, hasTrust]) => ({
+    sites: accepted([['z.test', {}], ...entries]),
     pools,
     trust: hasTrust ? ['10.0.0.0/8'] : [],
   }));
@@ -145,12 +151,12 @@ test(
     await fc.assert(
       fc.asyncProperty(routes, async (balancer) => {
         const all = filesOf(balancer, dir);
-        expect(await tryFiles(join(dir, 'files'), all)).toBeNull();
+        expect(await validateFiles(join(dir, 'files'), all)).toBeNull();
         const heads = all['haproxy.cfg']!.split('\n').filter((line) => /^[a-z]/.test(line));
         const tcp = balancer.sites.filter(({ name }) => name.startsWith(':')).length;
         expect(heads).toHaveLength(6 + tcp + pools.length + balancer.sites.length);
       }),
-      { numRuns: extent({ quick: 40, full: 150, soak: 1_000 }) },
+      { numRuns: testSize({ quick: 40, full: 150, soak: 1_000 }) },
     );
   },
 );
@@ -159,7 +165,7 @@ test(
  * Finds the site that should serve a request, following the manual instead of the production code: the longest matching
  * name, or else a single-label wildcard.
  */
-function meant(
+function expectedSite(
   sites: readonly DesiredSite[],
   host: string,
   asked: string,
@@ -188,7 +194,7 @@ test(
             [`${place.path}/x`, '127.0.0.9'],
             [`${place.path || '/'}x`, '127.0.0.2'],
           ] as const) {
-            const to = meant(sites, host, asked);
+            const to = expectedSite(sites, host, asked);
             const isIn =
               to?.allow?.some((one) => one.startsWith(`${from}/`) || one === '127.0.0.0/8') ?? true;
             const answer = await haproxy.ask(`${host.toUpperCase()}:80`, { path: asked, from });
@@ -210,7 +216,7 @@ test(
           expect(proof.body).toBe(`to-ken.${thumbprint}`);
         }
       }),
-      { numRuns: extent({ quick: 15, full: 100, soak: 1_000 }) },
+      { numRuns: testSize({ quick: 15, full: 100, soak: 1_000 }) },
     );
   },
 );

@@ -11,10 +11,10 @@ import { join } from 'node:path';
 import type { HostId } from '../../../crdt/ids.ts';
 import type { Candidate, DesiredBalancer, DesiredSite } from '../../../plugins/balancer-api.ts';
 import { Control } from '../../../plugins/balancer/control.ts';
-import { draftFiles, markOf } from '../../../plugins/balancer/draft.ts';
-import { tryFiles } from '../../../plugins/balancer/generations.ts';
+import { draftFiles, computeFingerprint } from '../../../plugins/balancer/draft.ts';
+import { validateFiles } from '../../../plugins/balancer/generations.ts';
 import type { Files } from '../../../plugins/balancer/generations.ts';
-import { secureParts } from '../../../plugins/balancer/secure-parts.ts';
+import { buildTlsFiles } from '../../../plugins/balancer/tls-files.ts';
 import { eventually } from '../../await.ts';
 
 export type Routes = Pick<DesiredBalancer, 'sites' | 'pools' | 'trust'>;
@@ -51,10 +51,10 @@ export function filesOf(balancer: Routes, dir: string, adopted: string | null = 
       taken: new Set<number>(),
     },
     program: '',
-    secure: secureParts(balancer.sites, { pem: () => null, thumbprint, isHere: () => false }),
+    secure: buildTlsFiles(balancer.sites, { pem: () => null, thumbprint, isHere: () => false }),
     adopted,
   };
-  return draftFiles(input, markOf(input));
+  return draftFiles(input, computeFingerprint(input));
 }
 
 export async function freePort(): Promise<number> {
@@ -65,7 +65,7 @@ export async function freePort(): Promise<number> {
   return port;
 }
 
-export interface Asked {
+export interface RequestOptions {
   readonly path?: string;
   readonly method?: string;
   readonly headers?: Readonly<Record<string, string>>;
@@ -75,23 +75,23 @@ export interface Asked {
   readonly body?: string | Buffer;
 }
 
-export interface Answer {
+export interface HttpResponse {
   readonly status: number;
   readonly body: string;
   readonly headers: Readonly<Record<string, unknown>>;
 }
 
-export interface Started extends AsyncDisposable {
+export interface RunningHaproxy extends AsyncDisposable {
   readonly control: Control;
   readonly port: number;
-  ask(host: string, asked?: Asked): Promise<Answer>;
+  ask(host: string, asked?: RequestOptions): Promise<HttpResponse>;
 }
 
 /** Starts HAProxy with a free loopback port in place of port 80. It listens on no other TCP port. */
 export async function startHaproxy(
   routes: Routes,
   adopted: string | null = null,
-): Promise<Started> {
+): Promise<RunningHaproxy> {
   const dir = mkdtempSync(join(tmpdir(), 'trellis-lb-'));
   const port = await freePort();
   const all = filesOf(routes, dir, adopted);
@@ -100,7 +100,7 @@ export async function startHaproxy(
     /bind (0\.0\.0\.0|\*):80$/m,
     `bind 127.0.0.1:${port} `,
   ).replaceAll(/bind (0\.0\.0\.0|::|\*):\d+( v6only)?/g, () => `bind ${dir}/${++others}.sock`);
-  const refusal = await tryFiles(join(dir, 'files'), { ...all, 'haproxy.cfg': config });
+  const refusal = await validateFiles(join(dir, 'files'), { ...all, 'haproxy.cfg': config });
   if (refusal !== null) throw new Error(refusal);
   const child = spawn(
     'haproxy',
@@ -125,8 +125,8 @@ export async function startHaproxy(
 function ask(
   port: number,
   host: string,
-  { from, headers, agent, body: sent, ...more }: Asked,
-): Promise<Answer> {
+  { from, headers, agent, body: sent, ...more }: RequestOptions,
+): Promise<HttpResponse> {
   return new Promise((resolve, reject) => {
     const options = {
       host: '127.0.0.1',

@@ -9,9 +9,9 @@ import { connect } from 'node:net';
 import type { Socket } from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
 import { entryCommands, writtenEntries } from '../../../plugins/balancer/entries.ts';
-import { checksOf } from '../../../plugins/balancer/figures.ts';
+import { readCheckResults } from '../../../plugins/balancer/stats.ts';
 import { eventually } from '../../await.ts';
-import { extent } from '../../run/extent.ts';
+import { testSize } from '../../run/test-size.ts';
 import { candidate, freePort, site, startHaproxy } from './haproxy.ts';
 import type { Routes } from './haproxy.ts';
 import { routes, serve } from './instances.ts';
@@ -44,7 +44,7 @@ test('loses no request when instances are replaced under load, and closes all co
         (await haproxy.ask('a.test', { agent, method: index === 0 ? 'POST' : 'GET' })).status,
       );
   });
-  const swaps = extent({ quick: 2, full: 5, soak: 20 });
+  const swaps = testSize({ quick: 2, full: 5, soak: 20 });
   while (version < swaps) {
     await eventually(() => statuses.length >= 500 * (version + 1), soon);
     const next = entryCommands(at(++version), entries, 0);
@@ -273,7 +273,7 @@ test("sends no requests to a host that fails the service's health check, and rep
   );
   await using haproxy = await startHaproxy(balancer);
   await eventually(async () => {
-    expect(await checksOf(haproxy.control, balancer.pools)).toEqual({
+    expect(await readCheckResults(haproxy.control, balancer.pools)).toEqual({
       empty: ['web/http'],
       down: [{ pool: 'web/http', host: 'h1', answer: 'status 500' }],
     });

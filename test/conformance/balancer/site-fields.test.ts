@@ -11,8 +11,8 @@ import { createServer as createHttpsServer } from 'node:https';
 import { expect, onTestFinished, test } from 'vitest';
 import { hashPassword } from '../../../daemon/operations/sites/hash-password.ts';
 import { ErrorStreaks } from '../../../plugins/balancer/error-streaks.ts';
-import { backendStats, checksOf } from '../../../plugins/balancer/figures.ts';
-import { ask } from '../../../plugins/docker/health.ts';
+import { backendStats, readCheckResults } from '../../../plugins/balancer/stats.ts';
+import { runProbe } from '../../../plugins/docker/health.ts';
 import { eventually } from '../../await.ts';
 import { candidate, freePort, site, startHaproxy } from './haproxy.ts';
 import { listen, routes, selfSigned, serve } from './instances.ts';
@@ -58,8 +58,8 @@ test.each([
       startPeriodMs: 0,
     } as const;
     const target = { containerId: '', address: '127.0.0.1', port, check, startedMs: 0 };
-    expect(await ask(target)).not.toBeNull();
-    expect(await ask({ ...target, site: request })).toBeNull();
+    expect(await runProbe(target)).not.toBeNull();
+    expect(await runProbe({ ...target, site: request })).toBeNull();
     const balancer = routes(
       port,
       [candidate(1)],
@@ -68,7 +68,7 @@ test.each([
     );
     await using haproxy = await startHaproxy(balancer);
     await eventually(
-      async () => (await checksOf(haproxy.control, balancer.pools)).empty.length === 0,
+      async () => (await readCheckResults(haproxy.control, balancer.pools)).empty.length === 0,
       { withinMs: 30_000 },
     );
     const agent = new Agent({ keepAlive: true, maxSockets: 1 });

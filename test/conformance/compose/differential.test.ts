@@ -10,7 +10,7 @@ import fc from 'fast-check';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { runCommand } from '../../../bootstrap/local-cluster/run-command.ts';
 import { readVariables } from '../../../crdt/compose/env-text.ts';
-import { extent } from '../../run/extent.ts';
+import { testSize } from '../../run/test-size.ts';
 import { dockerCompose } from '../../testbed/docker-compose.ts';
 import { read } from '../../unit/compose/project.ts';
 import { generators } from './cases.ts';
@@ -20,7 +20,7 @@ import { composeFiles, filesOf } from './project.ts';
 import type { NamedCase } from './project.ts';
 
 const seed = Number(process.env['COMPOSE_SEED'] ?? 1);
-const numRuns = extent({ quick: 60, full: 200, soak: 1_000 });
+const numRuns = testSize({ quick: 60, full: 200, soak: 1_000 });
 /**
  * Matches the warnings that report a difference from Docker Compose. Other warnings, such as for an unset variable, do
  * not excuse one.

@@ -109,9 +109,9 @@ export class TestGate {
  * Returns a fallback if the cgroup has disappeared. The engine removes a container's cgroup whenever the container
  * exits.
  */
-function unlessGone<T>(look: () => T, gone: T): T {
+function unlessGone<T>(read: () => T, gone: T): T {
   try {
-    return look();
+    return read();
   } catch (error) {
     if (!['ENOENT', 'ENODEV'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error;
     return gone;

@@ -14,7 +14,7 @@ import type {
 import { defaultDockerConfig } from '../../../plugins/docker/config.ts';
 import { dockerPlugin } from '../../../plugins/docker/plugin.ts';
 import { openDirBlobs } from './blobs.ts';
-import { SmallDaemon } from './small-daemon.ts';
+import { MinimalDaemon } from './minimal-daemon.ts';
 
 export interface HostCalls {
   reconcile(view: DesiredView): Promise<{
@@ -106,7 +106,7 @@ const config = {
   endpoint: `unix://${socket}`,
   ...(JSON.parse(overrides) as object),
 };
-const daemon = new SmallDaemon(context, () => plugin);
+const daemon = new MinimalDaemon(context, () => plugin);
 const plugin = await dockerPlugin(() => daemon.names?.forwarding ?? null).start(context, config);
 const forever = new AbortController().signal;
 

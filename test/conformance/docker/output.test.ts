@@ -32,7 +32,7 @@ const run = async (command: string, settings: object = {}): Promise<string> => {
 const ended = (runs: readonly InstanceRun[]): InstanceRun[] =>
   runs.filter(({ endedAt }) => endedAt !== null);
 /** Returns the log lines of the run at this index, which are those written after the previous run ended. */
-const saidIn = async (containerId: string, runs: readonly InstanceRun[], place: number) => {
+const linesOfRun = async (containerId: string, runs: readonly InstanceRun[], place: number) => {
   const after = runs[place - 1]?.endedAt ?? undefined;
   const before = runs[place]?.endedAt ?? undefined;
   const span = { tail: 100, ...(after ? { after } : {}), ...(before ? { before } : {}) };
@@ -50,24 +50,28 @@ test('keeps separate logs for each run, including unterminated and long lines, a
     },
     { withinMs: 30_000 },
   );
-  const said = ['begin', 'x'.repeat(40_000), 'no line feed'];
+  const expectedLines = ['begin', 'x'.repeat(40_000), 'no line feed'];
   for (const place of [0, 1, 2]) {
     expect(runs[place]).toMatchObject({ exitCode: 3, text: 'exit code 3' });
-    expect(await saidIn(id, runs, place)).toEqual(said);
+    expect(await linesOfRun(id, runs, place)).toEqual(expectedLines);
   }
   const next = await run('echo new; exec sleep 1000');
   expect(next).not.toBe(id);
-  await eventually(async () => (await saidIn(next, [], 0)).at(-1) === 'new', { withinMs: 10_000 });
+  await eventually(async () => (await linesOfRun(next, [], 0)).at(-1) === 'new', {
+    withinMs: 10_000,
+  });
   const all = await plugin.call.runs('talk-0');
-  expect(await saidIn(next, all, all.length - 1)).toEqual(['new']);
-  expect(await saidIn(next, all, all.length - 2)).toEqual(said);
-  const former = { instance: 'talk-0', containerId: '' };
-  expect((await plugin.call.pastLines(former, { tail: 1 }))[0]?.text).toBe('no line feed');
+  expect(await linesOfRun(next, all, all.length - 1)).toEqual(['new']);
+  expect(await linesOfRun(next, all, all.length - 2)).toEqual(expectedLines);
+  const previous = { instance: 'talk-0', containerId: '' };
+  expect((await plugin.call.pastLines(previous, { tail: 1 }))[0]?.text).toBe('no line feed');
 });
 
 test('detects that a container restarted while the daemon was down', async () => {
   const id = await run('echo one; exec sleep 1000');
-  await eventually(async () => (await saidIn(id, [], 0)).at(-1) === 'one', { withinMs: 10_000 });
+  await eventually(async () => (await linesOfRun(id, [], 0)).at(-1) === 'one', {
+    withinMs: 10_000,
+  });
   const before = await plugin.call.runs('talk-0');
   expect(before.at(-1)).toMatchObject({ endedAt: null });
   // Wait until the run history is on disk, or it would not survive the kill.
@@ -87,10 +91,10 @@ test('detects that a container restarted while the daemon was down', async () =>
   );
   expect(after.slice(0, before.length - 1)).toEqual(before.slice(0, -1));
   expect(after.slice(-2)).toMatchObject([{ exitCode: null }, { endedAt: null }]);
-  const isSaid = async (): Promise<boolean> =>
-    (await saidIn(id, after, after.length - 1)).length === 1;
-  await eventually(isSaid, { withinMs: 10_000 });
-  expect(await saidIn(id, after, after.length - 2)).toEqual(['one']);
+  const hasOutput = async (): Promise<boolean> =>
+    (await linesOfRun(id, after, after.length - 1)).length === 1;
+  await eventually(hasOutput, { withinMs: 10_000 });
+  expect(await linesOfRun(id, after, after.length - 2)).toEqual(['one']);
 });
 
 test('returns the log lines of a container with a terminal', async () => {

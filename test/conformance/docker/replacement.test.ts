@@ -11,7 +11,7 @@ import type { DesiredInstance, Replacement } from '../../../plugins/api.ts';
 import { eventually } from '../../await.ts';
 import { type TestHost, createTestHost, importBusybox } from './engine.ts';
 import { type PluginHost, clusterId, instance, startPlugin, view } from './plugin-host.ts';
-import { firstNumber } from './small-daemon.ts';
+import { firstNumber } from './minimal-daemon.ts';
 
 const h1 = '11112222333344445555666677778888';
 const web = `trellis-${clusterId.slice(0, 8)}-web-0`;
@@ -285,25 +285,28 @@ describe('container replacement', { timeout: 600_000 }, () => {
 
   test.each(['was removed', 'has exited'])(
     'puts an unproven version on trial even without a rollout step, if the previous container %s',
-    async (fate) => {
+    async (previousState) => {
       const waits = { ...newFirst, isNewFirst: false, mayBegin: false };
       const once = { whenEnded: 'never', restart: 'no' } as const;
       const job = { ...once, command: ['/bin/true'], ports: [] };
-      await plugin.call.keep(view(h1, fate === 'was removed' ? [] : [site('job', job)]));
+      await plugin.call.keep(view(h1, previousState === 'was removed' ? [] : [site('job', job)]));
       await eventually(
         async () =>
-          fate === 'was removed'
+          previousState === 'was removed'
             ? (await names()).length === 0
             : (await plugin.fact('web-0')).isDone,
         { withinMs },
       );
       const replacement = { ...waits, isUnproven: true } as const;
-      await keep(site(fate, { ...once, replacement, env: { EXIT: '7' } }));
+      await keep(site(previousState, { ...once, replacement, env: { EXIT: '7' } }));
       const refused = await eventually(async () => (await plugin.fact('web-0')).refused, {
         withinMs: 60_000,
         what: 'the new one is refused',
       });
-      expect(refused).toEqual({ revision: fate, reason: 'exit code 7: cannot find config' });
+      expect(refused).toEqual({
+        revision: previousState,
+        reason: 'exit code 7: cannot find config',
+      });
     },
   );
 
@@ -426,7 +429,7 @@ describe('container replacement', { timeout: 600_000 }, () => {
 
   test('loses no request from containers that connect through a network alias', async () => {
     const settings = { networks: { shop: ['web'] } };
-    const neighbour: DesiredInstance = {
+    const neighbor: DesiredInstance = {
       ...site('client', { settings: { networks: { shop: ['client'] } } }),
       ...instance({
         service: 'client',
@@ -438,12 +441,12 @@ describe('container replacement', { timeout: 600_000 }, () => {
     };
     await plugin.call.keep(view(h1, [site('1', { settings })]));
     await serves('1');
-    await plugin.call.keep(view(h1, [site('1', { settings }), neighbour]));
+    await plugin.call.keep(view(h1, [site('1', { settings }), neighbor]));
     await eventually(async () => (await plugin.fact('client-0')).state === 'running', {
       withinMs,
     });
     const slow = { START_MS: '1500' };
-    await plugin.call.keep(view(h1, [site('2', { settings, env: slow }), neighbour]));
+    await plugin.call.keep(view(h1, [site('2', { settings, env: slow }), neighbor]));
     await serves('2');
     await eventually(async () => (await names()).length === 2, { withinMs });
     const { containerId } = await plugin.fact('client-0');

@@ -67,7 +67,7 @@ async function run(script: string): Promise<string> {
   return stdout + stderr;
 }
 
-async function saysData(wanted: Readonly<Record<string, boolean>>): Promise<void> {
+async function expectVolumeData(wanted: Readonly<Record<string, boolean>>): Promise<void> {
   await eventually(
     async () => {
       const { volumes = [] } = await plugin.facts();
@@ -83,9 +83,9 @@ async function saysData(wanted: Readonly<Record<string, boolean>>): Promise<void
 test("preserves an image's volumes across containers, and deletes them only on explicit request", async () => {
   await reconcile([database()]);
   // Files from the image do not count as data, but files that the container writes do.
-  await saysData({ '/srv/pg/data': false, '/uploads': false });
+  await expectVolumeData({ '/srv/pg/data': false, '/uploads': false });
   await run('echo rows >/srv/pg/data/rows');
-  await saysData({ '/srv/pg/data': true, '/uploads': false });
+  await expectVolumeData({ '/srv/pg/data': true, '/uploads': false });
   await run('echo mine >/uploads/a');
   const read = 'cat /uploads/a /srv/pg/data/rows /srv/pg/data/version';
   expect(await reconcile([database({ env: { LEVEL: 'debug' } })])).toHaveLength(1);

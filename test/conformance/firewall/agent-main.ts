@@ -6,7 +6,7 @@ import { createSocket } from 'node:dgram';
 import { connect, createServer, isIPv6, type Socket } from 'node:net';
 import { createInterface } from 'node:readline';
 
-export interface Way {
+export interface Connection {
   readonly from: string;
   readonly to: string;
   readonly port: number;
@@ -22,7 +22,7 @@ export type Outcome = 'open' | 'silent' | 'reset';
 const held = new Map<string, { socket: Socket; heard: number }>();
 const hammers = new Map<string, { timer: NodeJS.Timeout; tries: Promise<Outcome>[] }>();
 
-function attempt({ from, to, port, isUdp }: Way, patienceMs: number): Promise<Outcome> {
+function attempt({ from, to, port, isUdp }: Connection, patienceMs: number): Promise<Outcome> {
   return new Promise((resolve) => {
     const socket = isUdp
       ? createSocket(isIPv6(to) ? 'udp6' : 'udp4')
@@ -57,7 +57,7 @@ const commands = {
         client.pipe(client);
       }).listen({ port, backlog: 4_096 }, resolve);
     }),
-  hold: (name: string, { from, to, port }: Way) =>
+  hold: (name: string, { from, to, port }: Connection) =>
     new Promise<void>((resolve) => {
       const one = { socket: connect({ host: to, port, localAddress: from }, resolve), heard: 0 };
       one.socket.on('data', (bytes) => (one.heard += bytes.length)).on('error', () => undefined);
@@ -72,7 +72,7 @@ const commands = {
       socket.once('data', () => resolve(true)).write('?');
     }),
   heard: (name: string) => held.get(name)?.heard ?? 0,
-  hammer: (name: string, way: Way, everyMs: number, patienceMs: number) => {
+  hammer: (name: string, way: Connection, everyMs: number, patienceMs: number) => {
     const tries: Promise<Outcome>[] = [];
     const timer = setInterval(() => tries.push(attempt(way, patienceMs)), everyMs);
     hammers.set(name, { timer, tries });
@@ -86,12 +86,12 @@ const commands = {
 
 export type Commands = typeof commands;
 
-async function obey(line: string): Promise<void> {
+async function handleCommand(line: string): Promise<void> {
   const [id, name, ...words] = JSON.parse(line) as [number, keyof Commands, ...unknown[]];
   const answer = await (commands[name] as (...all: unknown[]) => unknown)(...words);
   process.stdout.write(`${JSON.stringify([id, answer ?? null])}\n`);
 }
 
 createInterface({ input: process.stdin })
-  .on('line', (line) => void obey(line))
+  .on('line', (line) => void handleCommand(line))
   .on('close', () => process.exit(0));

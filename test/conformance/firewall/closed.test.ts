@@ -18,8 +18,8 @@ import {
   selfId,
   stranger,
 } from './desired.ts';
-import { expectWays } from './expect-ways.ts';
-import { both, patienceMs, Rig, silenceMs, way } from './rig.ts';
+import { expectConnections } from './expect-connections.ts';
+import { both, responseTimeoutMs, Rig, dropTimeoutMs, connection } from './rig.ts';
 import type { Daemon } from './rig.ts';
 
 let rig: Rig;
@@ -67,20 +67,20 @@ test('adopts listening ports and closes the rest, and lets operators allow or cl
   publish(8080, 9000, 9001);
   const daemon = await rig.start();
   expect((await daemon.want(closed())).failures).toEqual([]);
-  await expectWays(rig.lan, {
+  await expectConnections(rig.lan, {
     open: [3000, 3001, 8080].flatMap((port) => both(stranger, port)),
     closed: both(stranger, 9000),
   });
-  await expectWays(rig.host, {
-    open: [way(host.v4, 80, stranger.v4), way(host.v6, 80, stranger.v6)],
+  await expectConnections(rig.host, {
+    open: [connection(host.v4, 80, stranger.v4), connection(host.v6, 80, stranger.v6)],
   });
   rig.lan.sh(
     `ip neigh flush all; busybox ping -c 1 -W 10 ${host.v4}; busybox ping -c 1 -W 10 ${host.v6}`,
   );
   const range = { ...said(9000, friends), last: 9001 };
   await daemon.want(closed(said(3001, false), range));
-  await expectWays(rig.lan, {
-    open: [...both(friend, 9000), ...both(friend, 9001), way(friend.v4, 3000)],
+  await expectConnections(rig.lan, {
+    open: [...both(friend, 9000), ...both(friend, 9001), connection(friend.v4, 3000)],
     closed: [...both(stranger, 9001), ...both(friend, 3001)],
   });
   const report = await daemon.plugin.describe();
@@ -102,7 +102,7 @@ test('adopts listening ports and closes the rest, and lets operators allow or cl
     },
   ]);
   await daemon.want(desired({ rules: [fixedRule(8080, friends)] }));
-  await expectWays(rig.lan, { open: [...both(stranger, 9000), ...both(stranger, 3001)] });
+  await expectConnections(rig.lan, { open: [...both(stranger, 9000), ...both(stranger, 3001)] });
 });
 
 test.each([
@@ -112,7 +112,7 @@ test.each([
   'B05: keeps the Trellis ports and the SSH port reported by %s open, even if an operator closes them',
   async (tool, script) => {
     rig.tool(tool, script);
-    await rig.lan.ask('hold', tool, way(stranger.v4, sshPort));
+    await rig.lan.ask('hold', tool, connection(stranger.v4, sshPort));
     const all = [sshPort, 3000, 7440, 7441, 8444];
     const daemon = await rig.start();
     await daemon.want({
@@ -120,11 +120,11 @@ test.each([
       rules: [fixedRule(sshPort, [])],
     });
     expect(await stateOf(daemon)).toBe('in-force');
-    await expectWays(rig.lan, {
+    await expectConnections(rig.lan, {
       open: [sshPort, 7440, 7441, 8444].flatMap((port) => both(stranger, port)),
       closed: both(stranger, 3000),
     });
-    expect(await rig.lan.ask('answers', tool, patienceMs)).toBe(true);
+    expect(await rig.lan.ask('answers', tool, responseTimeoutMs)).toBe(true);
   },
 );
 
@@ -133,29 +133,29 @@ test('expires trial rules in the kernel when the daemon is down, and never loads
   const daemon = await rig.start({ trialMs: 6_000, ports: mute });
   await daemon.want({ ...closed(), rules: [fixedRule(3000, friends)] });
   await daemon.plugin.stop();
-  await expectWays(rig.lan, { closed: both(stranger, 9000) });
-  await expectWays(rig.lan, { open: both(stranger, 9000), closed: both(stranger, 3000) });
+  await expectConnections(rig.lan, { closed: both(stranger, 9000) });
+  await expectConnections(rig.lan, { open: both(stranger, 9000), closed: both(stranger, 3000) });
   expect(atBoot()).not.toMatch(/^goto shut$/m);
 });
 
 test('confirms trial rules once a member connects, and only then terminates existing connections', async () => {
   rig.host.sh('iptables -A INPUT -m conntrack --ctstate INVALID');
-  await rig.lan.ask('hold', 'struck', way(stranger.v4, 3000));
+  await rig.lan.ask('hold', 'struck', connection(stranger.v4, 3000));
   let fact: unknown = { reached: { [selfId]: 'an earlier trial' } };
   const daemon = await rig.start({ ports: { ...mute, said: () => [{ host: memberId, fact }] } });
   expect((await daemon.want(closed(said(3000, false)))).failures).toEqual([]);
-  await expectWays(rig.lan, { closed: both(stranger, 3000) });
+  await expectConnections(rig.lan, { closed: both(stranger, 3000) });
   expect(await stateOf(daemon)).toBe('trial');
-  expect(await rig.lan.ask('answers', 'struck', patienceMs)).toBe(true);
+  expect(await rig.lan.ask('answers', 'struck', responseTimeoutMs)).toBe(true);
   const { trial } = daemon.fact as { trial: { id: string; asks: string[] } };
   expect(trial.asks).toEqual([memberId]);
   fact = { reached: { [selfId]: trial.id } };
   await eventually(() => daemon.changes.includes('connections of 1 refused clients ended'), soon);
   expect(await stateOf(daemon)).toBe('in-force');
-  expect(await rig.lan.ask('answers', 'struck', silenceMs)).toBe(false);
+  expect(await rig.lan.ask('answers', 'struck', dropTimeoutMs)).toBe(false);
   await daemon.plugin.stop();
   rig.host.sh(`nft flush ruleset; sh ${rig.stateDir}/restore.sh`);
-  await expectWays(rig.lan, { open: both(stranger, 3001), closed: both(stranger, 3000) });
+  await expectConnections(rig.lan, { open: both(stranger, 3001), closed: both(stranger, 3000) });
 });
 
 test("confirms another member's trial only after connecting to it successfully", async () => {
@@ -170,32 +170,32 @@ test("confirms another member's trial only after connecting to it successfully",
 test('B05: reverts rules that would lock out an SSH session, names the port and lets an operator keep them', async () => {
   rig.tool('sshd', `echo port ${sshPort}`);
   rig.host.sh(`iptables -t nat -A PREROUTING -p tcp --dport 443 -j REDIRECT --to ${sshPort}`);
-  await rig.lan.ask('hold', 'ssh', way(stranger.v4, 443));
+  await rig.lan.ask('hold', 'ssh', connection(stranger.v4, 443));
   const daemon = await rig.start({ trialMs: 5_000 });
   const { failures } = await daemon.want(closed());
   expect(failures[0]?.message).toContain(`${stranger.v4} has an SSH session by port 443/tcp`);
-  await expectWays(rig.lan, { closed: [way(stranger.v4, 443)] });
+  await expectConnections(rig.lan, { closed: [connection(stranger.v4, 443)] });
   await eventually(
     () => /taken back.*port 443\/tcp/.test(daemon.outcome.failures[0]?.message ?? ''),
     soon,
   );
   expect(await stateOf(daemon)).toBe('taken-back');
-  await expectWays(rig.lan, { open: [way(stranger.v4, 443)] });
-  expect(await rig.lan.ask('answers', 'ssh', patienceMs)).toBe(true);
+  await expectConnections(rig.lan, { open: [connection(stranger.v4, 443)] });
+  expect(await rig.lan.ask('answers', 'ssh', responseTimeoutMs)).toBe(true);
   expect(await daemon.plugin.keep()).toBe('again');
   await expect(daemon.plugin.keep()).rejects.toThrow('every SSH session here came by a port');
-  await rig.lan.ask('hold', 'anew', way(stranger.v4, sshPort));
+  await rig.lan.ask('hold', 'anew', connection(stranger.v4, sshPort));
   expect([await daemon.plugin.keep(), await daemon.plugin.keep()]).toEqual(['kept', 'nothing']);
   expect(atBoot()).toMatch(/^goto shut$/m);
-  await expectWays(rig.lan, { closed: [way(stranger.v4, 443)] });
+  await expectConnections(rig.lan, { closed: [connection(stranger.v4, 443)] });
 });
 
 test('keeps rules on trial if they close a tunnel that may carry an SSH session', async () => {
   rig.tool('sshd', `echo port ${sshPort}`);
   const daemon = await rig.start();
   await daemon.want(closed());
-  await rig.lan.ask('hold', 'tunnelled', way(friend.v4, sshPort));
-  await expectWays(rig.lan, { open: [{ ...way(stranger.v4, 51_820), isUdp: true }] });
+  await rig.lan.ask('hold', 'tunnelled', connection(friend.v4, sshPort));
+  await expectConnections(rig.lan, { open: [{ ...connection(stranger.v4, 51_820), isUdp: true }] });
   const { failures } = await daemon.want(closed(said(51_820, false, 'udp')));
   expect(failures[0]?.message).toContain('port 51820/udp');
   expect(await stateOf(daemon)).toBe('trial');

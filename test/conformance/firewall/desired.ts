@@ -7,18 +7,18 @@ export const [selfId, memberId, otherId] = ['01', '02', '03'].map((digits) =>
   digits.repeat(16),
 ) as [HostId, HostId, HostId];
 
-export interface Place {
+export interface DualStackAddress {
   readonly v4: string;
   readonly v6: string;
 }
 
-const onLan = (last: number): Place => ({ v4: `10.98.0.${last}`, v6: `fd98::${last}` });
-export const [host, member, other, friend, stranger] = [1, 2, 3, 4, 5].map(onLan) as [
-  Place,
-  Place,
-  Place,
-  Place,
-  Place,
+const onLan = (last: number): DualStackAddress => ({ v4: `10.98.0.${last}`, v6: `fd98::${last}` });
+export const [host, member, other, friend, outsider] = [1, 2, 3, 4, 5].map(onLan) as [
+  DualStackAddress,
+  DualStackAddress,
+  DualStackAddress,
+  DualStackAddress,
+  DualStackAddress,
 ];
 export const friends = [`${friend.v4}/32`, `${friend.v6}/128`];
 

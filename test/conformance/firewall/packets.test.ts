@@ -6,7 +6,7 @@ import { hostFaults } from '../../../daemon/alerts/host-faults.ts';
 import type { DesiredInside } from '../../../plugins/firewall-api.ts';
 import { tableNameOf } from '../../../plugins/firewall/kernel-table.ts';
 import { eventually, measureFor } from '../../await.ts';
-import { extent } from '../../run/extent.ts';
+import { testSize } from '../../run/test-size.ts';
 import {
   boxes,
   clusterId,
@@ -24,8 +24,16 @@ import {
   stranger,
   virtualAddress,
 } from './desired.ts';
-import { expectWays } from './expect-ways.ts';
-import { both, Namespace, patienceMs, Rig, silenceMs, tableName, way } from './rig.ts';
+import { expectConnections } from './expect-connections.ts';
+import {
+  both,
+  Namespace,
+  responseTimeoutMs,
+  Rig,
+  dropTimeoutMs,
+  tableName,
+  connection,
+} from './rig.ts';
 
 let rig: Rig;
 const soon = { withinMs: 20_000 };
@@ -48,17 +56,20 @@ const tables = (): string => rig.host.sh('nft list tables');
 
 test('with policy own, limits assigned ports to members, blocks service addresses from outside and ignores unmanaged ports', async () => {
   rig.publish(20_003, 5432);
-  const sneaking = [way(stranger.v4, 20_003, virtualAddress), way(member.v4, 20_003, dbAddress)];
-  await expectWays(rig.lan, { open: [way(stranger.v4, 20_003), ...sneaking] });
+  const sneaking = [
+    connection(stranger.v4, 20_003, virtualAddress),
+    connection(member.v4, 20_003, dbAddress),
+  ];
+  await expectConnections(rig.lan, { open: [connection(stranger.v4, 20_003), ...sneaking] });
   const daemon = await rig.start();
   const wanted = desired({
     rules: [numberRule(20_003)],
     serviceAddresses: [virtualAddress, dbAddress],
   });
   expect((await daemon.want(wanted)).failures).toEqual([]);
-  await expectWays(rig.lan, {
-    open: [way(member.v4, 20_003), way(other.v4, 20_003), ...both(stranger, 3000)],
-    closed: [way(stranger.v4, 20_003), ...sneaking],
+  await expectConnections(rig.lan, {
+    open: [connection(member.v4, 20_003), connection(other.v4, 20_003), ...both(stranger, 3000)],
+    closed: [connection(stranger.v4, 20_003), ...sneaking],
   });
   const report = await daemon.plugin.describe();
   expect(report?.state).toBe('in-force');
@@ -81,15 +92,18 @@ test('with policy own, limits assigned ports to members, blocks service addresse
 test('restricts an assigned port only on its address, or on all addresses if that one is behind NAT', async () => {
   const daemon = await rig.start();
   await daemon.want(desired({ rules: [numberRule(5000)] }));
-  await expectWays(rig.lan, { open: [way(stranger.v6, 5000)], closed: [way(stranger.v4, 5000)] });
+  await expectConnections(rig.lan, {
+    open: [connection(stranger.v6, 5000)],
+    closed: [connection(stranger.v4, 5000)],
+  });
   const advertise = '203.0.113.7';
   await daemon.want(desired({ advertise, rules: [{ ...numberRule(5000), at: advertise }] }));
-  await expectWays(rig.lan, { open: both(member, 5000), closed: both(stranger, 5000) });
+  await expectConnections(rig.lan, { open: both(member, 5000), closed: both(stranger, 5000) });
 });
 
 test('B01: allows only permitted clients on a published port over IPv4 and IPv6, even after it is republished', async () => {
   rig.publish(8080, 443);
-  await expectWays(rig.lan, { open: both(stranger, 8080) });
+  await expectConnections(rig.lan, { open: both(stranger, 8080) });
   const udp = { ...fixedRule(5353, friends), protocol: 'udp' } as const;
   await (await rig.start()).want(desired({ rules: [fixedRule(8080, friends), udp] }));
   const datagrams = (from: typeof friend) =>
@@ -98,10 +112,10 @@ test('B01: allows only permitted clients on a published port over IPv4 and IPv6,
     open: [...both(friend, 8080), ...both(member, 8080), ...datagrams(friend)],
     closed: [...both(stranger, 8080), ...datagrams(stranger)],
   };
-  await expectWays(rig.lan, ways);
+  await expectConnections(rig.lan, ways);
   rig.host.sh('iptables -t nat -F; ip6tables -t nat -F; iptables -I FORWARD -j ACCEPT');
   rig.publish(8080, 5432);
-  await expectWays(rig.lan, ways);
+  await expectConnections(rig.lan, ways);
 });
 
 test('B02: applies a rule to the published port, not the container port', async () => {
@@ -110,7 +124,7 @@ test('B02: applies a rule to the published port, not the container port', async 
   await (
     await rig.start()
   ).want(desired({ rules: [fixedRule(8443, friends), fixedRule(9443, [])] }));
-  await expectWays(rig.lan, {
+  await expectConnections(rig.lan, {
     open: both(friend, 8443),
     closed: [...both(friend, 9443), ...both(stranger, 8443)],
   });
@@ -121,15 +135,15 @@ test("B03: restores the table after a flush or a deleted rule, and keeps the adm
   await daemon.want(desired({ rules: [fixedRule(5000, friends)] }));
   const theirs =
     'table inet theirs { chain input { type filter hook input priority 0; policy drop; meta l4proto { tcp, icmpv6 } accept; }; }';
-  for (const deed of [
+  for (const command of [
     `flush ruleset; ${theirs}`,
     `flush chain inet ${tableName} outside`,
     `flush table inet ${tableName}`,
   ]) {
     daemon.changes.length = 0;
-    rig.host.sh('nft -f -', deed);
+    rig.host.sh('nft -f -', command);
     await eventually(() => daemon.changes.some((one) => one.includes('brought back')), soon);
-    await expectWays(rig.lan, { open: both(friend, 5000), closed: both(stranger, 5000) });
+    await expectConnections(rig.lan, { open: both(friend, 5000), closed: both(stranger, 5000) });
   }
   expect(rig.host.sh('nft list table inet theirs')).toContain('policy drop');
   expect((await daemon.plugin.describe())?.others).toEqual(['table inet theirs, chain input']);
@@ -147,15 +161,15 @@ test('B04: keeps a guest on a separate bridge connected before, during and after
     await guest.ask('listen', 5000);
     const works = async (): Promise<void> => {
       guest.sh(`busybox ping -c 1 -W 10 ${stranger.v4}`);
-      await expectWays(guest, { open: [way('10.97.0.2', 20_003, stranger.v4)] });
-      await expectWays(rig.lan, { open: [way(stranger.v4, 5000, '10.97.0.2')] });
+      await expectConnections(guest, { open: [connection('10.97.0.2', 20_003, stranger.v4)] });
+      await expectConnections(rig.lan, { open: [connection(stranger.v4, 5000, '10.97.0.2')] });
     };
     await works();
     const before = rig.host.sh('nft list ruleset');
     const daemon = await rig.start();
     const rules = [fixedRule(5000, []), numberRule(20_003)];
     await daemon.want(desired({ policy: 'closed', rules, inside: { instances: {}, callees: [] } }));
-    await expectWays(rig.lan, { closed: both(stranger, 5000) });
+    await expectConnections(rig.lan, { closed: both(stranger, 5000) });
     await works();
     await daemon.plugin.purge(new AbortController().signal);
     await works();
@@ -186,12 +200,12 @@ test('with policy declared, allows only the hosts and containers of declared cal
     ],
   };
   const calls = (from: string) => [
-    way(from, 5432, dbAddress),
-    ...[virtualAddress, host.v4, member.v4].map((to) => way(from, 20_003, to)),
+    connection(from, 5432, dbAddress),
+    ...[virtualAddress, host.v4, member.v4].map((to) => connection(from, 20_003, to)),
   ];
-  const direct = way(stranger.v4, 5432, boxes.db);
-  await expectWays(rig.box, { open: calls(boxes.blog) });
-  await expectWays(rig.lan, { open: [direct] });
+  const direct = connection(stranger.v4, 5432, boxes.db);
+  await expectConnections(rig.box, { open: calls(boxes.blog) });
+  await expectConnections(rig.lan, { open: [direct] });
   let containers = [
     { instance: 'shop-0', address: boxes.shop },
     { instance: 'blog-0', address: boxes.blog },
@@ -208,19 +222,19 @@ test('with policy declared, allows only the hosts and containers of declared cal
     to: 'db/sql',
   });
   await daemon.want(wanted);
-  await expectWays(rig.lan, {
-    open: [way(member.v4, 20_003)],
-    closed: [way(other.v4, 20_003), way(stranger.v4, 20_003), direct],
+  await expectConnections(rig.lan, {
+    open: [connection(member.v4, 20_003)],
+    closed: [connection(other.v4, 20_003), connection(stranger.v4, 20_003), direct],
   });
-  await expectWays(rig.box, {
-    open: [...calls(boxes.shop), way(boxes.blog, 20_003, stranger.v4)],
+  await expectConnections(rig.box, {
+    open: [...calls(boxes.shop), connection(boxes.blog, 20_003, stranger.v4)],
     closed: calls(boxes.blog),
   });
   expect((await daemon.plugin.describe())?.refused).toEqual([
     { from: 'blog', to: 'db/sql', tries: 4 },
   ]);
   containers = [{ instance: 'shop-1', address: boxes.blog }];
-  await expectWays(rig.box, { open: calls(boxes.blog), closed: calls(boxes.shop) });
+  await expectConnections(rig.box, { open: calls(boxes.blog), closed: calls(boxes.shop) });
   expect((await daemon.plugin.describe())?.refused.map(({ from }) => from)).toEqual([boxes.shop]);
 });
 
@@ -237,9 +251,9 @@ test('terminates only the connections that a change forbids, even if the server 
   await daemon.want(desired({ rules: ports.map((port) => fixedRule(port, friends)) }));
   expect(daemon.changes).toContain('connections of 6 refused clients ended');
   for (const one of kept!)
-    expect(await rig.lan.ask('answers', name(one), patienceMs), name(one)).toBe(true);
+    expect(await rig.lan.ask('answers', name(one), responseTimeoutMs), name(one)).toBe(true);
   const answering = await Promise.all(
-    ended!.map((one) => rig.lan.ask('answers', name(one), silenceMs)),
+    ended!.map((one) => rig.lan.ask('answers', name(one), dropTimeoutMs)),
   );
   expect(ended!.filter((_, index) => answering[index])).toEqual([]);
 });
@@ -254,14 +268,14 @@ test("allows a member's observed source address across restarts, and only its ne
     desired({ rules, members: [{ host: memberId, name: 'h2', addresses }] });
   const second = await rig.start();
   await second.want(at([]));
-  await expectWays(rig.lan, {
-    open: [way(member.v4, 5000), way(friend.v4, 5000)],
-    closed: [way(stranger.v4, 5000), way(other.v4, 5000)],
+  await expectConnections(rig.lan, {
+    open: [connection(member.v4, 5000), connection(friend.v4, 5000)],
+    closed: [connection(stranger.v4, 5000), connection(other.v4, 5000)],
   });
   await second.want(at([stranger.v4]));
-  await expectWays(rig.lan, {
-    open: [way(stranger.v4, 5000)],
-    closed: [way(member.v4, 5000), way(friend.v4, 5000)],
+  await expectConnections(rig.lan, {
+    open: [connection(stranger.v4, 5000)],
+    closed: [connection(member.v4, 5000), connection(friend.v4, 5000)],
   });
 });
 
@@ -286,24 +300,29 @@ test('loads the rules at boot without the daemon, which changes nothing if they 
   await first.want(wanted);
   await first.plugin.stop();
   rig.host.sh(`nft flush ruleset; sh ${rig.stateDir}/restore.sh; sh ${rig.stateDir}/restore.sh`);
-  await expectWays(rig.lan, { open: both(friend, 5000), closed: both(stranger, 5000) });
+  await expectConnections(rig.lan, { open: both(friend, 5000), closed: both(stranger, 5000) });
   const second = await rig.start();
   expect(await second.want(wanted)).toEqual({ changes: [], failures: [] });
   await second.plugin.stop();
   rig.host.sh('nft flush ruleset');
   await (await rig.start()).want(desired(), true);
-  await expectWays(rig.lan, { open: both(friend, 5000), closed: both(stranger, 5000) });
+  await expectConnections(rig.lan, { open: both(friend, 5000), closed: both(stranger, 5000) });
 });
 
 test("keeps another daemon's table on the same machine until it is known to belong to a previous membership", async () => {
-  const former = { clusterId, hostId: memberId };
-  const theirs = `table inet ${tableNameOf(former)} { chain c { type filter hook prerouting priority -160; tcp dport 3000 drop; }; }`;
+  const previous = { clusterId, hostId: memberId };
+  const theirs = `table inet ${tableNameOf(previous)} { chain c { type filter hook prerouting priority -160; tcp dport 3000 drop; }; }`;
   rig.host.sh('nft -f -', theirs);
   const daemon = await rig.start();
   await daemon.want(desired({ rules: [fixedRule(5000, friends)] }));
-  await expectWays(rig.lan, { closed: [way(stranger.v4, 3000), way(stranger.v4, 5000)] });
-  daemon.plugin.forget(former);
-  await expectWays(rig.lan, { open: [way(stranger.v4, 3000)], closed: [way(stranger.v4, 5000)] });
+  await expectConnections(rig.lan, {
+    closed: [connection(stranger.v4, 3000), connection(stranger.v4, 5000)],
+  });
+  daemon.plugin.forget(previous);
+  await expectConnections(rig.lan, {
+    open: [connection(stranger.v4, 3000)],
+    closed: [connection(stranger.v4, 5000)],
+  });
 });
 
 test('retries a failed rule load without waiting for the next change', async () => {
@@ -380,7 +399,10 @@ test('names the package if nft is missing, keeps the previous rules if nft rejec
   expect((await daemon.want(desired({ rules: [numberRule(3000)] }))).failures).toMatchObject([
     { code: 'COMMAND_FAILED' },
   ]);
-  await expectWays(rig.lan, { open: [way(stranger.v4, 3000)], closed: [way(stranger.v4, 5000)] });
+  await expectConnections(rig.lan, {
+    open: [connection(stranger.v4, 3000)],
+    closed: [connection(stranger.v4, 5000)],
+  });
   expect(readFileSync(join(rig.stateDir, 'kept.nft'), 'utf8')).not.toContain('3000');
 });
 
@@ -394,10 +416,10 @@ test(
       desired({ rules: [fixedRule(8080, friends), ...manyRules(9_999, round)] });
     await daemon.want(desired({ rules: [fixedRule(8080, friends)] }));
     const [welcome, unwelcome] = [both(friend, 8080), both(stranger, 8080)];
-    for (const one of welcome) await rig.lan.ask('hammer', one.from, one, 10, patienceMs);
-    for (const one of unwelcome) await rig.lan.ask('hammer', one.from, one, 5, silenceMs);
+    for (const one of welcome) await rig.lan.ask('hammer', one.from, one, 10, responseTimeoutMs);
+    for (const one of unwelcome) await rig.lan.ask('hammer', one.from, one, 5, dropTimeoutMs);
     await measureFor(200);
-    for (let round = 0; round < extent({ quick: 2, full: 2, soak: 6 }); round++) {
+    for (let round = 0; round < testSize({ quick: 2, full: 2, soak: 6 }); round++) {
       daemon.changes.length = 0;
       expect((await daemon.want(wanted(round))).failures).toEqual([]);
       expect(daemon.changes).toEqual(['firewall rules for 10000 ports loaded']);
@@ -410,7 +432,7 @@ test(
     );
     expect(new Set(passed)).toEqual(new Set(['open']));
     expect(new Set(tried)).toEqual(new Set(['silent']));
-    await expectWays(rig.lan, { closed: both(stranger, 39_998) });
+    await expectConnections(rig.lan, { closed: both(stranger, 39_998) });
     // A dropped first packet would have been retransmitted, and would show up in one of these counters.
     const row = (await daemon.plugin.describe())?.rows.find(({ port }) => port === '8080/tcp');
     expect(row?.letIn).toBe(passed?.length);

@@ -8,14 +8,14 @@ import fc from 'fast-check';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { DesiredFirewall } from '../../../plugins/firewall-api.ts';
 import { policyOf } from '../../../plugins/firewall/policy.ts';
-import type { Surroundings } from '../../../plugins/firewall/policy.ts';
+import type { HostState } from '../../../plugins/firewall/policy.ts';
 import { loadText, tableOf } from '../../../plugins/firewall/table-text.ts';
-import { judgeOf } from '../../../plugins/firewall/verdict.ts';
-import { wallOf } from '../../../plugins/firewall/wall.ts';
-import { extent } from '../../run/extent.ts';
+import { filterOf } from '../../../plugins/firewall/verdict.ts';
+import { buildAllowlist } from '../../../plugins/firewall/allowlist.ts';
+import { testSize } from '../../run/test-size.ts';
 import { boxes, dbAddress, desired, host, memberId, otherId, virtualAddress } from './desired.ts';
-import { isIn, readBack } from './read-back.ts';
-import type { Packet } from './read-back.ts';
+import { isIn, interpretRuleset } from './ruleset-interpreter.ts';
+import type { Packet } from './ruleset-interpreter.ts';
 import { bridge, Namespace, tableName } from './rig.ts';
 
 let kernel: Namespace;
@@ -129,7 +129,7 @@ type World = typeof world extends fc.Arbitrary<infer Made> ? Made : never;
 const isGood = (text: string): boolean => !hostileTexts.includes(text);
 const groups = [[memberId, otherId], [memberId], []];
 
-function firewallOf(made: World): { wanted: DesiredFirewall; around: Surroundings } {
+function firewallOf(made: World): { wanted: DesiredFirewall; around: HostState } {
   const instances = Object.fromEntries(services.map((name) => [`${name}-0`, name]));
   const inside = made.callees === null ? {} : { inside: { instances, callees: made.callees } };
   return {
@@ -265,7 +265,7 @@ test(
     const check = (made: World): void => {
       const { wanted, around } = firewallOf(made);
       const policy = policyOf(wanted, around);
-      const wall = made.hostPorts === null ? null : wallOf([], made.hostPorts);
+      const wall = made.hostPorts === null ? null : buildAllowlist([], made.hostPorts);
       const table = made.isOnTrial ? tableOf(policy, [], wall) : tableOf(policy, wall, []);
       const text = loadText({
         name: tableName,
@@ -282,7 +282,7 @@ test(
       formerNumbered = table.numbered;
       expect(json.match(/"table": \{/g)).toHaveLength(1);
       expect(json.match(/"name": "w\d+"/g) ?? []).toHaveLength(table.numbered);
-      const [accepts, judge] = [readBack(json), judgeOf(policy, wall, around.interfaces)];
+      const [accepts, judge] = [interpretRuleset(json), filterOf(policy, wall, around.interfaces)];
       const wrong = packetsFor(made).filter((packet) => {
         const isMeant = (packet.link === bridge ? isMeantFromInside : isMeantFromOutside)(
           made,
@@ -294,7 +294,7 @@ test(
       expect(wrong.slice(0, 3)).toEqual([]);
     };
     fc.assert(fc.property(world, check), {
-      numRuns: extent({ quick: 60, full: 200, soak: 1_000 }),
+      numRuns: testSize({ quick: 60, full: 200, soak: 1_000 }),
       endOnFailure: true,
     });
     expect([...verdicts]).toEqual(

@@ -16,7 +16,7 @@ import { firewallPlugin } from '../../../plugins/firewall/plugin.ts';
 import type { RunningFirewall } from '../../../plugins/firewall/plugin.ts';
 import type { FirewallPorts } from '../../../plugins/firewall/ports.ts';
 import { bridgeNameOf } from '../../../plugins/shared/bridge.ts';
-import type { Commands, Outcome, Way } from './agent-main.ts';
+import type { Commands, Outcome, Connection } from './agent-main.ts';
 import {
   boxes,
   clusterId,
@@ -29,7 +29,7 @@ import {
   stranger,
   virtualAddress,
 } from './desired.ts';
-import type { Place } from './desired.ts';
+import type { DualStackAddress } from './desired.ts';
 
 const self = { clusterId, hostId: selfId, env: 'default' };
 export const bridge = bridgeNameOf(self);
@@ -38,8 +38,8 @@ export const tableName = tableNameOf(self);
 /**
  * Responses on these links take well under a millisecond, so a packet without a response after this time was dropped.
  */
-export const silenceMs = 400;
-export const patienceMs = 15_000;
+export const dropTimeoutMs = 400;
+export const responseTimeoutMs = 15_000;
 
 const quiet = (): void => undefined;
 
@@ -79,12 +79,15 @@ export class Namespace {
 
   /** Attempts each connection and returns the results for `toEqual`. Those expected to succeed get a long timeout. */
   async outcomes(
-    ways: readonly Way[],
+    ways: readonly Connection[],
     expected: Outcome,
-  ): Promise<readonly (Way & { outcome: Outcome })[]> {
-    const waitMs = expected === 'silent' ? silenceMs : patienceMs;
+  ): Promise<readonly (Connection & { outcome: Outcome })[]> {
+    const waitMs = expected === 'silent' ? dropTimeoutMs : responseTimeoutMs;
     return Promise.all(
-      ways.map(async (way) => ({ ...way, outcome: await this.ask('attempt', way, waitMs) })),
+      ways.map(async (connection) => ({
+        ...connection,
+        outcome: await this.ask('attempt', connection, waitMs),
+      })),
     );
   }
 
@@ -108,11 +111,15 @@ export class Namespace {
 }
 
 /** Returns connections to a port of the host over IPv4 and IPv6. */
-export function both(from: Place, port: number): readonly Way[] {
-  return [way(from.v4, port), way(from.v6, port)];
+export function both(from: DualStackAddress, port: number): readonly Connection[] {
+  return [connection(from.v4, port), connection(from.v6, port)];
 }
 
-export function way(from: string, port: number, to = isIPv6(from) ? host.v6 : host.v4): Way {
+export function connection(
+  from: string,
+  port: number,
+  to = isIPv6(from) ? host.v6 : host.v4,
+): Connection {
   return { from, to, port };
 }
 

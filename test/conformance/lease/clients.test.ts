@@ -3,19 +3,19 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { faultOf } from '../../../daemon/guard/desired-fault.ts';
+import { validateDesired } from '../../../daemon/guard/validation.ts';
 import { GuardSocket } from '../../../daemon/guard/socket.ts';
 import { eventually } from '../../await.ts';
-import { lacking } from '../../unit/releases/shape.ts';
-import { Client, GuardAlone } from './guard-alone.ts';
+import { missingPaths } from '../../unit/releases/shape.ts';
+import { Client, StandaloneGuard } from './standalone-guard.ts';
 import { quietLog } from './scratch-gates.ts';
 
 const planner = 'planner/prod';
-let guard: GuardAlone;
+let guard: StandaloneGuard;
 let daemon: Client;
 
 beforeEach(async () => {
-  guard = new GuardAlone('no gates in this test');
+  guard = new StandaloneGuard('no gates in this test');
   await guard.start();
 });
 afterEach(() => guard.stop());
@@ -93,8 +93,8 @@ describe('invalid client messages', () => {
     client.say({ kind: 'hello', v: 1, version: 'test' });
     await eventually(() => client.lease(planner)?.state === 'active', { withinMs: 10_000 });
     expect(readFileSync(join(guard.stateDir, 'desired.json'), 'utf8')).toBe(kept);
-    for (const desired of bad) expect(faultOf(desired)).not.toBeNull();
-    expect(faultOf(JSON.parse(kept))).toBeNull();
+    for (const desired of bad) expect(validateDesired(desired)).not.toBeNull();
+    expect(validateDesired(JSON.parse(kept))).toBeNull();
   });
 
   test('skips a lease with a profile from a newer release and keeps serving the others', async () => {
@@ -126,9 +126,9 @@ describe('invalid client messages', () => {
     const { guard: said } = JSON.parse(readFileSync(file, 'utf8')) as {
       guard: Record<'hello' | 'status', unknown>;
     };
-    expect(lacking(daemon.status, said.status)).toEqual([]);
+    expect(missingPaths(daemon.status, said.status)).toEqual([]);
     const hello = daemon.lines.find(({ kind }) => kind === 'hello');
-    expect(lacking(hello, said.hello)).toEqual([]);
+    expect(missingPaths(hello, said.hello)).toEqual([]);
   });
 
   test('ignores an unknown message from a newer release, and replies if it expects a response', async () => {
@@ -140,7 +140,7 @@ describe('invalid client messages', () => {
   });
 
   test('quarantines an invalid stored desired state at startup', async () => {
-    const other = new GuardAlone('no gates in this test');
+    const other = new StandaloneGuard('no gates in this test');
     const wish = { ...other.desired([other.lease(planner)]), peers: [{}] };
     writeFileSync(join(other.stateDir, 'desired.json'), JSON.stringify(wish));
     await other.start();

@@ -122,7 +122,7 @@ describe.each(roots)('a gate on cgroup $version at $root', ({ root }) => {
     expect(gates.look(gate)).toBe('empty');
     expect(linesOf(file)).toBe(0);
     // The helper cgroups used for the kill are removed by the next attempt at the latest.
-    await eventually(() => gates.tree.freezer.tidyExpelled(gates.dirOf(gate)), {
+    await eventually(() => gates.tree.freezer.cleanUpExpelled(gates.dirOf(gate)), {
       withinMs: 5_000,
     });
     expect(

@@ -7,7 +7,7 @@ import type { ContinuityParts } from '../../../daemon/guard/memory/continuity.ts
 import { Effects } from '../../../daemon/guard/effects.ts';
 import type { EffectParts } from '../../../daemon/guard/effects.ts';
 import { LeaseTable } from '../../../daemon/guard/lease-table.ts';
-import type { Core } from '../../../daemon/guard/turn-loop.ts';
+import type { Core } from '../../../daemon/guard/event-loop.ts';
 import { desiredOf, leaseOf } from '../../unit/lease/bench-world.ts';
 import { cgroupRoots, quietLog, scratch, type Scratch } from './scratch-gates.ts';
 

@@ -6,13 +6,13 @@ import type { HostId } from '../../../crdt/ids.ts';
 import { VolatileStore } from '../../../daemon/guard/memory/volatile-store.ts';
 import { guardRunFiles } from '../../../daemon/lease/guard-start.ts';
 import { eventually } from '../../await.ts';
-import { GuardAlone, type Client } from './guard-alone.ts';
+import { StandaloneGuard, type Client } from './standalone-guard.ts';
 
 const planner = 'planner/prod';
-let guard: GuardAlone;
+let guard: StandaloneGuard;
 
 beforeEach(async () => {
-  guard = new GuardAlone('no gates in this test');
+  guard = new StandaloneGuard('no gates in this test');
   await guard.start();
 });
 

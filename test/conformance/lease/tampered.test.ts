@@ -4,16 +4,16 @@ import { existsSync, mkdirSync, rmdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { eventually, measureFor } from '../../await.ts';
-import { GuardAlone } from './guard-alone.ts';
+import { StandaloneGuard } from './standalone-guard.ts';
 import { cgroupRoots, linesOf, scratch, type Scratch } from './scratch-gates.ts';
 
 describe.each(cgroupRoots())('a guard on cgroup $version at $root', ({ root }) => {
   let world: Scratch;
-  let guard: GuardAlone;
+  let guard: StandaloneGuard;
 
   beforeEach(async () => {
     world = scratch(root);
-    guard = new GuardAlone(world.gates);
+    guard = new StandaloneGuard(world.gates);
     await guard.start();
   });
   afterEach(async () => {

@@ -16,7 +16,7 @@ import {
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { ObjectId } from '../../../crdt/ids.ts';
-import { withinRoom } from '../../../plugins/storage/room.ts';
+import { whileSpaceLasts } from '../../../plugins/storage/disk-space.ts';
 import { get, put, storageId, StorageRig, until, type RigHost } from './two-hosts.ts';
 
 let rig: StorageRig;
@@ -90,7 +90,7 @@ describe('replication without enough disk space', () => {
         signal.addEventListener('abort', () => reject(signal.reason as Error));
         writeFileSync(join(disk, 'of somebody else'), Buffer.alloc(31 << 20, 1));
       });
-    await expect(withinRoom(disk, new AbortController().signal, work)).rejects.toMatchObject({
+    await expect(whileSpaceLasts(disk, new AbortController().signal, work)).rejects.toMatchObject({
       code: 'DISK_FULL',
     });
   });

@@ -241,14 +241,14 @@ describe('a replica with newer data than the new primary started with', { timeou
     await until(() => expect(b.row()).toMatchObject({ state: 'replica', epoch: 2 }));
     return c;
   };
-  const asidesOf = (host: RigHost): readonly string[] =>
+  const quarantinedRows = (host: RigHost): readonly string[] =>
     readdirSync(workOf(host))
       .filter((name) => name.startsWith('aside-'))
       .map((name) => readFileSync(join(workOf(host), name, 'row'), 'utf8'));
 
   test('is quarantined on a running host', async () => {
     await takenByTheStaleOne();
-    expect(asidesOf(b)).toEqual(['newer']);
+    expect(quarantinedRows(b)).toEqual(['newer']);
   });
 
   test('is quarantined on a host that missed several failovers, unlike a replica without newer data', async () => {
@@ -271,8 +271,8 @@ describe('a replica with newer data than the new primary started with', { timeou
     await rig.hold(c, 4);
     for (const host of [a, d])
       await until(() => expect(host.row()).toMatchObject({ state: 'replica', epoch: 4 }));
-    expect(asidesOf(d)).toEqual([]);
-    expect(asidesOf(a)).toEqual(['newer']);
+    expect(quarantinedRows(d)).toEqual([]);
+    expect(quarantinedRows(a)).toEqual(['newer']);
   });
 });
 

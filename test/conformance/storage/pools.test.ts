@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { ObjectId } from '../../../crdt/ids.ts';
-import { asidesOf, diskOf, poolOf, PoolRig, replicated, replicaOf } from './pools.ts';
+import { quarantinedDirs, diskOf, poolOf, PoolRig, replicated, replicaOf } from './pools.ts';
 import { sh, workOf } from './pools.ts';
 import { get, put, storageId, until } from './two-hosts.ts';
 
@@ -86,7 +86,7 @@ test('replicates incrementally after a storage is removed and recreated, and fre
   put(a, 'second', 'two');
   await replicated([b], 'second', 'two');
   expect(rig.sentBytes - before).toBeLessThan(100_000);
-  await until(() => expect([a, b].flatMap(asidesOf)).toEqual([]));
+  await until(() => expect([a, b].flatMap(quarantinedDirs)).toEqual([]));
 
   await a.drop();
   sh('rm "$1"/*', a.path);

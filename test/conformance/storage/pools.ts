@@ -72,7 +72,7 @@ export class PoolRig extends StorageRig {
 export const diskOf = (host: RigHost): string => dirname(host.path);
 export const workOf = (host: RigHost): string => join(diskOf(host), '.db.trellis');
 export const poolOf = (host: RigHost): string => join(diskOf(host), '.trellis-pool');
-export const asidesOf = (host: RigHost): string[] =>
+export const quarantinedDirs = (host: RigHost): string[] =>
   readdirSync(workOf(host)).filter((name) => name.startsWith('aside-'));
 export const snapshotsOf = (host: RigHost) => host.running?.snapshots(host.storageId) ?? [];
 

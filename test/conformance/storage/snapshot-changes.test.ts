@@ -5,7 +5,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { ObjectId } from '../../../crdt/ids.ts';
-import { asidesOf, diskOf, poolOf, PoolRig, replicated, replicaOf } from './pools.ts';
+import { quarantinedDirs, diskOf, poolOf, PoolRig, replicated, replicaOf } from './pools.ts';
 import { sh, workOf } from './pools.ts';
 import { get, put, storageId, until } from './two-hosts.ts';
 
@@ -49,7 +49,7 @@ test('swaps primary and replica incrementally without data loss, even while a th
   await replicated([c], 'moved', '5');
   expect(sh('rsync -naHci "$1/" "$2/"', a.path, replicaOf(c))).toBe('');
   expect(rig.sentBytes - before).toBeLessThan(1_000_000);
-  expect([a, b, c].flatMap(asidesOf)).toEqual([]);
+  expect([a, b, c].flatMap(quarantinedDirs)).toEqual([]);
 });
 
 test('keeps the previous replica after an interrupted transfer, and completes the next one', async () => {
@@ -83,7 +83,7 @@ test('changes the replication method only on conversion, and keeps the files in 
   put(a, 'second', 'two');
   await replicated([b], 'second', 'two');
   expect(readdirSync(join(workOf(a), 'aside-before-convert'))).toEqual(['mark']);
-  await until(() => expect(asidesOf(b)).toEqual([]));
+  await until(() => expect(quarantinedDirs(b)).toEqual([]));
 
   await a.running!.convert(storageId, 'rsync');
   put(a, 'mark', 'three');
@@ -110,7 +110,7 @@ test('adopts existing files for a new storage unless a process still has them op
   a.storageId = 'cd'.repeat(16) as ObjectId;
   await rig.begin(a);
   expect([a.row()?.method, get(a, 'mark')]).toEqual(['snapshots', 'early\n']);
-  expect(asidesOf(a)).toEqual(['aside-before-convert']);
+  expect(quarantinedDirs(a)).toEqual(['aside-before-convert']);
 });
 
 test('uses rsync for a new storage if one of its hosts cannot use snapshots', async () => {

@@ -5,7 +5,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { measureFor } from '../../await.ts';
-import { asidesOf, PoolRig, replicated, replicaOf } from './pools.ts';
+import { quarantinedDirs, PoolRig, replicated, replicaOf } from './pools.ts';
 import { sh, snapshotsOf, workOf } from './pools.ts';
 import { get, put, storageId, until } from './two-hosts.ts';
 
@@ -93,7 +93,7 @@ test('replicates manual snapshots, keeps them during pruning and can undo a roll
   await replicated([a], 'mark', 'good');
   await b.running!.rollBack(storageId, before.name);
   await replicated([a], 'mark', 'bad');
-  expect([a, b].flatMap(asidesOf)).toEqual([]);
+  expect([a, b].flatMap(quarantinedDirs)).toEqual([]);
   expect(await b.running!.removeSnapshot(storageId, good.name)).toBe(true);
   expect(snapshotsOf(b).map(({ name }) => name)).not.toContain(good.name);
 });

@@ -13,7 +13,7 @@ import {
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import type { ObjectId } from '../../../crdt/ids.ts';
-import { filesOf, keepersOf } from '../../../daemon/plan/storage-files.ts';
+import { filesOf, fileOwnersOf } from '../../../daemon/plan/storage-files.ts';
 import { senderArgs } from '../../../plugins/storage/wire.ts';
 import { get, put, storageId, StorageRig, until, type RigHost } from './two-hosts.ts';
 
@@ -60,7 +60,7 @@ describe('replicated storage', () => {
       const [files] = filesOf([{ id: storageId }], facts, new Map());
       const hosts = [a, b].map(({ id }) => ({ id, name: id, isAlive: true }));
       const storage = { id: storageId, name: 'dbdata', path: a.path };
-      return keepersOf({ storage, files, hosts, awaited: () => hosts, count: 1 }).hosts;
+      return fileOwnersOf({ storage, files, hosts, awaited: () => hosts, count: 1 }).hosts;
     };
     for (const one of [a, b]) await one.desire({ epoch: null, active: a.id, activeEpoch: 0 });
     await until(() => expect(keepers()).toBeNull());

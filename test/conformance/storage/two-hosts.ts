@@ -129,7 +129,7 @@ export class RigHost {
 
   /** Reconciles the host with the given lease state. `more` adds further storages that differ in the given fields. */
   async desire(
-    wish: { epoch: number | null; active: HostId; activeEpoch: number },
+    leaseState: { epoch: number | null; active: HostId; activeEpoch: number },
     more: readonly Partial<DesiredStorage>[] = [],
   ): Promise<void> {
     const storage: DesiredStorage = {
@@ -138,9 +138,9 @@ export class RigHost {
       driver: this.driver,
       path: this.path,
       lease: 'storage/prod/x',
-      epoch: wish.epoch,
+      epoch: leaseState.epoch,
       hosts: [...this.#rig.hosts.keys()],
-      active: { host: wish.active, address: '', apiPort: 0, epoch: wish.activeEpoch },
+      active: { host: leaseState.active, address: '', apiPort: 0, epoch: leaseState.activeEpoch },
       ...this.settings,
     };
     const all = [storage, ...more.map((changes) => ({ ...storage, ...changes }))];

@@ -10,7 +10,7 @@ import type {
 import { eventually } from '../../await.ts';
 import type { TestCluster } from '../../testbed/cluster.ts';
 import { webImage } from '../../testbed/image.ts';
-import { begin, sharedCluster } from '../../testbed/shared-cluster.ts';
+import { applyAndWait, sharedCluster } from '../../testbed/shared-cluster.ts';
 
 const everywhere = [0, 1, 2];
 const objects = `
@@ -29,7 +29,7 @@ let cluster: TestCluster;
 beforeAll(async () => {
   cluster = await sharedCluster();
   await webImage(cluster.bed.host(1), 'demo/shop:1', 'shop');
-  await begin(cluster, 1, objects);
+  await applyAndWait(cluster, 1, objects);
 });
 
 const running = async (from = 0): Promise<InstanceRow[]> =>
@@ -64,7 +64,7 @@ it('a second apply changes nothing, and a killed container is restarted', async 
     'docker run -d --name trellis-lookalike $(docker images -q | head -1) sleep 1000',
   );
   const before = await Promise.all(everywhere.map(idsOn));
-  await begin(cluster, 2, objects);
+  await applyAndWait(cluster, 2, objects);
   expect(await Promise.all(everywhere.map(idsOn))).toEqual(before);
   const started = `docker inspect -f '{{.State.Running}} {{.State.StartedAt}}' ${one?.containerId}`;
   const then = await host.mustExec(started);

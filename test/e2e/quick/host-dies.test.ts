@@ -7,10 +7,10 @@ import type { ServiceDetails } from '../../../daemon/operations/services/service
 import type { StorageRow } from '../../../daemon/operations/storage/storage-answers.ts';
 import { eventually } from '../../await.ts';
 import type { TestCluster } from '../../testbed/cluster.ts';
-import { haveCopies } from '../../testbed/copies.ts';
+import { areReplicasCurrent } from '../../testbed/replicas.ts';
 import { counterImage, counterService, counterStorage, Tenures } from '../../testbed/counter.ts';
 import { requestLoop } from '../../testbed/request-loop.ts';
-import { begin, sharedCluster } from '../../testbed/shared-cluster.ts';
+import { applyAndWait, sharedCluster } from '../../testbed/shared-cluster.ts';
 
 const objects = `
 services:
@@ -54,7 +54,7 @@ beforeAll(async () => {
   cluster = await sharedCluster();
   tenures = new Tenures(cluster.bed.hosts);
   await counterImage(cluster.bed.host(0));
-  await begin(cluster, 0, objects);
+  await applyAndWait(cluster, 0, objects);
   await cluster.waitVoters(3);
   const held = async () => (await cluster.holders('storage numbers'))[0];
   victim = (await eventually(held, { withinMs: 30_000, everyMs: 100, what: 'it is held' })).index;
@@ -69,7 +69,7 @@ it('the services of a dead host fail over, and the exclusive one continues from 
   const haveIt = async (): Promise<boolean> => {
     const askedMs = performance.now();
     const [row] = await cluster.ask<StorageRow[]>(observer, 'storage/ls');
-    if (haveCopies(row, { count: 2, writtenMs: countedMs, askedMs })) return true;
+    if (areReplicasCurrent(row, { count: 2, writtenMs: countedMs, askedMs })) return true;
     throw new Error(JSON.stringify(row));
   };
   await eventually(haveIt, { withinMs: 60_000, everyMs: 200, what: 'two copies of what it wrote' });
@@ -89,7 +89,7 @@ it('the services of a dead host fail over, and the exclusive one continues from 
   timings['exclusive program'] = Math.round(performance.now() - cutMs);
   expect(next.host).not.toBe(before?.host);
   expect(next.from).toBeGreaterThan(counted);
-  tenures.expectNeverTwo();
+  tenures.expectNoOverlap();
 
   const dead = cluster.bed.host(victim).name;
   await eventually(
@@ -141,5 +141,5 @@ it('the host rejoins the cluster, and everything reaches the desired state', asy
     { withinMs: 60_000, everyMs: 100, what: 'one on each host' },
   );
   await cluster.waitAsDesired(observer);
-  tenures.expectNeverTwo();
+  tenures.expectNoOverlap();
 });

@@ -10,7 +10,7 @@ import type { LocalHost } from '../../../bootstrap/local-cluster/local-host.ts';
 import { eventually } from '../../await.ts';
 import type { TestCluster } from '../../testbed/cluster.ts';
 import { counterImage, counterService } from '../../testbed/counter.ts';
-import { begin, sharedCluster } from '../../testbed/shared-cluster.ts';
+import { applyAndWait, sharedCluster } from '../../testbed/shared-cluster.ts';
 
 const next = '0.0.2-next';
 const home = `/usr/local/lib/trellis/${next}`;
@@ -60,7 +60,7 @@ it('a machine joins the cluster with a single command', async () => {
 
 it('the next release takes over a running service without a restart and under the same epoch', async () => {
   await counterImage(cluster.bed.host(0));
-  await begin(cluster, 0, mine);
+  await applyAndWait(cluster, 0, mine);
   const before = [await program(), await cluster.holders('service counter')];
   expect(before[1]).toHaveLength(1);
 

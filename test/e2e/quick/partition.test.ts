@@ -9,7 +9,7 @@ import type { HostRow } from '../../../daemon/operations/hosts/host-answers.ts';
 import { eventually } from '../../await.ts';
 import type { TestCluster } from '../../testbed/cluster.ts';
 import { counterImage, counterService, Tenures } from '../../testbed/counter.ts';
-import { begin, sharedCluster } from '../../testbed/shared-cluster.ts';
+import { applyAndWait, sharedCluster } from '../../testbed/shared-cluster.ts';
 
 const everywhere = [0, 1, 2];
 let cluster: TestCluster;
@@ -23,7 +23,7 @@ beforeAll(async () => {
   cluster = await sharedCluster();
   tenures = new Tenures(cluster.bed.hosts);
   await counterImage(cluster.bed.host(0));
-  await begin(cluster, 0, `services:${counterService({ isStored: false })}\n`);
+  await applyAndWait(cluster, 0, `services:${counterService({ isStored: false })}\n`);
   await cluster.waitVoters(3);
   const [held] = await cluster.holders('service counter');
   lone = held?.index ?? 0;
@@ -55,7 +55,7 @@ it('both sides accept edits, and the exclusive service stops on one side before 
     { withinMs: 30_000, everyMs: 50, what: 'it counts on the other side' },
   );
   expect(next.host).not.toBe(before?.host);
-  tenures.expectNeverTwo();
+  tenures.expectNoOverlap();
 });
 
 it('after the partition heals, all hosts have the edits of both sides and agree on conflicting values', async () => {
@@ -79,5 +79,5 @@ it('after the partition heals, all hosts have the edits of both sides and agree 
   await cluster.json(other, ['conflicts', 'pick', conflict?.id ?? '', String(picked?.n), '--wait']);
   expect((await agreed(conflicts, 'no conflict anywhere')).answer).toEqual([]);
   for (const index of everywhere) expect(await shelfOf(index, 'h1')).toBe(picked?.value);
-  tenures.expectNeverTwo();
+  tenures.expectNoOverlap();
 });

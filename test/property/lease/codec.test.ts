@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { definitions } from '../../../daemon/lease/wire/codec-words.ts';
+import { definitions } from '../../../daemon/lease/wire/codec-constants.ts';
 import { FrameDecoder, FrameEncoder } from '../../../daemon/lease/wire/codec.ts';
 import type { Message } from '../../../daemon/lease/wire/messages.ts';
 import { message } from './arbitraries.ts';

@@ -11,7 +11,7 @@ import { plan } from '../../../daemon/plan/plan.ts';
 import { renderView } from '../../../daemon/plan/render.ts';
 import { MemoryDocument } from './arbitraries.ts';
 import { hostId, hostOf, inputsOf, sha256 } from './plan-arbitraries.ts';
-import { extent } from '../../run/extent.ts';
+import { testSize } from '../../run/test-size.ts';
 
 const object = '0000000000000001' as ObjectId;
 const good = { '/kind': 'service', '/name': 'site', '/role': 'web', '/image': 'x' };
@@ -61,6 +61,6 @@ test('turns any document into a plan that hosts can decode and render', () => {
         sha256,
       });
     }),
-    { numRuns: extent({ quick: 100, full: 400 }) },
+    { numRuns: testSize({ quick: 100, full: 400 }) },
   );
 });

@@ -6,10 +6,10 @@ import type { PlanInputs } from '../../../crdt/plan.ts';
 import {
   candidatesFor,
   candidatesOf,
-  fitCandidates,
+  eligibleCandidates,
   mayHold,
 } from '../../../daemon/plan/candidates.ts';
-import { quietDynamics } from '../../../daemon/plan/candidate-dynamics.ts';
+import { emptyDynamics } from '../../../daemon/plan/candidate-dynamics.ts';
 import type { Candidates } from '../../../daemon/plan/candidates.ts';
 import type { CandidateDynamics } from '../../../daemon/plan/candidate-dynamics.ts';
 import { eligibilityOf } from '../../../daemon/plan/eligibility.ts';
@@ -70,7 +70,9 @@ describe('lease candidates', () => {
           for (const { id } of inputs.hosts)
             expect(mayHold(subject, inputs, dynamic, id)).toBe(hosts.includes(id));
           const fit = hosts.filter((host) => host !== leaving?.host);
-          expect(fitCandidates(subject, inputs, dynamic, 9).toSorted()).toEqual(fit.toSorted());
+          expect(eligibleCandidates(subject, inputs, dynamic, 9).toSorted()).toEqual(
+            fit.toSorted(),
+          );
         }
       }),
     );
@@ -174,7 +176,7 @@ describe('lease candidates', () => {
           const [service] = subject.services;
           const place = first.placements.find((one) => one.service === service?.id);
           if (place === undefined) continue;
-          const { hosts } = candidatesFor(subject, inputs, quietDynamics);
+          const { hosts } = candidatesFor(subject, inputs, emptyDynamics);
           expect(hosts).toContain(place.host);
         }
       }),
@@ -195,7 +197,7 @@ describe('placement policies', () => {
   ) => {
     const service = serviceOf(0, { isExclusive: true, placement });
     return names(
-      candidatesOf(service, inputsOf([service], six, more), { ...quietDynamics, ...dynamic }),
+      candidatesOf(service, inputsOf([service], six, more), { ...emptyDynamics, ...dynamic }),
     );
   };
   const spread = order({});
@@ -205,7 +207,7 @@ describe('placement policies', () => {
     const services = Array.from({ length: 600 }, (_, n) => serviceOf(n, { isExclusive: true }));
     const inputs = inputsOf(services, six);
     const firsts = services.map(
-      (service) => candidatesOf(service, inputs, quietDynamics).hosts[0] as HostId,
+      (service) => candidatesOf(service, inputs, emptyDynamics).hosts[0] as HostId,
     );
     for (const { id } of six) {
       const share = firsts.filter((host) => host === id).length;
@@ -235,7 +237,7 @@ describe('placement policies', () => {
       isExclusive: true,
       placement: { policy: 'score', key: 'rank' },
     });
-    const found = candidatesOf(service, inputsOf([service], odd), quietDynamics);
+    const found = candidatesOf(service, inputsOf([service], odd), emptyDynamics);
     expect(found.hosts.slice(0, 2)).toEqual([hostId(3), hostId(1)]);
   });
 
@@ -263,7 +265,7 @@ describe('placement policies', () => {
     const at = (pairs: [number, number][]) =>
       names(
         candidatesOf(service, inputs, {
-          ...quietDynamics,
+          ...emptyDynamics,
           load: new Map(pairs.map(([n, load]) => [hostId(n), load])),
         }),
       );
@@ -300,7 +302,7 @@ describe('placement policies', () => {
       previous: [placed(other, 1), placed(fixed, 7)],
     });
     const found = candidatesOf(service, inputs, {
-      ...quietDynamics,
+      ...emptyDynamics,
       frozen: new Set([hostId(8)]),
     });
     expect(found.hosts).toEqual([2, 1, 0].map(hostId));
@@ -319,7 +321,7 @@ describe('placement policies', () => {
     const inputs = (more: Partial<PlanInputs['hosts'][number]>, isOtherAlive = true) =>
       inputsOf([], [hostOf(0, more), hostOf(1, { isAlive: isOtherAlive })], { storage: [storage] });
     const holder: CandidateDynamics = {
-      ...quietDynamics,
+      ...emptyDynamics,
       lastHolder: hostId(0),
       frozen: new Set([hostId(0)]),
       files: { hosts: new Set([hostId(1)]), why: 'has none of its files', isPassing: true },
@@ -348,7 +350,7 @@ describe('placement policies', () => {
 
   test('keeps a holder that has become too small, and drains it only if the service is relocatable', () => {
     const on = [hostOf(0, { cpu: 1 }), hostOf(1)];
-    const held = { ...quietDynamics, lastHolder: hostId(0) };
+    const held = { ...emptyDynamics, lastHolder: hostId(0) };
     for (const relocatable of [undefined, 'no', 'careful', 'yes'] as const) {
       const service = serviceOf(0, {
         isExclusive: true,
@@ -368,10 +370,10 @@ describe('placement policies', () => {
     const service = serviceOf(0, { isExclusive: true, relocatable: 'no' });
     const home = { service: service.id, serviceName: 's0', slot: '0', host: hostId(2) };
     const inputs = inputsOf([service], six, { previous: [home] });
-    const { hosts, passedOver } = candidatesOf(service, inputs, quietDynamics);
+    const { hosts, passedOver } = candidatesOf(service, inputs, emptyDynamics);
     expect(hosts).toEqual([hostId(2)]);
     expect(passedOver[0]?.reason).toContain('is not h2, which it may not leave');
-    expect(candidatesOf(service, inputsOf([service], six), quietDynamics).hosts).toHaveLength(6);
+    expect(candidatesOf(service, inputsOf([service], six), emptyDynamics).hosts).toHaveLength(6);
   });
 });
 

@@ -4,7 +4,7 @@
  */
 import loadHighs from 'highs';
 import type { Placement, PlanInputs } from '../../../crdt/plan.ts';
-import { inWholes } from '../../../daemon/plan/measure.ts';
+import { integerUnits } from '../../../daemon/plan/measure.ts';
 
 // The package's type declarations describe its CommonJS export, not its ES module export.
 const highs = await (loadHighs as unknown as typeof loadHighs.default)();
@@ -29,15 +29,15 @@ export function fewestMoves(
     const h = hosts.findIndex((host) => host.id === homes.get(id));
     return h === -1 || relocatable === 'yes' ? [] : [` ${on(s, h)} = 1`];
   });
-  const rooms = hosts.flatMap((host, h) =>
+  const capacityLimits = hosts.flatMap((host, h) =>
     (['cpu', 'memory'] as const).map(
       (kind) =>
-        ` ${each(services, (one, s) => `${inWholes.needOf([one])[kind] ?? 0} ${on(s, h)}`)} <= ${inWholes.roomOf(host).usable[kind]}`,
+        ` ${each(services, (one, s) => `${integerUnits.needOf([one])[kind] ?? 0} ${on(s, h)}`)} <= ${integerUnits.roomOf(host).usable[kind]}`,
     ),
   );
   const all = services.flatMap((_, s) => hosts.map((_host, h) => on(s, h)));
   const goal = moves.length === 0 ? `0 ${all[0]}` : moves.join(' + ');
-  const lines = ['Minimize', ` obj: ${goal}`, 'Subject To', ...places, ...stays, ...rooms];
+  const lines = ['Minimize', ` obj: ${goal}`, 'Subject To', ...places, ...stays, ...capacityLimits];
   const found = highs.solve([...lines, 'Binary', ` ${all.join(' ')}`, 'End'].join('\n'));
   return found.Status === 'Optimal' ? Math.round(found.ObjectiveValue) : null;
 }

@@ -208,7 +208,10 @@ export function keyOf(placement: Placement): string {
 }
 
 /** Creates a simulation with the given services and places their instances round-robin. */
-export function worldOf(hosts: number, specs: readonly Parameters<typeof serviceOf>[1][]): World {
+export function createWorld(
+  hosts: number,
+  specs: readonly Parameters<typeof serviceOf>[1][],
+): World {
   const services = specs.map((spec, n) => serviceOf(n, spec));
   const placements: Placement[] = [];
   for (const service of services) {

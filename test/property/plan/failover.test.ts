@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { Placement } from '../../../crdt/plan.ts';
-import { worldOf } from './failover-world.ts';
+import { createWorld } from './failover-world.ts';
 import type { World } from './failover-world.ts';
 
 const perRole = (n: number, more = {}) => ({ count: { perRole: { min: n, max: n } }, ...more });
@@ -10,7 +10,7 @@ const kinds = (world: World) => world.events.map((event) => event.kind);
 
 describe('failover of non-exclusive services', () => {
   test('starts one replacement within seconds, and moves back when the original host recovers', () => {
-    const world = worldOf(3, [perRole(1)]);
+    const world = createWorld(3, [perRole(1)]);
     world.crash(0);
     world.run(9_000);
     expect(world.holders(placement(world))).toHaveLength(1);
@@ -26,7 +26,7 @@ describe('failover of non-exclusive services', () => {
   });
 
   test('waits five times as long and raises an alert when too many hosts become unreachable at once', () => {
-    const world = worldOf(4, [perRole(4)]);
+    const world = createWorld(4, [perRole(4)]);
     world.split([0, 1, 1, 1]);
     world.run(4_000 + 14_000);
     // The isolated host reaches no one and takes over nothing. The other three have lost only one host.
@@ -34,7 +34,7 @@ describe('failover of non-exclusive services', () => {
       'failover.brake',
     ]);
     expect(world.holders(placement(world, 0))).toHaveLength(2);
-    const five = worldOf(5, [perRole(5)]);
+    const five = createWorld(5, [perRole(5)]);
     five.split([0, 0, 1, 1, 1]);
     five.run(4_000 + 14_000);
     expect(five.events.filter((event) => event.kind === 'failover.started')).toEqual([]);
@@ -46,7 +46,7 @@ describe('failover of non-exclusive services', () => {
   });
 
   test('waits for the other daemons after a full restart, and eventually replaces a host that does not return', () => {
-    const world = worldOf(3, [perRole(3)]);
+    const world = createWorld(3, [perRole(3)]);
     const hosts = [0, 1, 2];
     for (const host of hosts) world.crash(host);
     world.run(10_000);
@@ -63,7 +63,7 @@ describe('failover of non-exclusive services', () => {
   });
 
   test('does not move a service with `relocatable: no`', () => {
-    const world = worldOf(3, [perRole(1, { relocatable: 'no' })]);
+    const world = createWorld(3, [perRole(1, { relocatable: 'no' })]);
     world.crash(0);
     world.run(60_000);
     expect(world.holders(placement(world))).toEqual([]);
@@ -75,7 +75,7 @@ describe('failover of non-exclusive services', () => {
       { ports: [{ name: 'http', container: 80, host: 8080 }] },
       { resources: { cpu: 3 } },
     ]) {
-      const world = worldOf(2, [{ ...perRole(2), ...more }]);
+      const world = createWorld(2, [{ ...perRole(2), ...more }]);
       world.crash(0);
       world.run(60_000);
       expect(world.holders(placement(world, 0))).toEqual([]);
@@ -83,7 +83,7 @@ describe('failover of non-exclusive services', () => {
   });
 
   test('never moves exclusive services, whichever hosts fail', () => {
-    const world = worldOf(3, [
+    const world = createWorld(3, [
       { isExclusive: true },
       perRole(1),
       { ...perRole(1), follows: 'data' },
@@ -109,7 +109,7 @@ describe('failover of non-exclusive services', () => {
       { resources: { cpu: 3 } },
       { ports: [{ name: 'http', container: 80, host: 8080 }] },
     ]) {
-      const world = worldOf(2, [perRole(1, more), perRole(1), perRole(1, more)]);
+      const world = createWorld(2, [perRole(1, more), perRole(1), perRole(1, more)]);
       world.placements = world.placements.map((one) => ({
         ...one,
         host: placement(world, 0).host,
@@ -123,7 +123,7 @@ describe('failover of non-exclusive services', () => {
   });
 
   test('stops services with `onIsolation: stop` on an isolated host, and keeps those with `onIsolation: keep`', () => {
-    const world = worldOf(3, [perRole(3, { onIsolation: 'stop' }), perRole(3)]);
+    const world = createWorld(3, [perRole(3, { onIsolation: 'stop' }), perRole(3)]);
     world.crash(0);
     world.run(15_000);
     world.split([0, 1, 2]);
@@ -138,7 +138,7 @@ describe('failover of non-exclusive services', () => {
   });
 
   test('does not let a previously isolated host take over while the others reconnect one by one', () => {
-    const world = worldOf(4, [perRole(4)]);
+    const world = createWorld(4, [perRole(4)]);
     world.split([0, 1, 1, 1]);
     world.run(60_000);
     world.split([0, 0, 1, 1]);
@@ -150,14 +150,14 @@ describe('failover of non-exclusive services', () => {
   });
 
   test('does not treat the survivor of two hosts as isolated while its gateway responds', () => {
-    const world = worldOf(2, [perRole(2, { onIsolation: 'stop' })]);
+    const world = createWorld(2, [perRole(2, { onIsolation: 'stop' })]);
     world.crash(0);
     world.run(15_000);
     for (const one of world.placements) expect(world.holders(one)).toEqual(['h1']);
   });
 
   test('still starts replacements after a delay when several hosts fail at once', () => {
-    const world = worldOf(5, [perRole(5)]);
+    const world = createWorld(5, [perRole(5)]);
     world.crash(0);
     world.crash(1);
     world.run(60_000);
@@ -167,7 +167,7 @@ describe('failover of non-exclusive services', () => {
   });
 
   test('moves a slot of a flapping host at most three times an hour', () => {
-    const world = worldOf(4, [perRole(1)]);
+    const world = createWorld(4, [perRole(1)]);
     for (let i = 0; i < 20; i++) {
       world.crash(0);
       world.run(20_000);
@@ -183,7 +183,7 @@ describe('failover of non-exclusive services', () => {
   });
 
   test('does not count crashes of a container on its new host as additional moves', () => {
-    const world = worldOf(4, [perRole(1)]);
+    const world = createWorld(4, [perRole(1)]);
     world.crash(0);
     world.run(12_000);
     const [successor] = world.holders(placement(world));
@@ -200,7 +200,7 @@ describe('failover of non-exclusive services', () => {
   });
 
   test('does not count a move by a new plan as a failover', () => {
-    const world = worldOf(3, [perRole(1)]);
+    const world = createWorld(3, [perRole(1)]);
     for (let i = 1; i <= 5; i++) {
       const to = world.nodes[i % 3]?.host.id ?? placement(world).host;
       world.placements = [{ ...placement(world), host: to }];
@@ -231,7 +231,7 @@ describe('failover of non-exclusive services', () => {
   );
 
   function play(steps: readonly [Fault, number][], check: (world: World) => void): World {
-    const world = worldOf(5, [perRole(3), perRole(2, { resources: { cpu: 1 } })]);
+    const world = createWorld(5, [perRole(3), perRole(2, { resources: { cpu: 1 } })]);
     for (const [one, forMs] of steps) {
       if (one.kind === 'crash') world.crash(one.host);
       if (one.kind === 'recover') world.recover(one.host);
@@ -272,7 +272,7 @@ describe('failover of non-exclusive services', () => {
     const quarters = fc.integer({ min: 4, max: 120 });
     fc.assert(
       fc.property(fc.array(fc.tuple(quarters, quarters), { maxLength: 16 }), (steps) => {
-        const world = worldOf(4, [perRole(1)]);
+        const world = createWorld(4, [perRole(1)]);
         for (const [down, up] of steps) {
           world.crash(0);
           world.run(down * 250);

@@ -199,7 +199,7 @@ export const keyOf = (placement: Placement) => `${placement.service}/${placement
 export const placesOf = (plan: Plan) => new Map(plan.placements.map((p) => [keyOf(p), p.host]));
 
 /** Lists the rules that a plan's placements violate. Existing placements are exempt from capacity limits. */
-export function breaches(inputs: PlanInputs, plan: Plan): string[] {
+export function findViolations(inputs: PlanInputs, plan: Plan): string[] {
   const wrong: string[] = [];
   const leaseOf = (p: Placement) => leaseNameOfService(p.service, inputs);
   const isExclusive = (p: Placement) => leaseOf(p) !== null;

@@ -3,8 +3,8 @@ import { expect, test } from 'vitest';
 import type { PlanInputs } from '../../../crdt/plan.ts';
 import { leaseSubjects } from '../../../daemon/plan/leases.ts';
 import { inputHash, plan } from '../../../daemon/plan/plan.ts';
-import { breaches, cluster, keyOf, placesOf, sha256 } from './plan-arbitraries.ts';
-import { extent } from '../../run/extent.ts';
+import { findViolations, cluster, keyOf, placesOf, sha256 } from './plan-arbitraries.ts';
+import { testSize } from '../../run/test-size.ts';
 
 const shuffled = (inputs: PlanInputs): fc.Arbitrary<PlanInputs> =>
   fc
@@ -48,22 +48,22 @@ test('changes nothing when planning again', () => {
       const second = plan({ ...inputs, previous: first.placements }, sha256);
       expect(second.placements).toEqual(first.placements);
     }),
-    { numRuns: extent({ quick: 100, full: 400 }) },
+    { numRuns: testSize({ quick: 100, full: 400 }) },
   );
 });
 
 test('respects roles, selectors, instance limits, capacity and ports', () => {
   fc.assert(
     fc.property(cluster, (inputs) => {
-      expect(breaches(inputs, plan(inputs, sha256))).toEqual([]);
+      expect(findViolations(inputs, plan(inputs, sha256))).toEqual([]);
     }),
-    { numRuns: extent({ quick: 100, full: 400 }) },
+    { numRuns: testSize({ quick: 100, full: 400 }) },
   );
   fc.assert(
     fc.property(grown, (inputs) => {
-      expect(breaches(inputs, plan(inputs, sha256))).toEqual([]);
+      expect(findViolations(inputs, plan(inputs, sha256))).toEqual([]);
     }),
-    { numRuns: extent({ quick: 100, full: 400 }) },
+    { numRuns: testSize({ quick: 100, full: 400 }) },
   );
 });
 
@@ -136,6 +136,6 @@ test('moves a service without `relocatable: yes` only when its host is drained o
         if (service.relocatable !== 'yes') expect(host.isDrained).toBe(true);
       }
     }),
-    { numRuns: extent({ quick: 100, full: 400 }) },
+    { numRuns: testSize({ quick: 100, full: 400 }) },
   );
 });

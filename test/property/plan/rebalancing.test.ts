@@ -4,8 +4,8 @@ import type { HostId } from '../../../crdt/ids.ts';
 import type { Placement, PlanInputs } from '../../../crdt/plan.ts';
 import { plan } from '../../../daemon/plan/plan.ts';
 import { rebalanced, spreadOut } from '../../../daemon/plan/rebalancing.ts';
-import { breaches, hostId, hostOf, inputsOf, serviceOf, sha256 } from './plan-arbitraries.ts';
-import { extent } from '../../run/extent.ts';
+import { findViolations, hostId, hostOf, inputsOf, serviceOf, sha256 } from './plan-arbitraries.ts';
+import { testSize } from '../../run/test-size.ts';
 
 const ready = { isSteady: () => true, isSettled: () => true, isWanted: () => true };
 const compute = (inputs: PlanInputs) => plan(inputs, sha256);
@@ -71,11 +71,11 @@ test('spreads instances more evenly with each plan until nothing moves', () => {
         moved += next.moves.length;
         expect(new Set(next.moves.map(({ to }) => to.service)).size).toBe(next.moves.length);
         expect(unevenness(next.plan.placements)).toBeLessThan(unevenness(inputs.previous));
-        expect(breaches(next.inputs, next.plan)).toEqual([]);
+        expect(findViolations(next.inputs, next.plan)).toEqual([]);
         inputs = { ...inputs, previous: next.plan.placements };
       }
     }),
-    { numRuns: extent({ quick: 100, full: 300, soak: 1_000 }) },
+    { numRuns: testSize({ quick: 100, full: 300, soak: 1_000 }) },
   );
   expect(moved).toBeGreaterThan(0);
 });

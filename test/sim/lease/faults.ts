@@ -7,12 +7,12 @@ import type { GuardCommand } from '../../../daemon/lease/guard-api.ts';
 import type { CoreEffect } from '../../../daemon/lease/core-api.ts';
 import type { SimRandom } from '../sim-random.ts';
 import { clockRateError, profiles } from '../../../daemon/lease/profiles.ts';
-import type { LeaseFault, OperatorAct } from './options.ts';
-import { leaseByCommand } from './truth.ts';
-import type { LeaseTruth, Truth } from './truth.ts';
+import type { LeaseFault, OperatorAction } from './options.ts';
+import { leaseByCommand } from './desired-state.ts';
+import type { DesiredLeaseState, DesiredState } from './desired-state.ts';
 import type { LeaseWorld } from './world.ts';
 
-function isPlannerless({ spec, candidates }: LeaseTruth): boolean {
+function isPlannerless({ spec, candidates }: DesiredLeaseState): boolean {
   return spec.name.startsWith('planner/') && candidates.length === 0;
 }
 
@@ -326,7 +326,7 @@ export class Faults {
 
   // ---- Operator commands ----
 
-  #change(change: Partial<Truth>): void {
+  #change(change: Partial<DesiredState>): void {
     const world = this.#world;
     world.truth = { ...world.truth, ...change, version: world.truth.version + 1 };
     for (const daemon of world.daemons) {
@@ -335,7 +335,7 @@ export class Faults {
     }
   }
 
-  #changeLease(at: number, change: Partial<LeaseTruth>): void {
+  #changeLease(at: number, change: Partial<DesiredLeaseState>): void {
     this.#change({
       leases: this.#world.truth.leases.map((lease, index) =>
         index === at ? { ...lease, ...change } : lease,
@@ -343,11 +343,11 @@ export class Faults {
     });
   }
 
-  #operate(act: OperatorAct): void {
+  #operate(act: OperatorAction): void {
     const world = this.#world;
     const random = this.#random;
     const at = random.index(world.truth.leases.length);
-    const lease = world.truth.leases[at] as LeaseTruth;
+    const lease = world.truth.leases[at] as DesiredLeaseState;
     const name = lease.spec.name;
     const holder = world.checks.activationsOf(name).at(-1)?.host ?? 0;
     const onHolder = random.chance(0.85) ? holder : this.#anyHost();
@@ -430,7 +430,7 @@ export class Faults {
   #policy(
     act: 'candidates' | 'may-acquire' | 'voters' | 'profile' | 'probes',
     at: number,
-    lease: LeaseTruth,
+    lease: DesiredLeaseState,
   ): void {
     const world = this.#world;
     const random = this.#random;

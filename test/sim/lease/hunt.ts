@@ -2,34 +2,34 @@
  * Run `node hunt.ts NAME` in a source tree with one mutant applied. Searches for an invariant violation and prints the
  * result as JSON.
  */
-import { Breach } from './checkers/checks.ts';
+import { Violation } from './checkers/checks.ts';
 import { mutants } from './mutants.ts';
 import { runLeaseSeed } from './run-lease-seed.ts';
 import { scripts } from './scenarios/scripts.ts';
 import { storageMutants } from '../storage/mutants.ts';
 import { runSeed } from '../run-seed.ts';
-import { turnsMutants } from '../turns/mutants.ts';
-import { turnsScripts } from '../turns/scripts.ts';
-import { turnsTarget } from '../turns/turns-target.ts';
+import { rolloutMutants } from '../turns/mutants.ts';
+import { rolloutScripts } from '../turns/scripts.ts';
+import { rolloutTarget } from '../turns/rollout-target.ts';
 import { runStorageSeed } from '../storage/run-storage-seed.ts';
 
 const name = process.argv[2];
 const isOfStorage = storageMutants.some((one) => one.name === name);
-const isOfTurns = turnsMutants.some((one) => one.name === name);
-const mutant = [...mutants, ...storageMutants, ...turnsMutants].find((one) => one.name === name);
+const isOfTurns = rolloutMutants.some((one) => one.name === name);
+const mutant = [...mutants, ...storageMutants, ...rolloutMutants].find((one) => one.name === name);
 if (mutant === undefined) throw new Error(`no mutant ${name}`);
 
 let steps = 0;
 let found = { law: '', how: '', detail: '' };
 const { hunt } = mutant;
 if (hunt.script !== undefined) {
-  const script = (isOfTurns ? turnsScripts : scripts)[hunt.script];
+  const script = (isOfTurns ? rolloutScripts : scripts)[hunt.script];
   if (script === undefined) throw new Error(`no script ${hunt.script}`);
   try {
     script();
   } catch (error) {
     const detail = error instanceof Error ? error.message : String(error);
-    const law = error instanceof Breach ? error.law : (turnsLawIn(detail) ?? 'script');
+    const law = error instanceof Violation ? error.law : (rolloutInvariantIn(detail) ?? 'script');
     found = { law, how: `script ${hunt.script}`, detail };
   }
 } else {
@@ -51,10 +51,10 @@ const isCaught = mutant.falls.includes(found.law);
 console.log(JSON.stringify({ name, isCaught, ...found, steps, ms: 0 }));
 
 function runTurns(seed: number) {
-  const { failure, steps = 0 } = runSeed(turnsTarget, seed);
-  return { failure, steps, law: turnsLawIn(failure ?? '') };
+  const { failure, steps = 0 } = runSeed(rolloutTarget, seed);
+  return { failure, steps, law: rolloutInvariantIn(failure ?? '') };
 }
 
-function turnsLawIn(failure: string): string | null {
+function rolloutInvariantIn(failure: string): string | null {
   return /\bT\d(?=: )/.exec(failure)?.[0] ?? null;
 }

@@ -31,19 +31,19 @@ export interface Mutant {
 }
 
 const acceptor = 'daemon/lease/voter/acceptor.ts';
-const answers = 'daemon/lease/voter/acceptor-answers.ts';
-const seat = 'daemon/lease/voter/seat.ts';
+const answers = 'daemon/lease/voter/acceptor-responses.ts';
+const seat = 'daemon/lease/voter/voter-lease.ts';
 const proposer = 'daemon/lease/holder/proposer.ts';
 const core = 'daemon/lease/core.ts';
 const agent = 'daemon/lease/holder/agent.ts';
 const tenure = 'daemon/lease/holder/tenure.ts';
-const standing = 'daemon/lease/holder/standing.ts';
+const eligibility = 'daemon/lease/holder/eligibility.ts';
 const gate = 'daemon/lease/holder/gate.ts';
 const chain = 'daemon/lease/chain/chain.ts';
 const chainVoter = 'daemon/lease/chain/chain-voter.ts';
 const voterConfig = 'daemon/lease/chain/voter-config.ts';
 const voterMemory = 'daemon/lease/voter/voter-memory.ts';
-const giver = 'daemon/lease/holder/giver.ts';
+const handoverSource = 'daemon/lease/holder/handover-source.ts';
 
 const safety = ['I1', 'I2', 'I5', 'I6', 'I8', 'I9'];
 
@@ -548,7 +548,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'release-before-empty',
     breaks: '2.9 4: release only after the gate is empty',
-    file: giver,
+    file: handoverSource,
     edits: [
       {
         find: "if (giving.step === 'clearing' && this.#host.isGateEmpty) {",
@@ -590,7 +590,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'frozen-still-acquires',
     breaks: 'I19: a frozen lease is never acquired',
-    file: standing,
+    file: eligibility,
     edits: [{ find: "if (this.isFrozen) return 'frozen';", replace: '' }],
     falls: ['I19'],
     hunt: { count: 100, options: { acts: ['freeze', 'switch'], actEveryMs: 700 } },
@@ -653,7 +653,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'park-of-removed-lease-forgotten',
     breaks: '2.17: a parked lease blocks voter changes',
-    file: 'daemon/lease/wishes.ts',
+    file: 'daemon/lease/desired-leases.ts',
     edits: [{ find: '!this.#peers.has(host) && !this.#listed', replace: '!this.#listed' }],
     falls: ['I18', 'I1', 'I2'],
     hunt: { script: 'removedWhileParked' },

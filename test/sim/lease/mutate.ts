@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { storageMutants } from '../storage/mutants.ts';
-import { turnsMutants } from '../turns/mutants.ts';
+import { rolloutMutants } from '../turns/mutants.ts';
 import { mutants, type Mutant } from './mutants.ts';
 
 const root = fileURLToPath(new URL('../../..', import.meta.url));
@@ -32,7 +32,7 @@ export function runMutants(only: readonly string[] | null, print: (line: string)
   try {
     copySources(directory);
     print(row(['mutant', 'breaks', 'law', 'found by', 'steps', 'ms']));
-    for (const mutant of [...mutants, ...storageMutants, ...turnsMutants]) {
+    for (const mutant of [...mutants, ...storageMutants, ...rolloutMutants]) {
       if (only !== null && !only.includes(mutant.name)) continue;
       const hunted = hunt(directory, mutant);
       if (!hunted.isCaught) missed++;

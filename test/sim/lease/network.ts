@@ -23,7 +23,7 @@ export interface LinkOptions {
 /** Maximum number of message classes to track. The table is cleared when it is full. */
 const classesMax = 4_000;
 /** Maximum number of messages in flight. Further messages are dropped. */
-const underWayMax = 5_000;
+const inFlightMax = 5_000;
 
 /** Decides whether a message is delivered, dropped or held back. Used by scripted scenarios. */
 export type MessageRule = (from: number, to: number, message: Message) => 'pass' | 'drop' | 'hold';
@@ -37,7 +37,7 @@ export class LeaseNetwork {
   readonly #cut: Uint8Array;
   readonly #parked = new Map<string, number>();
   readonly #held: { readonly from: number; readonly to: number; readonly message: Message }[] = [];
-  #underWay = 0;
+  #inFlight = 0;
   rule: MessageRule | null = null;
 
   constructor(options: {
@@ -104,7 +104,7 @@ export class LeaseNetwork {
   }
 
   #travel(from: number, to: number, message: Message): void {
-    if (this.#underWay >= underWayMax) return;
+    if (this.#inFlight >= inFlightMax) return;
     const { latencyMs, jitterMs, slow, park } = this.options;
     const random = this.#random;
     let delayMs = from === to ? 0.01 : latencyMs + jitterMs * random.next();
@@ -113,9 +113,9 @@ export class LeaseNetwork {
       const untilMs = this.#parkedUntil(to, message);
       if (untilMs > this.#scheduler.nowMs) delayMs += untilMs - this.#scheduler.nowMs;
     }
-    this.#underWay++;
+    this.#inFlight++;
     this.#scheduler.after(delayMs, () => {
-      this.#underWay--;
+      this.#inFlight--;
       // A message in flight is delivered even if its link has since been cut, because delays are unbounded.
       this.#deliver(from, to, message);
     });

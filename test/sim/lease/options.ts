@@ -25,7 +25,7 @@ export const leaseFaults = [
 ] as const;
 export type LeaseFault = (typeof leaseFaults)[number];
 
-export const operatorActs = [
+export const operatorActions = [
   'switch',
   'release',
   'park',
@@ -42,7 +42,7 @@ export const operatorActs = [
   'lock',
   'tick',
 ] as const;
-export type OperatorAct = (typeof operatorActs)[number];
+export type OperatorAction = (typeof operatorActions)[number];
 
 export interface LeaseSpec {
   readonly name: string;
@@ -83,7 +83,7 @@ export interface LeaseWorldOptions {
   /** Probability that a daemon passes the newest voter configuration to its guard process. */
   readonly gossip: number;
   readonly faults: readonly LeaseFault[];
-  readonly acts: readonly OperatorAct[];
+  readonly acts: readonly OperatorAction[];
   readonly faultEveryMs: number;
   readonly actEveryMs: number;
   readonly faultForMsMax: number;
@@ -148,7 +148,7 @@ export const calm: LeaseWorldOptions = {
 };
 
 /** Generates random options and adjusts them to be consistent with the `fixed` ones. */
-export function optionsOf(
+export function generateOptions(
   random: SimRandom,
   fixed: Partial<LeaseWorldOptions> = {},
 ): LeaseWorldOptions {
@@ -209,7 +209,7 @@ function drawOptions(random: SimRandom): LeaseWorldOptions {
     daemonAnswers: random.pick([1, 1, 0.7]),
     gossip: random.pick([0, 0.1, 0.5]),
     faults: leaseFaults.filter(() => random.chance(0.4)),
-    acts: operatorActs.filter(() => random.chance(0.35)),
+    acts: operatorActions.filter(() => random.chance(0.35)),
     faultEveryMs: everyMs,
     actEveryMs: random.pick([700, 3_000, 10_000]),
     faultForMsMax: random.pick([300, 1_800, 5_000]),

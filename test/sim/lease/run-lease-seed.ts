@@ -6,10 +6,10 @@ import type { HostId } from '../../../crdt/ids.ts';
 import { majorityOf } from '../../../daemon/lease/model.ts';
 import { compareRefs } from '../../../daemon/lease/chain/voter-config.ts';
 import { SimRandom } from '../sim-random.ts';
-import { Breach } from './checkers/checks.ts';
+import { Violation } from './checkers/checks.ts';
 import type { CoreFactory } from './core-port.ts';
 import { Faults } from './faults.ts';
-import { optionsOf, type LeaseWorldOptions } from './options.ts';
+import { generateOptions, type LeaseWorldOptions } from './options.ts';
 import { LeaseWorld } from './world.ts';
 
 export interface LeaseOutcome {
@@ -44,7 +44,7 @@ export function runLeaseSeed(
     readonly stepsMax?: number;
   } = {},
 ): LeaseOutcome {
-  const options = optionsOf(new SimRandom(`lease/${seed}/options`), settings.options);
+  const options = generateOptions(new SimRandom(`lease/${seed}/options`), settings.options);
   let world: LeaseWorld | null = null;
   let faults: Faults | null = null;
   let law: string | null = null;
@@ -62,7 +62,7 @@ export function runLeaseSeed(
     faults.stopAll();
     convergedMs = converge(world);
   } catch (error) {
-    law = error instanceof Breach ? error.law : 'crash';
+    law = error instanceof Violation ? error.law : 'crash';
     failure = error instanceof Error ? (error.stack ?? error.message) : String(error);
     if (world !== null) failure = `at ${(world.nowMs / 1000).toFixed(3)} s, ${failure}`;
   }
@@ -102,14 +102,14 @@ export function converge(world: LeaseWorld): number {
   let pending: string | null = 'not looked';
   while (world.nowMs < startMs + withinMs) {
     world.run({ forMs: 250 });
-    pending = pendingOf(world);
+    pending = describePending(world);
     if (pending === null) return world.nowMs - startMs;
     revive(world, (world.nowMs - startMs) % 2_000 < 250);
     if ((world.nowMs - startMs) % 3_000 < 250) restoreVoters(world);
     // Simulate an operator retrying workloads that failed to start.
     if ((world.nowMs - startMs) % 15_000 < 250) tryAgain(world);
   }
-  throw new Breach('L1', `not converged within ${withinMs} ms: ${pending}`);
+  throw new Violation('L1', `not converged within ${withinMs} ms: ${pending}`);
 }
 
 function hasForgotten(world: LeaseWorld): boolean {
@@ -161,7 +161,7 @@ function revive(world: LeaseWorld, areUnparked: boolean): void {
  * Describes why the leases have not converged, or returns null if they have. Every lease with a candidate needs one
  * holder that runs its workload, and every guard must reach a quorum.
  */
-export function pendingOf(world: LeaseWorld): string | null {
+export function describePending(world: LeaseWorld): string | null {
   for (const machine of world.machines) {
     if (!machine.isUp || machine.isAsleep) return `h${machine.index} is not up`;
     if (world.guards[machine.index]?.isAlive !== true) return `h${machine.index} has no guard`;
@@ -177,7 +177,7 @@ export function pendingOf(world: LeaseWorld): string | null {
       if (status?.state === 'active') holders.push(guard.machine.index);
     }
     if (holders.length !== 1)
-      return `${spec.name} is held by [${holders.map((h) => `h${h}`).join()}]: ${statesOf(world, spec.name)}`;
+      return `${spec.name} is held by [${holders.map((h) => `h${h}`).join()}]: ${describeStates(world, spec.name)}`;
     if (!spec.hasGate) continue;
     const running = world.machines.filter(({ gates }) => gates.get(spec.name)?.isRunning === true);
     if (running.length !== 1 || running[0]?.index !== holders[0])
@@ -186,7 +186,7 @@ export function pendingOf(world: LeaseWorld): string | null {
   return null;
 }
 
-function statesOf(world: LeaseWorld, name: string): string {
+function describeStates(world: LeaseWorld, name: string): string {
   return world.guards
     .map((guard) => {
       const lease = guard.core?.status(guard.now()).leases.find((one) => one.name === name);

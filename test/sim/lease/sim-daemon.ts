@@ -6,7 +6,7 @@
 import type { GuardCommand, GuardDesired, GuardNotice } from '../../../daemon/lease/guard-api.ts';
 import type { SimRandom } from '../sim-random.ts';
 import type { Machine, SimGate } from './machine.ts';
-import { desiredOf, type Truth } from './truth.ts';
+import { desiredOf, type DesiredState } from './desired-state.ts';
 import type { LeaseWorld } from './world.ts';
 
 /** Interval between the daemon's full reconciliations. */
@@ -20,7 +20,7 @@ export class SimDaemon {
   isUp = false;
   isConnected = false;
   /** The operators' desired state, as far as this daemon has received it. */
-  view: Truth;
+  view: DesiredState;
   #generation = 0;
   /** Leases that were acquired or requested by a command. */
   readonly #taken = new Set<string>();

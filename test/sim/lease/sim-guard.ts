@@ -156,7 +156,7 @@ export class SimGuard {
   #burst(order: 'timer-first' | 'messages-first' | 'reversed'): void {
     const rest = this.#rest;
     this.#rest = [];
-    this.#carryOut(rest);
+    this.#applyEffects(rest);
     const waiting = order === 'reversed' ? reversed(this.#inbox) : this.#inbox;
     this.#inbox = [];
     if (order === 'timer-first') this.turn(tick);
@@ -207,11 +207,11 @@ export class SimGuard {
     world.checks.beforeEvent(this.machine, event, now);
     const effects = core.handle(event, now);
     world.checks.onEffects(this.machine, effects, now, event);
-    if (effects.length > 0) this.#carryOut(effects);
+    if (effects.length > 0) this.#applyEffects(effects);
     world.checks.afterEvent();
   }
 
-  #carryOut(effects: readonly CoreEffect[]): void {
+  #applyEffects(effects: readonly CoreEffect[]): void {
     const { core, life } = this;
     let isStored = false;
     for (let index = 0; index < effects.length; index++) {
@@ -233,13 +233,13 @@ export class SimGuard {
         if (this.#world.options.exactVolatile && core !== null)
           this.machine.keep(core.volatileState(), this.#sleptSeenMs);
       }
-      this.#carryOutOne(effect);
+      this.#applyEffect(effect);
       // The guard's own panic fence has powered off the host.
       if (this.life !== life || this.core !== core) return;
     }
   }
 
-  #carryOutOne(effect: CoreEffect): void {
+  #applyEffect(effect: CoreEffect): void {
     const world = this.#world;
     const { machine, life } = this;
     switch (effect.kind) {
@@ -281,7 +281,7 @@ export class SimGuard {
     const { core } = this;
     this.turn({ kind: 'persisted', token });
     if (this.core === core && !this.isStopped) {
-      this.#carryOut(then);
+      this.#applyEffects(then);
       this.#plan();
     }
   }
@@ -323,8 +323,10 @@ function isKeptBefore({ kind }: CoreEffect): boolean {
 
 /** Reverses events, except those from the daemon, whose single connection preserves their order. */
 function reversed(events: readonly CoreEvent[]): CoreEvent[] {
-  const said = events.filter(isOfDaemon);
-  return events.toReversed().map((event) => (isOfDaemon(event) ? (said.shift() ?? event) : event));
+  const fromDaemon = events.filter(isOfDaemon);
+  return events
+    .toReversed()
+    .map((event) => (isOfDaemon(event) ? (fromDaemon.shift() ?? event) : event));
 }
 
 function isOfDaemon({ kind }: CoreEvent): boolean {

@@ -1,7 +1,7 @@
 /** Runs a limited part of `npm run sim -- --target lease`: first every seed that has ever failed, then new ones. */
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
-import { extent } from '../../run/extent.ts';
+import { testSize } from '../../run/test-size.ts';
 import { mutants } from './mutants.ts';
 import { applyMutant } from './mutate.ts';
 import { runLeaseSeed } from './run-lease-seed.ts';
@@ -12,7 +12,7 @@ const known = readFileSync(new URL('seeds.txt', import.meta.url), 'utf8')
   .map((line) => Number(line.split(' ')[0]));
 
 /** The total number of events to simulate with new seeds in one test run. */
-const stepsMax = extent({ quick: 300_000, full: 600_000, soak: 2_000_000 });
+const stepsMax = testSize({ quick: 300_000, full: 600_000, soak: 2_000_000 });
 
 describe('leases under random faults', () => {
   test('passes all seeds that failed in the past', { timeout: 300_000 }, () => {

@@ -25,13 +25,13 @@ import { SimRandom } from '../sim-random.ts';
 import { Trace } from '../trace.ts';
 import { Checks } from './checkers/checks.ts';
 import type { Core, CoreFactory } from './core-port.ts';
-import { makeCore as realCore } from './make-core.ts';
+import { createCore as realCore } from './create-core.ts';
 import { hostIdOf, Machine, type GateAct, type SimGate } from './machine.ts';
 import { LeaseNetwork } from './network.ts';
 import type { LeaseWorldOptions } from './options.ts';
 import { SimDaemon } from './sim-daemon.ts';
 import { SimGuard } from './sim-guard.ts';
-import { firstTruth, type Truth } from './truth.ts';
+import { initialDesiredState, type DesiredState } from './desired-state.ts';
 
 export interface WorldStart {
   readonly seed: number | string;
@@ -72,7 +72,7 @@ export class LeaseWorld {
   readonly print: ((line: string) => void) | null;
   /** The number of events that the lease cores have handled. */
   steps = 0;
-  truth: Truth;
+  truth: DesiredState;
   syncMsMax: number;
   lateChance: number;
   /** Set when fault injection ends. Daemons then always respond and kernel operations always succeed. */
@@ -93,7 +93,7 @@ export class LeaseWorld {
     this.print = print ?? null;
     this.syncMsMax = options.syncMsMax;
     this.lateChance = options.lateChance;
-    this.truth = firstTruth(options);
+    this.truth = initialDesiredState(options);
     this.network = new LeaseNetwork({
       count: options.hostCount,
       scheduler: this.scheduler,

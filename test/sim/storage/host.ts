@@ -4,10 +4,10 @@
  */
 import type { HostId, ObjectId } from '../../../crdt/ids.ts';
 import type { StorageFact, StorageVersion } from '../../../crdt/facts/storage-fact.ts';
-import { Hearing } from '../../../daemon/exclusive/hearing.ts';
-import { Standing } from '../../../plugins/storage/standing.ts';
-import type { Active } from '../../../plugins/storage/standing.ts';
-import { copied, freshState, promoted, withHeard } from '../../../plugins/storage/state.ts';
+import { CatchUp } from '../../../daemon/exclusive/catch-up.ts';
+import { StorageStatus } from '../../../plugins/storage/storage-status.ts';
+import type { Active } from '../../../plugins/storage/storage-status.ts';
+import { copied, freshState, promoted, withKnownVersion } from '../../../plugins/storage/state.ts';
 import type { StorageState } from '../../../plugins/storage/state.ts';
 
 export const storageId = 'a'.repeat(16) as ObjectId;
@@ -23,7 +23,7 @@ interface Disk {
   copy: number;
 }
 
-export interface Heard {
+export interface ReceivedFact {
   readonly fact: StorageFact;
   readonly saidMs: number;
 }
@@ -46,18 +46,18 @@ export class StorageHost {
     copy: 0,
   };
   /** The storage status, or null while the host's daemon is down. */
-  standing: Standing | null = null;
+  standing: StorageStatus | null = null;
   isOn = true;
   /** The host's network partition. Only hosts in the same group can reach each other. */
   group = 0;
   /** The latest status facts of all hosts, including this one. */
-  readonly facts = new Map<HostId, Heard>();
+  readonly facts = new Map<HostId, ReceivedFact>();
   /** When each other host was last reachable. */
   readonly heardMs = new Map<HostId, number>();
   /** The last known lease holder, and when it was last seen holding the lease. */
   holder: { readonly host: HostId; readonly epoch: number; seenMs: number } | null = null;
   copying: Copying | null = null;
-  hearing = new Hearing();
+  hearing = new CatchUp();
   hasHeard = false;
   roundMs = 0;
 
@@ -66,10 +66,10 @@ export class StorageHost {
   }
 
   startDaemon(nowMs: number): void {
-    const state = withHeard(this.disk.state, this.disk.known);
-    this.standing = new Standing({ self: this.id, desired: this.#desired(null), state });
+    const state = withKnownVersion(this.disk.state, this.disk.known);
+    this.standing = new StorageStatus({ self: this.id, desired: this.#desired(null), state });
     this.roundMs = nowMs;
-    this.hearing = new Hearing();
+    this.hearing = new CatchUp();
   }
 
   stopDaemon(): void {
@@ -199,7 +199,7 @@ export class StorageHost {
     this.disk.state = state;
   }
 
-  #desired(held: number | null): Standing['desired'] {
+  #desired(held: number | null): StorageStatus['desired'] {
     const { holder } = this;
     const active =
       holder === null ? null : { host: holder.host, epoch: holder.epoch, address: '', apiPort: 0 };

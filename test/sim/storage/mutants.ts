@@ -4,7 +4,7 @@
  */
 import type { Mutant } from '../lease/mutants.ts';
 
-const standing = 'plugins/storage/standing.ts';
+const standing = 'plugins/storage/storage-status.ts';
 
 export const storageMutants: readonly Mutant[] = [
   {
@@ -18,7 +18,7 @@ export const storageMutants: readonly Mutant[] = [
   {
     name: 'back-and-not-heard',
     breaks: 'a returning host waits for the status of others',
-    file: 'daemon/exclusive/hearing.ts',
+    file: 'daemon/exclusive/catch-up.ts',
     edits: [{ find: 'this.#sinceMs + hearingMs', replace: 'this.#sinceMs' }],
     falls: ['S1'],
     hunt: { count: 200 },

@@ -12,7 +12,7 @@ import type { Storage } from '../../../crdt/objects.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
 import { filesNow, newestFirst } from '../../../daemon/exclusive/files.ts';
 import type { LeaseSubject } from '../../../daemon/plan/leases.ts';
-import { lagMsMax } from '../../../plugins/storage/known.ts';
+import { lagMsMax } from '../../../plugins/storage/version-tracker.ts';
 import { SimRandom } from '../sim-random.ts';
 import { StorageHost, storageId } from './host.ts';
 
@@ -41,7 +41,7 @@ export interface StorageOutcome {
   readonly lines: readonly string[];
 }
 
-class Breach extends Error {
+class Violation extends Error {
   readonly law: string;
   constructor(law: string, text: string) {
     super(`${law}: ${text}`);
@@ -60,7 +60,7 @@ export function runStorageSeed(
     world.run(forMs);
     world.converge();
   } catch (error) {
-    law = error instanceof Breach ? error.law : 'crash';
+    law = error instanceof Violation ? error.law : 'crash';
     failure = `at ${world.nowMs / 1_000} s, ${error instanceof Error ? (error.stack ?? error.message) : String(error)}`;
   }
   const { nowMs, starts, lines, hosts } = world;
@@ -126,7 +126,7 @@ class StorageWorld {
       this.#holder === null ||
       this.hosts.some((host) => host.standing?.fitness().isFit !== true)
     ) {
-      if (this.nowMs > untilMs) throw new Breach('S3', 'not every host has a copy again');
+      if (this.nowMs > untilMs) throw new Violation('S3', 'not every host has a copy again');
       this.#step();
     }
   }
@@ -158,7 +158,7 @@ class StorageWorld {
       return;
     }
     if (this.nowMs < this.#renewedMs + exclusionMs) return;
-    if (holder !== null) this.#note(`${nameOf(holder)} has lost it`);
+    if (holder !== null) this.#note(`${hostName(holder)} has lost it`);
     this.#holder = null;
     const able = this.hosts.filter(
       (host) =>
@@ -180,11 +180,11 @@ class StorageWorld {
     const found = host.activate(this.#epoch, this.nowMs);
     const knownMs = Math.min(this.#renewedMs, this.#witnessedMs);
     const wanted = exactly ?? this.#writtenBy(knownMs - lostMsMax);
-    this.#note(`${nameOf(host)} begins epoch ${this.#epoch} with ${found}, at least ${wanted}`);
+    this.#note(`${hostName(host)} begins epoch ${this.#epoch} with ${found}, at least ${wanted}`);
     if (found < wanted)
-      throw new Breach(
+      throw new Violation(
         exactly === null ? 'S1' : 'S2',
-        `${nameOf(host)} found ${found}, not ${wanted}`,
+        `${hostName(host)} found ${found}, not ${wanted}`,
       );
     this.#holder = host;
     this.#renewedMs = this.nowMs;
@@ -307,13 +307,13 @@ class StorageWorld {
         for (const one of this.hosts) this.#powerOff(one, this.#random.between(1_000, 90_000));
         return;
       case 'cut':
-        this.#note(`${nameOf(host)} is cut off for ${forMs} ms`);
+        this.#note(`${hostName(host)} is cut off for ${forMs} ms`);
         host.group = 1 + this.hosts.indexOf(host);
         this.#healMs.set(host, this.nowMs + forMs);
         return;
       case 'daemon':
         if (host.standing === null) return;
-        this.#note(`the daemon of ${nameOf(host)} is down for ${forMs} ms`);
+        this.#note(`the daemon of ${hostName(host)} is down for ${forMs} ms`);
         host.stopDaemon();
         this.#healMs.set(host, this.nowMs + forMs);
         return;
@@ -323,7 +323,7 @@ class StorageWorld {
   }
 
   #powerOff(host: StorageHost, forMs: number): void {
-    this.#note(`${nameOf(host)} loses its power for ${Math.round(forMs)} ms`);
+    this.#note(`${hostName(host)} loses its power for ${Math.round(forMs)} ms`);
     host.isOn = false;
     host.stopDaemon();
     this.#healMs.set(host, this.nowMs + forMs);
@@ -346,7 +346,7 @@ class StorageWorld {
     if (!target.follow(holder, { nowMs: this.nowMs, tookMs: 0, isLast: true })) return;
     target.finishCopy();
     if (!target.standing.fitness().isFit) return;
-    this.#note(`${nameOf(holder)} hands over to ${nameOf(target)}`);
+    this.#note(`${hostName(holder)} hands over to ${hostName(target)}`);
     this.#begin(target, this.#number);
   }
 
@@ -361,6 +361,6 @@ class StorageWorld {
 const storage = { id: storageId, name: 's', driver: 'sync', isExclusive: true } as Partial<Storage>;
 const subject = { storage, services: [] } as unknown as LeaseSubject;
 
-function nameOf({ id }: StorageHost): string {
+function hostName({ id }: StorageHost): string {
   return `h${id[0]}`;
 }

@@ -1,7 +1,7 @@
 /** Runs a limited part of `npm run sim -- --target storage`. */
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { extent } from '../../run/extent.ts';
+import { testSize } from '../../run/test-size.ts';
 import { applyMutant } from '../lease/mutate.ts';
 import { storageMutants } from './mutants.ts';
 import { runStorageSeed } from './run-storage-seed.ts';
@@ -11,7 +11,7 @@ test(
   { timeout: 300_000 },
   () => {
     let starts = 0;
-    for (let seed = 1; seed <= extent({ quick: 40, full: 200, soak: 1_000 }); seed += 1) {
+    for (let seed = 1; seed <= testSize({ quick: 40, full: 200, soak: 1_000 }); seed += 1) {
       const outcome = runStorageSeed(seed);
       starts += outcome.starts;
       const again = `npm run sim -- --target storage --seed ${seed} --log full`;

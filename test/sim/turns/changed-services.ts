@@ -1,11 +1,11 @@
 /** Generates the services that operators update in a rollout simulation, each with a different update strategy. */
 import type { ObjectId } from '../../../crdt/ids.ts';
 import type { ServiceSpec } from '../../../crdt/kinds/service.ts';
-import type { ReplacementLaw } from './replacements.ts';
-import { badQualities, imageNamed } from '../sim-image.ts';
+import type { ReplacementPolicy } from './replacements.ts';
+import { badBehaviors, imageNamed } from '../sim-image.ts';
 import type { SimRandom } from '../sim-random.ts';
 
-export interface ChangedService extends ReplacementLaw {
+export interface ChangedService extends ReplacementPolicy {
   readonly id: ObjectId;
   readonly spec: ServiceSpec;
 }
@@ -16,7 +16,7 @@ export function drawEdit(random: SimRandom, version: number): Partial<ServiceSpe
     case 'image':
       return { image: imageNamed(version, 'good') };
     case 'bad image':
-      return { image: imageNamed(version, random.pick(badQualities)) };
+      return { image: imageNamed(version, random.pick(badBehaviors)) };
     case 'env':
       return { env: { VERSION: String(version) } };
     case 'restart':

@@ -6,17 +6,17 @@ import type { NodeId } from '../../../crdt/ids.ts';
 import type { CommittedPlan, FactEntry } from '../../../daemon/node-api.ts';
 import type { Network } from '../../../daemon/ports.ts';
 
-interface Said extends FactEntry {
+interface VersionedFact extends FactEntry {
   readonly run: number;
   readonly number: number;
 }
 
 interface Message {
-  readonly facts: readonly Said[];
+  readonly facts: readonly VersionedFact[];
   readonly plan: CommittedPlan | null;
 }
 
-export class Post {
+export class MessageTable {
   readonly #messages: Message[] = [];
 
   frame(message: Message): Uint8Array {
@@ -33,8 +33,8 @@ export class Gossip {
   readonly #self: NodeId;
   readonly #run: number;
   readonly #network: Network;
-  readonly #post: Post;
-  readonly #facts = new Map<string, Said>();
+  readonly #post: MessageTable;
+  readonly #facts = new Map<string, VersionedFact>();
   #number = 0;
   plan: CommittedPlan | null;
 
@@ -42,7 +42,7 @@ export class Gossip {
     readonly self: NodeId;
     readonly run: number;
     readonly network: Network;
-    readonly post: Post;
+    readonly post: MessageTable;
     readonly plan: CommittedPlan | null;
   }) {
     this.#self = options.self;
@@ -53,24 +53,24 @@ export class Gossip {
   }
 
   facts(topic: string): readonly FactEntry[] {
-    return [...this.#facts.values()].filter((said) => said.topic === topic);
+    return [...this.#facts.values()].filter((entry) => entry.topic === topic);
   }
 
   publish(topic: string, value: unknown): void {
-    const said = { owner: this.#self, topic, value, ageMs: 0 };
-    const fact = { ...said, run: this.#run, number: ++this.#number };
+    const entry = { owner: this.#self, topic, value, ageMs: 0 };
+    const fact = { ...entry, run: this.#run, number: ++this.#number };
     this.#facts.set(`${topic} ${this.#self}`, fact);
-    this.#tell({ facts: [fact], plan: null });
+    this.#broadcast({ facts: [fact], plan: null });
   }
 
   commit(plan: CommittedPlan): void {
     if (!this.#take(plan)) return;
-    this.#tell({ facts: [], plan });
+    this.#broadcast({ facts: [], plan });
   }
 
   /** Sends all facts and the plan to every peer, as a heartbeat and to make up for lost messages. */
   tellAll(): void {
-    this.#tell({ facts: [...this.#facts.values()], plan: this.plan });
+    this.#broadcast({ facts: [...this.#facts.values()], plan: this.plan });
   }
 
   /** Applies a received frame and returns whether it contained anything new. */
@@ -101,7 +101,7 @@ export class Gossip {
     return isHigher;
   }
 
-  #tell(message: Message): void {
+  #broadcast(message: Message): void {
     const frame = this.#post.frame(message);
     for (const peer of this.#network.connected()) this.#network.send(peer, frame);
   }

@@ -2,18 +2,18 @@ import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import type { ObjectId } from '../../../crdt/ids.ts';
 import { applyMutant } from '../lease/mutate.ts';
-import type { TrueInstance } from '../sim-engine.ts';
-import { turnsMutants } from './mutants.ts';
+import type { ActualInstance } from '../sim-engine.ts';
+import { rolloutMutants } from './mutants.ts';
 import { ReplacementChecker } from './replacements.ts';
-import { turnsScripts } from './scripts.ts';
+import { rolloutScripts } from './scripts.ts';
 
 test('finds the search pattern of every mutant in the source', () => {
   const read = (file: string): string =>
     readFileSync(new URL(`../../../${file}`, import.meta.url), 'utf8');
-  for (const mutant of turnsMutants) expect(applyMutant(mutant, read).size).toBeGreaterThan(0);
+  for (const mutant of rolloutMutants) expect(applyMutant(mutant, read).size).toBeGreaterThan(0);
 });
 
-test.each(Object.entries(turnsScripts))(
+test.each(Object.entries(rolloutScripts))(
   'keeps all invariants and completes the rollout in scenario %s',
   (_, script) => {
     expect(script).not.toThrow();
@@ -21,7 +21,7 @@ test.each(Object.entries(turnsScripts))(
 );
 
 const serviceId = '1'.repeat(16) as ObjectId;
-const instance = (slot: string, more: Partial<TrueInstance> = {}): TrueInstance => ({
+const instance = (slot: string, more: Partial<ActualInstance> = {}): ActualInstance => ({
   instance: `site-${slot}`,
   serviceId,
   slot,

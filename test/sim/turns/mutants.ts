@@ -4,10 +4,10 @@
  */
 import type { Mutant } from '../lease/mutants.ts';
 
-const turns = 'daemon/plan/turns.ts';
-const rolling = 'daemon/plan/rolling.ts';
+const turns = 'daemon/plan/rollout-steps.ts';
+const rolling = 'daemon/plan/rollouts.ts';
 
-export const turnsMutants: readonly Mutant[] = [
+export const rolloutMutants: readonly Mutant[] = [
   {
     name: 'nobody-heeds',
     breaks: 'a host that has not acknowledged the term counts as unavailable',

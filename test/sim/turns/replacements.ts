@@ -5,9 +5,9 @@
  */
 import type { ObjectId } from '../../../crdt/ids.ts';
 import type { CommittedPlan } from '../../../daemon/node-api.ts';
-import type { TrueInstance } from '../sim-engine.ts';
+import type { ActualInstance } from '../sim-engine.ts';
 
-export interface ReplacementLaw {
+export interface ReplacementPolicy {
   readonly name: string;
   readonly maxUnavailable: number;
   readonly isNewFirst: boolean;
@@ -17,7 +17,7 @@ export interface ReplacementLaw {
 
 type KnownPlan = Pick<CommittedPlan, 'inputs' | 'plan'>;
 
-interface Found extends TrueInstance {
+interface Found extends ActualInstance {
   readonly host: number;
 }
 
@@ -25,7 +25,7 @@ interface Found extends TrueInstance {
 const clockShare = 0.9;
 
 export class ReplacementChecker {
-  readonly #lawOf: (service: ObjectId) => ReplacementLaw | undefined;
+  readonly #lawOf: (service: ObjectId) => ReplacementPolicy | undefined;
   /** For each service and revision, since when an instance has been ready without interruption. */
   readonly #servesSinceMs = new Map<string, number>();
   readonly #plans: () => readonly KnownPlan[];
@@ -43,7 +43,7 @@ export class ReplacementChecker {
 
   /** `plans` returns each host's active plan, or its last plan if its daemon is down. */
   constructor(
-    lawOf: (service: ObjectId) => ReplacementLaw | undefined,
+    lawOf: (service: ObjectId) => ReplacementPolicy | undefined,
     plans: () => readonly KnownPlan[],
   ) {
     this.#lawOf = lawOf;
@@ -51,7 +51,7 @@ export class ReplacementChecker {
   }
 
   /** Checks the rollout invariants and throws on a violation. Call it after every container change. */
-  check(nowMs: number, hosts: readonly (readonly TrueInstance[])[]): void {
+  check(nowMs: number, hosts: readonly (readonly ActualInstance[])[]): void {
     this.looks++;
     const services = new Map<ObjectId, Found[]>();
     for (const [host, instances] of hosts.entries())
@@ -68,7 +68,7 @@ export class ReplacementChecker {
     }
   }
 
-  #checkMissing(law: ReplacementLaw, instances: readonly Found[]): void {
+  #checkMissing(law: ReplacementPolicy, instances: readonly Found[]): void {
     const served = new Set(instances.flatMap((one) => (one.isServing ? one.slot : [])));
     const missing = new Set(
       instances.flatMap((one) => (one.isMissing && !served.has(one.slot) ? one.slot : [])),
@@ -82,7 +82,11 @@ export class ReplacementChecker {
     throw new Error(`T1: ${law.name} misses ${which} because of a change; at most ${most} may be`);
   }
 
-  #checkTried(law: ReplacementLaw, instances: readonly Found[], proven: ReadonlySet<string>): void {
+  #checkTried(
+    law: ReplacementPolicy,
+    instances: readonly Found[],
+    proven: ReadonlySet<string>,
+  ): void {
     // The first version of a service starts in all slots at once.
     if (proven.size === 0) return;
     const tried = new Map<string, Set<string>>();
@@ -110,13 +114,13 @@ export class ReplacementChecker {
   }
 
   /** Whether every host's plan contains this slot of the service. */
-  #isPlaced(of: TrueInstance | undefined, slot: string): boolean {
+  #isPlaced(of: ActualInstance | undefined, slot: string): boolean {
     return this.#plans().every(({ plan }) =>
       plan.placements.some((one) => one.service === of?.serviceId && one.slot === slot),
     );
   }
 
-  #excuse(instances: readonly TrueInstance[]): void {
+  #excuse(instances: readonly ActualInstance[]): void {
     const service = instances[0]?.serviceId;
     const isFormerKnown = this.#plans().every(({ inputs }) =>
       inputs.changes?.some((change) => change.service === service),
@@ -131,7 +135,7 @@ export class ReplacementChecker {
     service: ObjectId,
     instances: readonly Found[],
     nowMs: number,
-    { watchMs }: ReplacementLaw,
+    { watchMs }: ReplacementPolicy,
   ): void {
     const known = this.#proven.get(service);
     const well = new Set(

@@ -6,7 +6,7 @@ import type { ObjectId } from '../../../crdt/ids.ts';
 import { imageNamed } from '../sim-image.ts';
 import { SimRandom } from '../sim-random.ts';
 import type { ChangedService } from './changed-services.ts';
-import { TurnsWorld } from './turns-world.ts';
+import { RolloutWorld } from './rollout-world.ts';
 
 const agent: ChangedService = {
   name: 'agent',
@@ -30,21 +30,21 @@ const agent: ChangedService = {
  */
 function stalledHost(): void {
   const random = new SimRandom('stalled host');
-  const world = new TurnsWorld({ seed: 1, swarm: { nodeCount: 5 }, random, services: [agent] });
+  const world = new RolloutWorld({ seed: 1, swarm: { nodeCount: 5 }, random, services: [agent] });
   world.lease.rest();
   world.run({ forMs: 20_000 });
   const others = world.up().filter((host) => world.lease.epochOf(host) === null);
   const instanceAt = (host: number) => world.engines[host]?.truth()[0];
-  const former = instanceAt(0)?.revision;
-  const isFormer = (host: number): boolean => instanceAt(host)?.revision === former;
+  const previous = instanceAt(0)?.revision;
+  const isPrevious = (host: number): boolean => instanceAt(host)?.revision === previous;
   const isLeaving = (host: number): boolean =>
-    isFormer(host) && instanceAt(host)?.isMissing === true;
+    isPrevious(host) && instanceAt(host)?.isMissing === true;
 
   world.edit(0, agent.id, { image: imageNamed(2, 'good') });
-  const isHalfWay = (): boolean => !world.up().every(isFormer) && others.some(isLeaving);
+  const isHalfWay = (): boolean => !world.up().every(isPrevious) && others.some(isLeaving);
   world.runUntil(isHalfWay, { withinMs: 60_000 });
   const dead = others.find(isLeaving);
-  const stalled = others.find((host) => host !== dead && isFormer(host));
+  const stalled = others.find((host) => host !== dead && isPrevious(host));
   const next = others.find((host) => host !== dead && host !== stalled);
   if (dead === undefined || stalled === undefined || next === undefined)
     throw new Error('the change is not half-way');
@@ -64,4 +64,4 @@ function stalledHost(): void {
   world.converge({ withinMs: 60_000 });
 }
 
-export const turnsScripts: Readonly<Record<string, () => void>> = { 'stalled-host': stalledHost };
+export const rolloutScripts: Readonly<Record<string, () => void>> = { 'stalled-host': stalledHost };

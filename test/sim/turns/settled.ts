@@ -5,7 +5,7 @@
 import type { ObjectId } from '../../../crdt/ids.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
 import type { CommittedPlan } from '../../../daemon/node-api.ts';
-import { Goals } from '../../../daemon/plan/goals.ts';
+import { Goals } from '../../../daemon/plan/rollout-goals.ts';
 import { SimCrypto } from '../sim-crypto.ts';
 import type { SimEngine } from '../sim-engine.ts';
 
@@ -13,7 +13,7 @@ const crypto = new SimCrypto();
 const sha256 = (bytes: Uint8Array): Uint8Array => crypto.sha256(bytes);
 
 /** Returns planner inputs that roll back a service, like `trellis service rollback`. */
-export function takenBack(service: ObjectId, inputs: PlanInputs): PlanInputs {
+export function withRollback(service: ObjectId, inputs: PlanInputs): PlanInputs {
   const changes = inputs.changes?.map((change) => {
     const { isDone: _done, ...open } = change;
     return change.service === service ? { ...open, isBack: true as const } : change;

@@ -6,7 +6,7 @@ import type { SimRandom } from '../sim-random.ts';
 import type { SimNode, World } from '../world.ts';
 
 /** The parts of the simulation that the planner lease depends on. */
-export interface LeaseGround {
+export interface LeaseContext {
   readonly world: World<SimNode>;
   readonly random: SimRandom;
   /** Whether the host is powered on, even if its daemon is down. */
@@ -15,7 +15,7 @@ export interface LeaseGround {
   readonly changed: () => void;
 }
 
-const lookEveryMs = 250;
+const checkEveryMs = 250;
 /** Time after which a partitioned holder's lease expires. No other host acquires it earlier. */
 const expiryMs = 2_000;
 /** How long the guard process keeps the lease while its daemon is down. */
@@ -35,10 +35,10 @@ export class SimPlannerLease {
     return index === this.#holder && this.#lostSinceMs === null ? this.#epoch : null;
   }
 
-  begin(ground: LeaseGround): void {
-    this.#restlessness = ground.random.pick([0, 0.01, 0.1, 0.5]);
-    this.#isOrderly = this.#restlessness > 0.1 || ground.random.chance(0.5);
-    this.#look(ground);
+  begin(context: LeaseContext): void {
+    this.#restlessness = context.random.pick([0, 0.01, 0.1, 0.5]);
+    this.#isOrderly = this.#restlessness > 0.1 || context.random.chance(0.5);
+    this.#check(context);
   }
 
   /** Stops random releases, so that a holder keeps the lease as long as it can. */
@@ -52,20 +52,22 @@ export class SimPlannerLease {
     this.#epoch++;
   }
 
-  #look(ground: LeaseGround): void {
-    const { world, random } = ground;
+  #check(context: LeaseContext): void {
+    const { world, random } = context;
     const before = `${this.epochOf(this.#holder ?? -1)}`;
-    if (this.#holder !== null) this.#keep(this.#holder, ground);
-    if (this.#holder === null) this.#give(ground);
-    if (before !== `${this.epochOf(this.#holder ?? -1)}`) ground.changed();
-    world.scheduler.after(random.between(0, 2 * lookEveryMs), () => this.#look(ground));
+    if (this.#holder !== null) this.#keep(this.#holder, context);
+    if (this.#holder === null) this.#give(context);
+    if (before !== `${this.epochOf(this.#holder ?? -1)}`) context.changed();
+    world.scheduler.after(random.between(0, 2 * checkEveryMs), () => this.#check(context));
   }
 
-  #keep(holder: number, ground: LeaseGround): void {
-    const { nowMs } = ground.world;
-    this.#daemonGoneSinceMs = ground.world.isUp(holder) ? null : (this.#daemonGoneSinceMs ?? nowMs);
+  #keep(holder: number, context: LeaseContext): void {
+    const { nowMs } = context.world;
+    this.#daemonGoneSinceMs = context.world.isUp(holder)
+      ? null
+      : (this.#daemonGoneSinceMs ?? nowMs);
     const isAbandoned = nowMs - (this.#daemonGoneSinceMs ?? nowMs) > daemonGoneMsMax;
-    const isRestless = ground.random.chance(this.#restlessness);
+    const isRestless = context.random.chance(this.#restlessness);
     // In a planned handover, the next holder takes over immediately, while rollout steps from the previous holder are
     // still in flight.
     if (this.#lostSinceMs === null && isRestless && this.#isOrderly) {
@@ -73,15 +75,15 @@ export class SimPlannerLease {
       return;
     }
     const isGivenUp = isRestless || isAbandoned;
-    if (this.#lostSinceMs === null && (isGivenUp || !this.#reachesMost(holder, ground)))
+    if (this.#lostSinceMs === null && (isGivenUp || !this.#reachesMost(holder, context)))
       this.#lostSinceMs = nowMs;
     if (this.#lostSinceMs !== null && nowMs - this.#lostSinceMs >= expiryMs) this.#holder = null;
   }
 
-  #give(ground: LeaseGround): void {
-    const { world, random } = ground;
+  #give(context: LeaseContext): void {
+    const { world, random } = context;
     const able = world.ids.flatMap((_, index) =>
-      world.isUp(index) && !world.isPaused(index) && this.#reachesMost(index, ground) ? index : [],
+      world.isUp(index) && !world.isPaused(index) && this.#reachesMost(index, context) ? index : [],
     );
     if (able.length === 0) return;
     this.#holder = random.pick(able);
@@ -89,7 +91,7 @@ export class SimPlannerLease {
     [this.#lostSinceMs, this.#daemonGoneSinceMs] = [null, null];
   }
 
-  #reachesMost(index: number, { world, isOn }: LeaseGround): boolean {
+  #reachesMost(index: number, { world, isOn }: LeaseContext): boolean {
     if (!isOn(index)) return false;
     const reached = world.ids.filter(
       (_, other) => other === index || (isOn(other) && !world.network.isCut(index, other)),

@@ -25,7 +25,7 @@ export const standInNames = Object.values(programs).flatMap(({ images }) => imag
 export const trapNames = Object.values(traps).flatMap(({ images }) => images);
 
 /** Loads the mock images into the host's Docker. By default, loads all that mock public applications. */
-export async function bringStandIns(host: LocalHost, images = standInNames): Promise<void> {
+export async function loadStandIns(host: LocalHost, images = standInNames): Promise<void> {
   const archive = '/run/testbed/stand-ins.tar';
   const file = `${host.rootPath}${archive}`;
   await writeArchive(file, images);
@@ -210,7 +210,7 @@ function settingsOf(kind: Kind): string {
     reaches: kind.reaches,
     admits: kind.admits,
     pages: kind.pages?.join(' '),
-    patience_s: kind.isHasty === true ? '0' : undefined,
+    patience_s: kind.exitsWithoutDependency === true ? '0' : undefined,
   };
   const lines = Object.entries(values).flatMap(([name, value]) =>
     value === undefined ? [] : [`${name}='${value.replaceAll("'", String.raw`'\''`)}'`],

@@ -42,7 +42,7 @@ export interface Kind {
   readonly begin?: string;
 
   /** Whether the application exits immediately if a dependency does not respond yet, instead of waiting for it. */
-  readonly isHasty?: boolean;
+  readonly exitsWithoutDependency?: boolean;
   /** Pages that are served once all dependencies have been reached. */
   readonly pages?: readonly string[];
 }
@@ -130,7 +130,7 @@ export const kinds: Readonly<Record<string, Kind>> = {
     ports: [3000],
     needs: ['APP_SECRET'],
     reaches: '$DATABASE_URL',
-    isHasty: true,
+    exitsWithoutDependency: true,
     pages: ['api/heartbeat'],
   },
   postgres: {
@@ -183,7 +183,7 @@ export const kinds: Readonly<Record<string, Kind>> = {
     workingDir: '/data',
     needs: ['NEXTAUTH_SECRET', 'NEXTAUTH_URL'],
     reaches: '$DATABASE_URL http://$MEILI_MASTER_KEY@meilisearch:7700',
-    isHasty: true,
+    exitsWithoutDependency: true,
   },
   meilisearch: {
     images: ['getmeili/meilisearch:v1.13.3'],
@@ -328,7 +328,7 @@ export const kinds: Readonly<Record<string, Kind>> = {
     needs: ['PENPOT_SECRET_KEY', 'PENPOT_PUBLIC_URI', 'PENPOT_FLAGS'],
     reaches:
       'postgresql://$PENPOT_DATABASE_USERNAME:$PENPOT_DATABASE_PASSWORD@${PENPOT_DATABASE_URI#*://} $PENPOT_REDIS_URI http://$PENPOT_SMTP_HOST:$PENPOT_SMTP_PORT',
-    isHasty: true,
+    exitsWithoutDependency: true,
   },
   'penpot-exporter': {
     ...penpot,
@@ -357,7 +357,7 @@ export const kinds: Readonly<Record<string, Kind>> = {
     admits: '$N8N_RUNNERS_AUTH_TOKEN',
     reaches:
       'postgresql://$DB_POSTGRESDB_USER:$DB_POSTGRESDB_PASSWORD@$DB_POSTGRESDB_HOST:$DB_POSTGRESDB_PORT/$DB_POSTGRESDB_DATABASE redis://$QUEUE_BULL_REDIS_HOST',
-    isHasty: true,
+    exitsWithoutDependency: true,
   },
   'n8n-runners': {
     images: ['n8nio/runners:stable'],
@@ -390,18 +390,18 @@ export const kinds: Readonly<Record<string, Kind>> = {
     images: ['dockersamples/examplevotingapp_vote:latest'],
     ports: [80],
     reaches: 'redis://redis',
-    isHasty: true,
+    exitsWithoutDependency: true,
   },
   result: {
     images: ['dockersamples/examplevotingapp_result:latest'],
     ports: [80],
     reaches: 'postgres://postgres:postgres@db/postgres',
-    isHasty: true,
+    exitsWithoutDependency: true,
   },
   worker: {
     images: ['dockersamples/examplevotingapp_worker:latest'],
     reaches: 'postgres://postgres:postgres@db/postgres redis://redis',
-    isHasty: true,
+    exitsWithoutDependency: true,
   },
 
   rabbitmq: {

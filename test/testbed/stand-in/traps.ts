@@ -22,7 +22,7 @@ export const traps: Readonly<Record<string, Kind>> = {
       [ "$*" != never ] || fail 'will never work'
       timeout 2 wget -q -O- 'http://db:5431/cgi-bin/keep?knock' || echo 'nobody is there yet'`,
     reaches: 'http://db:5432',
-    isHasty: true,
+    exitsWithoutDependency: true,
   },
   /** A job that reports that it is ready, and exits a few seconds later. */
   job: {

@@ -3,8 +3,8 @@ import type { HostId } from '../../../crdt/ids.ts';
 import { firstLevel } from '../../../crdt/levels.ts';
 import type { HostFault } from '../../../daemon/alerts/host-fault.ts';
 import { diskFaults, hostFaults } from '../../../daemon/alerts/host-faults.ts';
-import { AlertBook } from '../../../daemon/alerts/alert-book.ts';
-import { findAlerts, overIn } from '../../../daemon/alerts/find-alerts.ts';
+import { AlertTracker } from '../../../daemon/alerts/alert-tracker.ts';
+import { findAlerts, resolvedAlertIds } from '../../../daemon/alerts/find-alerts.ts';
 import type { AlertHost, AlertSnapshot } from '../../../daemon/alerts/snapshot.ts';
 import { alertSnapshot } from '../../../daemon/alerts/snapshot.ts';
 import { AlertWatch, alertsOfAll } from '../../../daemon/alerts/watch.ts';
@@ -19,7 +19,7 @@ import { leaseOperations } from '../../../daemon/operations/leases/lease.ts';
 import { serviceOperations } from '../../../daemon/operations/services/service.ts';
 import { statusOf } from '../../../daemon/operations/overview/status.ts';
 import { engineFlushed } from '../../../plugins/names/engine-rules.ts';
-import { chosenOf, FakeLeases } from '../operations/fake-leases.ts';
+import { createChosenConfig, FakeLeases } from '../operations/fake-leases.ts';
 import { FakeNode, runOperation } from '../operations/fake-node.ts';
 
 class PublishingNode extends FakeNode {
@@ -85,7 +85,7 @@ describe('alert conditions', () => {
   });
 
   test('raises no-quorum when the local guard knows the voters but cannot reach a quorum', () => {
-    leases.deaf.add(id('h2')).add(id('h3'));
+    leases.unreachableVoters.add(id('h2')).add(id('h3'));
     expect(found()).toEqual(['no-quorum:prod']);
     leases.chosen = null;
     expect(found()).toEqual([]);
@@ -94,7 +94,7 @@ describe('alert conditions', () => {
   });
 
   test('raises removed-host when a removed host tries to reconnect', () => {
-    node.knocking = ['h9'];
+    node.returnedHosts = ['h9'];
     expect(found()).toEqual(['removed-host:h9']);
   });
 
@@ -200,7 +200,7 @@ describe('alert conditions', () => {
     expect(found()).toEqual(['all-failed:service db']);
     // This host is not a voter. It learned of the holder recently, and the holder's daemon has since stopped
     // responding.
-    leases.chosen = chosenOf([id('h3')]);
+    leases.chosen = createChosenConfig([id('h3')]);
     node.host('h3').liveness = 'dead';
     expect(found()).not.toContain('all-failed:service db');
     node.host('h3').liveness = 'alive';
@@ -218,7 +218,7 @@ describe('alert conditions', () => {
       why: 'this host has no copy of files that is in sync',
     });
     const [alert] = findAlerts(snapshot());
-    expect(alert).toMatchObject({ id: 'all-failed:storage files', seers: [id('h1')] });
+    expect(alert).toMatchObject({ id: 'all-failed:storage files', observers: [id('h1')] });
     expect(alert?.text).toContain('h1: this host has no copy of files that is in sync');
   });
 
@@ -297,7 +297,7 @@ describe('alert lifecycle', () => {
     ({ id: `${kind}:x`, kind, severity: 'alarm', subject: 'x', text: 't', todo: '' }) as const;
 
   test('raises an alert once, after its condition has persisted', () => {
-    const book = new AlertBook();
+    const book = new AlertTracker();
     const look = (atMs: number, isThere = true) =>
       book.look(isThere ? [one('no-quorum')] : [], { nowMs: atMs, wallMs: atMs });
     expect(look(0).raised).toEqual([]);
@@ -310,41 +310,44 @@ describe('alert lifecycle', () => {
   });
 
   test('does not raise an alert whose condition clears during the delay', () => {
-    const book = new AlertBook();
+    const book = new AlertTracker();
     book.look([one('no-quorum')], { nowMs: 0, wallMs: 0 });
     expect(book.look([], { nowMs: 3_000, wallMs: 0 }).cleared).toEqual([]);
     expect(book.look([one('no-quorum')], { nowMs: 6_000, wallMs: 0 }).raised).toEqual([]);
   });
 
   test('raises an alert immediately if its kind has no delay', () => {
-    const book = new AlertBook();
+    const book = new AlertTracker();
     expect(book.look([one('daemon-down')], { nowMs: 0, wallMs: 7.6 }).raised).toMatchObject([
       { sinceWallMs: 8 },
     ]);
   });
 
   test("raises daemon-down only once, even if the host's guard is rarely heard from", () => {
-    const book = new AlertBook();
-    const told: string[] = [];
+    const book = new AlertTracker();
+    const emittedEvents: string[] = [];
     const look = (atMs: number, isThere: boolean) => {
       const { raised, cleared } = book.look(isThere ? [one('daemon-down')] : [], {
         nowMs: atMs,
         wallMs: atMs,
       });
-      told.push(...raised.map(() => `raised ${atMs}`), ...cleared.map(() => `over ${atMs}`));
+      emittedEvents.push(
+        ...raised.map(() => `raised ${atMs}`),
+        ...cleared.map(() => `over ${atMs}`),
+      );
     };
     for (let atMs = 0; atMs < 60_000; atMs += 1_000) look(atMs, atMs % 6_000 === 0);
     for (let atMs = 60_000; atMs < 90_000; atMs += 1_000) look(atMs, false);
-    expect(told).toEqual(['raised 0', 'over 62000']);
+    expect(emittedEvents).toEqual(['raised 0', 'over 62000']);
   });
 
   test('clears daemon-down when the daemon responds again', () => {
-    const book = new AlertBook();
+    const book = new AlertTracker();
     book.look([one('daemon-down')], { nowMs: 0, wallMs: 0 });
     const { cleared } = book.look([], { nowMs: 1, wallMs: 1 }, new Set(['daemon-down:x']));
     expect(cleared).toMatchObject([{ id: 'daemon-down:x' }]);
     expect([
-      ...overIn(snapshot(withHost('h2', { isConnected: false, lastSeenMs: 5_000 }))),
+      ...resolvedAlertIds(snapshot(withHost('h2', { isConnected: false, lastSeenMs: 5_000 }))),
     ]).toEqual(['daemon-down:h1', 'daemon-down:h3']);
   });
 });
@@ -352,7 +355,7 @@ describe('alert lifecycle', () => {
 describe('alert watcher', () => {
   const watch = () =>
     new AlertWatch({ node, leases, clock, version: '0.1.0', faults: () => faults });
-  const told = (): Pick<EventEntry, 'kind' | 'severity'>[] =>
+  const emittedEvents = (): Pick<EventEntry, 'kind' | 'severity'>[] =>
     node.eventList.map(({ kind, severity }) => ({ kind, severity }));
 
   test('reports a full storage disk within 20 s, with its path and host', () => {
@@ -384,15 +387,15 @@ describe('alert watcher', () => {
     leases.gateFault = 'no freezer';
     watching.look();
     // The alert is delayed, because the gate may not have been tested yet.
-    expect(told()).toEqual([]);
+    expect(emittedEvents()).toEqual([]);
     nowMs += 5_000;
     watching.look();
     watching.look();
-    expect(told()).toEqual([{ kind: 'alert.gate-fault', severity: 'alarm' }]);
+    expect(emittedEvents()).toEqual([{ kind: 'alert.gate-fault', severity: 'alarm' }]);
     expect(alertsOfAll(node).map(({ alert }) => alert.id)).toEqual(['gate-fault:h1']);
     leases.gateFault = null;
     watching.look();
-    expect(told()[1]).toEqual({ kind: 'alert.gate-fault', severity: 'info' });
+    expect(emittedEvents()[1]).toEqual({ kind: 'alert.gate-fault', severity: 'info' });
     expect(alertsOfAll(node)).toEqual([]);
   });
 
@@ -407,7 +410,7 @@ describe('alert watcher', () => {
     expect(alertsOfAll(node)).toEqual([]);
     nowMs += 15_000;
     watching.look();
-    expect(told()).toEqual([{ kind: 'alert.host-fault', severity: 'alarm' }]);
+    expect(emittedEvents()).toEqual([{ kind: 'alert.host-fault', severity: 'alarm' }]);
     expect(statusOf(node, clock.wallMs(), leases).differences).toEqual([
       `alert host-fault:engine-rules on h1: h1: ${reason}; ${todo}`,
     ]);
@@ -423,12 +426,12 @@ describe('alert watcher', () => {
   });
 
   test('emits the event on only one host when several see the same problem', () => {
-    leases.deaf.add(id('h2')).add(id('h3'));
+    leases.unreachableVoters.add(id('h2')).add(id('h3'));
     const first = watch();
     first.look();
     nowMs += 5_000;
     first.look();
-    expect(told()).toEqual([{ kind: 'alert.no-quorum', severity: 'alarm' }]);
+    expect(emittedEvents()).toEqual([{ kind: 'alert.no-quorum', severity: 'alarm' }]);
     node.eventList.length = 0;
     const last = new PublishingNode(['h1', 'h2', 'h3']);
     Object.assign(last.self, { node: last.host('h3').node, host: last.host('h3').id });
@@ -462,7 +465,7 @@ describe('alert watcher', () => {
   test('picks the reporter among the hosts that see the problem, skipping one whose guard is down', () => {
     const inOrder = node.hostList.toSorted((a, b) => (a.id < b.id ? -1 : 1));
     const [low = '', middle = '', high = ''] = inOrder.map(({ name }) => name);
-    const tellers = (candidates: readonly string[]): string[] =>
+    const reporters = (candidates: readonly string[]): string[] =>
       [low, middle, high].filter((name) => {
         const own = new PublishingNode(['h1', 'h2', 'h3']);
         Object.assign(own.self, { node: own.host(name).node, host: own.host(name).id });
@@ -487,13 +490,13 @@ describe('alert watcher', () => {
         watching.look();
         const published = own.facts('alerts').map(({ value }) => JSON.stringify(value));
         expect(published.join()).toContain('all-failed:service db');
-        expect(published.join()).not.toContain('seers');
+        expect(published.join()).not.toContain('observers');
         return own.eventList.length > 0;
       });
-    expect(tellers([low, middle, high])).toEqual([low]);
-    expect(tellers([middle, high])).toEqual([middle]);
+    expect(reporters([low, middle, high])).toEqual([low]);
+    expect(reporters([middle, high])).toEqual([middle]);
     leases.setFact(middle, { leasePort: 0 });
-    expect(tellers([middle, high])).toContain(high);
+    expect(reporters([middle, high])).toContain(high);
   });
 
   test('detects a duplicate instance of an exclusive service from the container status facts', async () => {
@@ -542,7 +545,7 @@ describe('alert watcher', () => {
     expect(differences).toEqual([`service crash: 0 of 1 instances run (${cause})`]);
     const watching = watch();
     watching.look();
-    expect(told()).toEqual([{ kind: 'alert.service-down', severity: 'alarm' }]);
+    expect(emittedEvents()).toEqual([{ kind: 'alert.service-down', severity: 'alarm' }]);
     nowMs += 60_000;
     const [row] = await list();
     expect(row?.since).toBe(new Date(clock.wallMs() - 60_000).toISOString());
@@ -559,7 +562,10 @@ describe('alert watcher', () => {
     await runOperation(applyOperations, 'desired/apply', { text }, { node });
     const reason = 'IMAGE_UNAVAILABLE: image nope:1 is not to be had: no such image';
     const watching = watch();
-    const lookAfter = (ms: number, state: 'failed' | 'pulling' | 'waiting' | 'running'): string => {
+    const checkAfter = (
+      ms: number,
+      state: 'failed' | 'pulling' | 'waiting' | 'running',
+    ): string => {
       const why = state === 'failed' ? { reason } : {};
       node.setInstances('h1', [{ instance: 'ghost-0', state, ...why }]);
       nowMs += ms;
@@ -568,18 +574,18 @@ describe('alert watcher', () => {
       const shown = findingsOf(node, clock.wallMs(), leases).filter(({ rank }) => rank < 7);
       return [...since, ...shown.map((one) => `${one.id} ${one.since} ${one.text}`)].join();
     };
-    const first = lookAfter(1_000, 'failed');
+    const first = checkAfter(1_000, 'failed');
     expect(first).toContain('service-down:ghost');
     for (const state of ['pulling', 'failed', 'waiting', 'pulling', 'failed'] as const)
-      expect(lookAfter(14_000, state)).toBe(first);
-    expect(told()).toHaveLength(1);
+      expect(checkAfter(14_000, state)).toBe(first);
+    expect(emittedEvents()).toHaveLength(1);
     // The alert clears once the image pull keeps running without failing.
-    lookAfter(1_000, 'pulling');
-    expect(lookAfter(30_000, 'pulling')).toBe('');
-    expect(told()).toHaveLength(2);
-    lookAfter(1_000, 'failed');
-    expect(lookAfter(1_000, 'running')).toBe('');
-    expect(told()).toHaveLength(4);
+    checkAfter(1_000, 'pulling');
+    expect(checkAfter(30_000, 'pulling')).toBe('');
+    expect(emittedEvents()).toHaveLength(2);
+    checkAfter(1_000, 'failed');
+    expect(checkAfter(1_000, 'running')).toBe('');
+    expect(emittedEvents()).toHaveLength(4);
   });
 
   test('reports a rollout that has been stalled for ten minutes, with the reason', async () => {
@@ -596,10 +602,10 @@ describe('alert watcher', () => {
     watching.look();
     nowMs += 590_000;
     watching.look();
-    expect(told()).toEqual([]);
+    expect(emittedEvents()).toEqual([]);
     nowMs += 11_000;
     watching.look();
-    expect(told()).toEqual([{ kind: 'alert.slow-change', severity: 'warn' }]);
+    expect(emittedEvents()).toEqual([{ kind: 'alert.slow-change', severity: 'warn' }]);
     const [row] = alertsOfAll(node);
     expect(row?.alert.text).toContain('no host gives turns, which takes most of the voters');
     expect(row?.alert.todo).toContain('`trellis service progress`');
@@ -611,7 +617,7 @@ describe('alert watcher', () => {
     await runOperation(applyOperations, 'desired/apply', { text }, { node });
     const watching = watch();
     const how = { exitCode: 1, text: 'exit code 1', runsMs: [20_000, 20_000] };
-    const lookAfter = (restarts: number, ranMs: number): void => {
+    const checkAfter = (restarts: number, ranMs: number): void => {
       const sinceMs = 61_000 - ranMs;
       const lastEnd = { atMs: sinceMs - 100, ...how };
       node.setInstances('h1', [{ instance: 'crash-0', restarts, lastEnd, sinceMs }]);
@@ -619,10 +625,10 @@ describe('alert watcher', () => {
       watching.look();
     };
     for (let restarts = 2; restarts < 6; restarts++)
-      for (const ranMs of [100, 6_000, 19_000]) lookAfter(restarts, ranMs);
-    expect(told()).toEqual([{ kind: 'alert.service-down', severity: 'alarm' }]);
-    lookAfter(5, 60_500);
-    expect(told()).toHaveLength(2);
+      for (const ranMs of [100, 6_000, 19_000]) checkAfter(restarts, ranMs);
+    expect(emittedEvents()).toEqual([{ kind: 'alert.service-down', severity: 'alarm' }]);
+    checkAfter(5, 60_500);
+    expect(emittedEvents()).toHaveLength(2);
     expect(alertsOfAll(node)).toEqual([]);
   });
 
@@ -634,10 +640,10 @@ describe('alert watcher', () => {
     node.host('h2').liveness = 'dead';
     const watching = watch();
     watching.look();
-    expect(told()).toEqual([]);
+    expect(emittedEvents()).toEqual([]);
     nowMs += 20_000;
     watching.look();
-    expect(told()).toEqual([{ kind: 'alert.service-down', severity: 'alarm' }]);
+    expect(emittedEvents()).toEqual([{ kind: 'alert.service-down', severity: 'alarm' }]);
   });
 
   test('ignores malformed alert facts from other hosts', () => {
@@ -662,7 +668,7 @@ describe('alert ls and ack', () => {
 
   beforeEach(() => {
     node.unheard.add(id('h3'));
-    leases.deaf.add(id('h2')).add(id('h3'));
+    leases.unreachableVoters.add(id('h2')).add(id('h3'));
     node.setFact('alerts', 'h1', { v: 1, alerts: [raised('no-quorum', 'prod', 2_000)] });
     node.setFact('alerts', 'h2', {
       v: 1,
@@ -691,7 +697,7 @@ describe('alert ls and ack', () => {
     node.setFact('alerts', 'h1', { v: 1, alerts: [] });
     node.setFact('alerts', 'h2', { v: 1, alerts: [raised('no-quorum', 'prod', 1)] });
     expect(await ids()).toEqual(['no-quorum:prod']);
-    leases.deaf.clear();
+    leases.unreachableVoters.clear();
     expect(await ids()).toEqual([]);
   });
 

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 import { diskFaults, hostFaults } from '../../../daemon/alerts/host-faults.ts';
-import type { Surroundings } from '../../../daemon/alerts/host-faults.ts';
+import type { PluginStatus } from '../../../daemon/alerts/host-faults.ts';
 import type { DataDisk } from '../../../daemon/load/data-disks.ts';
 import { engineFlushed } from '../../../plugins/names/engine-rules.ts';
 
-type Failure = Surroundings['failures'][number];
+type Failure = PluginStatus['failures'][number];
 
 const failure = (plugin: string, changes: Partial<Failure>): Failure => ({
   plugin,

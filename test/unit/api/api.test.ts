@@ -390,7 +390,7 @@ describe('HTTPS', () => {
   test("lets curl verify either of two hosts with only the cluster's CA certificate", async () => {
     const peer = await startWorld(cluster, { certificate: await certificateFor(cluster, 'h2') });
     const foreign = await newCluster();
-    const stranger = await startWorld(foreign);
+    const otherCluster = await startWorld(foreign);
     const ca = join(world.dir, 'ca.pem');
     writeFileSync(ca, cluster.founding.caPem);
     const curl = (port: number, host = 'shop.trellis.internal'): Promise<{ stdout: string }> =>
@@ -411,11 +411,11 @@ describe('HTTPS', () => {
         expect((await curl(port)).stdout).toContain('echo joining');
       expect((await curl(peer.port, 'h2.trellis.internal')).stdout).toContain('echo joining');
       expect((await curl(world.port, '127.0.0.1')).stdout).toContain('echo joining');
-      await expect(curl(stranger.port)).rejects.toMatchObject({ code: 60 });
+      await expect(curl(otherCluster.port)).rejects.toMatchObject({ code: 60 });
       await expect(curl(peer.port, 'h1.trellis.internal')).rejects.toMatchObject({ code: 60 });
     } finally {
       await peer.stop();
-      await stranger.stop();
+      await otherCluster.stop();
     }
   });
 

@@ -8,7 +8,7 @@ import { getCACertificates, setDefaultCACertificates } from 'node:tls';
 import { promisify } from 'node:util';
 import { fastify } from 'fastify';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { besides } from '../../../bootstrap/build.ts';
+import { runtimeFiles } from '../../../bootstrap/build.ts';
 import type { ApiContext } from '../../../daemon/api/context.ts';
 import { EventFollowers } from '../../../daemon/api/events.ts';
 import description from '../../../daemon/api/openapi.json' with { type: 'json' };
@@ -23,7 +23,7 @@ import { eventually } from '../../await.ts';
 import { root } from '../house/repository.ts';
 import { newCluster, passphrase } from '../trust/cluster.ts';
 import type { TestCluster } from '../trust/cluster.ts';
-import { assertDescribed } from './described.ts';
+import { assertDescribed } from './openapi-assertions.ts';
 import { overHttps, overSocket, startWorld } from './world.ts';
 import type { Answer, Ask, World } from './world.ts';
 
@@ -73,7 +73,7 @@ test('the OpenAPI document is up to date (otherwise run node bootstrap/describe-
 test('the release bundle includes the OpenAPI document', () => {
   const reader = readFileSync(path.join(root, 'daemon/api/description.ts'), 'utf8');
   const [, read] = /new URL\('([^']+)', import\.meta\.url\)/.exec(reader) ?? [];
-  expect(besides.map((file) => path.basename(file))).toContain(read);
+  expect(runtimeFiles.map((file) => path.basename(file))).toContain(read);
 });
 
 test('documents exactly the routes that are served (otherwise update bootstrap/api-description/routes.ts)', () => {
@@ -189,7 +189,7 @@ test('adds the host name and ISO time to a streamed event, and keeps its existin
 });
 
 test('the examples in the API documentation work as written', async () => {
-  const text = readFileSync(path.join(root, 'daemon/docs/api.md'), 'utf8');
+  const text = readFileSync(path.join(root, 'daemon/docs/reference/api.md'), 'utf8');
   const [, script = ''] = /<!-- api[^>]*-->\n```sh\n([\s\S]*?)```\n<!-- \/api -->/.exec(text) ?? [];
   const dir = mkdtempSync(path.join(tmpdir(), 'trellis-examples-'));
   const info = await overSocket(world, { path: '/api/v1/cluster/info' });

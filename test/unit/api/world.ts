@@ -26,7 +26,7 @@ import { Displays } from '../../../daemon/trust/displays.ts';
 import { Logins } from '../../../daemon/trust/login.ts';
 import type { Blobs } from '../../../plugins/api.ts';
 import type { TestCluster } from '../trust/cluster.ts';
-import { assertAnswerDescribed } from './described.ts';
+import { assertAnswerDescribed } from './openapi-assertions.ts';
 
 export interface World {
   readonly dir: string;

@@ -5,14 +5,14 @@ import os from 'node:os';
 import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 
-const textOf = (name: string): string =>
+const readBootstrapFile = (name: string): string =>
   readFileSync(path.resolve(import.meta.dirname, '../../../bootstrap', name), 'utf8');
 
 test('the OpenRC script starts the daemon with the flags given to the installer', () => {
   const dir = mkdtempSync(path.join(os.tmpdir(), 'trellis-openrc-'));
   try {
     const made = /write_openrc_script\(\) \{\n[^\n]*<<'UNIT'\n([\s\S]*?)\nUNIT\n/.exec(
-      textOf('install-service.sh'),
+      readBootstrapFile('install-service.sh'),
     )?.[1];
     const flags = path.join(dir, 'daemon.env');
     writeFileSync(flags, 'TRELLIS_DAEMON_FLAGS="--advertise 10.0.0.7"\n');
@@ -34,8 +34,8 @@ test('a failed upgrade restores the systemd units of the previous release', () =
   const script = `
     (
       set -eu
-      ${textOf('install-common.sh')}
-      ${textOf('install-service.sh')}
+      ${readBootstrapFile('install-common.sh')}
+      ${readBootstrapFile('install-service.sh')}
       units=$1/units state=$1/state etc=$1/etc run=$1/run daemon_flags=
       service_kind() { echo systemd; }
       systemctl() { :; }
@@ -51,7 +51,7 @@ test('a failed upgrade restores the systemd units of the previous release', () =
 
 test('uses verification options that openssl before 1.1.1b supports', () => {
   for (const file of ['join-script.ts', 'join.sh.template']) {
-    const calls = textOf(file).split('openssl s_client').slice(1);
+    const calls = readBootstrapFile(file).split('openssl s_client').slice(1);
     const checking = calls.filter((call) => call.includes('-verify_return_error'));
     expect(checking.length, file).toBeGreaterThan(0);
     for (const call of checking) expect(call).toMatch(/-verify 4\s+-verify_return_error/);

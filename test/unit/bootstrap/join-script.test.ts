@@ -23,7 +23,7 @@ import type { ClusterId } from '../../../crdt/ids.ts';
 import { leasePortDefault } from '../../../daemon/lease/guard-start.ts';
 import {
   issueCertificate,
-  makeCertificateAuthority,
+  createCertificateAuthority,
   pemOf,
 } from '../../../daemon/trust/certificates.ts';
 import { writeCode } from '../../../daemon/trust/codes.ts';
@@ -47,7 +47,7 @@ let answer = { status: 200, body: '{}' };
 
 async function member(
   clusterName: string,
-  authority: Awaited<ReturnType<typeof makeCertificateAuthority>>,
+  authority: Awaited<ReturnType<typeof createCertificateAuthority>>,
 ): Promise<Member> {
   const dnsNames = [`${clusterName}.trellis.internal`];
   const issued = await issueCertificate({
@@ -73,8 +73,8 @@ async function member(
 
 beforeAll(async () => {
   const made = { clusterName: 'demo', clusterId: 'a'.repeat(32), nowWallMs: Date.now() };
-  const authority = await makeCertificateAuthority(made);
-  const other = await makeCertificateAuthority({ ...made, clusterId: 'b'.repeat(32) });
+  const authority = await createCertificateAuthority(made);
+  const other = await createCertificateAuthority({ ...made, clusterId: 'b'.repeat(32) });
   caPem = pemOf(authority.certificateDer);
   good = await member('demo', authority);
   foreign = await member('demo', other);

@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, utimesSync, writeFileSync 
 import os from 'node:os';
 import path from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { layOutPage, licences } from '../../../bootstrap/build.ts';
+import { layOutPage, licenses } from '../../../bootstrap/build.ts';
 import { PageSource } from '../../../bootstrap/page-source.ts';
 import { silentLog } from '../../../daemon/logger.ts';
 
@@ -20,7 +20,7 @@ test('bundles the web UI with the licenses of all its dependencies', async () =>
   const places = await layOutPage(dir);
   const names = readdirSync(dir).map((name) => name.replace(/-[A-Z0-9]{8}\./, '.'));
   expect(names).toEqual(expect.arrayContaining(['index.html', 'main.js', 'main.css', 'xterm.css']));
-  const text = await licences(places);
+  const text = await licenses(places);
   for (const name of ['preact', '@xterm/xterm', 'lucide-static'])
     expect(text).toContain(`\n== ${name} `);
 });

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { findCommand, parseArgs } from '../../../daemon/cli/args.ts';
-import { whatNext } from '../../../daemon/cli/complete.ts';
+import { completionAtCursor } from '../../../daemon/cli/complete.ts';
 import { commandHelp, overview } from '../../../daemon/cli/help.ts';
 import { globalFlags } from '../../../daemon/cli/spec.ts';
 import { commands } from '../../../daemon/cli/table.ts';
@@ -9,7 +9,7 @@ import { makeStyle } from '../../../daemon/cli/terminal.ts';
 const plain = makeStyle(false);
 const parse = (line: string) => parseArgs(commands, line.split(' '));
 const completions = (line: string) =>
-  whatNext(commands, line.split(' ')).fixed.map(({ word }) => word);
+  completionAtCursor(commands, line.split(' ')).fixed.map(({ word }) => word);
 
 describe.each([
   ['firewall strike', 'firewall close', '111/udp --host h2', 'firewall/strike'],
@@ -58,8 +58,8 @@ describe.each([
 });
 
 test('completes arguments after an old name', () => {
-  expect(whatNext(commands, ['storage', 'begin', '']).completer).toBe('storage');
-  expect(whatNext(commands, ['apply', '--begin-on', '']).completer).toBe('host');
+  expect(completionAtCursor(commands, ['storage', 'begin', '']).completer).toBe('storage');
+  expect(completionAtCursor(commands, ['apply', '--begin-on', '']).completer).toBe('host');
 });
 
 test('rejects a flag that is given under both of its names', () => {

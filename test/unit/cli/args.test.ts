@@ -1,15 +1,15 @@
 import { describe, expect, test } from 'vitest';
 import { findCommand, parseArgs, parseDurationMs } from '../../../daemon/cli/args.ts';
-import { dockerWords, insteadOfDocker } from '../../../daemon/cli/docker-words.ts';
+import { dockerCommands, dockerEquivalent } from '../../../daemon/cli/docker-equivalents.ts';
 import { editDistance, suggest } from '../../../daemon/cli/suggest.ts';
 import { socketPath } from '../../../daemon/cli/socket.ts';
-import { laterCommands, refuseLater } from '../../../daemon/cli/later-commands.ts';
+import { reservedCommands, rejectReservedCommand } from '../../../daemon/cli/reserved-commands.ts';
 import { commands } from '../../../daemon/cli/table.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
 
 const parse = (line: string) => parseArgs(commands, line.split(' '));
 
-function refusal(act: () => unknown): string {
+function errorText(act: () => unknown): string {
   try {
     act();
   } catch (error) {
@@ -49,7 +49,7 @@ describe('argument parsing', () => {
       cmd: ['ls', '-l', '--json'],
     });
     expect(parse('exec site ls -l').params).toEqual({ service: 'site', cmd: ['ls', '-l'] });
-    expect(refusal(() => parse('exec site'))).toContain('CMD is missing');
+    expect(errorText(() => parse('exec site'))).toContain('CMD is missing');
   });
 
   test('exec accepts a user, directory and variables like `docker exec`', () => {
@@ -113,19 +113,19 @@ describe('argument parsing', () => {
     ['config set app.level -1', 'goes after `--`'],
     ['get pods', 'here that is `trellis ps`'],
   ])('rejects %s with a helpful message', (line, words) => {
-    expect(refusal(() => parse(line))).toContain(words);
+    expect(errorText(() => parse(line))).toContain(words);
   });
 
   test('suggests a valid Trellis command for each Docker Compose command', () => {
-    expect(refusal(() => parse('up -d'))).toBe(
+    expect(errorText(() => parse('up -d'))).toBe(
       'USAGE unknown command `trellis up`: here that is `trellis apply --wait`; see `trellis help`',
     );
-    expect(dockerWords).toEqual(
+    expect(dockerCommands).toEqual(
       expect.arrayContaining(['up', 'restart', 'stop', 'pull', 'rm', 'build']),
     );
-    for (const word of dockerWords) {
+    for (const word of dockerCommands) {
       expect(findCommand(commands, [word]), word).toBe(null);
-      const lines = [...(insteadOfDocker(word) ?? '').matchAll(/`trellis ([^`>]+)/g)];
+      const lines = [...(dockerEquivalent(word) ?? '').matchAll(/`trellis ([^`>]+)/g)];
       expect(lines.length, word).toBeGreaterThan(0);
       for (const [, line = ''] of lines)
         expect(parse(line.trim()).command.words.join(' '), line).not.toBe('');
@@ -146,13 +146,13 @@ describe('argument parsing', () => {
   });
 
   test('rejects every command that is reserved for a future release', () => {
-    for (const name of laterCommands) {
-      expect(refusal(() => refuseLater([...name.split(' '), '--json']))).toContain(
+    for (const name of reservedCommands) {
+      expect(errorText(() => rejectReservedCommand([...name.split(' '), '--json']))).toContain(
         'not supported yet',
       );
     }
     for (const command of commands) {
-      expect(refusal(() => refuseLater(command.words))).toBe('accepted');
+      expect(errorText(() => rejectReservedCommand(command.words))).toBe('accepted');
     }
   });
 });

@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
-import { whatNext } from '../../../daemon/cli/complete.ts';
+import { completionAtCursor } from '../../../daemon/cli/complete.ts';
 import { completionScript } from '../../../daemon/cli/completion-scripts.ts';
 import { commandHelp, overview, usage } from '../../../daemon/cli/help.ts';
 import { parseArgs } from '../../../daemon/cli/args.ts';
 import { globalFlags } from '../../../daemon/cli/spec.ts';
 import { commands } from '../../../daemon/cli/table.ts';
-import { isColoured, makeStyle } from '../../../daemon/cli/terminal.ts';
+import { isColored, makeStyle } from '../../../daemon/cli/terminal.ts';
 import { editSecret } from '../../../daemon/cli/secret.ts';
 import { views } from '../../../daemon/cli/views.ts';
 
@@ -77,7 +77,7 @@ test.each([
   [['exec', 'site', '--', ''], null, 'file'],
   [['--json', 'host', 'show', ''], null, 'host'],
 ])('completes %j', (words, fixed, completer) => {
-  const wanted = whatNext(commands, words);
+  const wanted = completionAtCursor(commands, words);
   expect(wanted.completer).toEqual(completer);
   if (fixed !== null) expect(wanted.fixed.map(({ word }) => word)).toContain(fixed);
 });
@@ -90,9 +90,9 @@ test('provides completion scripts only for bash, zsh and fish', () => {
 });
 
 test('uses colors only on terminals, unless NO_COLOR is set', () => {
-  expect(isColoured({}, true)).toBe(true);
-  expect(isColoured({}, false)).toBe(false);
-  expect(isColoured({ NO_COLOR: '1' }, true)).toBe(false);
+  expect(isColored({}, true)).toBe(true);
+  expect(isColored({}, false)).toBe(false);
+  expect(isColored({ NO_COLOR: '1' }, true)).toBe(false);
   expect(makeStyle(true).bad('x')).toBe('\u001b[31mx\u001b[0m');
 });
 

@@ -4,7 +4,7 @@ import path from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { runCli } from '../../../daemon/cli/run.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
-import { mapOf } from '../../../daemon/map/places.ts';
+import { layoutMap } from '../../../daemon/map/layout.ts';
 import { clusterOf } from '../map/clusters.ts';
 import { fakeClient } from './fake-client.ts';
 import { fakeTerminal } from './terminal.ts';
@@ -20,7 +20,7 @@ async function cli(argv: readonly string[], answer: unknown) {
 }
 
 test('without -o, prints the hosts, their services and the dependencies as text', async () => {
-  const { stdout, asked } = await cli([], mapOf(clusterOf(12)));
+  const { stdout, asked } = await cli([], layoutMap(clusterOf(12)));
   expect(asked[0]?.params).toEqual({ format: 'json' });
   expect(stdout).toContain('shop / prod as h1 saw it at 2026-12-20 14:02:03Z');
   expect(stdout).toMatch(/10\.0\.1\.0\/24 +database-1 +ready +10\.0\.1\.12 +database +db\n/);
@@ -32,7 +32,7 @@ test('without -o, prints the hosts, their services and the dependencies as text'
 });
 
 test('prints one line for each collapsed lane', async () => {
-  const { stdout } = await cli([], mapOf(clusterOf(300)));
+  const { stdout } = await cli([], layoutMap(clusterOf(300)));
   expect(stdout).toMatch(/10\.0\.3\.0\/24 +100 hosts +86 ready, 8 dead, 6 drained +not ready: /);
 });
 

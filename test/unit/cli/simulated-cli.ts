@@ -3,7 +3,7 @@ import type { Client, Params } from '../../../daemon/cli/client.ts';
 import { Interrupted } from '../../../daemon/cli/interrupted.ts';
 import { runCli } from '../../../daemon/cli/run.ts';
 import type { CallControl } from '../../../daemon/operations/bus.ts';
-import { breathe } from '../../../daemon/operations/turns.ts';
+import { yieldToEventLoop } from '../../../daemon/operations/yielding.ts';
 import type { ServerLine } from '../../../daemon/operations/wire.ts';
 import type { PageWorld } from '../../page/world.ts';
 import { fakeTerminal } from './terminal.ts';
@@ -45,7 +45,7 @@ export async function runLine(
   let exit: number | null = null;
   void runCli(argv, terminal, () => clientOf(world, caller.signal)).then((code) => (exit = code));
   for (let passedMs = 0; ; passedMs += stepMs) {
-    for (let tick = 0; tick < 20 && exit === null; tick++) await breathe();
+    for (let tick = 0; tick < 20 && exit === null; tick++) await yieldToEventLoop();
     if (exit !== null) return { exit, output };
     if (passedMs >= forMs) caller.abort();
     world.pass(stepMs);

@@ -33,7 +33,7 @@ export function fakeTerminal(options: {
       return Promise.resolve();
     },
     note: (text) => void (written.stderr += `${text}\n`),
-    sayOnInterrupt: (text) => void (written.onInterrupt = text),
+    setInterruptMessage: (text) => void (written.onInterrupt = text),
     ask: next,
     askSecret: next,
     readInput: () => Promise.resolve(Buffer.from(options.input ?? '')),

@@ -6,7 +6,11 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { afterEach, expect, test } from 'vitest';
-import { differences, type ComposeService, type Given } from '../../testbed/as-written.ts';
+import {
+  differences,
+  type ComposeService,
+  type InspectedContainer,
+} from '../../testbed/compose-comparison.ts';
 
 const root = mkdtempSync(path.join(tmpdir(), 'trellis-as-written-'));
 afterEach(() => rmSync(root, { recursive: true, force: true }));
@@ -28,7 +32,7 @@ function given(options: {
   readonly conf?: string;
   readonly config?: object;
   readonly mounts?: object[];
-}): Given {
+}): InspectedContainer {
   mkdirSync(path.join(root, 'app'), { recursive: true });
   writeFileSync(path.join(root, 'app/app.conf'), 'as written');
   writeFileSync(path.join(root, 'app/carried'), options.conf ?? 'as written');
@@ -45,7 +49,11 @@ function given(options: {
     ...options.config,
   };
   const image = { Config: { Env: ['PATH=/bin'] } };
-  return { container: { Config, HostConfig: {}, Mounts }, image, root } as unknown as Given;
+  return {
+    container: { Config, HostConfig: {}, Mounts },
+    image,
+    root,
+  } as unknown as InspectedContainer;
 }
 
 test('reports no differences for a container that matches the file', () => {

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import { besideFile } from '../../../daemon/compose/beside-file.ts';
+import { projectDirectory } from '../../../daemon/compose/project-directory.ts';
 import { service } from './project.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'trellis-encodings-'));
@@ -11,7 +11,7 @@ afterAll(() => rmSync(directory, { recursive: true }));
 
 function withEnvFile(text: string, encoding: BufferEncoding) {
   writeFileSync(join(directory, 'x.env'), text, encoding);
-  const beside = { 'x.env': besideFile(directory).text('x.env') };
+  const beside = { 'x.env': projectDirectory(directory).text('x.env') };
   return service('env_file: x.env', { beside });
 }
 

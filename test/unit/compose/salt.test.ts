@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { Hash } from '../../../crdt/ids.ts';
-import { besideFile } from '../../../daemon/compose/beside-file.ts';
+import { projectDirectory } from '../../../daemon/compose/project-directory.ts';
 import type { ProjectSalt } from '../../../daemon/compose/salt.ts';
 import { tarOf } from '../../../daemon/compose/tar.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
@@ -34,7 +34,7 @@ const nameIn = (files: Pick<BesideFiles, 'pack'>): string => {
 test("salts a file's hash and gives containers only the file's contents", () => {
   const files = bring();
   const name = nameIn(files);
-  expect(new Set([name, nameIn(bring()), nameIn(besideFile(dir)), guessed]).size).toBe(4);
+  expect(new Set([name, nameIn(bring()), nameIn(projectDirectory(dir)), guessed]).size).toBe(4);
   const archive = files.packed.get(name) ?? new Uint8Array();
   expect(sha256(archive)).toBe(name);
   const to = mkdtempSync(join(dir, 'to-'));
@@ -64,7 +64,7 @@ test("keeps a project's file hashes the same in the CLI and the web UI", async (
   const known = (await salt('shop')) as ProjectSalt;
   expect(known).toEqual({ salt: expect.stringMatching(/^[0-9a-f]{32}$/), names: [guessed, name] });
   expect(await salt('other')).toEqual({ salt: null, names: [] });
-  for (const again of [bring(), besideFile(dir)]) {
+  for (const again of [bring(), projectDirectory(dir)]) {
     again.follow({ ...known, names: [name] });
     expect(nameIn(again)).toBe(name);
     // Older releases used no salt, and changing the hash would recreate containers.

@@ -1,9 +1,9 @@
 /** Tests NFS and CIFS volumes, and bind mounts that are declared shared or local. */
 import { describe, expect, test } from 'vitest';
 import { carriedBlobs } from '../../../crdt/containers/carried-blobs.ts';
-import { settingFault } from '../../../crdt/containers/setting-values.ts';
+import { settingExpectation } from '../../../crdt/containers/setting-values.ts';
 import { needsOf } from '../../../crdt/levels.ts';
-import { unpinNotes } from '../../../daemon/compose/bound-host.ts';
+import { unpinNotes } from '../../../daemon/compose/pinned-host.ts';
 import { exportedAgain, read } from './project.ts';
 
 const nfs = "{ type: nfs, o: 'addr=192.0.2.3,rw', device: ':/export/pg' }";
@@ -71,7 +71,7 @@ describe('an NFS or CIFS volume', () => {
   });
 
   test('cannot contain a password or become a bind mount in a desired-state file', () => {
-    const fault = (text: string) => settingFault('networkVolumes', { '/d': text });
+    const fault = (text: string) => settingExpectation('networkVolumes', { '/d': text });
     expect(fault('//nas/files cifs guest')).toBeNull();
     expect(fault('//nas/files cifs password=x')).not.toBeNull();
     expect(fault('//etc/ssh cifs bind')).not.toBeNull();

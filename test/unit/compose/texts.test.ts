@@ -2,7 +2,7 @@
 import { describe, expect, test } from 'vitest';
 import { readEnvText, readVariables } from '../../../crdt/compose/env-text.ts';
 import { replaceVariables } from '../../../crdt/compose/variables.ts';
-import { splitWords } from '../../../crdt/compose/words.ts';
+import { splitWords } from '../../../crdt/compose/shell-words.ts';
 import { FileErrors } from '../../../crdt/file/file-tree.ts';
 import { service } from './project.ts';
 

@@ -12,9 +12,9 @@ import type {
 } from '../../../plugins/api.ts';
 import { defaultDockerConfig } from '../../../plugins/docker/config.ts';
 import { Containers } from '../../../plugins/docker/containers.ts';
-import { refusal, unreachable } from '../../../plugins/docker/errors.ts';
+import { engineRejected, unreachable } from '../../../plugins/docker/errors.ts';
 import { Gates } from '../../../plugins/docker/gates.ts';
-import { GivenFiles } from '../../../plugins/docker/given-files.ts';
+import { MountedFiles } from '../../../plugins/docker/mounted-files.ts';
 import { containerNameOf, label } from '../../../plugins/docker/labels.ts';
 
 const self = { clusterId: 'c'.repeat(32) as ClusterId, hostId: 'a'.repeat(32) as HostId };
@@ -140,7 +140,7 @@ function rig(
       filled: () => Promise.resolve(),
       fillNetworkVolumes: () => Promise.resolve(),
       networkVolumes: { mounts: () => Promise.resolve([]), explain: () => null },
-      given: new GivenFiles({ stateDir: '/nowhere' } as PluginContext),
+      given: new MountedFiles({ stateDir: '/nowhere' } as PluginContext),
       networks: { ensure: () => Promise.resolve(), join: () => Promise.resolve(), of: () => [] },
     },
     lastEnds: { willEnd: quiet },
@@ -271,7 +271,10 @@ describe('a container that cannot be created while its lease is held', () => {
     await reconcile();
     return (await reconcile()).failures;
   };
-  const tooMuch = refusal('create db', Object.assign(new Error('8 CPUs'), { statusCode: 400 }));
+  const tooMuch = engineRejected(
+    'create db',
+    Object.assign(new Error('8 CPUs'), { statusCode: 400 }),
+  );
 
   test('counts as a failed start, so that another host can try', async () => {
     const [first] = await codesAfter(tooMuch);
@@ -284,7 +287,10 @@ describe('a container that cannot be created while its lease is held', () => {
   test('does not count as a failed start if the engine is unreachable, the name is still in use or the service is stopped', async () => {
     const isGivenUp = async (...given: Parameters<typeof codesAfter>): Promise<boolean> =>
       (await codesAfter(...given)).some(({ code }) => code === 'START_FAILED');
-    const taken = refusal('create db', Object.assign(new Error('in use'), { statusCode: 409 }));
+    const taken = engineRejected(
+      'create db',
+      Object.assign(new Error('in use'), { statusCode: 409 }),
+    );
     expect(await isGivenUp(unreachable('unix:///x', 'gone'))).toBe(false);
     expect(await isGivenUp(taken)).toBe(false);
     expect(await isGivenUp(tooMuch, { isEnabled: false })).toBe(false);
@@ -354,7 +360,9 @@ test.each([
     container.start = () =>
       made.length > 0
         ? Promise.resolve()
-        : Promise.reject(refusal('start db', Object.assign(new Error(said), { statusCode: 500 })));
+        : Promise.reject(
+            engineRejected('start db', Object.assign(new Error(said), { statusCode: 500 })),
+          );
     const { failures, changes } = await reconcile();
     expect([made, failures, containers.situations.of('db-0')]).toEqual([['new'], [], null]);
     expect(changes).toEqual([expect.stringContaining('its engine was killed')]);
@@ -368,7 +376,7 @@ test('keeps the container after any other start error', async () => {
     ended,
   );
   const error = Object.assign(new Error('no space left on device'), { statusCode: 500 });
-  container.start = () => Promise.reject(refusal('start db', error));
+  container.start = () => Promise.reject(engineRejected('start db', error));
   expect((await reconcile()).failures).toMatchObject([{ code: 'ENGINE_REFUSED' }]);
 });
 

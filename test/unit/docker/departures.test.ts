@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { DesiredInstance, DesiredView } from '../../../plugins/api.ts';
-import { Arrivals } from '../../../plugins/docker/arrivals.ts';
+import { IncomingInstances } from '../../../plugins/docker/incoming-instances.ts';
 import { Departures } from '../../../plugins/docker/departures.ts';
 import type { Observed } from '../../../plugins/docker/diff.ts';
 import { containerNameOf } from '../../../plugins/docker/labels.ts';
@@ -16,7 +16,7 @@ const context = {
 };
 
 type DepartureParts = ConstructorParameters<typeof Departures>[0];
-type ArrivalParts = ConstructorParameters<typeof Arrivals>[0];
+type ArrivalParts = ConstructorParameters<typeof IncomingInstances>[0];
 
 function leaver(ends: Promise<void> = Promise.resolve()) {
   const retired: string[] = [];
@@ -86,7 +86,7 @@ test('recreates an instance that is needed again while it is stopping, and sends
 
 test('reports an instance moving in from another host as starting until it is ready', async () => {
   let isRunning = false;
-  const arrivals = new Arrivals({
+  const arrivals = new IncomingInstances({
     context,
     engine: {
       call: (_what: string, run: (signal: AbortSignal) => unknown) =>

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
 import type { PluginContext } from '../../../plugins/api.ts';
 import { defaultDockerConfig } from '../../../plugins/docker/config.ts';
-import { engineFaults } from '../../../plugins/docker/engine-faults.ts';
+import { findEngineProblems } from '../../../plugins/docker/engine-problems.ts';
 import { Engine } from '../../../plugins/docker/engine.ts';
 
 const quiet = (): void => undefined;
@@ -135,7 +135,7 @@ test.each([
     });
     await engine.ping();
     const { product } = engine;
-    const faults = product === null ? null : engineFaults(product, await engine.describe());
+    const faults = product === null ? null : findEngineProblems(product, await engine.describe());
     expect(faults).toHaveLength(said === '' ? 0 : 1);
     expect(faults?.[0]?.text ?? '').toContain(said);
   },

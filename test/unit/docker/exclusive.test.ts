@@ -16,7 +16,7 @@ import {
   restartPauseMsMin,
   shortRunsMax,
 } from '../../../plugins/docker/restarts.ts';
-import { toSeenListed } from '../../../plugins/docker/seen.ts';
+import { fromListEntry } from '../../../plugins/docker/container-state.ts';
 import { cgroupParentOf, createOptions } from '../../../plugins/docker/spec.ts';
 import { eventually } from '../../await.ts';
 
@@ -230,7 +230,7 @@ describe("a service that cannot start under its project's lease", () => {
    * Starts `app`, which fails because its gate does not exist, and returns the failures that the host reports for the
    * given `db`.
    */
-  async function saidOf(db_: Partial<DesiredInstance> | null, waits: string[] = []) {
+  async function reportedFailures(db_: Partial<DesiredInstance> | null, waits: string[] = []) {
     const gates = new Gates();
     gates.set(new Map([[lease, { epoch: 1, mayStart: true }]]));
     const leaseDir = mkdtempSync(join(tmpdir(), 'trellis-lease-'));
@@ -251,18 +251,21 @@ describe("a service that cannot start under its project's lease", () => {
   }
 
   test('counts against the host only if no other service runs or could start before it', async () => {
-    const [beside] = await saidOf({});
+    const [beside] = await reportedFailures({});
     expect(beside).toMatchObject({ item: 'app-0', details: { lease, isNoneUp: false } });
-    for (const alone of [await saidOf(null), await saidOf({}, ['db-0'])])
+    for (const alone of [await reportedFailures(null), await reportedFailures({}, ['db-0'])])
       expect(alone).toMatchObject([{ details: { isNoneUp: true } }]);
     const joining = { settings: { networkMode: 'with:app' } };
-    for (const alone of [await saidOf({ isEnabled: false }), await saidOf(joining)])
+    for (const alone of [
+      await reportedFailures({ isEnabled: false }),
+      await reportedFailures(joining),
+    ])
       expect(alone).toMatchObject([{ details: { isNoneUp: true } }]);
   });
 
   test('does not cause the database in the same project to lose the lease', async () => {
-    expect(startFailuresIn({ failures: await saidOf({}) }).size).toBe(0);
-    const alone = startFailuresIn({ failures: await saidOf(null) });
+    expect(startFailuresIn({ failures: await reportedFailures({}) }).size).toBe(0);
+    const alone = startFailuresIn({ failures: await reportedFailures(null) });
     expect(alone.get(lease)).toMatchObject({ epoch: 1, item: 'app-0', spec: 's1' });
   });
 });
@@ -334,21 +337,21 @@ test('may postpone creating standby containers, but not those that this host mus
 });
 
 test('rechecks a container that waits for others as soon as their status changes', async () => {
-  let looks = 0;
+  let checks = 0;
   const context = {
     clock: { monotonicMs: () => performance.now() },
-    requestReconcile: () => (looks += 1),
+    requestReconcile: () => (checks += 1),
   };
   const exclusive = new Exclusive({ context } as unknown as ConstructorParameters<
     typeof Exclusive
   >[0]);
   exclusive.factChanged();
-  exclusive.lookAgain();
-  await eventually(() => looks === 1, { withinMs: 1_500, everyMs: 5 });
+  exclusive.scheduleRecheck();
+  await eventually(() => checks === 1, { withinMs: 1_500, everyMs: 5 });
   // Without a status change, the next check would be seconds away.
-  exclusive.lookAgain();
+  exclusive.scheduleRecheck();
   exclusive.factChanged();
-  await eventually(() => looks === 2, { withinMs: 1_500, everyMs: 5 });
+  await eventually(() => checks === 2, { withinMs: 1_500, everyMs: 5 });
 });
 
 test('treats the other containers as ready after one has failed to be created for a while, sooner if it fails on every host', () => {
@@ -440,7 +443,7 @@ test("derives a container's state from the container list alone", () => {
     Created: 10,
     NetworkSettings: { Networks: { n: { IPAMConfig: { IPv4Address: '172.16.0.2' } } } },
   } as never;
-  const first = toSeenListed(info, { network: 'n', before: undefined, wallMs: 50_000 });
+  const first = fromListEntry(info, { network: 'n', before: undefined, wallMs: 50_000 });
   expect(first).toMatchObject({
     name: 'trellis-cc-db-0',
     state: 'running',
@@ -450,9 +453,9 @@ test("derives a container's state from the container list alone", () => {
     startedMs: 50_000,
   });
   const later = { network: 'n', before: first, wallMs: 60_000 };
-  expect(toSeenListed(info, later).startedMs).toBe(50_000);
+  expect(fromListEntry(info, later).startedMs).toBe(50_000);
   const ended = { ...(info as object), State: 'exited', Status: 'Exited (137) 2 seconds ago' };
-  expect(toSeenListed(ended as never, later)).toMatchObject({
+  expect(fromListEntry(ended as never, later)).toMatchObject({
     state: 'exited',
     isRunning: false,
     ended: { exitCode: 137, text: 'exit code 137 (SIGKILL)' },

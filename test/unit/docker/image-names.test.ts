@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import type { ContainerCreateOptions } from 'dockerode';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { DesiredInstance } from '../../../plugins/api.ts';
-import { refusal } from '../../../plugins/docker/errors.ts';
+import { engineRejected } from '../../../plugins/docker/errors.ts';
 import { ImageNames, plainName } from '../../../plugins/docker/image-names.ts';
 import { Lifecycle } from '../../../plugins/docker/lifecycle.ts';
 
@@ -39,7 +39,7 @@ const call = async (what: string, run: (signal: AbortSignal) => unknown): Promis
   try {
     return await run(new AbortController().signal);
   } catch (error) {
-    throw refusal(what, error);
+    throw engineRejected(what, error);
   }
 };
 

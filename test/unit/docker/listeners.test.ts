@@ -37,7 +37,7 @@ afterEach(() => {
   rmSync(procDir, { recursive: true });
 });
 
-function say(tcp: string, more: { tcp6?: string; cgroup?: string } = {}): void {
+function writeProcFiles(tcp: string, more: { tcp6?: string; cgroup?: string } = {}): void {
   mkdirSync(join(procDir, '7/net'), { recursive: true });
   writeFileSync(join(procDir, '7/net/tcp'), head + tcp);
   writeFileSync(join(procDir, '7/net/tcp6'), head + (more.tcp6 ?? ''));
@@ -56,38 +56,44 @@ async function faultAfter(ms: number): Promise<string | null> {
 }
 
 test('reports a process that listens on a different port than configured, after a delay and until it is fixed', async () => {
-  say(any80);
+  writeProcFiles(any80);
   watch();
   expect(await faultAfter(5_000)).toBe(null);
   expect(await faultAfter(24_000)).toBe(null);
   expect(await faultAfter(2_000)).toBe('nothing listens on port 8081, only on port 80');
-  say(any80 + row('00000000:1F91'));
+  writeProcFiles(any80 + row('00000000:1F91'));
   expect(await faultAfter(31_000)).toBe(null);
   expect(changes).toBe(2);
   // Once the process has listened on its port, closing the port is not reported.
-  say('');
+  writeProcFiles('');
   expect(await faultAfter(90_000)).toBe(null);
 });
 
 test('gives a process that started slowly before more time at its next start', async () => {
-  say('');
+  writeProcFiles('');
   watch();
   expect(await faultAfter(50_000)).toBe('nothing listens on port 8081');
-  say(row('00000000:1F91'));
+  writeProcFiles(row('00000000:1F91'));
   expect(await faultAfter(30_000)).toBe(null);
-  say('');
+  writeProcFiles('');
   watch({ startedMs: 2 });
   expect(await faultAfter(150_000)).toBe(null);
   expect(await faultAfter(20_000)).toBe('nothing listens on port 8081');
 });
 
 test.each<[string, () => void]>([
-  ['that listens on another of its ports', () => say(row('00000000:1F92'))],
-  ['that listens on IPv6', () => say('', { tcp6: row(`${'0'.repeat(32)}:1F91`) })],
-  ['whose PID was reused by another process', () => say('', { cgroup: '0::/init.scope\n' })],
+  ['that listens on another of its ports', () => writeProcFiles(row('00000000:1F92'))],
+  ['that listens on IPv6', () => writeProcFiles('', { tcp6: row(`${'0'.repeat(32)}:1F91`) })],
+  [
+    'whose PID was reused by another process',
+    () => writeProcFiles('', { cgroup: '0::/init.scope\n' }),
+  ],
   ['whose process is not visible to the daemon', () => undefined],
-  ['that may forward connections', () => ((process = { pid: 7, mayForward: true }), say(''))],
-  ['for which the engine reports no process', () => ((process = null), say(''))],
+  [
+    'that may forward connections',
+    () => ((process = { pid: 7, mayForward: true }), writeProcFiles('')),
+  ],
+  ['for which the engine reports no process', () => ((process = null), writeProcFiles(''))],
 ])('does not report a container %s', async (_what, prepare) => {
   prepare();
   watch({ ports: [8081, 8082] });
@@ -105,7 +111,7 @@ test('expects a job to listen only on its published ports, and never checks UDP 
 });
 
 test('reports a process that listens only on loopback as unreachable', async () => {
-  say(local8081);
+  writeProcFiles(local8081);
   watch();
   expect(await faultAfter(60_000)).toMatch(/^listens on port 8081 only at 127\.0\.0\.1/);
   const mapped = row('0000000000000000FFFF00000100007F:0050');

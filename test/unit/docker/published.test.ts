@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { DesiredInstance, PortForwarding } from '../../../plugins/api.ts';
-import { bindFault, bindOf, unpublished } from '../../../plugins/docker/published.ts';
+import { bindMismatch, bindOf, unpublished } from '../../../plugins/docker/published.ts';
 
 const http = {
   name: 'http',
@@ -25,7 +25,7 @@ test('lets the engine publish ports only when Trellis rules cannot forward them'
 test('keeps a container whose ports the engine published under an earlier release, at any address', () => {
   const instance = instanceOf();
   for (const bind of [at('10.0.0.1', rules), at('10.0.0.9', rules), at('10.0.0.9')])
-    expect(bindFault(at('10.0.0.1'), { bind, instance })).toBe(null);
+    expect(bindMismatch(at('10.0.0.1'), { bind, instance })).toBe(null);
   expect(unpublished(at('10.0.0.1'), at('10.0.0.9'))).toEqual(['10.0.0.9:8080>80/tcp']);
   expect(unpublished(at('10.0.0.1'), at('10.0.0.9', rules))).toEqual([]);
 });
@@ -33,9 +33,9 @@ test('keeps a container whose ports the engine published under an earlier releas
 test('recreates a container whose ports are more widely exposed than configured', () => {
   const bind = at('10.0.0.1', rules);
   const faultOf = (publish: DesiredInstance['publish']) =>
-    bindFault(at('10.0.0.1'), { bind, instance: instanceOf(publish) });
+    bindMismatch(at('10.0.0.1'), { bind, instance: instanceOf(publish) });
   expect(faultOf({ http: 'cluster' })).toBe(null);
   expect(faultOf({ http: 'loopback' })).toContain('too many');
   expect(faultOf({ all: 'loopback' })).toContain('too many');
-  expect(bindFault('172.16.0.3', { bind, instance: instanceOf() })).toBe('its address changed');
+  expect(bindMismatch('172.16.0.3', { bind, instance: instanceOf() })).toBe('its address changed');
 });

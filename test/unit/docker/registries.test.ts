@@ -4,7 +4,7 @@ import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { loginFor } from '../../../plugins/docker/logins.ts';
+import { loginFor } from '../../../plugins/docker/registry-credentials.ts';
 import { Registry } from '../../../plugins/docker/registry.ts';
 
 let dir: string;

@@ -8,15 +8,15 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { ClusterId, HostId, ObjectId } from '../../../crdt/ids.ts';
 import type { DesiredInstance, PluginContext, Replacement } from '../../../plugins/api.ts';
-import { CarriedFiles } from '../../../plugins/docker/carried-files.ts';
-import { Descriptions, servesText } from '../../../plugins/docker/descriptions.ts';
+import { DeployedFiles } from '../../../plugins/docker/deployed-files.ts';
+import { ContainerSpecs, servesText } from '../../../plugins/docker/container-specs.ts';
 import { type Difference, type Observed, diff } from '../../../plugins/docker/diff.ts';
 import { containerNameOf, label } from '../../../plugins/docker/labels.ts';
-import { Places, nextNameOf, oldNameOf } from '../../../plugins/docker/places.ts';
-import type { Look } from '../../../plugins/docker/serving.ts';
+import { AddressKeys, nextNameOf, oldNameOf } from '../../../plugins/docker/address-keys.ts';
+import type { ReadinessCheck } from '../../../plugins/docker/container-readiness.ts';
 import { findsClient } from '../../../plugins/docker/tcp-list.ts';
 import { Trial } from '../../../plugins/docker/trial.ts';
-import { Tries } from '../../../plugins/docker/tries.ts';
+import { TrialRecords } from '../../../plugins/docker/trial-records.ts';
 
 const self = { clusterId: 'c'.repeat(32) as ClusterId, hostId: 'a'.repeat(32) as HostId };
 const name = containerNameOf(self, 'web-0');
@@ -72,7 +72,7 @@ function container(called: string, changes: Partial<Observed> = {}, spec = 's1')
 }
 
 describe('an outdated container', () => {
-  const look = (
+  const computeDiff = (
     instance: DesiredInstance,
     containers: readonly Observed[],
     more: {
@@ -90,26 +90,28 @@ describe('an outdated container', () => {
 
   test('waits for its rollout step while it is running, and is replaced immediately otherwise', () => {
     const waits = web({ replacement: { ...newFirst, mayBegin: false } });
-    const { actions, waiting } = look(waits, [container(name)]);
+    const { actions, waiting } = computeDiff(waits, [container(name)]);
     expect(actions).toEqual([]);
     expect(waiting.map(({ instance }) => instance.instance)).toEqual(['web-0']);
     for (const state of ['exited', 'created', 'dead', 'paused'])
-      expect(kinds(look(waits, [container(name, { state })]))).toEqual(['recreate']);
-    expect(kinds(look(waits, []))).toEqual(['create']);
+      expect(kinds(computeDiff(waits, [container(name, { state })]))).toEqual(['recreate']);
+    expect(kinds(computeDiff(waits, []))).toEqual(['create']);
   });
 
   test('is not replaced with a revision that has already failed', () => {
-    const { actions, waiting } = look(web(), [container(name)], { isRefused: true });
+    const { actions, waiting } = computeDiff(web(), [container(name)], { isRefused: true });
     expect([actions, waiting.length]).toEqual([[], 1]);
   });
 
   test('is replaced without a rollout step if it is a failed replacement itself', () => {
-    const former = web({ replacement: { ...newFirst, mayBegin: false } });
-    expect(kinds(look(former, [container(name)], { isBroken: true }))).toEqual(['recreate']);
+    const previous = web({ replacement: { ...newFirst, mayBegin: false } });
+    expect(kinds(computeDiff(previous, [container(name)], { isBroken: true }))).toEqual([
+      'recreate',
+    ]);
   });
 
   test('is replaced start-first unless both containers would need the same resource', () => {
-    expect(kinds(look(web(), [container(name)]))).toEqual(['replace']);
+    expect(kinds(computeDiff(web(), [container(name)]))).toEqual(['replace']);
     const alone: [Partial<DesiredInstance>, Partial<Observed>?][] = [
       [{ replacement: { ...newFirst, isNewFirst: false } }],
       [{ settings: { networkMode: 'host' } }],
@@ -121,8 +123,8 @@ describe('an outdated container', () => {
       [{}, { labels: { [label.bind]: 'b 0.0.0.0:80>80/tcp' } }],
     ];
     for (const [changes, old] of alone)
-      expect(kinds(look(web(changes), [container(name, old)]))).toEqual(['recreate']);
-    expect(kinds(look(web(), [container(name)], { bind: 'b 0.0.0.0:80>80/tcp' }))).toEqual([
+      expect(kinds(computeDiff(web(changes), [container(name, old)]))).toEqual(['recreate']);
+    expect(kinds(computeDiff(web(), [container(name)], { bind: 'b 0.0.0.0:80>80/tcp' }))).toEqual([
       'recreate',
     ]);
     const others = [
@@ -133,27 +135,29 @@ describe('an outdated container', () => {
         settings: { networkMode: 'with:web' },
       }),
     ];
-    expect(kinds(look(web(), [container(name)], { others }))).toContain('recreate');
+    expect(kinds(computeDiff(web(), [container(name)], { others }))).toContain('recreate');
   });
 
   test('is recreated immediately if it has no replacement settings', () => {
     const { replacement: _, ...plain } = web();
-    expect(kinds(look(plain, [container(name)]))).toEqual(['recreate']);
+    expect(kinds(computeDiff(plain, [container(name)]))).toEqual(['recreate']);
   });
 
   test('has its unneeded `.next` container removed, or renamed if no other container has the name', () => {
     const next = container(nextNameOf(name), {}, 's2');
-    expect(kinds(look(web(), [container(name), next]))).toEqual(['replace']);
+    expect(kinds(computeDiff(web(), [container(name), next]))).toEqual(['replace']);
     const fits = container(name, {}, 's2');
-    expect(look(web(), [fits, next]).actions).toMatchObject([{ kind: 'remove', container: next }]);
+    expect(computeDiff(web(), [fits, next]).actions).toMatchObject([
+      { kind: 'remove', container: next },
+    ]);
     const old = container(oldNameOf(name, 'abc', false));
-    const found = look(web(), [old, next]);
+    const found = computeDiff(web(), [old, next]);
     expect(found).toMatchObject({ actions: [], unnamed: [next], leaving: [old] });
   });
 });
 
 test("alternates an instance's addresses, and does not reuse the address of a container that is still draining", () => {
-  const places = new Places(self);
+  const places = new AddressKeys(self);
   const at = (called: string, place?: string): Observed =>
     container(called, place === undefined ? {} : { labels: { [label.place]: place } });
   expect(places.of('web-0')).toBe('web-0');
@@ -172,7 +176,7 @@ test("alternates an instance's addresses, and does not reuse the address of a co
 });
 
 describe('the trial of a new container', () => {
-  const good: Look = {
+  const good: ReadinessCheck = {
     fault: null,
     isRunning: true,
     isDone: false,
@@ -238,7 +242,7 @@ describe('the trial of a new container', () => {
 describe('trial records', () => {
   let stateDir: string;
   const quiet = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} };
-  const open = (): Tries => new Tries({ stateDir, log: quiet });
+  const open = (): TrialRecords => new TrialRecords({ stateDir, log: quiet });
   beforeEach(() => {
     stateDir = mkdtempSync(join(tmpdir(), 'trellis-tries-'));
   });
@@ -290,7 +294,7 @@ test('keeps deployed files that a container still mounts after its service has s
   const stateDir = mkdtempSync(join(tmpdir(), 'trellis-carried-'));
   const dir = join(stateDir, 'carried');
   for (const name of ['old', 'gone']) mkdirSync(join(dir, name), { recursive: true });
-  const carried = new CarriedFiles({ stateDir } as unknown as PluginContext);
+  const carried = new DeployedFiles({ stateDir } as unknown as PluginContext);
   await carried.keepOnly([], ['/srv/data', join(dir, 'old/content')]);
   expect(readdirSync(dir)).toEqual(['old']);
   rmSync(stateDir, { recursive: true });
@@ -299,16 +303,16 @@ test('keeps deployed files that a container still mounts after its service has s
 test('uses the ports and health check from the spec that a container was created with', () => {
   const port = (number: number) =>
     ({ name: 'http', container: number, protocol: 'tcp', expose: 'members' }) as const;
-  const descriptions = new Descriptions();
+  const descriptions = new ContainerSpecs();
   const old = web({ spec: 's1', revision: 'r1', ports: [port(80)] });
   descriptions.follow([old]);
   descriptions.follow([web({ ports: [port(8080)] })]);
   const { labels } = container(name);
   expect(descriptions.of(labels)).toMatchObject({ revision: 'r1', ports: [port(80)] });
-  const anew = new Descriptions();
-  expect(anew.of(labels)).toBeNull();
+  const restarted = new ContainerSpecs();
+  expect(restarted.of(labels)).toBeNull();
   const told = { ...labels, [label.serves]: servesText(old), [label.revision]: 'r1' };
-  expect(anew.of(told)).toEqual({ revision: 'r1', ports: [port(80)] });
+  expect(restarted.of(told)).toEqual({ revision: 'r1', ports: [port(80)] });
 });
 
 test("counts inbound connections to a container's ports, but not its outbound connections", () => {

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { DesiredInstance } from '../../../plugins/api.ts';
 import { SelinuxLabels } from '../../../plugins/docker/selinux-labels.ts';
-import { Surroundings } from '../../../plugins/docker/surroundings.ts';
+import { ContainerResources } from '../../../plugins/docker/container-resources.ts';
 
 let dir: string;
 beforeAll(() => {
@@ -58,7 +58,7 @@ test('changes no labels if the engine does not use SELinux', async () => {
 
 test("labels hosts files, the lease directory and storage before a start, but not the service's host paths", async () => {
   const kept: unknown[] = [];
-  const surroundings = new Surroundings({
+  const surroundings = new ContainerResources({
     engine: {},
     context: { self: {}, stateDir: dir, log },
     images: { pulls: { resolve: () => Promise.resolve('i') } },
@@ -66,7 +66,7 @@ test("labels hosts files, the lease directory and storage before a start, but no
     ownNetwork: 'n',
     labels: { keep: (paths: unknown) => Promise.resolve(kept.push(paths)) },
     hosts: { dir: '/state/hosts' },
-  } as unknown as ConstructorParameters<typeof Surroundings>[0]);
+  } as unknown as ConstructorParameters<typeof ContainerResources>[0]);
   await surroundings.prepare({
     instance: 'db-0',
     spec: 's',

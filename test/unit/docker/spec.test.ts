@@ -7,14 +7,14 @@ import type { ContainerSettings } from '../../../crdt/containers/container-setti
 import type { DesiredInstance } from '../../../plugins/api.ts';
 import { takenPortIn } from '../../../plugins/docker/errors.ts';
 import {
-  detourIn,
+  findUnsafeLink,
   explainMissing,
   hostMounts,
   missingDevice,
-  missingPartIn,
-} from '../../../plugins/docker/host-parts.ts';
+  parseMissingResource,
+} from '../../../plugins/docker/host-resources.ts';
 import { createOptions } from '../../../plugins/docker/spec.ts';
-import { parseAddress, parseSubnet, rangeBeside } from '../../../plugins/docker/subnets.ts';
+import { parseAddress, parseSubnet, dynamicRange } from '../../../plugins/docker/subnets.ts';
 
 const plain = {
   service: 'app',
@@ -182,7 +182,7 @@ describe('container networking', () => {
   test('excludes static addresses of services from the dynamic range', () => {
     const subnet = parseSubnet('172.30.9.0/24')!;
     const beside = (...chosen: string[]) =>
-      rangeBeside(
+      dynamicRange(
         subnet,
         chosen.map((one) => parseAddress(one)!),
       );
@@ -219,24 +219,24 @@ describe('checks before a container starts', () => {
       symlinkSync('/etc', join(dir, 'out'));
       symlinkSync(dir, join(dir, 'in'));
       const ask = (name: string) =>
-        detourIn([{ source: join(dir, name), target: '/x', isReadOnly: true }]);
+        findUnsafeLink([{ source: join(dir, name), target: '/x', isReadOnly: true }]);
       expect(await ask('out')).toContain('it leads to /etc, which belongs to the system');
       expect([await ask('in'), await ask('missing')]).toEqual([null, null]);
-      expect(await detourIn(hostMounts({ hostPaths: { '/x': '/etc' } }))).toBeNull();
+      expect(await findUnsafeLink(hostMounts({ hostPaths: { '/x': '/etc' } }))).toBeNull();
     } finally {
       rmSync(dir, { recursive: true });
     }
   });
 
   test('explain engine and runtime errors about missing paths', () => {
-    for (const said of [
+    for (const engineMessage of [
       'invalid mount config for type "bind": bind source path does not exist: /mnt/photos',
       'runc create failed: error mounting "/mnt/photos" to rootfs at "/photos": stat /mnt/photos: no such file or directory',
       'rootfs_linux.go:76: mounting "/mnt/photos" to rootfs at "/photos" caused: stat /mnt/photos: no such file or directory: unknown',
       'error gathering device information while adding custom device "/mnt/photos": no such file or directory',
     ])
-      expect(missingPartIn(said), said).toBe('has no /mnt/photos');
-    expect(missingPartIn('exec: "/x": stat /x: no such file or directory')).toBeNull();
+      expect(parseMissingResource(engineMessage), engineMessage).toBe('has no /mnt/photos');
+    expect(parseMissingResource('exec: "/x": stat /x: no such file or directory')).toBeNull();
     const error = new Error('bind source path does not exist: /a b');
     expect((explainMissing(error, 'h2') as Error).message).toBe('h2 has no /a b');
     const other = new Error('something else');
@@ -252,8 +252,8 @@ test.each([
   ['failed to bind host port [::]:53/udp: address already in use', 53],
   ['address already in use', Number.NaN],
   ['no such image', null],
-])("extracts the conflicting port from the engine's error: %s", (said, port) => {
-  expect(takenPortIn(said)).toEqual(port);
+])("extracts the conflicting port from the engine's error: %s", (engineMessage, port) => {
+  expect(takenPortIn(engineMessage)).toEqual(port);
 });
 
 test('raises a CPU limit to the minimum that engines accept', () => {

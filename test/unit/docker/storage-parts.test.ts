@@ -17,7 +17,7 @@ import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { DesiredStorage, PluginContext } from '../../../plugins/api.ts';
-import type { CarriedFiles } from '../../../plugins/docker/carried-files.ts';
+import type { DeployedFiles } from '../../../plugins/docker/deployed-files.ts';
 import type { Engine } from '../../../plugins/docker/engine.ts';
 import { StorageParts } from '../../../plugins/docker/storage-parts.ts';
 
@@ -50,7 +50,7 @@ function partsFor(user: string): StorageParts {
   return new StorageParts({
     engine: { docker, call } as unknown as Engine,
     context: { self } as unknown as PluginContext,
-    carried: {} as CarriedFiles,
+    carried: {} as DeployedFiles,
   });
 }
 

@@ -7,8 +7,8 @@ import type { LeaseFact } from '../../../crdt/facts/lease-fact.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import type { PlanHost, PlanInputs } from '../../../crdt/plan.ts';
-import { guardDesired, leaseOutlooks } from '../../../daemon/exclusive/desired.ts';
-import type { LeaseDesiredInput, LeaseOutlook } from '../../../daemon/exclusive/desired.ts';
+import { guardDesired, evaluateLeases } from '../../../daemon/exclusive/desired.ts';
+import type { LeaseDesiredInput, LeaseEvaluation } from '../../../daemon/exclusive/desired.ts';
 import { failsWith } from '../../../daemon/exclusive/input.ts';
 import { leaseFactOf, newestChosen, readLeaseFact } from '../../../daemon/exclusive/facts.ts';
 import type { HostLeaseFact } from '../../../daemon/exclusive/facts.ts';
@@ -19,7 +19,7 @@ import {
   movesWithinHour,
 } from '../../../daemon/exclusive/moves.ts';
 import type { MoveInput } from '../../../daemon/exclusive/moves.ts';
-import { Hearing, hearingMs, unheardLeases } from '../../../daemon/exclusive/hearing.ts';
+import { CatchUp, catchUpMs, leasesAwaitingCatchUp } from '../../../daemon/exclusive/catch-up.ts';
 import {
   StartFailures,
   startFailureMsMax,
@@ -28,7 +28,7 @@ import {
 import type { GuardStatus, LeaseHistory, LeaseStatus } from '../../../daemon/lease/guard-api.ts';
 import { holdersOf } from '../../../daemon/plan/holders.ts';
 import type { ChosenConfig } from '../../../daemon/lease/model.ts';
-import { faultOf } from '../../../daemon/guard/desired-fault.ts';
+import { validateDesired } from '../../../daemon/guard/validation.ts';
 import { runsUnder } from '../../../daemon/plan/leases.ts';
 
 const [h1, h2, h3] = ['1', '2', '3'].map((digit) => digit.repeat(32)) as [HostId, HostId, HostId];
@@ -352,7 +352,7 @@ describe("the guard's desired state", () => {
         { host: h2, fact: fact({ chosen: { ...theirs, config: { ...theirs.config, ...odd } } }) },
       ];
       const desired = guardDesired(input({ leaseFacts: facts, ownChosen: chosen(2) }));
-      expect([faultOf(desired), desired.chosen]).toEqual([null, chosen(2)]);
+      expect([validateDesired(desired), desired.chosen]).toEqual([null, chosen(2)]);
     },
   );
 
@@ -520,7 +520,7 @@ describe('a running workload', () => {
     moves.decide({
       nowMs,
       self: changes.self ?? h1,
-      outlooks: leaseOutlooks(input({ ownHeld: new Set([db]), ...changes })),
+      outlooks: evaluateLeases(input({ ownHeld: new Set([db]), ...changes })),
       active: new Set([db]),
       isFit: () => true,
       failing: new Map(),
@@ -756,20 +756,20 @@ describe('a workload that failed to start on this host', () => {
 describe('a host that was offline', () => {
   const lease = 'storage/prod/00000000000000bb';
   const storage = { id: '00000000000000bb', name: 'pg', driver: 'sync' };
-  const outlooks = [{ subject: { lease, storage } }] as unknown as readonly LeaseOutlook[];
+  const outlooks = [{ subject: { lease, storage } }] as unknown as readonly LeaseEvaluation[];
   const waits = (state: string, epoch: number, newest: number): boolean =>
-    unheardLeases(outlooks, {
+    leasesAwaitingCatchUp(outlooks, {
       self: h1,
       storageFacts: new Map([[h1, { v: 1, storage: [{ ...storage, state, epoch }] } as never]]),
       storageEpochs: new Map([[storage.id, newest]]),
     }).has(lease);
 
   test('does not use its replica until it has had time to learn of newer writes', () => {
-    const hearing = new Hearing();
+    const hearing = new CatchUp();
     expect(hearing.look(false, 0)).toBe(false);
     expect(hearing.look(true, 1_000)).toBe(false);
     expect(hearing.isWaiting).toBe(true);
-    expect(hearing.look(true, 1_000 + hearingMs)).toBe(true);
+    expect(hearing.look(true, 1_000 + catchUpMs)).toBe(true);
     expect(hearing.look(false, 9_000)).toBe(false);
     expect(hearing.look(true, 9_100)).toBe(false);
   });

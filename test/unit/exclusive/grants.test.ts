@@ -9,10 +9,10 @@ import type { PlanHost, PlanInputs } from '../../../crdt/plan.ts';
 import { leaseFactOf, readLeaseFact } from '../../../daemon/exclusive/facts.ts';
 import type { HostLeaseFact } from '../../../daemon/exclusive/facts.ts';
 import {
-  believedFact,
-  believedStorage,
+  trustedLeaseFact,
+  trustedStorageFact,
   grantsOf,
-  VotersWord,
+  GrantCache,
 } from '../../../daemon/exclusive/grants.ts';
 import type { GuardStatus } from '../../../daemon/lease/guard-api.ts';
 import { holdersOf } from '../../../daemon/plan/holders.ts';
@@ -79,7 +79,7 @@ function holderBy(facts: readonly HostLeaseFact[], alive = voters): HostId | und
     voters,
     facts.filter(({ host }) => alive.includes(host)),
   );
-  return holdersOf(facts.map((one) => believedFact(one, { grants, inputs }))).get(db)?.host;
+  return holdersOf(facts.map((one) => trustedLeaseFact(one, { grants, inputs }))).get(db)?.host;
 }
 
 describe('the holder of a lease', () => {
@@ -149,8 +149,8 @@ describe('voters', () => {
     const node = {
       hosts: () => voters.map((id) => ({ id, node: id, liveness: states.get(id) })),
       fact: (_: string, owner: HostId) => ({ value: values.get(owner) }),
-    } as unknown as Parameters<VotersWord['look']>[0];
-    const word = new VotersWord();
+    } as unknown as Parameters<GrantCache['look']>[0];
+    const word = new GrantCache();
     const first = word.look(node, voters);
     expect(first?.get(db)).toEqual({ epoch: 7, host: h1 });
     expect(word.look(node, voters)).toBe(first);
@@ -175,7 +175,7 @@ test('ignores storage facts whose epoch the voters never granted, or granted to 
   );
   const left = (host: HostId, changes: object): readonly object[] => {
     const fact = { v: 1, storage: [row(changes)] } as unknown as StorageFact;
-    return believedStorage(host, fact, { env: 'prod', grants }).storage;
+    return trustedStorageFact(host, fact, { env: 'prod', grants }).storage;
   };
   expect(left(h1, { state: 'active' })).toHaveLength(1);
   expect(left(h2, { state: 'active' })).toEqual([]);

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import type { LeaseOutlook } from '../../../daemon/exclusive/desired.ts';
+import type { LeaseEvaluation } from '../../../daemon/exclusive/desired.ts';
 import {
   liveHostWaitMs,
   PrimaryWait,
@@ -36,7 +36,7 @@ function reasonAt(wait: PrimaryWait, nowMs: number, world: World): string | unde
     storageFacts: new Map(Object.entries(copies).map(([id, copy]) => [id, { storage: [copy] }])),
     storageEpochs: new Map([[storage.id, 4]]),
   };
-  const outlooks = [outlook as unknown as LeaseOutlook];
+  const outlooks = [outlook as unknown as LeaseEvaluation];
   return wait
     .refusals(outlooks, input as unknown as Parameters<PrimaryWait['refusals']>[1], {
       hasHeard,

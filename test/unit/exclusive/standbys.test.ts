@@ -30,7 +30,7 @@ function seen(
     nowMs: 0,
     subjects: [{ lease, services }] as unknown as StandbyInput['subjects'],
     holders: new Map([[lease, { host: h1 }]]),
-    turnsOfOthers: new Map(),
+    deferredToOthers: new Map(),
     rival: (id) => (id === h1 ? { name: 'h1', docker: { instances }, isOnPlan } : null),
     ...rest,
   };
@@ -79,9 +79,12 @@ describe('a standby host', () => {
 
   test('waits for less time if the preferred host does not acquire the lease', () => {
     const standbys = new Standbys();
-    const turnsOfOthers = new Map([[lease, 'h1 comes first']]);
+    const deferredToOthers = new Map([[lease, 'h1 comes first']]);
     const at = (nowMs: number): string | null =>
-      laterOf(seen([], { nowMs, holders: new Map(), turnsOfOthers }), standbys);
+      laterOf(
+        seen([], { nowMs, holders: new Map(), deferredToOthers: deferredToOthers }),
+        standbys,
+      );
     expect([at(0), at(9_999), at(10_000)]).toEqual(['h1 comes first', 'h1 comes first', null]);
   });
 

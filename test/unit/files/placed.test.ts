@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { DesiredInstance, DesiredView, PluginContext } from '../../../plugins/api.ts';
-import { GivenFiles } from '../../../plugins/docker/given-files.ts';
+import { MountedFiles } from '../../../plugins/docker/mounted-files.ts';
 import type { DesiredFile, HostFile, MountedFile } from '../../../plugins/files-api.ts';
 import { filesPlugin } from '../../../plugins/files/plugin.ts';
 
@@ -33,7 +33,7 @@ describe('in containers', () => {
   }
 
   test('updates an open single-file mount to shorter contents, even after an editor replaced the file', async () => {
-    const given = new GivenFiles(context);
+    const given = new MountedFiles(context);
     const first = instanceOf('a long first text');
     await given.give(first);
     const { source } = given.mounts(first)[0]!;
@@ -48,7 +48,7 @@ describe('in containers', () => {
   });
 
   test('does not follow a link that replaced the file', async () => {
-    const given = new GivenFiles(context);
+    const given = new MountedFiles(context);
     const other = join(directory, 'other');
     fs.writeFileSync(other, 'theirs');
     for (const [spec, mount] of Object.entries({ s1: '/etc/one', s2: '/etc/parts/' })) {
@@ -64,7 +64,7 @@ describe('in containers', () => {
   });
 
   test('keeps manual changes with `drift: keep` until the contents change', async () => {
-    const given = new GivenFiles(context);
+    const given = new MountedFiles(context);
     const kept = instanceOf('first', { isKept: true });
     await given.give(kept);
     const { source, isReadOnly } = given.mounts(kept)[0]!;
@@ -77,11 +77,11 @@ describe('in containers', () => {
 
   test("remembers each container's contents across daemon restarts and removes unused files", async () => {
     const first = instanceOf('first');
-    await new GivenFiles(context).give(first);
-    const given = new GivenFiles(context);
+    await new MountedFiles(context).give(first);
+    const given = new MountedFiles(context);
     expect([given.isDue(first), given.isDue(instanceOf('second'))]).toEqual([false, true]);
     await given.note(first, { ...given.takenBy(first)!, isTrying: true });
-    expect(new GivenFiles(context).isDue(first)).toBe(true);
+    expect(new MountedFiles(context).isDue(first)).toBe(true);
     const { source } = given.mounts(first)[0]!;
     await given.keepOnly([first]);
     expect(fs.existsSync(source)).toBe(true);

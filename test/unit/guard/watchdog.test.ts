@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { LastResorts } from '../../../daemon/guard/gates/last-resorts.ts';
+import { FenceSupport } from '../../../daemon/guard/gates/fence-support.ts';
 import { Watchdog } from '../../../daemon/guard/gates/watchdog.ts';
 import type { LeaseDesired } from '../../../daemon/lease/guard-api.ts';
 import { profiles } from '../../../daemon/lease/profiles.ts';
@@ -66,7 +66,7 @@ test("the watchdog is fed only while every running workload's lease outlasts its
 
 test('a lease is not acquired if its fencing method is unavailable or too slow', () => {
   const why = (timer: Watchdog | null, lease: Partial<LeaseDesired>): string | null => {
-    const resorts = new LastResorts(timer, { sysrqPath: null });
+    const resorts = new FenceSupport(timer, { sysrqPath: null });
     const [masked] = resorts.mask(desiredOf({ leases: [leaseOf(lease)] })).leases;
     return masked?.mayAcquire === true ? null : (masked?.why ?? null);
   };

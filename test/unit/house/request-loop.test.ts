@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import { summarise } from '../../testbed/request-loop.ts';
+import { summarize } from '../../testbed/request-loop.ts';
 
 const lostIn = (...lines: string[]): number =>
-  summarise(['start 0', ...lines, 'end 9000', ''].join('\n')).lost;
+  summarize(['start 0', ...lines, 'end 9000', ''].join('\n')).lost;
 
 test('a request that lost a packet is noticed by those that overtook it', () => {
   expect(lostIn('ok 0 1010 site', 'ok 50 4 site', 'ok 100 5 site')).toBe(1);

@@ -2,9 +2,9 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { processorsOf } from '../../../crdt/containers/platforms.ts';
-import { emulatedProcessors } from '../../../plugins/shared/emulators.ts';
-import { triedProcessors } from '../../../plugins/shared/tried-processors.ts';
+import { architecturesOf } from '../../../crdt/containers/platforms.ts';
+import { emulatedArchitectures } from '../../../plugins/shared/emulators.ts';
+import { probeArchitectures } from '../../../plugins/shared/architecture-probe.ts';
 
 let root: string;
 beforeEach(() => (root = mkdtempSync(path.join(tmpdir(), 'trellis-emulators-'))));
@@ -23,21 +23,21 @@ test('lists the CPU architectures that have an enabled binfmt emulator', async (
     'enabled\ninterpreter /usr/bin/qemu-aarch64-static\nflags: F\n',
   );
   write(`${directory}/qemu-riscv64`, 'disabled\n');
-  expect(await emulatedProcessors(root)).toEqual(['arm64']);
+  expect(await emulatedArchitectures(root)).toEqual(['arm64']);
 });
 
 test("probes architectures by running binaries inside a container, where the host's emulators are not visible", async () => {
   const tried = () => Promise.resolve(['arm64']);
-  expect(await emulatedProcessors(root, tried)).toEqual([]);
+  expect(await emulatedArchitectures(root, tried)).toEqual([]);
   write('.dockerenv', '');
-  expect(await emulatedProcessors(root, tried)).toEqual(['arm64']);
-  expect(await emulatedProcessors(root, () => Promise.resolve(null))).toBe(null);
+  expect(await emulatedArchitectures(root, tried)).toEqual(['arm64']);
+  expect(await emulatedArchitectures(root, () => Promise.resolve(null))).toBe(null);
 });
 
 test('omits the native architecture from probe results, and returns null if even native binaries fail', async () => {
-  const [own] = processorsOf(process.arch);
-  const found = await triedProcessors(own);
+  const [own] = architecturesOf(process.arch);
+  const found = await probeArchitectures(own);
   expect(found).not.toBe(null);
   expect(found).not.toContain(own);
-  expect(await triedProcessors('no processor')).toBe(null);
+  expect(await probeArchitectures('no processor')).toBe(null);
 });

@@ -11,7 +11,7 @@ import { inventoryPlugin, parseInventoryConfig } from '../../../plugins/inventor
 import { scopeOf } from '../../../plugins/inventory/network.ts';
 import { withinMs } from '../../../plugins/inventory/source.ts';
 import { eventually } from '../../await.ts';
-import { askEngine, ToolVersions } from '../../../plugins/inventory/tools.ts';
+import { queryEngine, ToolVersions } from '../../../plugins/inventory/tools.ts';
 
 const tree: Record<string, string> = {
   'proc/cpuinfo':
@@ -221,7 +221,7 @@ describe('container engine detection', () => {
     const { endpoint, close } = await serve((_, response) =>
       response.end(JSON.stringify({ Version: '20.10.24', ApiVersion: '1.41' })),
     );
-    expect(await askEngine(endpoint)).toEqual({
+    expect(await queryEngine(endpoint)).toEqual({
       state: 'ok',
       endpoint,
       version: '20.10.24',
@@ -232,7 +232,7 @@ describe('container engine detection', () => {
 
   test('reports an engine that sends an invalid response as hung', async () => {
     const { endpoint, close } = await serve((_, response) => response.end('hello'));
-    expect(await askEngine(endpoint)).toMatchObject({ state: 'hung', version: null });
+    expect(await queryEngine(endpoint)).toMatchObject({ state: 'hung', version: null });
     close();
   });
 
@@ -241,7 +241,7 @@ describe('container engine detection', () => {
     const server = net.createServer((connection) => held.push(connection));
     const socket = path.join(root, 'hung.sock');
     await new Promise<void>((resolve) => server.listen(socket, resolve));
-    expect(await askEngine(`unix://${socket}`)).toMatchObject({ state: 'hung' });
+    expect(await queryEngine(`unix://${socket}`)).toMatchObject({ state: 'hung' });
     for (const connection of held) connection.destroy();
     server.close();
   });

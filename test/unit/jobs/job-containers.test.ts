@@ -6,7 +6,7 @@ import { expect, test } from 'vitest';
 import type { ClusterId } from '../../../crdt/ids.ts';
 import { renderView } from '../../../daemon/plan/render.ts';
 import type { RenderInput } from '../../../daemon/plan/render-input.ts';
-import type { DesiredInstance, JobTurn } from '../../../plugins/api.ts';
+import type { DesiredInstance, DesiredJobRun } from '../../../plugins/api.ts';
 import {
   hostId,
   hostOf,
@@ -37,7 +37,7 @@ function view(more: Partial<RenderInput> = {}): ReturnType<typeof renderView> {
   });
 }
 
-function instanceFor(turn?: JobTurn): DesiredInstance {
+function instanceFor(turn?: DesiredJobRun): DesiredInstance {
   const jobTurns = turn === undefined ? {} : { jobTurns: new Map([[job.id, turn]]) };
   return view(jobTurns).instances[0]!;
 }

@@ -15,10 +15,10 @@ const run = {
 
 function whyAfter(
   wallMs: number,
-  said: Partial<InstanceFact> | null,
+  reported: Partial<InstanceFact> | null,
   more: Partial<RunSituation> = {},
 ): string | null | undefined {
-  const instance = said === null ? null : ({ run: 8, sinceMs: 0, ...said } as InstanceFact);
+  const instance = reported === null ? null : ({ run: 8, sinceMs: 0, ...reported } as InstanceFact);
   const end = outcomeOf(run, instance, { isHeld: true, isEnabled: true, wallMs, ...more });
   return end === null ? null : end.state === 'done' ? 'done' : end.why;
 }

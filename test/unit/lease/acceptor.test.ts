@@ -14,14 +14,14 @@ import type {
 } from '../../../daemon/lease/wire/messages.ts';
 import { leaseLimits } from '../../../daemon/lease/model.ts';
 import type { Ballot } from '../../../daemon/lease/model.ts';
-import { Turn } from '../../../daemon/lease/turn.ts';
+import { EventContext } from '../../../daemon/lease/event-context.ts';
 import { chosenOf, db, env, hostId } from './bench-world.ts';
 
 const a = hostId(0);
 const b = hostId(1);
 const c = hostId(2);
 
-class Desk {
+class VoterFixture {
   nowMs = 1_000;
   lockDelayMs = 0;
   eligible: readonly string[] = [a, b, c];
@@ -39,7 +39,7 @@ class Desk {
       isEligible: (_name, host) => this.eligible.includes(host),
       lockDelayMs: () => this.lockDelayMs,
       isListed: (name) => name === db,
-      isForsaken: () => false,
+      isAbandonedBy: () => false,
       isFull: () => this.isFull,
       ttlMsMax: () => this.ttlMsMax,
       env: () => env,
@@ -48,8 +48,11 @@ class Desk {
     });
   }
 
-  turn(act: (turn: Turn) => void): readonly Message[] {
-    const turn = new Turn('d'.repeat(32) as typeof a, this.writes.length + this.durable.length);
+  turn(act: (turn: EventContext) => void): readonly Message[] {
+    const turn = new EventContext(
+      'd'.repeat(32) as typeof a,
+      this.writes.length + this.durable.length,
+    );
     turn.begin({ monoMs: this.nowMs, authorityMs: this.nowMs });
     act(turn);
     const sent: Message[] = [];
@@ -67,7 +70,7 @@ class Desk {
     while (this.writes.length > 0) {
       const { token, records } = this.writes.shift()!;
       this.durable.push(...records);
-      const turn = new Turn('d'.repeat(32) as typeof a, 1_000_000);
+      const turn = new EventContext('d'.repeat(32) as typeof a, 1_000_000);
       turn.begin({ monoMs: this.nowMs, authorityMs: this.nowMs });
       this.acceptor.onPersisted(token, turn);
       for (const effect of turn.effects) if (effect.kind === 'send') sent.push(effect.message);
@@ -123,318 +126,325 @@ function ballotOf(host: string, session: string, counter: number): Ballot {
 
 describe('a voter', () => {
   test("never replaces another host's live grant, regardless of the ballot", () => {
-    const desk = new Desk();
-    expect(desk.accept(ballotOf(a, 's1', 1), 1).kind).toBe('accepted');
-    desk.nowMs += 1_599;
-    expect(desk.accept(ballotOf(b, 's2', 99), 2)).toMatchObject({ kind: 'reject', why: 'busy' });
-    desk.nowMs += 1;
-    expect(desk.accept(ballotOf(b, 's2', 99), 2).kind).toBe('accepted');
+    const voter = new VoterFixture();
+    expect(voter.accept(ballotOf(a, 's1', 1), 1).kind).toBe('accepted');
+    voter.nowMs += 1_599;
+    expect(voter.accept(ballotOf(b, 's2', 99), 2)).toMatchObject({ kind: 'reject', why: 'busy' });
+    voter.nowMs += 1;
+    expect(voter.accept(ballotOf(b, 's2', 99), 2).kind).toBe('accepted');
   });
 
   test('treats another session of the same host as a different owner', () => {
-    const desk = new Desk();
-    desk.accept(ballotOf(a, 's1', 1), 1);
-    expect(desk.accept(ballotOf(a, 's2', 9), 2)).toMatchObject({ kind: 'reject', why: 'busy' });
-    expect(desk.prepare(ballotOf(a, 's2', 9))).toMatchObject({ kind: 'promise', isOpen: false });
-    desk.nowMs += 1_600;
+    const voter = new VoterFixture();
+    voter.accept(ballotOf(a, 's1', 1), 1);
+    expect(voter.accept(ballotOf(a, 's2', 9), 2)).toMatchObject({ kind: 'reject', why: 'busy' });
+    expect(voter.prepare(ballotOf(a, 's2', 9))).toMatchObject({ kind: 'promise', isOpen: false });
+    voter.nowMs += 1_600;
     // The new session cannot reuse the epoch either.
-    expect(desk.accept(ballotOf(a, 's2', 9), 1)).toMatchObject({ kind: 'reject', why: 'epoch' });
+    expect(voter.accept(ballotOf(a, 's2', 9), 1)).toMatchObject({ kind: 'reject', why: 'epoch' });
   });
 
   test("promises nothing while another host's grant is live, so that renewals are not disturbed", () => {
-    const desk = new Desk();
-    desk.accept(ballotOf(a, 's1', 1), 1);
-    expect(desk.prepare(ballotOf(b, 's2', 50))).toMatchObject({
+    const voter = new VoterFixture();
+    voter.accept(ballotOf(a, 's1', 1), 1);
+    expect(voter.prepare(ballotOf(b, 's2', 50))).toMatchObject({
       isOpen: false,
       promisedCounter: 1,
       live: { remainMs: 1_600 },
     });
-    expect(desk.accept(ballotOf(a, 's1', 2), 1, { purpose: 'renew' }).kind).toBe('accepted');
+    expect(voter.accept(ballotOf(a, 's1', 2), 1, { purpose: 'renew' }).kind).toBe('accepted');
   });
 
   test('rejects ballots below its promise and reports the promised counter', () => {
-    const desk = new Desk();
-    expect(desk.prepare(ballotOf(b, 's2', 7))).toMatchObject({ isOpen: true });
-    expect(desk.prepare(ballotOf(a, 's1', 6))).toMatchObject({ why: 'ballot', promisedCounter: 7 });
-    expect(desk.accept(ballotOf(a, 's1', 6), 1)).toMatchObject({ why: 'ballot' });
-    expect(desk.accept(ballotOf(b, 's2', 7), 1).kind).toBe('accepted');
+    const voter = new VoterFixture();
+    expect(voter.prepare(ballotOf(b, 's2', 7))).toMatchObject({ isOpen: true });
+    expect(voter.prepare(ballotOf(a, 's1', 6))).toMatchObject({
+      why: 'ballot',
+      promisedCounter: 7,
+    });
+    expect(voter.accept(ballotOf(a, 's1', 6), 1)).toMatchObject({ why: 'ballot' });
+    expect(voter.accept(ballotOf(b, 's2', 7), 1).kind).toBe('accepted');
   });
 
   test('requires a higher epoch for each new owner and never lowers it, even across a reboot', () => {
-    const desk = new Desk();
-    desk.accept(ballotOf(a, 's1', 1), 5);
-    desk.reboot();
-    desk.nowMs += 10_000;
-    expect(desk.accept(ballotOf(b, 's2', 1), 5)).toMatchObject({ why: 'epoch', maxEpoch: 5 });
-    expect(desk.accept(ballotOf(a, 's1', 2), 5, { purpose: 'renew' }).kind).toBe('accepted');
-    desk.nowMs += 10_000;
-    expect(desk.accept(ballotOf(b, 's2', 3), 6).kind).toBe('accepted');
+    const voter = new VoterFixture();
+    voter.accept(ballotOf(a, 's1', 1), 5);
+    voter.reboot();
+    voter.nowMs += 10_000;
+    expect(voter.accept(ballotOf(b, 's2', 1), 5)).toMatchObject({ why: 'epoch', maxEpoch: 5 });
+    expect(voter.accept(ballotOf(a, 's1', 2), 5, { purpose: 'renew' }).kind).toBe('accepted');
+    voter.nowMs += 10_000;
+    expect(voter.accept(ballotOf(b, 's2', 3), 6).kind).toBe('accepted');
   });
 
   test('stores a new epoch before granting it, and holds back all later responses until then', () => {
-    const desk = new Desk();
-    desk.isDiskHeld = true;
-    expect(desk.accept(ballotOf(a, 's1', 1), 1)).toBeUndefined();
+    const voter = new VoterFixture();
+    voter.isDiskHeld = true;
+    expect(voter.accept(ballotOf(a, 's1', 1), 1)).toBeUndefined();
     // A duplicate request and a renewal would both be granted immediately if the epoch were on disk.
-    expect(desk.accept(ballotOf(a, 's1', 1), 1)).toBeUndefined();
-    expect(desk.accept(ballotOf(a, 's1', 2), 1, { purpose: 'renew' })).toBeUndefined();
-    expect(desk.writes).toHaveLength(1);
-    expect(desk.sync().map(({ kind }) => kind)).toEqual(['accepted', 'accepted', 'accepted']);
+    expect(voter.accept(ballotOf(a, 's1', 1), 1)).toBeUndefined();
+    expect(voter.accept(ballotOf(a, 's1', 2), 1, { purpose: 'renew' })).toBeUndefined();
+    expect(voter.writes).toHaveLength(1);
+    expect(voter.sync().map(({ kind }) => kind)).toEqual(['accepted', 'accepted', 'accepted']);
     // Renewals need no disk write.
-    desk.accept(ballotOf(a, 's1', 3), 1, { purpose: 'renew' });
-    expect(desk.writes).toHaveLength(0);
+    voter.accept(ballotOf(a, 's1', 3), 1, { purpose: 'renew' });
+    expect(voter.writes).toHaveLength(0);
   });
 
   test('writes an epoch that was only in volatile state to disk before its next grant', () => {
-    const desk = new Desk();
-    desk.isDiskHeld = true;
-    desk.accept(ballotOf(a, 's1', 1), 1);
-    const kept = JSON.parse(JSON.stringify(desk.acceptor.volatile())) as AcceptorState;
-    desk.writes.length = 0;
-    desk.reboot();
-    desk.acceptor.resume(kept);
-    expect(desk.accept(ballotOf(a, 's1', 1), 1)).toBeUndefined();
-    expect(desk.writes[0]?.records[0]).toMatchObject({ kind: 'epoch', epoch: 1 });
+    const voter = new VoterFixture();
+    voter.isDiskHeld = true;
+    voter.accept(ballotOf(a, 's1', 1), 1);
+    const kept = JSON.parse(JSON.stringify(voter.acceptor.volatile())) as AcceptorState;
+    voter.writes.length = 0;
+    voter.reboot();
+    voter.acceptor.resume(kept);
+    expect(voter.accept(ballotOf(a, 's1', 1), 1)).toBeUndefined();
+    expect(voter.writes[0]?.records[0]).toMatchObject({ kind: 'epoch', epoch: 1 });
   });
 
   test('rejects an exclusion period outside the range that the configuration allows', () => {
-    const desk = new Desk();
-    expect(desk.accept(ballotOf(a, 's1', 1), 1, { exclusionMs: 5_001 })).toMatchObject({
+    const voter = new VoterFixture();
+    expect(voter.accept(ballotOf(a, 's1', 1), 1, { exclusionMs: 5_001 })).toMatchObject({
       why: 'ttl',
     });
-    expect(desk.accept(ballotOf(a, 's1', 1), 1, { exclusionMs: NaN })).toMatchObject({
+    expect(voter.accept(ballotOf(a, 's1', 1), 1, { exclusionMs: NaN })).toMatchObject({
       why: 'ttl',
     });
-    expect(desk.accept(ballotOf(a, 's1', 1), 1, { exclusionMs: 0 })).toMatchObject({ why: 'ttl' });
+    expect(voter.accept(ballotOf(a, 's1', 1), 1, { exclusionMs: 0 })).toMatchObject({ why: 'ttl' });
   });
 
   test('does not shorten an exclusion period for a shorter renewal', () => {
-    const desk = new Desk();
-    desk.accept(ballotOf(a, 's1', 1), 1, { exclusionMs: 5_000 });
-    desk.accept(ballotOf(a, 's1', 2), 1, { purpose: 'renew', exclusionMs: 1_600 });
-    desk.nowMs += 4_999;
-    expect(desk.accept(ballotOf(b, 's2', 9), 2)).toMatchObject({ why: 'busy' });
+    const voter = new VoterFixture();
+    voter.accept(ballotOf(a, 's1', 1), 1, { exclusionMs: 5_000 });
+    voter.accept(ballotOf(a, 's1', 2), 1, { purpose: 'renew', exclusionMs: 1_600 });
+    voter.nowMs += 4_999;
+    expect(voter.accept(ballotOf(b, 's2', 9), 2)).toMatchObject({ why: 'busy' });
   });
 
   test('grants only to candidates, but lets the holder renew even if it is no longer one', () => {
-    const desk = new Desk();
-    desk.accept(ballotOf(a, 's1', 1), 1);
-    desk.eligible = [b];
-    expect(desk.accept(ballotOf(a, 's1', 2), 1, { purpose: 'renew' }).kind).toBe('accepted');
-    desk.nowMs += 10_000;
-    expect(desk.prepare(ballotOf(a, 's1', 3))).toMatchObject({ why: 'denied' });
-    expect(desk.accept(ballotOf(a, 's1', 3), 2)).toMatchObject({ why: 'denied' });
-    expect(desk.accept(ballotOf(c, 's3', 3), 2)).toMatchObject({ why: 'denied' });
+    const voter = new VoterFixture();
+    voter.accept(ballotOf(a, 's1', 1), 1);
+    voter.eligible = [b];
+    expect(voter.accept(ballotOf(a, 's1', 2), 1, { purpose: 'renew' }).kind).toBe('accepted');
+    voter.nowMs += 10_000;
+    expect(voter.prepare(ballotOf(a, 's1', 3))).toMatchObject({ why: 'denied' });
+    expect(voter.accept(ballotOf(a, 's1', 3), 2)).toMatchObject({ why: 'denied' });
+    expect(voter.accept(ballotOf(c, 's3', 3), 2)).toMatchObject({ why: 'denied' });
   });
 
   test('applies the lock delay after an expiry, but not after a release', () => {
-    const desk = new Desk();
-    desk.lockDelayMs = 1_000;
-    desk.accept(ballotOf(a, 's1', 1), 1);
-    desk.nowMs += 2_599;
-    expect(desk.prepare(ballotOf(b, 's2', 9))).toMatchObject({ isOpen: false });
-    expect(desk.accept(ballotOf(b, 's2', 9), 2)).toMatchObject({ why: 'busy', remainMs: 1 });
-    desk.nowMs += 1;
-    expect(desk.accept(ballotOf(b, 's2', 9), 2).kind).toBe('accepted');
-    desk.release(ballotOf(b, 's2', 9));
-    expect(desk.accept(ballotOf(a, 's1', 10), 3).kind).toBe('accepted');
+    const voter = new VoterFixture();
+    voter.lockDelayMs = 1_000;
+    voter.accept(ballotOf(a, 's1', 1), 1);
+    voter.nowMs += 2_599;
+    expect(voter.prepare(ballotOf(b, 's2', 9))).toMatchObject({ isOpen: false });
+    expect(voter.accept(ballotOf(b, 's2', 9), 2)).toMatchObject({ why: 'busy', remainMs: 1 });
+    voter.nowMs += 1;
+    expect(voter.accept(ballotOf(b, 's2', 9), 2).kind).toBe('accepted');
+    voter.release(ballotOf(b, 's2', 9));
+    expect(voter.accept(ballotOf(a, 's1', 10), 3).kind).toBe('accepted');
   });
 
   test('reports that it intends to leave a two-voter configuration', () => {
-    const desk = new Desk();
-    desk.isFull = true;
-    expect(desk.accept(ballotOf(a, 's1', 1), 1)).toMatchObject({ isFull: true });
+    const voter = new VoterFixture();
+    voter.isFull = true;
+    expect(voter.accept(ballotOf(a, 's1', 1), 1)).toMatchObject({ isFull: true });
   });
 
   test('rejects new leases at the limit, and evicts unused ones by raising the epoch floor', () => {
-    const desk = new Desk();
+    const voter = new VoterFixture();
     for (let index = 0; index < 4_096; index++)
-      desk.accept(ballotOf(a, 's1', 1), 3, { name: `lock/${index}` });
-    expect(desk.accept(ballotOf(a, 's1', 1), 1, { name: 'lock/x' })).toMatchObject({
+      voter.accept(ballotOf(a, 's1', 1), 3, { name: `lock/${index}` });
+    expect(voter.accept(ballotOf(a, 's1', 1), 1, { name: 'lock/x' })).toMatchObject({
       why: 'limit',
     });
-    desk.nowMs += 2_000;
-    expect(desk.accept(ballotOf(a, 's1', 1), 1, { name: 'lock/x' })).toMatchObject({
+    voter.nowMs += 2_000;
+    expect(voter.accept(ballotOf(a, 's1', 1), 1, { name: 'lock/x' })).toMatchObject({
       why: 'epoch',
       maxEpoch: 3,
     });
-    expect(desk.durable.slice(-2)).toMatchObject([
+    expect(voter.durable.slice(-2)).toMatchObject([
       { kind: 'floor-rest', epoch: 3 },
       { kind: 'dropped' },
     ]);
   });
 
   test('removes evicted leases from disk and never reuses their epochs', () => {
-    const desk = new Desk();
+    const voter = new VoterFixture();
     const { leasesMax } = leaseLimits;
     const nameOf = (index: number): string => `lock/${index}`;
     for (let index = 0; index < leasesMax + 1_000; index++) {
       // The first evictions raise the epoch floor for later leases.
       const epoch = index < leasesMax ? 7 : 8;
-      const answer = desk.accept(ballotOf(a, 's1', 1), epoch, { name: nameOf(index) });
+      const answer = voter.accept(ballotOf(a, 's1', 1), epoch, { name: nameOf(index) });
       expect(answer.kind).toBe('accepted');
-      desk.nowMs += 2_000;
+      voter.nowMs += 2_000;
     }
-    const kept = compactRecords(desk.durable);
+    const kept = compactRecords(voter.durable);
     expect(kept.length).toBeLessThanOrEqual(leasesMax + 1);
-    desk.durable.splice(0, Infinity, ...kept);
-    desk.reboot();
-    desk.nowMs += 10_000;
+    voter.durable.splice(0, Infinity, ...kept);
+    voter.reboot();
+    voter.nowMs += 10_000;
     for (const index of [0, 1, 999, leasesMax, leasesMax + 999]) {
-      const answer = desk.accept(ballotOf(b, 's2', 9), 7, { name: nameOf(index) });
+      const answer = voter.accept(ballotOf(b, 's2', 9), 7, { name: nameOf(index) });
       expect(answer).toMatchObject({ why: 'epoch' });
     }
   });
 
   test("does not restore an evicted lease's old epoch from a configuration that still lists it", () => {
-    const desk = new Desk();
+    const voter = new VoterFixture();
     const floors = [{ name: db, epoch: 2, owner: { host: a, session: 's0' } }];
     const chosen = chosenOf([a, b, c], { floors });
-    desk.durable.push(
+    voter.durable.push(
       { kind: 'epoch', name: db, epoch: 5, owner: { host: a, session: 's1' } },
       { kind: 'chosen', chosen },
       { kind: 'floor-rest', epoch: 5 },
       { kind: 'dropped', name: db },
     );
-    desk.durable.splice(0, Infinity, ...compactRecords(desk.durable));
-    desk.reboot();
-    expect(desk.accept(ballotOf(b, 's2', 9), 5)).toMatchObject({ why: 'epoch', maxEpoch: 5 });
-    expect(desk.accept(ballotOf(b, 's2', 10), 6).kind).toBe('accepted');
+    voter.durable.splice(0, Infinity, ...compactRecords(voter.durable));
+    voter.reboot();
+    expect(voter.accept(ballotOf(b, 's2', 9), 5)).toMatchObject({ why: 'epoch', maxEpoch: 5 });
+    expect(voter.accept(ballotOf(b, 's2', 10), 6).kind).toBe('accepted');
   });
 });
 
 describe('a release', () => {
   test('applies only to the same session, and not to a later grant', () => {
-    const desk = new Desk();
-    desk.accept(ballotOf(a, 's1', 5), 1);
-    desk.release(ballotOf(a, 's0', 9));
-    desk.release(ballotOf(b, 's1', 9));
-    desk.release(ballotOf(a, 's1', 4));
-    expect(desk.accept(ballotOf(b, 's2', 9), 2)).toMatchObject({ why: 'busy' });
-    desk.release(ballotOf(a, 's1', 5));
-    expect(desk.accept(ballotOf(b, 's2', 9), 2).kind).toBe('accepted');
+    const voter = new VoterFixture();
+    voter.accept(ballotOf(a, 's1', 5), 1);
+    voter.release(ballotOf(a, 's0', 9));
+    voter.release(ballotOf(b, 's1', 9));
+    voter.release(ballotOf(a, 's1', 4));
+    expect(voter.accept(ballotOf(b, 's2', 9), 2)).toMatchObject({ why: 'busy' });
+    voter.release(ballotOf(a, 's1', 5));
+    expect(voter.accept(ballotOf(b, 's2', 9), 2).kind).toBe('accepted');
   });
 
   test('clears a grant at a voter that missed the last renewal', () => {
-    const desk = new Desk();
-    desk.accept(ballotOf(a, 's1', 5), 1);
-    desk.release(ballotOf(a, 's1', 6));
-    expect(desk.prepare(ballotOf(b, 's2', 9))).toMatchObject({ isOpen: true, isReleased: true });
+    const voter = new VoterFixture();
+    voter.accept(ballotOf(a, 's1', 5), 1);
+    voter.release(ballotOf(a, 's1', 6));
+    expect(voter.prepare(ballotOf(b, 's2', 9))).toMatchObject({ isOpen: true, isReleased: true });
   });
 
   test('is not undone by a delayed duplicate of the accept request', () => {
-    const desk = new Desk();
-    desk.accept(ballotOf(a, 's1', 5), 1);
-    desk.release(ballotOf(a, 's1', 5));
-    expect(desk.accept(ballotOf(a, 's1', 5), 1)).toMatchObject({ why: 'ballot' });
+    const voter = new VoterFixture();
+    voter.accept(ballotOf(a, 's1', 5), 1);
+    voter.release(ballotOf(a, 's1', 5));
+    expect(voter.accept(ballotOf(a, 's1', 5), 1)).toMatchObject({ why: 'ballot' });
   });
 
   test('briefly reserves the lease for the successor', () => {
-    const desk = new Desk();
-    desk.accept(ballotOf(a, 's1', 5), 1);
-    desk.release(ballotOf(a, 's1', 5), { successor: b });
-    expect(desk.prepare(ballotOf(c, 's3', 9))).toMatchObject({ isOpen: false });
-    expect(desk.prepare(ballotOf(b, 's2', 9))).toMatchObject({ isOpen: true });
-    desk.nowMs += reservationMs;
-    expect(desk.prepare(ballotOf(c, 's3', 10))).toMatchObject({ isOpen: true });
+    const voter = new VoterFixture();
+    voter.accept(ballotOf(a, 's1', 5), 1);
+    voter.release(ballotOf(a, 's1', 5), { successor: b });
+    expect(voter.prepare(ballotOf(c, 's3', 9))).toMatchObject({ isOpen: false });
+    expect(voter.prepare(ballotOf(b, 's2', 9))).toMatchObject({ isOpen: true });
+    voter.nowMs += reservationMs;
+    expect(voter.prepare(ballotOf(c, 's3', 10))).toMatchObject({ isOpen: true });
   });
 
   test('is reported to watchers, as is an expiry', () => {
-    const desk = new Desk();
-    desk.accept(ballotOf(a, 's1', 5), 1);
+    const voter = new VoterFixture();
+    voter.accept(ballotOf(a, 's1', 5), 1);
     const watch = { kind: 'watch', env, names: [db] } as const;
-    expect(desk.turn((turn) => desk.acceptor.onWatch(b, watch, turn))).toMatchObject([
+    expect(voter.turn((turn) => voter.acceptor.onWatch(b, watch, turn))).toMatchObject([
       { kind: 'learn', state: 'active', remainMs: 1_600 },
     ]);
-    expect(desk.release(ballotOf(a, 's1', 5))).toMatchObject([{ kind: 'expired', epoch: 1 }]);
-    desk.accept(ballotOf(a, 's1', 6), 1, { purpose: 'renew' });
-    desk.nowMs += 1_600;
-    expect(desk.turn((turn) => desk.acceptor.tick(turn))).toMatchObject([{ kind: 'expired' }]);
-    expect(desk.turn((turn) => desk.acceptor.tick(turn))).toEqual([]);
+    expect(voter.release(ballotOf(a, 's1', 5))).toMatchObject([{ kind: 'expired', epoch: 1 }]);
+    voter.accept(ballotOf(a, 's1', 6), 1, { purpose: 'renew' });
+    voter.nowMs += 1_600;
+    expect(voter.turn((turn) => voter.acceptor.tick(turn))).toMatchObject([{ kind: 'expired' }]);
+    expect(voter.turn((turn) => voter.acceptor.tick(turn))).toEqual([]);
   });
 
   test('is not reported to watchers beyond the limit, although they get the current state', () => {
-    const desk = new Desk();
-    desk.accept(ballotOf(a, 's1', 5), 1);
+    const voter = new VoterFixture();
+    voter.accept(ballotOf(a, 's1', 5), 1);
     const watch = { kind: 'watch', env, names: [db] } as const;
     const ids = Array.from(
       { length: leaseLimits.candidatesMax + 1 },
       (_, index) => index.toString(16).padStart(32, '0') as typeof a,
     );
     for (const id of ids)
-      expect(desk.turn((turn) => desk.acceptor.onWatch(id, watch, turn))).toMatchObject([
+      expect(voter.turn((turn) => voter.acceptor.onWatch(id, watch, turn))).toMatchObject([
         { kind: 'learn', state: 'active' },
       ]);
-    expect(desk.release(ballotOf(a, 's1', 5))).toHaveLength(leaseLimits.candidatesMax);
+    expect(voter.release(ballotOf(a, 's1', 5))).toHaveLength(leaseLimits.candidatesMax);
   });
 });
 
 describe('a parked lease', () => {
-  function parked(): Desk {
-    const desk = new Desk();
-    desk.accept(ballotOf(a, 's1', 1), 1);
-    desk.accept(ballotOf(a, 's1', 2), 2, { purpose: 'park' });
-    return desk;
+  function parked(): VoterFixture {
+    const voter = new VoterFixture();
+    voter.accept(ballotOf(a, 's1', 1), 1);
+    voter.accept(ballotOf(a, 's1', 2), 2, { purpose: 'park' });
+    return voter;
   }
 
   test('neither expires nor is lost when the voter reboots', () => {
-    const desk = parked();
-    desk.nowMs += 1e9;
-    expect(desk.prepare(ballotOf(b, 's2', 9))).toMatchObject({
+    const voter = parked();
+    voter.nowMs += 1e9;
+    expect(voter.prepare(ballotOf(b, 's2', 9))).toMatchObject({
       isOpen: false,
       parkedBy: { host: a },
     });
-    expect(desk.accept(ballotOf(b, 's2', 9), 9)).toMatchObject({ why: 'parked' });
-    desk.reboot();
-    expect(desk.accept(ballotOf(b, 's2', 9), 9)).toMatchObject({ why: 'parked' });
-    expect(desk.hasPark()).toBe(true);
+    expect(voter.accept(ballotOf(b, 's2', 9), 9)).toMatchObject({ why: 'parked' });
+    voter.reboot();
+    expect(voter.accept(ballotOf(b, 's2', 9), 9)).toMatchObject({ why: 'parked' });
+    expect(voter.hasPark()).toBe(true);
   });
 
   test('is ended permanently by the host that parked it, even in a later session', () => {
-    const desk = parked();
-    desk.nowMs += 10_000;
-    expect(desk.prepare(ballotOf(a, 's9', 9))).toMatchObject({ isOpen: true });
-    expect(desk.accept(ballotOf(a, 's9', 9), 3).kind).toBe('accepted');
+    const voter = parked();
+    voter.nowMs += 10_000;
+    expect(voter.prepare(ballotOf(a, 's9', 9))).toMatchObject({ isOpen: true });
+    expect(voter.accept(ballotOf(a, 's9', 9), 3).kind).toBe('accepted');
     // An acquisition may still fail, whereas a renewal shows that the holder has a deadline again.
-    expect(desk.hasPark()).toBe(true);
-    expect(desk.accept(ballotOf(a, 's9', 10), 3, { purpose: 'renew' }).kind).toBe('accepted');
-    desk.reboot();
-    expect(desk.hasPark()).toBe(false);
+    expect(voter.hasPark()).toBe(true);
+    expect(voter.accept(ballotOf(a, 's9', 10), 3, { purpose: 'renew' }).kind).toBe('accepted');
+    voter.reboot();
+    expect(voter.hasPark()).toBe(false);
   });
 
   test('can be overridden by force, unlike a live grant', () => {
-    const desk = parked();
-    expect(desk.prepare(ballotOf(b, 's2', 9), { isForced: true })).toMatchObject({ isOpen: false });
-    expect(desk.accept(ballotOf(b, 's2', 9), 3, { isForced: true })).toMatchObject({ why: 'busy' });
-    desk.nowMs += 1_600;
-    expect(desk.prepare(ballotOf(b, 's2', 9), { isForced: true })).toMatchObject({ isOpen: true });
-    expect(desk.accept(ballotOf(b, 's2', 9), 3, { isForced: true }).kind).toBe('accepted');
-    expect(desk.hasPark()).toBe(false);
+    const voter = parked();
+    expect(voter.prepare(ballotOf(b, 's2', 9), { isForced: true })).toMatchObject({
+      isOpen: false,
+    });
+    expect(voter.accept(ballotOf(b, 's2', 9), 3, { isForced: true })).toMatchObject({
+      why: 'busy',
+    });
+    voter.nowMs += 1_600;
+    expect(voter.prepare(ballotOf(b, 's2', 9), { isForced: true })).toMatchObject({ isOpen: true });
+    expect(voter.accept(ballotOf(b, 's2', 9), 3, { isForced: true }).kind).toBe('accepted');
+    expect(voter.hasPark()).toBe(false);
   });
 
   test('is not ended by a delayed unpark or renewal from before it was parked', () => {
-    const desk = parked();
-    desk.reboot();
-    desk.nowMs += 10_000;
+    const voter = parked();
+    voter.reboot();
+    voter.nowMs += 10_000;
     const late = { purpose: 'unpark', exclusionMs: 0 } as const;
-    expect(desk.accept(ballotOf(a, 's1', 9), 1, late)).toMatchObject({ why: 'epoch' });
-    expect(desk.accept(ballotOf(a, 's1', 9), 1, { purpose: 'renew' })).toMatchObject({
+    expect(voter.accept(ballotOf(a, 's1', 9), 1, late)).toMatchObject({ why: 'epoch' });
+    expect(voter.accept(ballotOf(a, 's1', 9), 1, { purpose: 'renew' })).toMatchObject({
       why: 'epoch',
     });
-    expect(desk.hasPark()).toBe(true);
+    expect(voter.hasPark()).toBe(true);
   });
 
   test('is reported to the other voters when its host returns, and they admit that host temporarily', () => {
-    const desk = parked();
+    const voter = parked();
     const asked = { ...header(ballotOf(a, 's9', 9)), kind: 'prepare', isForced: false } as const;
-    const ask = () => desk.turn((turn) => desk.acceptor.onPrepare(a, asked, turn));
+    const ask = () => voter.turn((turn) => voter.acceptor.onPrepare(a, asked, turn));
     expect(ask().filter(({ kind }) => kind === 'learn')).toMatchObject([
       { state: 'parked', owner: { host: a } },
       { state: 'parked', owner: { host: a } },
     ]);
     expect(ask().filter(({ kind }) => kind === 'learn')).toEqual([]);
     const learn = { kind: 'learn', env, name: db, epoch: 2, remainMs: 0, state: 'parked' } as const;
-    const other = new Desk();
+    const other = new VoterFixture();
     other.eligible = [b];
     const hear = (from: typeof a) =>
       other.turn((turn) =>
@@ -449,10 +459,10 @@ describe('a parked lease', () => {
   });
 
   test('can be ended by its host without a new grant', () => {
-    const desk = parked();
-    desk.nowMs += 10_000;
-    const sent = desk.turn((turn) =>
-      desk.acceptor.onPrepare(
+    const voter = parked();
+    voter.nowMs += 10_000;
+    const sent = voter.turn((turn) =>
+      voter.acceptor.onPrepare(
         b,
         { ...header(ballotOf(b, 's2', 9)), kind: 'prepare', isForced: false },
         turn,
@@ -460,8 +470,8 @@ describe('a parked lease', () => {
     );
     expect(sent).toMatchObject([{ kind: 'learn', state: 'parked', epoch: 2 }, { kind: 'promise' }]);
     const disown = { purpose: 'unpark', exclusionMs: 0 } as const;
-    expect(desk.accept(ballotOf(b, 's2', 9), 2, disown)).toMatchObject({ why: 'parked' });
-    expect(desk.accept(ballotOf(a, 's9', 9), 2, disown).kind).toBe('accepted');
-    expect(desk.prepare(ballotOf(b, 's2', 10))).toMatchObject({ isOpen: true, live: null });
+    expect(voter.accept(ballotOf(b, 's2', 9), 2, disown)).toMatchObject({ why: 'parked' });
+    expect(voter.accept(ballotOf(a, 's9', 9), 2, disown).kind).toBe('accepted');
+    expect(voter.prepare(ballotOf(b, 's2', 10))).toMatchObject({ isOpen: true, live: null });
   });
 });

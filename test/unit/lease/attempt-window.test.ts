@@ -3,7 +3,7 @@ import { AttemptWindow, windowLimits } from '../../../daemon/lease/holder/attemp
 import { Agents } from '../../../daemon/lease/holder/agents.ts';
 import type { CoreStart } from '../../../daemon/lease/core-api.ts';
 import { newShared } from '../../../daemon/lease/shared.ts';
-import { Turn } from '../../../daemon/lease/turn.ts';
+import { EventContext } from '../../../daemon/lease/event-context.ts';
 import { hostId, leaseOf, SeededRandom } from './bench-world.ts';
 import { BusyWorld } from './busy-world.ts';
 
@@ -129,7 +129,7 @@ describe('the limit on concurrent attempts', () => {
     const agents = new Agents(shared);
     expect(shared.attempts.enter('lock/one', false)).toBe(true);
     agents.touch(agents.add('lock/one'));
-    agents.settleTouched(new Turn(hostId(0), 0));
+    agents.settleTouched(new EventContext(hostId(0), 0));
     expect(agents.get('lock/one')).toBeUndefined();
     expect(shared.attempts.enter('lock/two', false)).toBe(true);
   });

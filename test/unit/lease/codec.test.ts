@@ -6,7 +6,7 @@ import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { unhex } from '../../../crdt/ids.ts';
 import { ByteWriter } from '../../../daemon/lease/wire/codec-bytes.ts';
-import { codecLimits, definitions, kinds } from '../../../daemon/lease/wire/codec-words.ts';
+import { codecLimits, definitions, kinds } from '../../../daemon/lease/wire/codec-constants.ts';
 import {
   FrameDecoder,
   FrameEncoder,

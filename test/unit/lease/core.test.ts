@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { reclaimMs } from '../../../daemon/lease/holder/agent.ts';
-import { handoverLimits } from '../../../daemon/lease/holder/handover-talk.ts';
+import { handoverLimits } from '../../../daemon/lease/holder/handover-protocol.ts';
 import { moveLimits } from '../../../daemon/lease/holder/moves.ts';
 import type { GuardDesired } from '../../../daemon/lease/guard-api.ts';
 import type { Accept, ChainPrepare } from '../../../daemon/lease/wire/messages.ts';

@@ -2,14 +2,14 @@ import { describe, expect, test } from 'vitest';
 import type { CoreEffect, GateResult } from '../../../daemon/lease/core-api.ts';
 import { Gate } from '../../../daemon/lease/holder/gate.ts';
 import { profiles } from '../../../daemon/lease/profiles.ts';
-import { Turn } from '../../../daemon/lease/turn.ts';
+import { EventContext } from '../../../daemon/lease/event-context.ts';
 import { db, hostId } from './bench-world.ts';
 
-type Wish = Parameters<Gate['settle']>[1];
+type Desired = Parameters<Gate['settle']>[1];
 
 class Bench {
   nowMs = 10_000;
-  readonly turn = new Turn(hostId(0), 0);
+  readonly turn = new EventContext(hostId(0), 0);
   readonly gate = new Gate(db, profiles.fast);
   effects: readonly CoreEffect[] = [];
 
@@ -17,7 +17,7 @@ class Bench {
     Object.assign(this.gate, { onLoss, fence, hasGate: true, hasTraffic: true });
   }
 
-  #in(act: (turn: Turn) => void): readonly string[] {
+  #in(act: (turn: EventContext) => void): readonly string[] {
     this.turn.begin({ monoMs: this.nowMs, authorityMs: this.nowMs });
     act(this.turn);
     this.effects = this.turn.effects;
@@ -26,8 +26,8 @@ class Bench {
     );
   }
 
-  settle(wish: Wish, epoch = 1, untilMs = 11_500, isResumable = false): readonly string[] {
-    return this.#in((turn) => this.gate.settle(turn, wish, epoch, untilMs, isResumable));
+  settle(desired: Desired, epoch = 1, untilMs = 11_500, isResumable = false): readonly string[] {
+    return this.#in((turn) => this.gate.settle(turn, desired, epoch, untilMs, isResumable));
   }
 
   answer(result: GateResult, token = this.turn.token): readonly string[] {

@@ -335,11 +335,11 @@ describe('the durable log', () => {
     // This state arrives while the previous write is still in progress.
     file.keep({ v: 2 } as never, log);
     await file.settled();
-    file.keepAgain(log);
+    file.retrySave(log);
     await file.settled();
     expect([existsSync(join(dir, 'desired.json')), errors]).toEqual([false, ['file.not-kept']]);
     rmSync(join(dir, 'desired.json.tmp'), { recursive: true });
-    file.keepAgain(log);
+    file.retrySave(log);
     await file.settled();
     expect(readFileSync(join(dir, 'desired.json'), 'utf8')).toBe('{"v":2}');
   });

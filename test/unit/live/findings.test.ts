@@ -5,13 +5,13 @@ import { alertOperations } from '../../../daemon/operations/overview/alert.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import { psOperations } from '../../../daemon/operations/services/ps.ts';
 import { statusIn } from '../../../daemon/operations/overview/status.ts';
-import { chosenOf } from '../operations/fake-leases.ts';
+import { createChosenConfig } from '../operations/fake-leases.ts';
 import { runOperation } from '../operations/fake-node.ts';
-import { Trouble } from './troubled.ts';
+import { FakeCluster } from './fake-cluster.ts';
 
-let world: Trouble;
+let world: FakeCluster;
 beforeEach(async () => {
-  world = await Trouble.make();
+  world = await FakeCluster.make();
 });
 
 const findings = (): readonly Finding[] => findingsIn(world.look());
@@ -113,11 +113,11 @@ describe('a dead host', () => {
 
   test('that was a voter comes with advice to replace the voters before removing it', () => {
     const gone = world.node.host('h2');
-    world.leases.chosen = chosenOf([gone.id]);
+    world.leases.chosen = createChosenConfig([gone.id]);
     for (const { name } of world.node.hostList)
       world.leases.setFact(name, { chosen: world.leases.chosen });
     world.node.kill('h2');
-    world.leases.deaf.add(gone.id);
+    world.leases.unreachableVoters.add(gone.id);
     const force = '`trellis env force-voters --voters h1,h3,h4 --dead h2`';
     expect(finding('daemon-down:h2')?.todo).toContain(
       `If it is gone for good: first ${force}, then \`trellis host remove h2\``,
@@ -132,7 +132,7 @@ describe('a dead host', () => {
 
   test('does not have its services reported as down while most hosts are unreachable', () => {
     for (const name of ['h2', 'h3', 'h4', 'h5']) world.node.kill(name);
-    for (const name of ['h2', 'h3']) world.leases.deaf.add(world.node.host(name).id);
+    for (const name of ['h2', 'h3']) world.leases.unreachableVoters.add(world.node.host(name).id);
     for (const name of ['db', 'shopdata', 'vault']) world.hold(name, null);
     world.event({ kind: 'failover.brake', text: '4 of 4 other hosts vanished together' });
     world.event({ kind: 'failover.isolated', text: 'no other host answers' });
@@ -251,7 +251,7 @@ services:
   });
 
   test('are merged into one finding for all leases when there is no quorum', () => {
-    for (const name of ['h2', 'h3']) world.leases.deaf.add(world.node.host(name).id);
+    for (const name of ['h2', 'h3']) world.leases.unreachableVoters.add(world.node.host(name).id);
     for (const name of ['db', 'shopdata', 'vault']) world.hold(name, null);
     expect(ids()).toEqual(['no-quorum:prod']);
     expect(names(findings()[0], 'service')).toEqual(['db', 'queue', 'shop']);
@@ -365,7 +365,7 @@ storage: { home: { role: web, driver: sync, exclusive: true, path: /srv/home${mo
 `;
 
   test('is reported while all other hosts lack a path that it needs, but not once a standby has the path', async () => {
-    world = await Trouble.make(text(''));
+    world = await FakeCluster.make(text(''));
     const home = world.homeOf('home-0');
     const others = ['h2', 'h3', 'h4', 'h5'].filter((name) => name !== home);
     const say = (name: string, reason?: string): void =>
@@ -383,7 +383,7 @@ storage: { home: { role: web, driver: sync, exclusive: true, path: /srv/home${mo
   });
 
   test('is also reported if it is pinned to a host whose paths it uses', async () => {
-    world = await Trouble.make(text(', placement: { policy: pinned, hosts: [h3] }'));
+    world = await FakeCluster.make(text(', placement: { policy: pinned, hosts: [h3] }'));
     expect(finding('bound:storage home')?.text).toBe(
       'stays on h3, whose /mnt/photos it uses: nothing takes over when that host is gone',
     );
@@ -393,7 +393,7 @@ storage: { home: { role: web, driver: sync, exclusive: true, path: /srv/home${mo
 test('status and ps explain why no host takes over a service from a dead host', async () => {
   const work = (name: string) =>
     `${name}: { role: db, image: x, exclusive: true, ports: [{ name: https, container: 443, host: 443 }] }`;
-  world = await Trouble.make(`apiVersion: trellis/v1
+  world = await FakeCluster.make(`apiVersion: trellis/v1
 services: { ${work('caddy')}, ${work('traefik')} }
 `);
   const [home, other] = [world.homeOf('caddy-0'), world.homeOf('traefik-0')];
@@ -414,7 +414,7 @@ services: { ${work('caddy')}, ${work('traefik')} }
 });
 
 test('status names the dependency that a service is waiting for', async () => {
-  world = await Trouble.make(`apiVersion: trellis/v1
+  world = await FakeCluster.make(`apiVersion: trellis/v1
 services:
   db: { role: db, image: x }
   shop: { role: db, image: y, waitFor: { db: healthy } }

@@ -4,13 +4,13 @@ import type { LiveMessage } from '../../../daemon/live/topics.ts';
 import { instanceRows } from '../../../daemon/operations/hosts/host-rows.ts';
 import { hostOperations } from '../../../daemon/operations/hosts/host.ts';
 import { liveOperations } from '../../../daemon/operations/overview/live.ts';
-import { RowMemory } from '../../../daemon/operations/row-memory.ts';
+import { RowCache } from '../../../daemon/operations/row-cache.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
 import type { Display } from '../../../daemon/trust/displays.ts';
 import { situationOf } from '../../../daemon/operations/overview/situation.ts';
 import { eventually } from '../../await.ts';
 import { FakeNode, runOperation } from '../operations/fake-node.ts';
-import { Trouble, TroubledNode } from './troubled.ts';
+import { FakeCluster, FakeClusterNode } from './fake-cluster.ts';
 
 function follow(
   node: FakeNode,
@@ -159,7 +159,7 @@ test('sends instances only for the selected service', async () => {
 });
 
 test('sends findings and pending plan steps, but not changes in progress', async () => {
-  const world = await Trouble.make();
+  const world = await FakeCluster.make();
   world.node.kill('h4');
   world.say('site', { health: 'starting' });
   await world.edit('apiVersion: trellis/v1\nservices: { mail: { role: web, image: x } }\n');
@@ -174,8 +174,8 @@ test('sends findings and pending plan steps, but not changes in progress', async
 });
 
 test('reuses the object of an unchanged row on the next poll, so that it is not sent again', async () => {
-  const { node, leases } = await Trouble.make();
-  const memory = new RowMemory();
+  const { node, leases } = await FakeCluster.make();
+  const memory = new RowCache();
   const look = () =>
     snapshotOf(node, situationOf(node, node.wallMs, leases, memory), memory).services;
   const before = look();
@@ -187,7 +187,7 @@ test('reuses the object of an unchanged row on the next poll, so that it is not 
 });
 
 test("keeps service and instance rows consistent, even when only a host's guard is reachable", async () => {
-  const world = await Trouble.make();
+  const world = await FakeCluster.make();
   const { node, leases } = world;
   const home = world.homeOf('db-0');
   const holder = { owner: { host: node.host(home).id, session: 's' }, remainMs: 900 };
@@ -206,11 +206,11 @@ test("keeps service and instance rows consistent, even when only a host's guard 
 });
 
 test('caches instance rows by the names of the services that guards keep running, not by their count', () => {
-  const node = new TroubledNode(['h1', 'h2']);
+  const node = new FakeClusterNode(['h1', 'h2']);
   node.setInstances('h1', [{ instance: 'site-0' }]);
   node.setInstances('h2', [{ instance: 'site-1' }]);
   node.host('h2').liveness = 'dead';
-  const memory = new RowMemory();
+  const memory = new RowCache();
   const seen = (service: string) => {
     const guarded = new Map([[service, { host: node.host('h2').id, epoch: 4 }]]);
     return instanceRows(node, { guarded, memory }).map(({ instance }) => instance);

@@ -3,7 +3,7 @@ import { AlertWatch } from '../../../daemon/alerts/watch.ts';
 import { findingsIn } from '../../../daemon/live/findings.ts';
 import type { Finding } from '../../../daemon/live/topics.ts';
 import { statusIn } from '../../../daemon/operations/overview/status.ts';
-import { Trouble } from './troubled.ts';
+import { FakeCluster } from './fake-cluster.ts';
 
 const file = `apiVersion: trellis/v1
 roles: { db: {} }
@@ -11,11 +11,11 @@ services: { pg: { role: db, image: demo/pg:1, follows: shop } }
 storage: { shop: { role: db, driver: sync, exclusive: true, path: /srv/shop } }
 `;
 
-let world: Trouble;
+let world: FakeCluster;
 let primary: string;
 let standbys: string[];
 
-function say(host: string, row: object, ...asides: string[]): void {
+function reportStorage(host: string, row: object, ...asides: string[]): void {
   const id = world.node.envView().storage.get('shop')?.id;
   const usual = { id, name: 'shop', state: 'replica', epoch: 4, version: 9, bytes: 7, lagMs: 0 };
   world.node.setFact('storage', host, {
@@ -26,14 +26,15 @@ function say(host: string, row: object, ...asides: string[]): void {
 }
 
 const findings = (): readonly Finding[] => findingsIn(world.look());
-const ofStorage = (): readonly Finding[] => findings().filter(({ subject }) => subject === 'shop');
+const storageFindings = (): readonly Finding[] =>
+  findings().filter(({ subject }) => subject === 'shop');
 
 beforeEach(async () => {
-  world = await Trouble.make(file);
+  world = await FakeCluster.make(file);
   primary = world.homeOf('pg-0');
   standbys = ['h2', 'h3', 'h4', 'h5'].filter((name) => name !== primary);
-  say(primary, { state: 'active' });
-  for (const host of standbys) say(host, {});
+  reportStorage(primary, { state: 'active' });
+  for (const host of standbys) reportStorage(host, {});
 });
 
 describe('when no replica can take over', () => {
@@ -51,7 +52,7 @@ describe('when no replica can take over', () => {
     const clock = { monotonicMs: now, wallMs: now, setTimer: () => ({ cancel: () => undefined }) };
     const watch = new AlertWatch({ node, leases, clock, version: '', faults: () => [] });
     isOkFor = (seconds, row) => {
-      for (const host of standbys) say(host, row);
+      for (const host of standbys) reportStorage(host, row);
       let isOk = true;
       for (let second = 0; second < seconds; second++) {
         watch.look();
@@ -64,7 +65,7 @@ describe('when no replica can take over', () => {
 
   test('raises an alert 2 s after the last replica has fallen 10 s behind', () => {
     expect([isOkFor(2, behind), isOkFor(1, behind)]).toEqual([true, false]);
-    expect(ofStorage()).toMatchObject([{ id: 'no-copy:shop' }]);
+    expect(storageFindings()).toMatchObject([{ id: 'no-copy:shop' }]);
     expect(isOkFor(1, {})).toBe(true);
   });
 
@@ -91,12 +92,12 @@ describe('after a failover', () => {
     [next = ''] = standbys;
     const host = world.node.host(primary).id;
     const failover = { host, epoch: 4, atMs: 70_000, dataAtMs: 61_000, missingMs: 3_200 };
-    say(next, { state: 'active', epoch: 5, failover });
+    reportStorage(next, { state: 'active', epoch: 5, failover });
     world.node.kill(primary);
   });
 
   test('reports the lost writes in one finding until their quarantined data is deleted', () => {
-    expect(ofStorage()).toMatchObject([
+    expect(storageFindings()).toMatchObject([
       {
         id: 'lost-writes:shop',
         since: '1970-01-01T00:01:10.000Z',
@@ -105,23 +106,23 @@ describe('after a failover', () => {
     ]);
     expect(statusIn(world.look()).replication).toHaveLength(1);
     world.node.host(primary).liveness = 'alive';
-    say(primary, { epoch: 5 }, 'aside-4');
-    expect(ofStorage()).toMatchObject([{ id: 'lost-writes:shop' }]);
-    expect(ofStorage()[0]?.todo).toContain(`storage restore shop aside-4 --host ${primary}`);
+    reportStorage(primary, { epoch: 5 }, 'aside-4');
+    expect(storageFindings()).toMatchObject([{ id: 'lost-writes:shop' }]);
+    expect(storageFindings()[0]?.todo).toContain(`storage restore shop aside-4 --host ${primary}`);
     expect(statusIn(world.look()).setAside).toHaveLength(1);
-    say(primary, { epoch: 5 });
-    expect(ofStorage()).toEqual([]);
+    reportStorage(primary, { epoch: 5 });
+    expect(storageFindings()).toEqual([]);
   });
 
   test('clears the finding when the previous primary is removed', () => {
     world.node.host(primary).liveness = 'left';
-    expect(ofStorage()).toEqual([]);
+    expect(storageFindings()).toEqual([]);
   });
 });
 
 test("reports only the primary's old files after a storage conversion", () => {
-  say(primary, { state: 'active' }, 'aside-before-convert');
-  for (const host of standbys) say(host, {}, 'aside-converted-4-8');
+  reportStorage(primary, { state: 'active' }, 'aside-before-convert');
+  for (const host of standbys) reportStorage(host, {}, 'aside-converted-4-8');
   expect(findings()).toMatchObject([
     {
       id: 'converted:shop',
@@ -133,7 +134,7 @@ test("reports only the primary's old files after a storage conversion", () => {
 test('stops suggesting force-active once it has been run', () => {
   const [next = ''] = standbys;
   const advice = (): string => JSON.stringify([findings(), statusIn(world.look()).differences]);
-  for (const host of standbys) say(host, { version: 2, lagMs: 60_000, isInSync: false });
+  for (const host of standbys) reportStorage(host, { version: 2, lagMs: 60_000, isInSync: false });
   world.node.kill(primary);
   world.hold('shop', null);
   expect(advice()).toContain('force-active');

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { EnvView } from '../../../crdt/model.ts';
 import { readDataDisks } from '../../../daemon/load/data-disks.ts';
-import { writtenPlaces } from '../../../daemon/plan/written-paths.ts';
+import { writtenDirectories } from '../../../daemon/plan/written-paths.ts';
 
 test('groups directories on the same disk, and skips missing directories', async () => {
   const root = mkdtempSync(join(tmpdir(), 'disks-'));
@@ -36,7 +36,7 @@ test('checks free space only for directories that are written to', () => {
     { name: 'db', follows: 'shop', mounts: { '/data': 'db' } },
   ].map((service) => [service.name, service] as const);
   const view = { services: new Map(services), storage: new Map(storage) } as unknown as EnvView;
-  expect(writtenPlaces(view, new Set(['films', 'shop']))).toEqual([
+  expect(writtenDirectories(view, new Set(['films', 'shop']))).toEqual([
     { path: '/srv/shop/db', writers: ['db'] },
     { path: '/srv/shop', writers: ['shop'] },
   ]);

@@ -28,7 +28,7 @@ const gib = 2 ** 30;
 const site: RunningInstance = { instance: 'site-0', service: 'site', containerId: id };
 
 /** Creates a fake host with 4 CPUs. Calling `next` advances its clock by 30 s. */
-function world() {
+function createHost() {
   const now = { busy: 0, running: [site], asleepMs: 0 };
   const usage = new Map<string, ContainerUsage>([[id, { cpuMs: 0, memoryBytes: 1_000 }]]);
   const clock = new ManualClock();
@@ -68,7 +68,7 @@ const known = (series: readonly (number | null)[]): readonly (number | null)[] =
 
 describe('load history', () => {
   test("records average CPU usage, and continues an instance's series when its container is recreated", async () => {
-    const { now, usage, history, next } = world();
+    const { now, usage, history, next } = createHost();
     history.start();
     now.busy += 60_000;
     usage.set(id, { cpuMs: 15_000, memoryBytes: 2_000 });
@@ -88,7 +88,7 @@ describe('load history', () => {
   });
 
   test('keeps exactly one hour, and drops a stopped service after that hour', async () => {
-    const { now, history, next } = world();
+    const { now, history, next } = createHost();
     history.start();
     await next();
     now.running = [];
@@ -149,12 +149,12 @@ describe('kernel statistics', () => {
 describe('host load and service load', () => {
   const style = makeStyle(false);
 
-  async function asked<T>(
+  async function runLoadOperation<T>(
     name: string,
     given: object,
     remote?: OperationContext['remote'],
   ): Promise<T> {
-    const { history, next } = world();
+    const { history, next } = createHost();
     history.start();
     await next();
     history.stop();
@@ -171,7 +171,7 @@ describe('host load and service load', () => {
   }
 
   test('show the local host immediately, as a data series and as bars', async () => {
-    const data = await asked<HostLoadAnswer>('host/load', {});
+    const data = await runLoadOperation<HostLoadAnswer>('host/load', {});
     expect(data).toMatchObject({ host: 'h1', stepMs: 30_000, total: { cores: 4 } });
     expect(data.memoryBytes).toHaveLength(120);
     const text = views['hostLoad']?.(data, { style, params: {} }) ?? '';
@@ -182,10 +182,14 @@ describe('host load and service load', () => {
     const remote = async (): Promise<never> => {
       throw new ClusterError('NOT_FOUND', { kind: 'operation', name: 'host load', list: 'help' });
     };
-    await expect(asked('host/load', { host: 'h2' }, remote)).rejects.toMatchObject({
+    await expect(runLoadOperation('host/load', { host: 'h2' }, remote)).rejects.toMatchObject({
       message: 'h2 has an earlier release, which keeps no load; upgrade it',
     });
-    const data = await asked<ServiceLoadAnswer>('service/load', { service: 'site' }, remote);
+    const data = await runLoadOperation<ServiceLoadAnswer>(
+      'service/load',
+      { service: 'site' },
+      remote,
+    );
     expect(data).toMatchObject({
       instances: [{ instance: 'site-0', host: 'h1' }],
       unheard: [{ host: 'h2', reason: 'has a release that cannot tell' }],
@@ -199,7 +203,11 @@ describe('host load and service load', () => {
       hosts.push(host);
       return { service: 'site', instances: [{ instance: 'site-1', host: 'h2' }], unheard: [] };
     };
-    const data = await asked<ServiceLoadAnswer>('service/load', { service: 'site' }, remote);
+    const data = await runLoadOperation<ServiceLoadAnswer>(
+      'service/load',
+      { service: 'site' },
+      remote,
+    );
     expect(data.instances.map(({ instance }) => instance)).toEqual(['site-0', 'site-1']);
     expect(hosts).toEqual(['2'.repeat(32)]);
   });

@@ -1,5 +1,5 @@
 /** Deterministic sample clusters of any size for the map tests. */
-import type { Known, KnownHost, KnownService } from '../../../daemon/map/known.ts';
+import type { MapInput, KnownHost, KnownService } from '../../../daemon/map/input.ts';
 
 export const madeAt = '2026-12-20T14:02:03.456Z';
 
@@ -32,7 +32,7 @@ export function serviceOf(name: string, changes: Partial<KnownService> = {}): Kn
   };
 }
 
-export function knownOf(parts: Partial<Known>): Known {
+export function knownOf(parts: Partial<MapInput>): MapInput {
   return {
     cluster: 'shop',
     env: 'prod',
@@ -52,7 +52,7 @@ export function dead(host: KnownHost): KnownHost {
 const roles = ['web', 'database', 'mail'];
 
 /** Builds a cluster in which each role has a third of the hosts. Every 13th host is dead and every 17th is drained. */
-export function clusterOf(count: number): Known {
+export function clusterOf(count: number): MapInput {
   const hosts = Array.from({ length: count }, (_, i): KnownHost => {
     const role = roles[i % 3] ?? '';
     const host = hostOf(`${role}-${Math.floor(i / 3) + 1}`, {
@@ -126,7 +126,7 @@ export const oddNames = [
   `e${'\u0301'.repeat(20)}`,
 ];
 
-export function oddCluster(): Known {
+export function oddCluster(): MapInput {
   const hosts = oddNames.map((name, i) =>
     hostOf(name, {
       address: i % 2 === 0 ? '2001:db8:85a3:1234:5678:8a2e:370:7334' : '10.0.1.7',

@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
-import { formats, pdfOf } from '../../../daemon/map/pdf.ts';
-import { mapPages } from '../../../daemon/map/places.ts';
+import { formats, renderPdf } from '../../../daemon/map/pdf.ts';
+import { mapPages } from '../../../daemon/map/layout.ts';
 import { clusterOf, hostOf, knownOf, oddCluster } from './clusters.ts';
-import type { Known } from '../../../daemon/map/known.ts';
+import type { MapInput } from '../../../daemon/map/input.ts';
 
-function paperOf(known: Known, paper: 'a4' | 'a3' = 'a4'): string {
-  return pdfOf(mapPages(known, {}, formats[paper]), formats[paper]);
+function pdfFor(known: MapInput, paper: 'a4' | 'a3' = 'a4'): string {
+  return renderPdf(mapPages(known, {}, formats[paper]), formats[paper]);
 }
 
 /** Extracts the objects of a PDF through its cross-reference table, as a viewer would. */
@@ -36,7 +36,7 @@ function wide(text: string): string {
 }
 
 test('a PDF has a correct cross-reference table and contains only ASCII', () => {
-  const pdf = paperOf(clusterOf(60));
+  const pdf = pdfFor(clusterOf(60));
   expect(pdf).toMatch(/^[\n -~]*$/);
   const objects = objectsOf(pdf);
   expect(objects[0]).toContain('/Type /Catalog');
@@ -49,7 +49,7 @@ test('a PDF has a correct cross-reference table and contains only ASCII', () => 
 
 test("the timestamp and every host's name, address and state are searchable", () => {
   const known = clusterOf(300);
-  const pdf = paperOf(known, 'a3');
+  const pdf = pdfFor(known, 'a3');
   const shown = new Set(shownIn(pdf));
   for (const { name, address } of known.hosts) {
     expect(shown).toContain(name);
@@ -62,18 +62,18 @@ test("the timestamp and every host's name, address and state are searchable", ()
 
 test('a name that wraps over several lines is searchable as a whole', () => {
   const name = `${'long-'.repeat(12)}one`;
-  const pdf = paperOf(knownOf({ hosts: [hostOf(name)] }));
+  const pdf = pdfFor(knownOf({ hosts: [hostOf(name)] }));
   expect(shownIn(pdf)).not.toContain(name);
   expect(pdf).toContain(`/ActualText <${wide(name)}>`);
 });
 
 test('characters missing from the font are shown as code points and stay searchable', () => {
-  const pdf = paperOf(oddCluster());
+  const pdf = pdfFor(oddCluster());
   const shown = shownIn(pdf).join('\n');
   expect(shown).toContain('dc=Zürich "1" & <2>');
   expect(shown).toContain('Zürich\u0096\\u{141}ód\\u{17a}');
   expect(shown).toContain('(paren) \\ backslash');
   expect(pdf).toContain(`/ActualText <${wide('東京第二')}>`);
   expect(shown).toContain('is the number of a letter that this font lacks');
-  expect(shownIn(paperOf(clusterOf(3))).join()).not.toContain('font lacks');
+  expect(shownIn(pdfFor(clusterOf(3))).join()).not.toContain('font lacks');
 });

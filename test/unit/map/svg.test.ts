@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs';
 import { build } from 'esbuild';
 import { expect, test } from 'vitest';
-import { mapOf } from '../../../daemon/map/places.ts';
+import { layoutMap } from '../../../daemon/map/layout.ts';
 import { palettes } from '../../../daemon/map/palette.ts';
-import { svgOf } from '../../../daemon/map/svg.ts';
+import { renderSvg } from '../../../daemon/map/svg.ts';
 import { clusterOf, oddCluster } from './clusters.ts';
 
 /** Extracts the text nodes from an XML document. Throws if it is not well-formed. */
@@ -28,7 +28,7 @@ function textsOf(xml: string): string[] {
 }
 
 test('the SVG is valid XML for any names, and names are escaped as text', () => {
-  const svg = svgOf(mapOf(oddCluster()));
+  const svg = renderSvg(layoutMap(oddCluster()));
   const texts = textsOf(svg);
   expect(texts).toContain('quote&quot;&#39;&amp;amp;&lt;!--]]&gt;');
   expect(svg).not.toContain('<script');
@@ -37,7 +37,7 @@ test('the SVG is valid XML for any names, and names are escaped as text', () => 
 });
 
 test("the SVG shows the cluster's status, and when and by which host it was generated", () => {
-  const texts = textsOf(svgOf(mapOf(clusterOf(12))));
+  const texts = textsOf(renderSvg(layoutMap(clusterOf(12))));
   expect(texts).toContain('shop / prod');
   expect(texts).toContain('as h1 saw it on 2026-12-20 at 14:02:03 UTC');
   expect(texts).toContain('12 hosts: 10 ready, 1 dead, 1 drained · 4 services: 3 right, 1 wrong');
@@ -52,7 +52,7 @@ test("the SVG shows the cluster's status, and when and by which host it was gene
 
 test('each theme uses only its own palette and no styles or external resources', () => {
   for (const theme of ['light', 'dark'] as const) {
-    const svg = svgOf(mapOf(clusterOf(60)), { theme });
+    const svg = renderSvg(layoutMap(clusterOf(60)), { theme });
     const used = new Set(svg.match(/#[0-9a-f]{6}/g));
     expect([...used].filter((colour) => !Object.values(palettes[theme]).includes(colour))).toEqual(
       [],
@@ -70,8 +70,8 @@ test("the map's colors match those of the web UI", () => {
 });
 
 test('boxes linked to the selected one are labeled, and the rest are dimmed', () => {
-  const map = mapOf(clusterOf(12), { selected: 'service/db' });
-  const svg = svgOf(map, { selected: 'service/db' });
+  const map = layoutMap(clusterOf(12), { selected: 'service/db' });
+  const svg = renderSvg(map, { selected: 'service/db' });
   const texts = textsOf(svg);
   expect(texts.filter((text) => text === 'may take it')).toHaveLength(2);
   expect(texts).toContain('runs it, holds it');
@@ -79,7 +79,7 @@ test('boxes linked to the selected one are labeled, and the rest are dimmed', ()
   expect(svg).toContain('<g data-id="host/web-1" opacity="0.4">');
   expect(svg).toContain('<g data-id="host/database-1">');
   // No links are drawn without a selection.
-  expect(textsOf(svgOf(map)).join()).not.toContain('may take it');
+  expect(textsOf(renderSvg(map)).join()).not.toContain('may take it');
 });
 
 test('the SVG renderer can be bundled for the browser', async () => {

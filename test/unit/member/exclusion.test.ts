@@ -52,7 +52,7 @@ test('a removed host that tries to connect is listed for a limited time', () => 
   const { roster, time, exclusions } = world(one.node);
   roster.accept(removal(login.session.id, login.keys));
   expect(exclusions.returned()).toEqual([]);
-  exclusions.noteKnock(two.node);
+  exclusions.recordContact(two.node);
   time.ms = 9 * 60_000;
   expect(exclusions.returned()).toEqual(['h2']);
   time.ms = 11 * 60_000;
@@ -62,19 +62,19 @@ test('a removed host that tries to connect is listed for a limited time', () => 
 test('a removed host that has rejoined is no longer listed, until its old key tries to connect again', () => {
   const { roster, exclusions } = world(one.node);
   roster.accept(removal(login.session.id, login.keys));
-  exclusions.noteKnock(two.node);
+  exclusions.recordContact(two.node);
   exclusions.tell();
   expect(exclusions.returned()).toEqual(['h2']);
   roster.accept(kit.member({ ...kit.host(2), name: 'h2' }));
   exclusions.tell();
   expect(exclusions.returned()).toEqual([]);
-  exclusions.noteKnock(two.node);
+  exclusions.recordContact(two.node);
   expect(exclusions.returned()).toEqual(['h2']);
 });
 
 test('a host that left voluntarily is not listed, even if it connects while shutting down', () => {
   const { roster, exclusions } = world(one.node);
   roster.accept(removal('self', two.keys));
-  exclusions.noteKnock(two.node);
+  exclusions.recordContact(two.node);
   expect(exclusions.returned()).toEqual([]);
 });

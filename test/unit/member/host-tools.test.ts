@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest';
-import { makeHostTools } from '../../../daemon/member/host-tools.ts';
-import type { MemberLife } from '../../../daemon/member/life.ts';
+import { createHostTools } from '../../../daemon/member/host-tools.ts';
+import type { MemberLifecycle } from '../../../daemon/member/lifecycle.ts';
 
 test('while plugins are starting, the daemon reports that it is starting rather than a plugin failure', async () => {
-  const life = { workload: { isStarted: false } } as unknown as MemberLife;
+  const life = { workload: { isStarted: false } } as unknown as MemberLifecycle;
   const audit = () => {
     throw new Error('nobody asks for it');
   };
-  const tools = makeHostTools({
+  const tools = createHostTools({
     stateDir: '/nowhere',
     runDir: '/nowhere',
     life: () => life,

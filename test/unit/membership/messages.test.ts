@@ -4,7 +4,7 @@ import type { NodeId } from '../../../crdt/ids.ts';
 import {
   incarnationMax,
   parseBody,
-  rumoursPerMessageMax,
+  rumorsPerMessageMax,
   toBody,
   type Message,
 } from '../../../daemon/membership/messages.ts';
@@ -63,7 +63,7 @@ test.each([
     'too many rumours',
     {
       k: 'gossip',
-      r: Array.from({ length: rumoursPerMessageMax + 1 }, () => [new Uint8Array(32), 0, 1]),
+      r: Array.from({ length: rumorsPerMessageMax + 1 }, () => [new Uint8Array(32), 0, 1]),
     },
   ],
 ])('rejects %s without throwing', (_, body) => {

@@ -5,11 +5,14 @@ import { eventually } from '../../await.ts';
 
 test('a changed address is reported once', async () => {
   let addresses: LocalAddress[] = [{ interface: 'eth0', address: '10.0.0.1', family: 'ip4' }];
-  const told: (readonly LocalAddress[])[] = [];
-  const stop = watchLocalAddresses((now) => told.push(now), { everyMs: 5, read: () => addresses });
+  const reported: (readonly LocalAddress[])[] = [];
+  const stop = watchLocalAddresses((now) => reported.push(now), {
+    everyMs: 5,
+    read: () => addresses,
+  });
   addresses = [{ interface: 'eth0', address: '10.0.0.9', family: 'ip4' }];
-  await eventually(() => told.length === 1, { withinMs: 5_000 });
-  expect(told[0]?.[0]?.address).toBe('10.0.0.9');
+  await eventually(() => reported.length === 1, { withinMs: 5_000 });
+  expect(reported[0]?.[0]?.address).toBe('10.0.0.9');
   stop();
 });
 

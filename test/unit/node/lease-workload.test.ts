@@ -12,7 +12,7 @@ const lease = 'storage/prod/abcdefabcdefabcd';
 
 function rig(storage: Partial<StorageControl>) {
   const gates = new Map<string, HeldGate>([[lease, { epoch: 3, mayStart: true }]]);
-  const told: unknown[] = [];
+  const commands: unknown[] = [];
   let nowMs = 0;
   const setTimer = (afterMs: number, fire: () => void): void => {
     nowMs += afterMs;
@@ -23,7 +23,7 @@ function rig(storage: Partial<StorageControl>) {
     log,
     guard: {
       command: (command) => {
-        told.push(command);
+        commands.push(command);
         return Promise.resolve({ isOk: true as const });
       },
     },
@@ -40,10 +40,10 @@ function rig(storage: Partial<StorageControl>) {
     behindOf: () => null,
     ...storage,
   });
-  return { workload, gates, told };
+  return { workload, gates, told: commands };
 }
 
-const turns = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
+const nextTick = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 test('the lease of storage without a service also counts as held once its files are in place', async () => {
   const { promise, resolve } = Promise.withResolvers<void>();
@@ -52,16 +52,18 @@ test('the lease of storage without a service also counts as held once its files 
   // Until then, the ports of services under the lease are left unchanged.
   expect(workload.isSettled).toBe(false);
   resolve();
-  await turns();
+  await nextTick();
   expect([...workload.startable()]).toEqual([[lease, 3]]);
   expect(workload.isSettled).toBe(true);
 });
 
 test('a host releases the lease if it cannot activate the storage', async () => {
-  const { workload, told } = rig({ activate: () => Promise.reject(new Error('no room')) });
-  await turns();
+  const { workload, told: commands } = rig({
+    activate: () => Promise.reject(new Error('no room')),
+  });
+  await nextTick();
   expect(workload.startable().size).toBe(0);
-  expect(told).toEqual([{ kind: 'start-failed', name: lease, epoch: 3, why: 'no room' }]);
+  expect(commands).toEqual([{ kind: 'start-failed', name: lease, epoch: 3, why: 'no room' }]);
 });
 
 test('a lease is not ready while its storage directory is missing, and becomes ready when it returns', () => {
@@ -95,7 +97,7 @@ describe('a host that is asked to take over a lease', () => {
     unpreparedReason: () => null,
   };
   const prepared = async (behindOf: () => string | null): Promise<unknown> => {
-    const { workload, told } = rig({});
+    const { workload, told: commands } = rig({});
     workload.attach(control as never, {
       activate: () => Promise.resolve(),
       settle: () => Promise.resolve(),
@@ -104,7 +106,7 @@ describe('a host that is asked to take over a lease', () => {
       behindOf,
     });
     workload.onNotice({ kind: 'prepare', name: lease, id: 'a', from: host });
-    return await eventually(() => told[0], { withinMs: 5_000 });
+    return await eventually(() => commands[0], { withinMs: 5_000 });
   };
 
   test('is not ready while its replica is out of sync, so the holder keeps running', async () => {
@@ -127,8 +129,8 @@ describe('a host that is asked to take over a lease', () => {
 });
 
 test('services are restarted after their directory is replaced, unless the lease is handed over meanwhile', async () => {
-  const { workload, told } = rig({});
-  await turns();
+  const { workload, told: commands } = rig({});
+  await nextTick();
   const stopped: PromiseWithResolvers<void>[] = [];
   const started: string[] = [];
   const stopAll = (): Promise<void> => {
@@ -142,20 +144,20 @@ test('services are restarted after their directory is replaced, unless the lease
   workload.restart(lease);
   expect([stopped.length, workload.startable().size]).toEqual([1, 0]);
   stopped[0]?.resolve();
-  await turns();
+  await nextTick();
   expect([started, workload.startable().size]).toEqual([[lease], 1]);
   workload.restart(lease);
   workload.onNotice({ kind: 'stop', name: lease, id: 'b', to: host });
   for (const { resolve } of stopped) resolve();
-  await turns();
-  expect(told).toMatchObject([{ kind: 'stopped', isStopped: true }]);
+  await nextTick();
+  expect(commands).toMatchObject([{ kind: 'stopped', isStopped: true }]);
   expect(workload.startable().size).toBe(0);
 });
 
 test('the storage plugin is notified when nothing runs under its lease anymore', async () => {
   const ended: string[] = [];
   const { workload, gates } = rig({ ended: (name) => void ended.push(name) });
-  await turns();
+  await nextTick();
   expect(ended).toEqual([]);
   gates.clear();
   workload.gatesChanged();
@@ -163,7 +165,7 @@ test('the storage plugin is notified when nothing runs under its lease anymore',
 });
 
 test('a hung container engine does not block the handover of a lock', async () => {
-  const { workload, told } = rig({});
+  const { workload, told: commands } = rig({});
   const asked: string[] = [];
   const stopAll = (name: string): Promise<void> => {
     asked.push(name);
@@ -172,9 +174,9 @@ test('a hung container engine does not block the handover of a lock', async () =
   workload.attach({ startNow: quiet, setGates: quiet, askLater: quiet, stopAll } as never, null);
   workload.onNotice({ kind: 'stop', name: 'lock/backup', id: 'a', to: host });
   workload.onNotice({ kind: 'stop', name: lease, id: 'b', to: host });
-  await turns();
+  await nextTick();
   expect(asked).toEqual([lease]);
-  expect(told).toEqual([
+  expect(commands).toEqual([
     { kind: 'stopped', name: 'lock/backup', id: 'a', isStopped: true, why: '' },
   ]);
 });

@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest';
-import { Turns } from '../../../daemon/turns.ts';
+import { TickScheduler } from '../../../daemon/tick-scheduler.ts';
 import { ManualClock } from '../reconcile/manual-clock.ts';
 
 function world() {
   const clock = new ManualClock();
   const log: string[] = [];
   const due = { ms: 100 };
-  const turns = new Turns({
+  const turns = new TickScheduler({
     clock,
     run: (nowMs) => {
       log.push(`run at ${nowMs}`);

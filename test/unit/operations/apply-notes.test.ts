@@ -6,7 +6,7 @@ import { beforeEach, expect, test } from 'vitest';
 import { firstLevel, knownLevel, levelPut } from '../../../crdt/levels.ts';
 import type { ApplyAnswer } from '../../../daemon/operations/desired/desired-answers.ts';
 import type { ProjectGround } from '../../../daemon/operations/projects/project-answers.ts';
-import { settledWords } from '../../../daemon/operations/storage/settled-words.ts';
+import { formatExistingStorage } from '../../../daemon/operations/storage/format-existing-storage.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import type { Call } from '../../../daemon/operations/bus.ts';
 import { hostPartOperations } from '../../../daemon/operations/hosts/host-parts.ts';
@@ -310,7 +310,9 @@ test('ignores the initial host for storage that already exists, and adds a note'
   node.holders.set(lease, { host: node.host('h1').id, epoch: 1 });
   expect(await apply(file('sync'), { beginOn: 'h1' })).not.toHaveProperty('settled');
   const said = async (driver: string) =>
-    (await apply(file(driver), { beginOn: 'h2', dryRun: true })).settled?.map(settledWords);
+    (await apply(file(driver), { beginOn: 'h2', dryRun: true })).settled?.map(
+      formatExistingStorage,
+    );
   expect(await said('sync')).toEqual([
     'storage data is there already and stays on h1: `trellis lease switch data --to h2` moves it',
   ]);

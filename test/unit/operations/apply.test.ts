@@ -7,7 +7,7 @@ import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import { exportOperations } from '../../../daemon/operations/desired/export.ts';
 import { hasRegistry } from '../../../daemon/operations/images/apply-images.ts';
 import { imageOperations } from '../../../daemon/operations/images/image.ts';
-import { serviceStandings } from '../../../daemon/operations/services/service-rows.ts';
+import { serviceStatuses } from '../../../daemon/operations/services/service-rows.ts';
 import { serviceOperations } from '../../../daemon/operations/services/service.ts';
 import { knownLevel, levelPut } from '../../../crdt/levels.ts';
 import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
@@ -866,7 +866,7 @@ services:
       const placed = node.committed?.plan.placements.find((one) => one.serviceName === 'crash');
       return node.hostList.find(({ id }) => id === placed?.host)?.name ?? '';
     };
-    const say = async (changes: Partial<InstanceFact>, atMs = 61_000): Promise<void> => {
+    const reportInstance = async (changes: Partial<InstanceFact>, atMs = 61_000): Promise<void> => {
       await eventually(() => where() !== '', { withinMs: 5_000 });
       node.setInstances(where(), [{ instance: 'crash-0', ...changes }], atMs);
       node.setHostFact('h1', {});
@@ -878,7 +878,7 @@ services:
       const asked: unknown[] = [];
       const waiting = wait({ remote: (_, call) => Promise.resolve(asked.push(call)) });
       const failed = expect(waiting).rejects.toMatchObject({ details: { output: [] } });
-      await say({ isDue: true, reason: 'PROGRAM_FAULT: program not found: run' });
+      await reportInstance({ isDue: true, reason: 'PROGRAM_FAULT: program not found: run' });
       await failed;
       expect(asked).toEqual([]);
     });
@@ -901,7 +901,7 @@ services:
           todo: 'look at `trellis logs crash`',
         },
       });
-      await say({ state: 'failed', restarts: 2, lastEnd });
+      await reportInstance({ state: 'failed', restarts: 2, lastEnd });
       await failed;
       await expect(waiting).rejects.toThrow(
         /^the change is made, but crash-0 on h\d has ended 2 times, last with exit code 1; look at/,
@@ -944,7 +944,7 @@ services:
       const failed = expect(waiting).rejects.toThrow(
         /last with exit code 1; job waits for crash; look at `trellis logs crash`$/,
       );
-      await say({ state: 'failed', restarts: 2, lastEnd });
+      await reportInstance({ state: 'failed', restarts: 2, lastEnd });
       await failed;
     });
 
@@ -962,7 +962,7 @@ services:
         },
         onProgress: (text) => said.push(text),
       });
-      await say({ state: 'exited', restarts: 5, lastEnd });
+      await reportInstance({ state: 'exited', restarts: 5, lastEnd });
       const old = node.fact('docker', node.host(where()).node)?.value;
       node.setFact('docker', where(), old, 60_000);
       await eventually(() => said.includes('waiting for crash (0/1 healthy)'), {
@@ -970,15 +970,15 @@ services:
       });
       times.nowMs = 1_000;
       node.changed();
-      await say({});
+      await reportInstance({});
       await waiting;
     });
 
     test('does not treat a brief run between two crashes as success', async () => {
       const waiting = wait();
       const failed = expect(waiting).rejects.toMatchObject({ code: 'SERVICE_FAILED' });
-      await say({ lastEnd, restarts: 1, sinceMs: 60_900 });
-      await say({ lastEnd, restarts: 2, sinceMs: 60_900 });
+      await reportInstance({ lastEnd, restarts: 1, sinceMs: 60_900 });
+      await reportInstance({ lastEnd, restarts: 2, sinceMs: 60_900 });
       await failed;
     });
 
@@ -999,10 +999,10 @@ services:
       });
       const failed = expect(waiting).rejects.toMatchObject({ code: 'SERVICE_FAILED' });
       // The host keeps reporting the state from before the exit for longer than the watch period.
-      await say({ sinceMs: 1_000 });
+      await reportInstance({ sinceMs: 1_000 });
       await eventually(() => asked.length > 0, { withinMs: 5_000 });
       expect(asked[0]).toMatchObject(['instance', { fromMs: 1_000 }]);
-      await say({ lastEnd, restarts: 2, sinceMs: 60_900 });
+      await reportInstance({ lastEnd, restarts: 2, sinceMs: 60_900 });
       await failed;
     });
 
@@ -1010,9 +1010,9 @@ services:
       const waiting = wait();
       const failed = expect(waiting).rejects.toMatchObject({ code: 'SERVICE_FAILED' });
       const late = { ...lastEnd, atMs: 60_900 };
-      await say({ lastEnd: late, restarts: 1, sinceMs: 1_000 });
-      expect(serviceStandings(node)[0]?.row.condition).toBe('failing');
-      await say({ lastEnd: late, restarts: 2, sinceMs: 1_000 });
+      await reportInstance({ lastEnd: late, restarts: 1, sinceMs: 1_000 });
+      expect(serviceStatuses(node)[0]?.row.condition).toBe('failing');
+      await reportInstance({ lastEnd: late, restarts: 2, sinceMs: 1_000 });
       await failed;
     });
 
@@ -1040,10 +1040,10 @@ services:
       const said: string[] = [];
       const waiting = wait({ onProgress: (text) => said.push(text) });
       for (let round = 0; round < 3; round++) {
-        await say({ state: 'created', sinceMs: 0 });
+        await reportInstance({ state: 'created', sinceMs: 0 });
         node.setHostFact('h1', { isBusy: true });
       }
-      await say({});
+      await reportInstance({});
       await waiting;
       expect(said).toContain('waiting for crash (0/1 healthy)');
       expect(said.join()).not.toContain('healthy), host h1');
@@ -1053,8 +1053,8 @@ services:
     test('succeeds when a process that started on its fourth attempt stays up for the watch period', async () => {
       const waiting = wait();
       const end = { ...lastEnd, runsMs: [10_000, 10_000, 10_000] };
-      await say({ lastEnd: end, restarts: 3, sinceMs: 55_000 });
-      expect(serviceStandings(node)[0]?.row.condition).toBe('failing');
+      await reportInstance({ lastEnd: end, restarts: 3, sinceMs: 55_000 });
+      expect(serviceStatuses(node)[0]?.row.condition).toBe('failing');
       await waiting;
     });
 
@@ -1063,10 +1063,10 @@ services:
       const waiting = apply(job, { wait: true, timeoutMs: 10_000, watchMs: 60_000 });
       const well = { atMs: 60_950, exitCode: 0, text: 'exit code 0' };
       // The engine sends the exit event before it lists the container as exited.
-      await say({ lastEnd: well, restarts: 1, sinceMs: 60_900 });
-      const states = () => serviceStandings(node).map(({ row }) => row.condition);
+      await reportInstance({ lastEnd: well, restarts: 1, sinceMs: 60_900 });
+      const states = () => serviceStatuses(node).map(({ row }) => row.condition);
       expect(states()).toEqual(['running']);
-      await say({ state: 'exited', lastEnd: well, restarts: 1, sinceMs: 60_950 });
+      await reportInstance({ state: 'exited', lastEnd: well, restarts: 1, sinceMs: 60_950 });
       expect(states()).toEqual(['done']);
       await waiting;
     });
@@ -1075,10 +1075,10 @@ services:
       const waiting = wait();
       let isDone = false;
       const settled = waiting.then(() => (isDone = true));
-      await say({ sinceMs: 60_500 });
+      await reportInstance({ sinceMs: 60_500 });
       await new Promise((resolve) => setImmediate(resolve));
       expect(isDone).toBe(false);
-      await say({ sinceMs: 60_500 }, 61_600);
+      await reportInstance({ sinceMs: 60_500 }, 61_600);
       await settled;
     });
 
@@ -1097,14 +1097,14 @@ services:
       const waiting = apply(only, { wait: true, timeoutMs: 100_000 }, options);
       const failed = expect(waiting).rejects.toThrow('image x is not to be had: no such host');
       const reason = 'IMAGE_UNAVAILABLE: image x is not to be had: no such host';
-      await say({ state: 'failed', containerId: '', reason });
+      await reportInstance({ state: 'failed', containerId: '', reason });
       // The retry period starts at the first poll, so wait for that poll before advancing the clock.
       await eventually(() => said.some((text) => text.startsWith('waiting for crash')), {
         withinMs: 5_000,
       });
       times.nowMs = 5_000;
-      await say({ state: 'pulling', containerId: '' });
-      await say({ state: 'failed', containerId: '', reason });
+      await reportInstance({ state: 'pulling', containerId: '' });
+      await reportInstance({ state: 'failed', containerId: '', reason });
       times.nowMs = 9_000;
       await failed;
     });

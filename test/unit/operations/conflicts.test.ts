@@ -26,7 +26,7 @@ beforeEach(async () => {
 /**
  * Adds a conflict on `min` or `max`. `sides` maps each edit's hash to the value it wrote, with the active value first.
  */
-function differ(end: 'min' | 'max', sides: Readonly<Record<string, number>>): void {
+function addConflict(end: 'min' | 'max', sides: Readonly<Record<string, number>>): void {
   node.conflictList.push({
     id: (end === 'min' ? 'a' : 'b').repeat(12),
     doc: 'env/prod',
@@ -52,8 +52,8 @@ test.each(['aaaa', 'bbbb'])(
   async (id) => {
     await run('service/scale', { service: 'site', count: 3 });
     // A different edit may win in each of the two fields.
-    differ('max', { left: 1, right: 3 });
-    differ('min', { right: 3, left: 1 });
+    addConflict('max', { left: 1, right: 3 });
+    addConflict('min', { right: 3, left: 1 });
     expect(await shown()).toEqual([['a'.repeat(12), '/count/perRole', 3, 1]]);
     await run('conflicts/pick', { id, choice: 2 });
     expect(count()).toEqual({ min: 1, max: 1 });
@@ -62,8 +62,8 @@ test.each(['aaaa', 'bbbb'])(
 );
 
 test('shows ranges in the same format as the command line accepts', async () => {
-  differ('min', { left: 1, right: 2 });
-  differ('max', { left: 4, right: 2 });
+  addConflict('min', { left: 1, right: 2 });
+  addConflict('max', { left: 4, right: 2 });
   expect(await shown()).toEqual([['a'.repeat(12), '/count/perRole', '1-4', 2]]);
   await run('conflicts/pick', { id: 'aaaa', choice: '1-4' });
   expect(count()).toEqual({ min: 1, max: 4 });
@@ -71,7 +71,7 @@ test('shows ranges in the same format as the command line accepts', async () => 
 
 test('adjusts the other bound of a range if the picked value would cross it', async () => {
   await run('service/scale', { service: 'site', count: '3-4' });
-  differ('max', { left: 4, right: 1 });
+  addConflict('max', { left: 4, right: 1 });
   await run('conflicts/pick', { id: 'bbbb', choice: 2 });
   expect(count()).toEqual({ min: 1, max: 1 });
 });

@@ -61,7 +61,7 @@ const slotOnH2 = (): string => {
 };
 
 /** Returns the drain settings of h2 from the configuration document. */
-const terms = () => node.envView().hosts.get(node.host('h2').id);
+const drainSettings = () => node.envView().hosts.get(node.host('h2').id);
 const remarks = (nowMs = 0) => {
   node.host('h2').isDrained = true;
   return statusOf(node, nowMs).drains;
@@ -130,15 +130,15 @@ describe('draining a host', () => {
     const { left } = await drain({ follow: true });
     expect(left).toEqual([{ instance, stays: true, reason: 'waits for Sun 02:00 UTC (--now)' }]);
     await drain({ now: true });
-    expect(terms()?.drain?.isNow).toBe(true);
+    expect(drainSettings()?.drain?.isNow).toBe(true);
     await run('host/undrain', { host: 'h2' });
-    expect(terms()).toBeUndefined();
+    expect(drainSettings()).toBeUndefined();
   });
 
   test('until its next boot is rejected if the host is dead, because the reboot could not be detected', async () => {
     node.setHostFact('h2', { bootId: 'boot-1' });
     await drain({ untilBoot: true });
-    expect(terms()).toMatchObject({ isDrained: true, drain: { boot: 'boot-1' } });
+    expect(drainSettings()).toMatchObject({ isDrained: true, drain: { boot: 'boot-1' } });
     node.host('h2').liveness = 'dead';
     await expect(drain({ untilBoot: true })).rejects.toMatchObject({ code: 'CONFLICT' });
   });
@@ -146,13 +146,13 @@ describe('draining a host', () => {
 
 test('status mentions a host that has been drained for more than a day', async () => {
   await drain();
-  const sinceMs = terms()?.drain?.sinceMs ?? Number.NaN;
+  const sinceMs = drainSettings()?.drain?.sinceMs ?? Number.NaN;
   expect(remarks(sinceMs + dayMs - 1)).toBeUndefined();
   const [line] = remarks(sinceMs + 3 * dayMs) ?? [];
   expect(line).toContain('host h2 has been drained for 3 days: `trellis host undrain h2`');
   // Draining the host again does not reset the start time.
   await drain();
-  expect(terms()?.drain?.sinceMs).toBe(sinceMs);
+  expect(drainSettings()?.drain?.sinceMs).toBe(sinceMs);
 });
 
 test('status reports an unplanned instance, unless it is draining', async () => {

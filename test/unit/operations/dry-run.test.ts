@@ -7,7 +7,7 @@ import type { ApplyAnswer } from '../../../daemon/operations/desired/desired-ans
 import type { EditAnswer } from '../../../daemon/operations/edit-answers.ts';
 import type { ProjectRow } from '../../../daemon/operations/projects/project-answers.ts';
 import { propose } from '../../../daemon/operations/planning/planning.ts';
-import { stepLines } from '../../../daemon/operations/planning/step-words.ts';
+import { stepLines } from '../../../daemon/operations/planning/format-steps.ts';
 import { FakeNode, runOperation } from './fake-node.ts';
 import type { RunOptions } from './fake-node.ts';
 
@@ -37,7 +37,7 @@ function run(name: string, params: object, options: RunOptions = {}): Promise<Ed
 const heads = () => JSON.stringify([node.doc.heads(), node.committed?.pointerHash]);
 
 /** Runs an operation as a dry run, asserts that nothing changed, and returns the lines of its plan. */
-async function told(name: string, params: object): Promise<readonly string[]> {
+async function dryRunLines(name: string, params: object): Promise<readonly string[]> {
   const before = heads();
   const answer = await run(name, { ...params, dryRun: true, wait: true });
   expect(heads()).toBe(before);
@@ -51,7 +51,7 @@ services: { wiki: { role: web, image: x, placement: { where: { disk: fast } } } 
   node.host('h2').meta = { disk: 'fast' };
   await run('desired/apply', { text });
   node.host('h2').liveness = 'dead';
-  const lines = await told('host/remove', { host: 'h2' });
+  const lines = await dryRunLines('host/remove', { host: 'h2' });
   expect(lines.at(-1)).toMatch(/; wiki fits on no host, nothing else stands still$/);
 });
 
@@ -109,19 +109,19 @@ describe('a dry run', () => {
     ['host/rename', { host: 'h1', name: 'web-1' }, ['rename host h1 to web-1']],
     ['env/set', { key: 'frozen', value: 'on' }, ['environment prod: frozen on']],
   ])('describes what %s would do with %j', async (name, params, lines) => {
-    expect(await told(name, params)).toEqual(lines);
+    expect(await dryRunLines(name, params)).toEqual(lines);
   });
 
   test('reports an instance that would become unplaceable once, with the reasons', async () => {
     await run('role/rm', { roles: ['web'], hosts: ['h2'] });
     const rm = { roles: ['web'], hosts: ['h1'] };
-    const lines = await told('role/rm', rm);
+    const lines = await dryRunLines('role/rm', rm);
     expect(lines.slice(-2)).toEqual([
       'mail-0 fits on no host; h1: has no role web; h2: has no role web; h3: has no role web',
       '2 instances are removed; mail and site stop, nothing else does',
     ]);
     await run('role/rm', rm);
-    expect(await told('role/create', { role: 'db' })).toEqual(['create role db']);
+    expect(await dryRunLines('role/create', { role: 'db' })).toEqual(['create role db']);
   });
 
   test('shows the effect of picking a value in a conflict', async () => {
@@ -134,7 +134,7 @@ describe('a dry run', () => {
       pointer: '/image',
       values: ['mail:1', 'mail:2'].map((image) => ({ ...value, value: image })),
     });
-    expect(await told('conflicts/pick', { id: 'abcdef', choice: 2 })).toEqual([
+    expect(await dryRunLines('conflicts/pick', { id: 'abcdef', choice: 2 })).toEqual([
       'pick "mail:2" for service mail /image',
       'make anew mail-0 on h1: changed: image',
       '1 instance is made anew; nothing stands still',

@@ -8,7 +8,7 @@ import { hostOperations } from '../../../daemon/operations/hosts/host.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import { statusOf } from '../../../daemon/operations/overview/status.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
-import { chosenOf, FakeLeases } from './fake-leases.ts';
+import { createChosenConfig, FakeLeases } from './fake-leases.ts';
 import { FakeNode, runOperation } from './fake-node.ts';
 import type { RunOptions } from './fake-node.ts';
 
@@ -114,11 +114,11 @@ describe('env set voters', () => {
   });
 
   test('--wait returns when the requested voters are active', async () => {
-    leases.chosen = chosenOf(ids('h1'));
+    leases.chosen = createChosenConfig(ids('h1'));
     const said: string[] = [];
     const onProgress = (text: string) => {
       said.push(text);
-      leases.chosen = chosenOf(ids('h1', 'h2', 'h3'), 4);
+      leases.chosen = createChosenConfig(ids('h1', 'h2', 'h3'), 4);
     };
     const given = { key: 'voters', value: 'h1,h2,h3', wait: true, timeoutMs: 5_000 };
     await run('env/set', given, { onProgress });
@@ -169,7 +169,7 @@ describe('env set with other keys', () => {
 
 describe('env show', () => {
   test('shows the voters, their reachability, the failures they tolerate, and the voter chain', async () => {
-    leases.chosen = chosenOf(ids('h1', 'h2', 'h3'), 9, 1);
+    leases.chosen = createChosenConfig(ids('h1', 'h2', 'h3'), 9, 1);
     leases.setFact('h2', { held: [{ name: 'planner/prod', epoch: 12, state: 'active' }] });
     const shown = await run<EnvDetails>('env/show');
     expect(shown).toMatchObject({
@@ -181,11 +181,11 @@ describe('env show', () => {
       quorum: { n: 9, generation: 1, needed: 2, survives: 1, hasQuorum: true, note: '' },
       choices: [],
     });
-    leases.deaf.add(node.host('h3').id);
+    leases.unreachableVoters.add(node.host('h3').id);
     const { quorum } = await run<EnvDetails>('env/show');
     expect(quorum).toMatchObject({ survives: 0, hasQuorum: true });
     expect(quorum.ifOneMoreGoes).toContain('if one of h1, h2 goes too');
-    leases.deaf.add(node.host('h2').id);
+    leases.unreachableVoters.add(node.host('h2').id);
     expect((await run<EnvDetails>('env/show')).quorum).toMatchObject({
       survives: -1,
       hasQuorum: false,
@@ -211,7 +211,7 @@ describe('env show', () => {
 
   test('lists the voter options and their risks for a two-host environment', async () => {
     node.host('h3').liveness = 'left';
-    leases.chosen = chosenOf(ids('h1'));
+    leases.chosen = createChosenConfig(ids('h1'));
     const { choices, quorum } = await run<EnvDetails>('env/show');
     expect(choices.length).toBe(3);
     expect(choices.join('\n')).toMatch(/keep h1[^]*pair[^]*witness/);
@@ -226,7 +226,7 @@ describe('env force-voters', () => {
   beforeEach(() => {
     for (const name of ['h2', 'h3']) {
       node.host(name).liveness = 'dead';
-      leases.deaf.add(node.host(name).id);
+      leases.unreachableVoters.add(node.host(name).id);
     }
   });
 
@@ -248,7 +248,7 @@ describe('env force-voters', () => {
   test('counts voters that lost their state as unreachable, so that none has to be declared dead', async () => {
     for (const name of ['h2', 'h3']) {
       node.host(name).liveness = 'alive';
-      leases.deaf.delete(node.host(name).id);
+      leases.unreachableVoters.delete(node.host(name).id);
     }
     const given = { voters: ['h1,h2,h3'], confirm: 'prod' };
     await expect(force(given)).rejects.toThrow(/a majority answers/);
@@ -270,7 +270,7 @@ describe('env force-voters', () => {
     ).rejects.toMatchObject({
       code: 'VOTERS_REFUSED',
     });
-    leases.deaf.clear();
+    leases.unreachableVoters.clear();
     await expect(force({ voters: ['h1', 'h2'], dead: ['h3'], confirm })).rejects.toMatchObject({
       code: 'VOTERS_REFUSED',
     });
@@ -300,10 +300,10 @@ describe('the only voter', () => {
 
   /** One of three hosts was removed. Of the remaining two, the remote host h3 is the only voter, and it is dead. */
   beforeEach(() => {
-    leases.chosen = chosenOf(ids('h3'));
+    leases.chosen = createChosenConfig(ids('h3'));
     for (const name of node.hostList.map((host) => host.name))
       leases.setFact(name, { chosen: leases.chosen });
-    leases.deaf.add(node.host('h3').id);
+    leases.unreachableVoters.add(node.host('h3').id);
     node.host('h3').liveness = 'dead';
     node.hostList.splice(1, 1);
   });
@@ -325,14 +325,14 @@ describe('the only voter', () => {
     expect(plan?.[1]).toBe(
       `no majority of voters is left: nothing exclusive starts until \`${remedy}\``,
     );
-    leases.chosen = chosenOf(ids('h1'), 3, 1);
+    leases.chosen = createChosenConfig(ids('h1'), 3, 1);
     const { plan: after } = await run<EditAnswer>('host/remove', { host: 'h3', dryRun: true });
     expect(after?.[0]).toContain('remove host h3');
   });
 
   test('that is alive must hand over its vote before it is removed', async () => {
     node.host('h3').liveness = 'alive';
-    leases.deaf.clear();
+    leases.unreachableVoters.clear();
     const removal = run('host/remove', { host: 'h3', force: true });
     await expect(removal).rejects.toThrow('`trellis leave`');
   });
@@ -366,7 +366,7 @@ describe('the only voter', () => {
 
   test('that was removed counts as lost, even if it was reachable a moment ago', async () => {
     const id = removeVoter();
-    leases.deaf.clear();
+    leases.unreachableVoters.clear();
     const { remedy: told } = await run<EnvDetails>('env/show');
     expect(told).toBe(remedy);
     await run('env/force-voters', { voters: ['h1'], confirm: 'prod' });
@@ -505,15 +505,15 @@ describe('doctor', () => {
   test('explains the voter options to a two-host environment that has not chosen one', async () => {
     expect(await check('voters')).toMatchObject({ result: 'ok' });
     node.host('h3').liveness = 'left';
-    leases.chosen = chosenOf(ids('h1'));
+    leases.chosen = createChosenConfig(ids('h1'));
     const row = await check('voters');
     expect(row?.result).toBe('warn');
     expect(row?.todo).toContain('whichever holds goes on');
     await set('voters', 'pair');
-    leases.chosen = chosenOf(ids('h1', 'h2'));
+    leases.chosen = createChosenConfig(ids('h1', 'h2'));
     expect((await check('voters'))?.todo).not.toContain('whichever');
-    leases.chosen = chosenOf(ids('h1', 'h2', 'h3'));
-    for (const id of ids('h2', 'h3')) leases.deaf.add(id);
+    leases.chosen = createChosenConfig(ids('h1', 'h2', 'h3'));
+    for (const id of ids('h2', 'h3')) leases.unreachableVoters.add(id);
     expect(await check('voters')).toMatchObject({ result: 'fail' });
   });
 

@@ -29,7 +29,7 @@ export class FakeLeases implements LeaseApi {
   silentMs = 0;
   chosen: ChosenConfig | null;
   /** Voters that are unreachable. */
-  readonly deaf = new Set<HostId>();
+  readonly unreachableVoters = new Set<HostId>();
   /** Produces the guard's reply to each command. By default, every command succeeds. */
   answer: (command: GuardCommand) => GuardReply = () => ({ isOk: true });
   readonly #node: FakeNode;
@@ -38,7 +38,7 @@ export class FakeLeases implements LeaseApi {
   /** `voters` lists the host names of the voters. */
   constructor(node: FakeNode, voters: readonly string[]) {
     this.#node = node;
-    this.chosen = chosenOf(voters.map((name) => node.host(name).id));
+    this.chosen = createChosenConfig(voters.map((name) => node.host(name).id));
     for (const { name } of node.hostList) this.setFact(name, {});
   }
 
@@ -95,9 +95,9 @@ export class FakeLeases implements LeaseApi {
     if (!this.isConnected) return null;
     const voters = (this.chosen?.config.voters ?? []).map((host) => ({
       host,
-      isReachable: !this.deaf.has(host),
+      isReachable: !this.unreachableVoters.has(host),
       isSilent: false,
-      lastHeardMs: this.deaf.has(host) ? 9_000 : 40,
+      lastHeardMs: this.unreachableVoters.has(host) ? 9_000 : 40,
     }));
     const answering = voters.filter(({ isReachable }) => isReachable).length;
     return {
@@ -151,7 +151,7 @@ export class FakeLeases implements LeaseApi {
   }
 }
 
-export function chosenOf(voters: readonly HostId[], n = 2, generation = 0): ChosenConfig {
+export function createChosenConfig(voters: readonly HostId[], n = 2, generation = 0): ChosenConfig {
   return {
     config: {
       env: 'prod',

@@ -24,16 +24,16 @@ import type {
   EventEntry,
   Exclusion,
   FactEntry,
-  FormerHost,
-  AccessTrouble,
+  RemovedHost,
+  AccessProblem,
   ChangeBy,
   NodeApi,
-  Past,
+  EditHistoryReader,
   PastEdit,
-  Supposed,
+  HypotheticalCluster,
 } from '../../../daemon/node-api.ts';
 import type { Clock } from '../../../daemon/ports.ts';
-import { changesAfter } from '../../../daemon/plan/changes.ts';
+import { rolloutsAfter } from '../../../daemon/plan/rollout-records.ts';
 import { decidedInputs } from '../../../daemon/plan/inputs.ts';
 import type { Grant, Holder } from '../../../daemon/plan/leases.ts';
 import { storageFilesOf } from '../../../daemon/exclusive/storage-facts.ts';
@@ -44,7 +44,7 @@ import type {
   StreamIo,
 } from '../../../daemon/operations/operation.ts';
 
-import { assertDescribed, assertMessageDescribed } from '../api/described.ts';
+import { assertDescribed, assertMessageDescribed } from '../api/openapi-assertions.ts';
 
 export const session: EditSession = {
   id: '5e'.repeat(16) as SessionId,
@@ -61,15 +61,15 @@ export class FakeNode implements NodeApi {
   readonly self: { readonly node: NodeId; readonly host: HostId };
   readonly doc = new TrellisDocument(null);
   readonly hostList: Mutable<HostView>[];
-  readonly formerList: FormerHost[] = [];
+  readonly formerList: RemovedHost[] = [];
   readonly factList = new Map<string, FactEntry>();
   readonly eventList: EventEntry[] = [];
   readonly conflictList: ConflictEntry[] = [];
   excluded: Exclusion | null = null;
-  knocking: readonly string[] = [];
+  returnedHosts: readonly string[] = [];
   readonly historyList: PastEdit[] = [];
   /** Lists past edits without their contents, because the fake node stores no signed changes. */
-  readonly past: Past = {
+  readonly past: EditHistoryReader = {
     edits: () => this.historyList,
     edit: (hash) => this.historyList.find((edit) => edit.hash === hash) ?? null,
     operatorOf: () => session.operator,
@@ -90,7 +90,7 @@ export class FakeNode implements NodeApi {
   readonly #listeners = new Set<() => void>();
 
   constructor(names: readonly string[]) {
-    this.hostList = names.map((name, i) => hostOf(name, i));
+    this.hostList = names.map((name, i) => createHostView(name, i));
     const [first] = this.hostList;
     if (first === undefined) throw new Error('a fake node needs a host');
     this.self = { node: first.node, host: first.id };
@@ -99,7 +99,7 @@ export class FakeNode implements NodeApi {
     this.doc.edit(session.id, 'level', [levelPut(knownLevel)]);
   }
 
-  accessTroubles(): readonly AccessTrouble[] {
+  accessProblems(): readonly AccessProblem[] {
     return [];
   }
 
@@ -197,7 +197,7 @@ export class FakeNode implements NodeApi {
   }
 
   returned(): readonly string[] {
-    return this.knocking;
+    return this.returnedHosts;
   }
 
   envView(): EnvView {
@@ -222,7 +222,7 @@ export class FakeNode implements NodeApi {
     });
   }
 
-  formerHosts(): readonly FormerHost[] {
+  formerHosts(): readonly RemovedHost[] {
     return this.formerList;
   }
 
@@ -306,11 +306,13 @@ export class FakeNode implements NodeApi {
     return this.conflictList;
   }
 
-  planInputs({ view, without }: Supposed = { view: this.envView(), without: null }): PlanInputs {
+  planInputs(
+    { view, without }: HypotheticalCluster = { view: this.envView(), without: null },
+  ): PlanInputs {
     const hosts = this.hosts(view).filter(({ id }) => id !== without);
     const decided = decidedInputs(view, this.committed?.inputs ?? null);
     const { services, storage, images = [], ...others } = decided;
-    const changes = changesAfter(decided, this.committed?.inputs ?? null, {
+    const changes = rolloutsAfter(decided, this.committed?.inputs ?? null, {
       sha256: (bytes) => systemCrypto.sha256(bytes),
       number: (this.committed?.pointer.seq ?? 0) + 1,
       isServing: () => true,
@@ -430,7 +432,7 @@ export class FakeNode implements NodeApi {
   }
 }
 
-function hostOf(name: string, i: number): Mutable<HostView> {
+function createHostView(name: string, i: number): Mutable<HostView> {
   const digit = (i + 1).toString(16);
   return {
     id: digit.repeat(32) as HostId,
@@ -475,7 +477,7 @@ export async function runOperation(
 ): Promise<unknown> {
   const operation = operations.find(({ group, command }) => `${group}/${command}` === name);
   if (operation === undefined) throw new Error(`no operation ${name}`);
-  const context = contextOf(options);
+  const context = createContext(options);
   const parsed = operation.params.parse(given);
   // Skip the response check, because the test fakes the responses of other hosts.
   if (options.remote !== undefined) return operation.run(context, parsed);
@@ -494,13 +496,13 @@ function describedIo(name: string, io: StreamIo): StreamIo {
 }
 
 /** Default runtime methods that return no image information, for tests that do not depend on it. */
-const silentRuntime: Partial<ContainerRuntime> = {
+const defaultRuntime: Partial<ContainerRuntime> = {
   atRegistry: () => Promise.resolve(null),
   imagePlatform: () => Promise.resolve(null),
   imageHealth: () => Promise.resolve(null),
 };
 
-function contextOf(options: RunOptions): OperationContext {
+function createContext(options: RunOptions): OperationContext {
   const silent = () => undefined;
   return {
     node: options.node ?? null,
@@ -524,7 +526,7 @@ function contextOf(options: RunOptions): OperationContext {
     runtime:
       options.runtime === undefined
         ? null
-        : ({ ...silentRuntime, ...options.runtime } as ContainerRuntime),
+        : ({ ...defaultRuntime, ...options.runtime } as ContainerRuntime),
     blobs: (options.blobs ?? {}) as Blobs,
     leases: options.leases ?? null,
     remote: options.remote ?? (() => Promise.reject(new Error('no other host answers here'))),

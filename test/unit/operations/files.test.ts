@@ -8,17 +8,17 @@ import { runCli } from '../../../daemon/cli/run.ts';
 import { systemCrypto } from '../../../daemon/crypto.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import type { ApplyAnswer } from '../../../daemon/operations/desired/desired-answers.ts';
-import { removeOperations } from '../../../daemon/operations/desired/remove-made.ts';
+import { removeOperations } from '../../../daemon/operations/desired/remove-objects.ts';
 import { exportOperations } from '../../../daemon/operations/desired/export.ts';
 import type { PlanAnswer } from '../../../daemon/operations/edit-answers.ts';
 import { editDocument } from '../../../daemon/operations/edit-document.ts';
 import { filesOperations } from '../../../daemon/operations/files/files.ts';
 import type { Operation } from '../../../daemon/operations/operation.ts';
-import { changesIn } from '../../../daemon/operations/services/change-progress.ts';
+import { activeRollouts } from '../../../daemon/operations/services/rollout-progress.ts';
 import { rollbackOperations } from '../../../daemon/operations/services/rollback.ts';
 import { serviceOperations } from '../../../daemon/operations/services/service.ts';
 import { updateOperations } from '../../../daemon/operations/services/update.ts';
-import { neededBlobs } from '../../../daemon/member/blob-copies.ts';
+import { neededBlobs } from '../../../daemon/member/blob-replicas.ts';
 import { decodePlanInputs } from '../../../crdt/plan-shape.ts';
 import { encode } from '../../../crdt/codec.ts';
 import { renderView } from '../../../daemon/plan/render.ts';
@@ -162,7 +162,7 @@ describe('values', () => {
     const object = node.envView().values.get('shop.currency')!.id;
     node.historyList[0] = { ...node.historyList[0]!, atWallMs: 6_000 };
     node.past.writes = () => [{ object, pointer: '/value', value: 'USD' }];
-    expect(changesIn(node).get('shop')?.since).toBe('1970-01-01T00:00:06.000Z');
+    expect(activeRollouts(node).get('shop')?.since).toBe('1970-01-01T00:00:06.000Z');
   });
 
   test('get shows the source of a value, and unset restores the default', async () => {

@@ -49,7 +49,7 @@ function cluster() {
     host === node.self.host ? Promise.resolve(answer) : Promise.reject(new Error('ss is missing'));
   const run = (name: string, given: object) =>
     runOperation(operations, name, given, { node, remote }) as Promise<EditAnswer>;
-  const said = () =>
+  const portRules = () =>
     node
       .envView()
       .firewall?.ports.map(({ scope, first, from }) => [
@@ -57,7 +57,7 @@ function cluster() {
         first,
         from,
       ]);
-  return { node, run, said };
+  return { node, run, said: portRules };
 }
 
 test('sets policy and hosts together or separately, stores nothing for the defaults, and rejects other values', async () => {
@@ -87,17 +87,17 @@ test('a dry run lists what each host would block and keep open, and which hosts 
 });
 
 test('a rule for all hosts replaces earlier per-host rules, and a rule without effect causes a warning', async () => {
-  const { run, said } = cluster();
+  const { run, said: portRules } = cluster();
   const first = await run('firewall/allow', {
     port: '9100',
     host: 'h2',
     from: ['10.1.2.3/8,fd00::1'],
   });
   expect(first.warnings).toEqual([expect.stringContaining('`trellis env set firewall closed`')]);
-  expect(said()).toEqual([['host h2', 9100, ['10.0.0.0/8', 'fd00::1/128']]]);
+  expect(portRules()).toEqual([['host h2', 9100, ['10.0.0.0/8', 'fd00::1/128']]]);
   await run('env/set', { key: 'firewall', value: 'closed' });
   expect((await run('firewall/strike', { port: '9100/tcp' })).warnings).toEqual([]);
-  expect(said()).toEqual([['all', 9100, false]]);
+  expect(portRules()).toEqual([['all', 9100, false]]);
   expect((await run('firewall/strike', { port: '2222', dryRun: true })).warnings).toEqual([
     'ports of SSH and of Trellis itself are never closed',
   ]);
@@ -115,9 +115,9 @@ test.each([
   [{ port: '80', host: 'h1', role: 'web' }, 'INVALID'],
   [{ port: '80', role: 'nobody' }, 'NOT_FOUND'],
 ])('rejects allow %j', async (given, code) => {
-  const { run, said } = cluster();
+  const { run, said: portRules } = cluster();
   await expect(run('firewall/allow', given)).rejects.toMatchObject({ code });
-  expect(said()).toBeUndefined();
+  expect(portRules()).toBeUndefined();
 });
 
 test('firewall show lists each port with its allowed sources, its origin and its counters', () => {

@@ -15,7 +15,7 @@ import type {
 } from '../../../daemon/operations/history/history-answers.ts';
 import type { EditAnswer } from '../../../daemon/operations/edit-answers.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
-import { breathe } from '../../../daemon/operations/turns.ts';
+import { yieldToEventLoop } from '../../../daemon/operations/yielding.ts';
 import { conflictsOperations } from '../../../daemon/operations/history/conflicts.ts';
 import { envOperations } from '../../../daemon/operations/environments/env.ts';
 import { historyOperations } from '../../../daemon/operations/history/history.ts';
@@ -60,7 +60,7 @@ async function run<T = EditAnswer & { hash: string }>(
     if (outcome.error !== undefined) throw outcome.error as Error;
     if (outcome.value !== undefined) return outcome.value as T;
     world.run({ forMs: 5 });
-    await breathe();
+    await yieldToEventLoop();
   }
   throw new Error(`${name} does not answer`);
 }

@@ -11,7 +11,7 @@ import type { Operation } from '../../../daemon/operations/operation.ts';
 import { psOperations } from '../../../daemon/operations/services/ps.ts';
 import { roleOperations } from '../../../daemon/operations/hosts/role.ts';
 import { serviceOperations } from '../../../daemon/operations/services/service.ts';
-import { serviceTroubles } from '../../../daemon/operations/services/service-troubles.ts';
+import { serviceProblems } from '../../../daemon/operations/services/service-problems.ts';
 import { statusOf } from '../../../daemon/operations/overview/status.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { planLines } from '../../../daemon/cli/view-parts.ts';
@@ -476,12 +476,12 @@ storage: { shop: { role: web, driver: sync, exclusive: true, path: /srv/shop } }
       'service db: 0 of 1 instances run (db starts together with web, which cannot start)',
       `service web: 0 of 1 instances run (${cause})`,
     ]);
-    expect(serviceTroubles(node, null)).toMatchObject([{ service: 'web', text: cause }]);
-    expect(serviceTroubles(node, null)[0]?.todo).toContain('trellis image push nginx:alpin`');
+    expect(serviceProblems(node, null)).toMatchObject([{ service: 'web', text: cause }]);
+    expect(serviceProblems(node, null)[0]?.todo).toContain('trellis image push nginx:alpin`');
     // The advice is the same while the container of the previous image keeps running.
     for (const name of ['h1', 'h2', 'h3'])
       node.setInstances(name, [db, { ...web, image: 'nginx:1', state: 'failed', reason }]);
-    expect(serviceTroubles(node, null)[0]?.todo).toContain('trellis image push nginx:alpin`');
+    expect(serviceProblems(node, null)[0]?.todo).toContain('trellis image push nginx:alpin`');
     // No cause is shown while one host is still pulling the image, because that pull may succeed.
     node.setInstances('h2', [db, { ...web, state: 'pulling' }]);
     expect(told()[1]).toBe('service web: 0 of 1 instances run');

@@ -18,22 +18,22 @@ import { FakeNode, runOperation } from './fake-node.ts';
 
 let cluster: TestCluster;
 let node: FakeNode;
-let told: string[];
+let progressLines: string[];
 
 beforeEach(async () => {
   cluster = await newCluster();
   node = new FakeNode(['h1', 'h2']);
-  told = [];
+  progressLines = [];
 });
 
 function watch(id: string, timeoutMs = 60_000): Promise<InviteWatchAnswer> {
   const lifecycle = { cluster: () => ({ node, roster: cluster.roster }) } as unknown as Lifecycle;
   const operations = inviteOperations({ lifecycle, renderInvitation: async () => '' });
-  const options = { node, onProgress: (text: string) => told.push(text) };
+  const options = { node, onProgress: (text: string) => progressLines.push(text) };
   return runOperation(operations, 'invite/watch', { id, timeoutMs }, options) as never;
 }
 
-function saw(invite: string, attempt: object): void {
+function reportAttempt(invite: string, attempt: object): void {
   const seen = { invite, address: '10.0.0.7', name: 'web-1', node: null, reason: null, todo: null };
   const attempts = [{ ...seen, atMs: Date.now(), ...attempt }];
   node.setFact(progressTopic, 'h2', { v: 1, attempts });
@@ -42,10 +42,10 @@ function saw(invite: string, attempt: object): void {
 test('invite watch reports each step once, continues after a rejected attempt, and returns when the host is ready', async () => {
   const made = cluster.invite();
   const watching = watch(made.id.slice(0, 6));
-  saw(made.id, { step: 'refused', reason: 'port 7440: in use', todo: 'free it' });
-  await eventually(() => told.length === 1, { withinMs: 5_000 });
-  saw(made.id, { step: 'checked' });
-  await eventually(() => told.length === 2, { withinMs: 5_000 });
+  reportAttempt(made.id, { step: 'refused', reason: 'port 7440: in use', todo: 'free it' });
+  await eventually(() => progressLines.length === 1, { withinMs: 5_000 });
+  reportAttempt(made.id, { step: 'checked' });
+  await eventually(() => progressLines.length === 2, { withinMs: 5_000 });
   const host = newHost();
   const world = await startWorld(cluster);
   await join({
@@ -61,7 +61,7 @@ test('invite watch reports each step once, continues after a rejected attempt, a
   });
   await world.stop();
   node.changed();
-  await eventually(() => told.length === 3, { withinMs: 5_000 });
+  await eventually(() => progressLines.length === 3, { withinMs: 5_000 });
   const owner = hex(host.keys.publicKey) as NodeId;
   const value = { advertise: '10.0.0.7', isReady: true };
   node.factList.set(`host ${owner}`, { owner, topic: 'host', value, ageMs: 0 });
@@ -70,7 +70,7 @@ test('invite watch reports each step once, continues after a rejected attempt, a
     id: made.id,
     progress: [{ host: 'web-1', step: 'ready' }, { step: 'checked' }],
   });
-  expect(told).toEqual([
+  expect(progressLines).toEqual([
     'web-1 (10.0.0.7) did not get in: port 7440: in use; free it',
     'web-1 (10.0.0.7) has a good code and is being installed',
     'web-1 is a member and gets ready',

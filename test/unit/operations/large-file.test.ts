@@ -8,7 +8,7 @@ import type {
   DiffAnswer,
 } from '../../../daemon/operations/desired/desired-answers.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
-import { piecesOf, putsPerPiece } from '../../../daemon/operations/edit-pieces.ts';
+import { splitIntoParts, putsPerPiece } from '../../../daemon/operations/edit-pieces.ts';
 import { FakeNode, runOperation } from './fake-node.ts';
 
 const node = new FakeNode(['h1', 'h2', 'h3']);
@@ -76,7 +76,7 @@ test('splitting an edit preserves the order of writes, and never separates an ob
         })),
         { object: 'names', pointer: `/service/${n}`, value: `o${n}` },
       ]);
-      const pieces = piecesOf(puts, size);
+      const pieces = splitIntoParts(puts, size);
       expect(pieces.flat()).toEqual(puts);
       for (const piece of pieces) {
         expect(piece.length).toBeLessThan(size + 10);

@@ -600,7 +600,7 @@ describe('status', () => {
     expect(status().differences.join('\n')).toContain('exclusive service db has no holder');
     holdDb();
     expect(status().differences.join('\n')).not.toContain('has no holder');
-    leases.deaf.add(node.host('h2').id).add(node.host('h3').id);
+    leases.unreachableVoters.add(node.host('h2').id).add(node.host('h3').id);
     expect(status().differences.join('\n')).toContain('no majority of 3 voters answers');
   });
 
@@ -609,9 +609,9 @@ describe('status', () => {
     expect(row()).toMatchObject({ service: 'db', survives: -1, limit: 'nobody holds it' });
     holdDb();
     expect(row()).toMatchObject({ survives: 1, limit: '2 of 3 voters must answer' });
-    leases.deaf.add(node.host('h2').id);
+    leases.unreachableVoters.add(node.host('h2').id);
     expect(row()).toMatchObject({ survives: 0 });
-    leases.deaf.clear();
+    leases.unreachableVoters.clear();
     node.host('h3').liveness = 'dead';
     leases.setFact('h2', { gateFault: 'no freezer' });
     expect(row()).toMatchObject({ survives: 0 });

@@ -20,9 +20,9 @@ import { loginsOperations } from '../../../daemon/operations/operators/logins.ts
 import type { Caller, OperationContext } from '../../../daemon/operations/operation.ts';
 import { randomHostId } from '../../../daemon/trust/identity.ts';
 import { Logins } from '../../../daemon/trust/login.ts';
-import { makeOperatorCode } from '../../../daemon/trust/operator-codes.ts';
+import { createOperatorCode } from '../../../daemon/trust/operator-codes.ts';
 import type { RosterAccess } from '../../../daemon/trust/roster-access.ts';
-import { assertDescribed } from '../api/described.ts';
+import { assertDescribed } from '../api/openapi-assertions.ts';
 import { newCluster, passphrase, rosterOf } from '../trust/cluster.ts';
 
 const annas = 'copper-lantern-7-willow-tide';
@@ -48,7 +48,7 @@ beforeEach(async () => {
   const { clusterId } = founding;
   h1 = hostOn(roster, { clusterId, id: host.hostId, name: 'h1' });
   const ada = await h1.logins.login({ operator: 'ada', passphrase, isKept: true });
-  const { code, record } = makeOperatorCode({
+  const { code, record } = createOperatorCode({
     clusterId,
     name: 'anna',
     rights: [{ right: 'viewer' }],

@@ -19,12 +19,12 @@ import type {
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { operatorOperations } from '../../../daemon/operations/operators/operator.ts';
 import { operatorsOperations } from '../../../daemon/operations/operators/operators.ts';
-import { endOf } from '../../../daemon/trust/ends.ts';
-import { makeOperatorCode } from '../../../daemon/trust/operator-codes.ts';
-import { looseEnds } from '../../../daemon/trust/loose-ends.ts';
+import { createRevocation } from '../../../daemon/trust/revocations.ts';
+import { createOperatorCode } from '../../../daemon/trust/operator-codes.ts';
+import { pendingRevocations } from '../../../daemon/trust/pending-revocations.ts';
 import { Logins } from '../../../daemon/trust/login.ts';
 import type { Login } from '../../../daemon/trust/login-files.ts';
-import { assertDescribed } from '../api/described.ts';
+import { assertDescribed } from '../api/openapi-assertions.ts';
 import { newCluster, passphrase } from '../trust/cluster.ts';
 import type { TestCluster } from '../trust/cluster.ts';
 
@@ -158,7 +158,7 @@ describe('an operator name', () => {
   test('that is duplicated after a partition is removed with both keys and all codes', async () => {
     await addBen();
     const ada = logins.current('ada') as EditSession;
-    for (const _ of [1, 2]) await enterApart(codeFor('ben', ada));
+    for (const _ of [1, 2]) await enterInPartition(codeFor('ben', ada));
     codeFor('ben', ada);
     expect(names()).toEqual(['ada', 'ben', 'ben']);
     await expect(call('grant', { name: 'ben' }, ada)).rejects.toMatchObject({ code: 'CONFLICT' });
@@ -291,7 +291,7 @@ test('the owner of the recovery key decides who stays when two operators have re
   await call('enter', { code, passphrase: bens });
   const both = [await ada(), logins.current('ben') as EditSession];
   const removals = both.map((by, index) =>
-    endOf(
+    createRevocation(
       cluster.roster,
       { subject: 'operator', id: keyOf(both[1 - index] as EditSession) },
       { by: by.id, reason: 'gone', sign: (bytes) => logins.sessions.sign(by.id, bytes) },
@@ -363,7 +363,7 @@ function keyOf(session: EditSession): string {
 
 /** Creates an operator code as another host would, without checking for existing codes for that name. */
 function codeFor(name: string, session: EditSession): string {
-  const made = makeOperatorCode({
+  const made = createOperatorCode({
     clusterId: cluster.founding.clusterId,
     name,
     rights: [{ right: 'operator' }],
@@ -376,7 +376,7 @@ function codeFor(name: string, session: EditSession): string {
 }
 
 /** Redeems a code on a host that does not know about any other operator with that name. */
-async function enterApart(code: string): Promise<void> {
+async function enterInPartition(code: string): Promise<void> {
   const { roster, founding, host } = cluster;
   const apart = new Logins({
     runDir: mkdtempSync(join(tmpdir(), 'trellis-apart-')),
@@ -390,7 +390,7 @@ async function enterApart(code: string): Promise<void> {
 }
 
 function ends(session: EditSession) {
-  return looseEnds(cluster.roster, {
+  return pendingRevocations(cluster.roster, {
     session: session.id,
     sign: (bytes) => logins.sessions.sign(session.id, bytes),
     nowWallMs: nowMs,

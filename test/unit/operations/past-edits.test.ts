@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import type { Hash } from '../../../crdt/ids.ts';
 import type { PastEdit } from '../../../daemon/node-api.ts';
-import { piecesWith } from '../../../daemon/operations/history/past-edits.ts';
+import { allPartsOf } from '../../../daemon/operations/history/past-edits.ts';
 import { FakeNode, session } from './fake-node.ts';
 
 test('groups the parts of a split edit, even if the session made other edits between them', () => {
@@ -25,6 +25,6 @@ test('groups the parts of a split edit, even if the session made other edits bet
     atWallMs: 0,
   }));
   node.historyList.push(...edits.toReversed());
-  const together = edits.map((edit) => piecesWith(node, edit).map(({ hash }) => hash));
+  const together = edits.map((edit) => allPartsOf(node, edit).map(({ hash }) => hash));
   expect(together).toEqual([['0'], ['1', '4'], ['2'], ['3'], ['1', '4'], ['5', '6'], ['5', '6']]);
 });

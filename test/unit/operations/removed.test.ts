@@ -36,7 +36,7 @@ const all = [
 const run = (name: string, given: object = {}): Promise<unknown> =>
   runOperation(all, name, given, { node });
 
-const putOut = (): void => {
+const removeLocalHost = (): void => {
   node.excluded = { how: 'removed', reason: 'removed by ada while alive' };
   node.hostList.shift();
   for (const host of node.hostList) host.liveness = 'dead';
@@ -59,14 +59,14 @@ test.each([
   ['operator/enter', { code: 'c' }],
   ['cluster/join', { peers: ['10.0.0.2'], caPem: 'pem', code: 'c' }],
 ])('%s reports that the host was removed, and suggests `trellis leave`', async (name, given) => {
-  putOut();
+  removeLocalHost();
   const asked = run(name, given);
   await expect(asked).rejects.toMatchObject({ code: 'HOST_REMOVED' });
   await expect(asked).rejects.toThrow(/removed by ada while alive.*`trellis leave`/);
 });
 
 test('status and info report that the host was removed, and omit the other hosts', async () => {
-  putOut();
+  removeLocalHost();
   const words = expect.stringContaining('no member of cluster shop any more') as string;
   const status = (await run('cluster/status')) as StatusAnswer;
   expect(status).toMatchObject({ ok: false, hosts: [], differences: [words] });
@@ -75,6 +75,6 @@ test('status and info report that the host was removed, and omit the other hosts
 
 test('host wait fails immediately when the local host is removed', async () => {
   const waiting = run('host/wait', { host: 'h9' });
-  putOut();
+  removeLocalHost();
   await expect(waiting).rejects.toMatchObject({ code: 'HOST_REMOVED' });
 });

@@ -35,7 +35,7 @@ const greeting = (value: string): readonly LeafPut[] => [
 ];
 
 /** Applies the edits one second apart, and then reverts all edits that `by` made from second `since` on. */
-async function left(
+async function editAndRevert(
   steps: readonly (readonly [who: 'ann' | 'eve', puts: readonly LeafPut[]])[],
   { by = 'eve', since = 0 }: { by?: 'ann' | 'eve'; since?: number } = {},
 ): Promise<{
@@ -68,7 +68,7 @@ async function left(
 }
 
 test('restores the values from before the given time, and changes nothing when repeated', async () => {
-  const { value, take } = await left(
+  const { value, take } = await editAndRevert(
     [
       ['ann', service(site, 'site')],
       ['eve', greeting('Hello')],
@@ -82,11 +82,11 @@ test('restores the values from before the given time, and changes nothing when r
 });
 
 test('removes the objects that the operator created, unless others have edited them since', async () => {
-  const alone = await left([['eve', service(miner, 'miner')]]);
+  const alone = await editAndRevert([['eve', service(miner, 'miner')]]);
   expect([alone.value(miner, '/kind'), alone.value('names' as ObjectId, '/service/miner')]).toEqual(
     [null, null],
   );
-  const shared = await left([
+  const shared = await editAndRevert([
     ['eve', service(site, 'site')],
     ['ann', greeting('Hello')],
   ]);
@@ -96,7 +96,7 @@ test('removes the objects that the operator created, unless others have edited t
 
 test('does not count a restart by another operator as an edit of the object', async () => {
   const restarted = [{ object: miner, pointer: '/restarts', value: 1 }];
-  const { peer } = await left([
+  const { peer } = await editAndRevert([
     ['eve', service(miner, 'miner')],
     ['ann', restarted],
   ]);
@@ -111,7 +111,7 @@ test("keeps a role that other operators' services need, and its host assignments
     ...roleToPuts(object, name),
     { object: 'settings', pointer: `/hosts/${'ab'.repeat(16)}/roles/${name}`, value: true },
   ];
-  const { value } = await left([
+  const { value } = await editAndRevert([
     ['eve', [...roleNamed(role, 'main'), ...roleNamed(spare, 'spare')]],
     ['ann', service(site, 'site')],
   ]);
@@ -125,8 +125,8 @@ test('restores objects that the operator deleted, unless their name has been reu
     ['ann', service(site, 'site')],
     ['eve', gone(site, 'site')],
   ] as const;
-  expect((await left(steps)).value(site, '/name')).toBe('site');
-  const taken = await left([...steps, ['ann', service(miner, 'site')]]);
+  expect((await editAndRevert(steps)).value(site, '/name')).toBe('site');
+  const taken = await editAndRevert([...steps, ['ann', service(miner, 'site')]]);
   expect(taken.value(site, '/name')).toBe(null);
   expect(taken.value('names' as ObjectId, '/service/site')).toBe(miner);
 });
@@ -140,15 +140,15 @@ test('restores objects that were removed by a command, unless their name has bee
     ['ann', service(site, 'site')],
     ['eve', removed],
   ] as const;
-  expect((await left(steps)).value(site, '/deleted')).toBe(null);
-  const taken = await left([...steps, ['ann', service(miner, 'site')]]);
+  expect((await editAndRevert(steps)).value(site, '/deleted')).toBe(null);
+  const taken = await editAndRevert([...steps, ['ann', service(miner, 'site')]]);
   expect(taken.value(site, '/deleted')).toBe(true);
   expect(taken.value('names' as ObjectId, '/service/site')).toBe(miner);
 });
 
 test("keeps a service that other operators' services depend on, and its own dependencies", async () => {
   const db = 'e'.repeat(16) as ObjectId;
-  const { value } = await left([
+  const { value } = await editAndRevert([
     ['eve', [...service(db, 'db'), ...service(miner, 'miner')]],
     ['eve', [{ object: miner, pointer: '/env/DB', value: '{{services.db.host}}' }]],
     ['ann', [...service(site, 'site'), { object: site, pointer: '/dependsOn/miner', value: true }]],
@@ -157,6 +157,6 @@ test("keeps a service that other operators' services depend on, and its own depe
 });
 
 test('never lowers the feature level of an environment', async () => {
-  const { value } = await left([['eve', [levelPut(2)]]]);
+  const { value } = await editAndRevert([['eve', [levelPut(2)]]]);
   expect(value('settings' as ObjectId, '/needs')).toBe(2);
 });

@@ -7,12 +7,12 @@ import { exportOperations } from '../../../daemon/operations/desired/export.ts';
 import { rollbackOperations } from '../../../daemon/operations/services/rollback.ts';
 import { serviceOperations } from '../../../daemon/operations/services/service.ts';
 import { updateOperations } from '../../../daemon/operations/services/update.ts';
-import { Trouble } from '../live/troubled.ts';
+import { FakeCluster } from '../live/fake-cluster.ts';
 import { runOperation } from './fake-node.ts';
 
-let world: Trouble;
+let world: FakeCluster;
 beforeEach(async () => {
-  world = await Trouble.make();
+  world = await FakeCluster.make();
 });
 
 const operations = [

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { levelPut } from '../../../crdt/levels.ts';
-import { whatRollbackReplaces } from '../../../daemon/cli/confirm.ts';
+import { previewStorageRollback } from '../../../daemon/cli/confirm.ts';
 import type { Run } from '../../../daemon/cli/spec.ts';
 import { makeStyle } from '../../../daemon/cli/terminal.ts';
 import { noteLines } from '../../../daemon/cli/view-parts.ts';
@@ -12,14 +12,14 @@ import type {
   RollbackAnswer,
   SnapshotsAnswer,
 } from '../../../daemon/operations/storage/storage-answers.ts';
-import { onlyHere } from '../../../daemon/operations/storage/storage-copies.ts';
+import { localOnlyData } from '../../../daemon/operations/storage/storage-copies.ts';
 import { storageOperations } from '../../../daemon/operations/storage/storage.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
 import type { ListedSnapshot } from '../../../plugins/storage/btrfs/replicator.ts';
 import { createSnapshot } from '../../../plugins/storage/btrfs/snapshots.ts';
 import type { KeepReason } from '../../../plugins/storage/btrfs/snapshots.ts';
 import type { RunningStorage } from '../../../plugins/storage/running-storage.ts';
-import { assertDescribed } from '../api/described.ts';
+import { assertDescribed } from '../api/openapi-assertions.ts';
 import { FakeLeases } from './fake-leases.ts';
 import { FakeNode, runOperation, session } from './fake-node.ts';
 
@@ -46,7 +46,7 @@ function snapshot(time: string, reason: KeepReason, label = ''): ListedSnapshot 
   return { ...createSnapshot({ atMs, storage: id, epoch: 3, version: 1, kind, label }), reason };
 }
 
-function say(host: string, row: object, fact: object = {}): void {
+function reportStorage(host: string, row: object, fact: object = {}): void {
   const state = host === 'h2' ? 'active' : 'replica';
   const usual = { name: 'shop', id, state, epoch: 3, version: 9, bytes: 4e9, lagMs: 0 };
   const storage = [{ ...usual, isInSync: true, reason: null, method: 'snapshots', ...row }];
@@ -120,7 +120,7 @@ beforeEach(async () => {
   await runOperation(applyOperations, 'desired/apply', { text }, { node, leases });
   id = node.envView().storage.get('shop')?.id ?? '';
   leases.setFact('h2', { held: [{ name: `storage/prod/${id}`, epoch: 3, state: 'active' }] });
-  for (const host of hosts) say(host, {});
+  for (const host of hosts) reportStorage(host, {});
   const [manual, latest] = [snapshot('12:30:00', 'manual', 'v1'), snapshot('14:10:00', 'latest')];
   stored = {
     h1: [manual, snapshot('13:59:59', 'latest')],
@@ -147,7 +147,7 @@ describe('storage snapshots', () => {
     ['snapshot', { rm: 'v1' }],
     ['rollback', { to: 'v1' }],
   ])('%s %o rejects rsync storage and suggests converting it', async (command, given) => {
-    say('h2', { method: undefined });
+    reportStorage('h2', { method: undefined });
     await expect(run(command, given)).rejects.toThrow('run `trellis storage convert shop`');
   });
 });
@@ -197,7 +197,7 @@ describe('storage rollback', () => {
   test('asks for confirmation of one snapshot, and then uses exactly that one', async () => {
     const client = { call: (_call: string, params: object) => run('rollback', params) };
     const cli = { client, command: {}, params: { to: '2026-01-05T13:00Z' } } as unknown as Run;
-    const { lines, params } = await whatRollbackReplaces(cli);
+    const { lines, params } = await previewStorageRollback(cli);
     expect(lines.join('\n')).toMatch(/snapshot v1 \(2026-01-05 12:30:00 UTC\)[^]*stop pg/);
     expect([params, calls]).toEqual([{ to: '20260105T123000.000Z' }, []]);
   });
@@ -217,17 +217,17 @@ describe('storage rollback', () => {
 
 describe('storage convert', () => {
   beforeEach(() => {
-    for (const host of hosts) say(host, { method: 'rsync' });
+    for (const host of hosts) reportStorage(host, { method: 'rsync' });
   });
 
   test('forwards progress, and reports where the old files are kept', async () => {
     // An earlier failure on the primary must not block the next attempt.
-    say('h2', { method: 'rsync', snapshotProblem: 'the disk was full' });
+    reportStorage('h2', { method: 'rsync', snapshotProblem: 'the disk was full' });
     convert = async () => {
-      say('h2', { method: 'rsync', progress: 'verifying the copied files' });
+      reportStorage('h2', { method: 'rsync', progress: 'verifying the copied files' });
       await expect.poll(() => progress).toEqual(['verifying the copied files']);
       const aside = { storage: id, path: '/srv/shop', atMs: 1, bytes: 1 };
-      say('h2', {}, { asides: [{ ...aside, name: 'aside-before-convert' }] });
+      reportStorage('h2', {}, { asides: [{ ...aside, name: 'aside-before-convert' }] });
     };
     expect(shown('storageConvert', await run('convert', { dryRun: true }))).toContain('stop pg');
     expect(shown('storageConvert', await run('convert'))).toContain(
@@ -238,7 +238,7 @@ describe('storage convert', () => {
   });
 
   test('fails if a host cannot use snapshots, or the feature level is too low', async () => {
-    say('h3', { method: 'rsync', snapshotProblem: 'the kernel has no loop devices' });
+    reportStorage('h3', { method: 'rsync', snapshotProblem: 'the kernel has no loop devices' });
     await expect(run('convert')).rejects.toThrow('h3: the kernel has no loop devices');
     node.doc.edit(session.id, 'level', [levelPut(6)]);
     await expect(run('convert')).rejects.toThrow('`trellis env set level 7`');
@@ -247,7 +247,7 @@ describe('storage convert', () => {
 });
 
 test('storage ls shows the replication method and the progress of an initial copy', async () => {
-  say('h3', { state: 'absent', epoch: 0, progress: 'initial copy: 1 GB of about 4 GB' });
+  reportStorage('h3', { state: 'absent', epoch: 0, progress: 'initial copy: 1 GB of about 4 GB' });
   const table = shown('storageLs', await runAs('h1', 'storage/ls', {}));
   expect(table).toMatch(/shop +snapshots +h1[^]*h3 .*initial copy: 1 GB of about 4 GB/);
 });
@@ -264,9 +264,9 @@ describe('plan', () => {
     expect(await notes(fresh)).toMatch(
       /^storage wiki: will be replicated with snapshots; existing/,
     );
-    say('h2', { method: 'rsync' });
+    reportStorage('h2', { method: 'rsync' });
     expect(await notes()).toMatch(/rsync; .*`trellis storage convert shop`\n.*200,000 files/);
-    say('h3', {}, { snapshotProblem: 'no btrfs' });
+    reportStorage('h3', {}, { snapshotProblem: 'no btrfs' });
     expect(await notes(fresh)).toMatch(/will be replicated with rsync; .*\(h3: no btrfs\)/);
     node.doc.edit(session.id, 'level', [levelPut(6)]);
     expect(await notes(fresh)).toContain('`trellis env set level 7`');
@@ -289,12 +289,12 @@ describe('plan', () => {
       return (await plan()).warnings.join('\n');
     };
     expect(await warnings(1)).toBe('');
-    say('h3', { state: 'absent', epoch: 0, bytes: 0 });
+    reportStorage('h3', { state: 'absent', epoch: 0, bytes: 0 });
     expect(await warnings(4.5)).toContain('snapshots need 5 GB more in /, and 4.5 GB is available');
     expect([await warnings(6), await warnings(4.5, 2)]).toEqual(['', '']);
-    say('h2', { method: 'rsync' });
+    reportStorage('h2', { method: 'rsync' });
     expect(await warnings(6)).toContain('rsync needs up to 8 GB more');
-    say('h3', { method: 'rsync' });
+    reportStorage('h3', { method: 'rsync' });
     expect(await warnings(3)).toContain('rsync needs up to 4 GB more');
   });
 });
@@ -303,14 +303,14 @@ test('doctor reports why this host cannot use snapshots, with the fix', () => {
   const check = () =>
     snapshotsCheck(node, { installCommand: (names) => `apt install ${names.join(' ')}` });
   expect(check().result).toBe('ok');
-  say('h1', { method: 'rsync' }, { snapshotProblem: 'btrfs-progs is not installed' });
+  reportStorage('h1', { method: 'rsync' }, { snapshotProblem: 'btrfs-progs is not installed' });
   expect(check()).toMatchObject({ result: 'warn', detail: 'btrfs-progs is not installed' });
   expect(check().todo).toMatch(/^apt install btrfs-progs; .*storage convert/);
 });
 
 test('leave reports where the files of a primary remain', () => {
-  expect(onlyHere(node, node.host('h1'))).toEqual([]);
-  expect(onlyHere(node, node.host('h2')).join()).toMatch(
+  expect(localOnlyData(node, node.host('h1'))).toEqual([]);
+  expect(localOnlyData(node, node.host('h2')).join()).toMatch(
     /in \/srv\/shop, which \/etc\/fstab mounts/,
   );
 });

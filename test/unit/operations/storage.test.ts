@@ -15,8 +15,8 @@ import { leaseOperations } from '../../../daemon/operations/leases/lease.ts';
 import { roleOperations } from '../../../daemon/operations/hosts/role.ts';
 import { psOperations } from '../../../daemon/operations/services/ps.ts';
 import { serviceOperations } from '../../../daemon/operations/services/service.ts';
-import { serviceTroubles } from '../../../daemon/operations/services/service-troubles.ts';
-import { onlyHere } from '../../../daemon/operations/storage/storage-copies.ts';
+import { serviceProblems } from '../../../daemon/operations/services/service-problems.ts';
+import { localOnlyData } from '../../../daemon/operations/storage/storage-copies.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
 import type { StorageRow } from '../../../daemon/operations/storage/storage-answers.ts';
 import { storageOperations } from '../../../daemon/operations/storage/storage.ts';
@@ -153,7 +153,7 @@ describe('a service whose data is on a dead host', () => {
     node.host('h1').liveness = 'dead';
     const [service] = (await runOperation(all, 'service/ls', {}, { node, leases })) as ServiceRow[];
     const rows = (await runOperation(all, 'service/ps', {}, { node, leases })) as InstanceRow[];
-    return { service, rows, troubles: serviceTroubles(node, leases) };
+    return { service, rows, troubles: serviceProblems(node, leases) };
   };
 
   test('is explained by status, ps and alerts with the host, path, age of the newest replica and next command', async () => {
@@ -434,7 +434,7 @@ services: { pg: { role: db, image: x } }
     await run<ApplyAnswer>('desired/apply', {
       text: yaml(', exclusive: true, driver: sync', true),
     });
-    const left = (): readonly string[] => onlyHere(node, node.host('h1'));
+    const left = (): readonly string[] => localOnlyData(node, node.host('h1'));
     says('h1', { state: 'active', epoch: 2, use: 1, hasFiles: true, isInSync: true });
     says('h2', { state: 'replica', epoch: 2, use: 0, hasFiles: true, isInSync: true });
     expect(left()).toEqual([]);

@@ -73,7 +73,7 @@ const plannedGroups =
 /**
  * Operations without a dry run: `exec` runs a user's command, and the others have no effect until the host shuts down.
  */
-const unseen = ['service/exec', 'lease/park', 'lease/unpark', 'lease/yield'];
+const withoutDryRun = ['service/exec', 'lease/park', 'lease/unpark', 'lease/yield'];
 
 test('every command that changes what runs supports a dry run', () => {
   const isSeen = ({ params }: (typeof operations)[number]): boolean =>
@@ -82,7 +82,7 @@ test('every command that changes what runs supports a dry run', () => {
   const blind = operations.filter(
     (one) => one.isMutation && plannedGroups.includes(one.group) && !isSeen(one),
   );
-  expect(blind.map(nameOf).toSorted()).toEqual(unseen.toSorted());
+  expect(blind.map(nameOf).toSorted()).toEqual(withoutDryRun.toSorted());
   const seen = new Set(operations.filter(isSeen).map(nameOf));
   const flagless = commands.filter(
     ({ call = '', flags = [] }) => seen.has(call) && !flags.some(({ name }) => name === 'dry-run'),

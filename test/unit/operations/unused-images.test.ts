@@ -5,7 +5,7 @@ import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import { imageOperations } from '../../../daemon/operations/images/image.ts';
 import { imageRemoveOperation } from '../../../daemon/operations/images/unused-images.ts';
 import { rollbackOperations } from '../../../daemon/operations/services/rollback.ts';
-import { Trouble } from '../live/troubled.ts';
+import { FakeCluster } from '../live/fake-cluster.ts';
 import { runOperation } from './fake-node.ts';
 import type { RunOptions } from './fake-node.ts';
 
@@ -29,9 +29,9 @@ const runtime: NonNullable<RunOptions['runtime']> = {
   },
 };
 const header = 'apiVersion: trellis/v1\nroles: { web: {} }\n';
-let world: Trouble;
+let world: FakeCluster;
 beforeEach(async () => {
-  world = await Trouble.make(header);
+  world = await FakeCluster.make(header);
 });
 
 async function run(name: string, given: object): Promise<unknown> {

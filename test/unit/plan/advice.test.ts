@@ -6,9 +6,9 @@ import {
   adviceToGrow,
   adviceToMove,
   adviceToRelieve,
-  adviceToSpare,
+  adviceToRemoveHost,
   emptiestHosts,
-  movedForRoom,
+  movedForCapacity,
   spareHosts,
 } from '../../../daemon/plan/advice.ts';
 import { plan } from '../../../daemon/plan/plan.ts';
@@ -33,16 +33,16 @@ test('suggests draining a host only if the others have enough capacity and the r
   const hosts = [0, 1, 2].map((n) => hostOf(n));
   const now = planned(services, hosts);
   const [emptiest] = emptiestHosts(now) as [PlanHost];
-  expect(adviceToSpare(now, emptiest, makePlan)).toMatchObject({
+  expect(adviceToRemoveHost(now, emptiest, makePlan)).toMatchObject({
     command: `trellis host drain ${emptiest.name}`,
   });
   const wanted = planned(services, hosts, { roles: [roleOf('web', { minHosts: 3 })] });
-  expect(adviceToSpare(wanted, emptiest, makePlan)).toBeNull();
+  expect(adviceToRemoveHost(wanted, emptiest, makePlan)).toBeNull();
   const full = planned(
     [0, 1, 2].map((n) => serviceOf(n, needs(3))),
     hosts,
   );
-  expect(adviceToSpare(full, emptiest, makePlan)).toBeNull();
+  expect(adviceToRemoveHost(full, emptiest, makePlan)).toBeNull();
 });
 
 test('suggests giving a role to a spare host, or adding a large enough host, for an unplaceable service', () => {
@@ -66,7 +66,7 @@ test('moves running instances to free capacity only on request, and later plans 
     text: expect.stringMatching(/^move s\d-0 from h\d to h\d: that makes room for s2-0$/) as string,
     command: 'trellis plan make-room',
   });
-  const moved = makePlan(movedForRoom(now, makePlan) as PlanInputs);
+  const moved = makePlan(movedForCapacity(now, makePlan) as PlanInputs);
   expect(moved.unplaceable).toEqual([]);
   expect(makePlan({ ...now.inputs, previous: moved.placements }).placements).toEqual(
     moved.placements,
@@ -88,7 +88,7 @@ test('suggests a move, or else a larger host, for an overcommitted host', () => 
     ),
   ]);
   expect(adviceToMove(now, makePlan)?.text).toMatch(/that ends the overbooking of h\d$/);
-  expect(makePlan(movedForRoom(now, makePlan) as PlanInputs).warnings).toEqual([]);
+  expect(makePlan(movedForCapacity(now, makePlan) as PlanInputs).warnings).toEqual([]);
   expect(adviceToRelieve(now, makePlan)).toEqual([]);
   const [more] = adviceToRelieve(planned(packed([1, 9]), hosts, { previous }), makePlan);
   expect(more?.text).toMatch(
@@ -110,7 +110,7 @@ test('lists every reason why a host is ineligible', () => {
 test('does not suggest draining a host if a service would be left on a single host', () => {
   const twice = serviceOf(0, { count: { perRole: { min: 2, max: 2 } } });
   const now = planned([twice], [hostOf(0), hostOf(1)]);
-  expect(emptiestHosts(now).map((host) => adviceToSpare(now, host, makePlan))).toEqual([
+  expect(emptiestHosts(now).map((host) => adviceToRemoveHost(now, host, makePlan))).toEqual([
     null,
     null,
   ]);

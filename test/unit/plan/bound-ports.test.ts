@@ -2,14 +2,14 @@
  * Tests ports bound to one address: their syntax, their conflicts with other ports, and the iptables rules for them.
  */
 import { describe, expect, test } from 'vitest';
-import { clashWords, clusterPortClashes } from '../../../crdt/addresses/cluster-ports.ts';
+import { formatPortClash, clusterPortClashes } from '../../../crdt/addresses/cluster-ports.ts';
 import { readHostAddress } from '../../../crdt/addresses/host-address.ts';
 import { levelOfPuts } from '../../../crdt/levels.ts';
 import type { PortReach } from '../../../crdt/objects.ts';
 import type { DesiredView, FixedPort, RoutePort } from '../../../plugins/api.ts';
 import { fixedRules, openPortsOf } from '../../../plugins/names/fixed-rules.ts';
 import type { RuleInputs } from '../../../plugins/names/rule-inputs.ts';
-import { waysOf } from '../../../plugins/names/ways.ts';
+import { entryPointsOf } from '../../../plugins/names/entry-points.ts';
 import { exportedAgain, service } from '../compose/project.ts';
 import { serviceOf } from '../../property/plan/plan-arbitraries.ts';
 
@@ -74,7 +74,7 @@ test('a port number has one owner per address and one cluster-wide, and single-h
       ...(reach === 'host' ? {} : { publish: { p: reach } }),
     });
   const clashes = (...reaches: (PortReach | 'host')[]) =>
-    clusterPortClashes(reaches.map((reach, n) => at(n, reach))).map(clashWords);
+    clusterPortClashes(reaches.map((reach, n) => at(n, reach))).map(formatPortClash);
   expect(clashes('10.0.0.5', '10.0.0.6', 'loopback')).toEqual([]);
   expect(clashes('10.0.0.5', '10.0.0.5')).toEqual([
     'service s1: port 10.0.0.5:8080/tcp belongs to service s0; publish another',
@@ -149,7 +149,7 @@ describe('iptables rules for bound ports', () => {
     const view = { virtualAddress: '169.254.1.2', advertise: '10.0.0.1' } as DesiredView;
     const routes = [wiki, cloud];
     const own = ['127.0.0.1', '10.0.0.1'];
-    const ways = waysOf(view, { routes, open: openPortsOf(routes), own });
+    const ways = entryPointsOf(view, { routes, open: openPortsOf(routes), own });
     expect(ways.filter(({ port }) => port === 8080)).toMatchObject([
       { key: '8080', addresses: ['10.0.0.1'], targets: ['10.0.0.2:20001'] },
       { key: '127.0.0.1:8080', addresses: ['127.0.0.1'], targets: ['172.30.0.2:80'] },
@@ -174,7 +174,11 @@ describe('iptables rules for bound ports', () => {
       'tcp/80 at 10.0.0.6',
     ]);
     const view = { virtualAddress: '169.254.1.2', advertise: '10.0.0.1' } as DesiredView;
-    const ways = waysOf(view, { routes, open: openPortsOf(routes), own: ['10.0.0.1', '10.0.0.5'] });
+    const ways = entryPointsOf(view, {
+      routes,
+      open: openPortsOf(routes),
+      own: ['10.0.0.1', '10.0.0.5'],
+    });
     expect(ways.filter(({ port }) => port === 80)).toMatchObject([
       { key: '10.0.0.5:80', addresses: ['10.0.0.5'], targets: ['172.30.0.2:80'] },
       { key: '10.0.0.6:80', addresses: ['10.0.0.6'], targets: ['172.30.0.2:80'] },

@@ -6,13 +6,13 @@ import { containerSettings, settingNames } from '../../../crdt/containers/contai
 import { parseDesiredFile } from '../../../crdt/file/desired-file.ts';
 import { exportFile } from '../../../crdt/file/export-file.ts';
 import { formatStoragePart, parseStoragePart } from '../../../crdt/containers/mount-text.ts';
-import { settingFault } from '../../../crdt/containers/setting-values.ts';
+import { settingExpectation } from '../../../crdt/containers/setting-values.ts';
 import { containerOf, mountsOf } from '../../../daemon/plan/render-settings.ts';
 import { buildEnvView } from '../../../crdt/view.ts';
 import { MemoryDocument } from '../../property/plan/arbitraries.ts';
 import { serviceOf, storageOf } from '../../property/plan/plan-arbitraries.ts';
 
-const said = `
+const allSettings = `
     entrypoint: [/start, -v]
     hostname: main.store
     user: '1000:1000'
@@ -46,14 +46,14 @@ function errorsOf(fields: string): string[] {
 }
 
 /** Additional settings that the example of each setting requires. */
-const beside: Readonly<Record<string, string>> = {
+const prerequisites: Readonly<Record<string, string>> = {
   addresses: "\n    networks: { shop: [db] }\n    subnets: { shop: '172.30.9.0/24' }",
   subnets: '\n    networks: { shop: [db] }',
   internal: '\n    networks: { shop: [db] }',
 };
 
 test.each(settingNames)('accepts the example for %s', (name) => {
-  const fields = `\n    ${name}: ${containerSettings[name].example}${beside[name] ?? ''}`;
+  const fields = `\n    ${name}: ${containerSettings[name].example}${prerequisites[name] ?? ''}`;
   expect(errorsOf(fields)).toEqual([]);
 });
 
@@ -70,7 +70,7 @@ test("exports a CPU limit below the engine's minimum, stored by an older release
 
 describe('container settings in a file', () => {
   test('are all stored, and exported as an equivalent file', () => {
-    const result = parse(said);
+    const result = parse(allSettings);
     if ('errors' in result) throw new Error(JSON.stringify(result.errors));
     const [spec] = result.ok.services;
     expect(spec).toMatchObject({
@@ -112,7 +112,7 @@ describe('container settings in a file', () => {
       '.trellis-x',
       'a:begin=x',
     ])
-      expect(settingFault('mounts', { '/data': text }), text).not.toBeNull();
+      expect(settingExpectation('mounts', { '/data': text }), text).not.toBeNull();
     for (const text of ['.', 'a/b.c:ro,image', `a:begin=${'0'.repeat(64)}`])
       expect(formatStoragePart(parseStoragePart(text)!)).toBe(text);
   });

@@ -9,7 +9,7 @@ import { hostId, hostOf, inputsOf, serviceOf } from '../../property/plan/plan-ar
 const [first, second, third] = [0, 1, 2].map(hostId).toSorted() as [HostId, HostId, HostId];
 
 /** A cluster with one service, as seen from one host. Slots are numbered in the order of `plan`. */
-class Place {
+class Scenario {
   self = second;
   plan: readonly HostId[] = [];
   /** For each slot, the hosts on which it has a ready instance. */
@@ -68,22 +68,25 @@ class Place {
   }
 }
 
-function placeOf(given: Partial<Place>): Place {
-  return Object.assign(new Place(), given);
+function createScenario(given: Partial<Scenario>): Scenario {
+  return Object.assign(new Scenario(), given);
 }
 
 describe('an instance that is no longer planned on its host', () => {
   test('keeps running until its replacement is ready, and then drains', () => {
-    const place = placeOf({ plan: [third], serving: [[second]] });
+    const place = createScenario({ plan: [third], serving: [[second]] });
     for (const atMs of [0, 10_000_000]) expect(place.at(atMs)).toEqual([['s0-0'], []]);
     place.serving = [[second, third]];
     expect(place.at(10_000_001)).toEqual([[], ['s0-0']]);
   });
 
   test('drains after a scale-down if other instances are ready', () => {
-    expect(placeOf({ plan: [third], serving: [[third], [second]] }).at(0)).toEqual([[], ['s0-1']]);
-    expect(placeOf({ plan: [third], serving: [[], [second]] }).at(0)).toEqual([[], []]);
-    expect(placeOf({ plan: [], serving: [[second]] }).at(0)).toEqual([[], []]);
+    expect(createScenario({ plan: [third], serving: [[third], [second]] }).at(0)).toEqual([
+      [],
+      ['s0-1'],
+    ]);
+    expect(createScenario({ plan: [third], serving: [[], [second]] }).at(0)).toEqual([[], []]);
+    expect(createScenario({ plan: [], serving: [[second]] }).at(0)).toEqual([[], []]);
   });
 
   const large = { resources: { memoryBytes: 5 * 2 ** 30 } };
@@ -97,7 +100,13 @@ describe('an instance that is no longer planned on its host', () => {
     ['is a standby', { ...large, ...published, isExclusive: true as const }],
   ])('is not stopped for an instance that %s', (_, other) => {
     const spec = { ...large, ...published };
-    const place = placeOf({ plan: [third], serving: [[second]], isAwaited: true, spec, other });
+    const place = createScenario({
+      plan: [third],
+      serving: [[second]],
+      isAwaited: true,
+      spec,
+      other,
+    });
     for (const atMs of [0, 10_000_000]) expect(place.at(atMs)).toEqual([['s0-0'], []]);
   });
 
@@ -105,7 +114,7 @@ describe('an instance that is no longer planned on its host', () => {
     ['memory', large],
     ['port', published],
   ])('is stopped after two minutes if another instance is waiting for its %s', (_, spec) => {
-    const place = placeOf({
+    const place = createScenario({
       plan: [third],
       serving: [[second]],
       isAwaited: true,
@@ -119,10 +128,10 @@ describe('an instance that is no longer planned on its host', () => {
 
   test('is drained on all but one of the hosts that took over its slot if the planned host never becomes ready', () => {
     const serving = [[first, second]];
-    const place = placeOf({ plan: [third], serving });
+    const place = createScenario({ plan: [third], serving });
     expect(place.at(0)).toEqual([['s0-0'], []]);
     expect(place.at(120_000)).toEqual([[], ['s0-0']]);
-    const other = placeOf({ plan: [third], serving, self: first });
+    const other = createScenario({ plan: [third], serving, self: first });
     for (const atMs of [0, 120_000]) expect(other.at(atMs)).toEqual([['s0-0'], []]);
   });
 
@@ -130,6 +139,9 @@ describe('an instance that is no longer planned on its host', () => {
     ['is stopped', { isEnabled: false }],
     ['is exclusive', { isExclusive: true as const, count: { perRole: { min: 1, max: 1 } } }],
   ])('stops immediately when its service %s', (_, spec) => {
-    expect(placeOf({ plan: [third], serving: [[second, third]], spec }).at(0)).toEqual([[], []]);
+    expect(createScenario({ plan: [third], serving: [[second, third]], spec }).at(0)).toEqual([
+      [],
+      [],
+    ]);
   });
 });

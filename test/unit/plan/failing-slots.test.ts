@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { FailingSlots } from '../../../daemon/plan/failing-slots.ts';
-import type { Goal } from '../../../daemon/plan/goals.ts';
+import type { Goal } from '../../../daemon/plan/rollout-goals.ts';
 import type { ReportedInstance } from '../../../daemon/plan/host-reports.ts';
 import { serviceOf } from '../../property/plan/plan-arbitraries.ts';
 
@@ -28,17 +28,17 @@ function isGivenUp(...looks: readonly (readonly object[])[]): boolean {
   return found.at(-1)?.length === 1;
 }
 
-const [well, sick] = [report('new', 'healthy'), report('new', 'unhealthy')];
+const [healthy, unhealthy] = [report('new', 'healthy'), report('new', 'unhealthy')];
 
 test('fails a new instance immediately if it was ready and then fails its health check', () => {
-  expect(isGivenUp([well], [sick, report('old', 'healthy')])).toBe(true);
+  expect(isGivenUp([healthy], [unhealthy, report('old', 'healthy')])).toBe(true);
   // This also applies once the host is due to restore the previous version in that slot.
-  expect(isGivenUp([well], [report('new', 'unhealthy', { isDue: true })])).toBe(true);
+  expect(isGivenUp([healthy], [report('new', 'unhealthy', { isDue: true })])).toBe(true);
 });
 
 test('gives a new instance time if it is starting, has restarted, or fails along with the previous version', () => {
-  expect(isGivenUp([sick], [sick])).toBe(false);
-  expect(isGivenUp([well], [report('new', 'starting')], [sick])).toBe(false);
-  expect(isGivenUp([well], [report('new', 'unhealthy', { restarts: 1 })])).toBe(false);
-  expect(isGivenUp([well], [sick, report('old', 'unhealthy')])).toBe(false);
+  expect(isGivenUp([unhealthy], [unhealthy])).toBe(false);
+  expect(isGivenUp([healthy], [report('new', 'starting')], [unhealthy])).toBe(false);
+  expect(isGivenUp([healthy], [report('new', 'unhealthy', { restarts: 1 })])).toBe(false);
+  expect(isGivenUp([healthy], [unhealthy, report('old', 'unhealthy')])).toBe(false);
 });

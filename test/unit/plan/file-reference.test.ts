@@ -11,7 +11,7 @@ import { nameInFile } from '../../../crdt/kinds/group.ts';
 import { objectKinds, tableOf } from '../../../crdt/kinds/kinds.ts';
 import { everyField, fileReference, fileSchema } from '../../../crdt/kinds/reference.ts';
 import type { FieldReference } from '../../../crdt/kinds/reference.ts';
-import { fieldInFile } from '../../../daemon/operations/history/change-words.ts';
+import { fieldInFile } from '../../../daemon/operations/history/format-change.ts';
 import { containerSpec } from '../../../daemon/plan/render.ts';
 import { runCli } from '../../../daemon/cli/run.ts';
 import { fakeClient } from '../cli/fake-client.ts';
@@ -46,7 +46,7 @@ test('the JSON schema accepts the sample file, and reports the location of an er
 });
 
 /** Additional fields that the example of each field requires. */
-const beside: Readonly<Record<string, string>> = {
+const prerequisites: Readonly<Record<string, string>> = {
   'storage.driver': 'exclusive: true',
   'storage.lease': 'exclusive: true',
   'storage.placement': 'exclusive: true',
@@ -91,7 +91,7 @@ function mapWith(
   const lines = [
     needed[above] ?? '',
     lacksText ? 'content: text' : '',
-    beside[`${above}.${name}`] ?? '',
+    prerequisites[`${above}.${name}`] ?? '',
     example ?? '',
   ];
   const fields = parse(`{ ${lines.filter((line) => line !== '').join(', ')} }`, {

@@ -10,7 +10,7 @@ import type { HostView } from '../../../crdt/model.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
 import { buildEnvView } from '../../../crdt/view.ts';
 import { firewallOf, renderFirewall } from '../../../daemon/plan/firewall/render-firewall.ts';
-import type { HostSurroundings } from '../../../daemon/plan/host-surroundings.ts';
+import type { HostContext } from '../../../daemon/plan/host-context.ts';
 import { decidedInputs } from '../../../daemon/plan/inputs.ts';
 import type { DesiredFirewall } from '../../../plugins/firewall-api.ts';
 import { idMaker, MemoryDocument } from '../../property/plan/arbitraries.ts';
@@ -273,9 +273,7 @@ test('requires the firewall feature level, renders no firewall below it, and ign
   expect(
     levelOfPuts([{ object: 'settings', pointer: '/firewall/policy', value: 'closed' }], doc)?.level,
   ).toBe(firewallLevel);
-  expect(renderFirewall({ document: { needs: firewallLevel - 1 } } as HostSurroundings)).toEqual(
-    {},
-  );
+  expect(renderFirewall({ document: { needs: firewallLevel - 1 } } as HostContext)).toEqual({});
   const leaves = {
     '/firewall/policy': 'shut',
     '/firewall/ports/all/0~1tcp': true,

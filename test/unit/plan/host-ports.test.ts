@@ -10,7 +10,7 @@ import type { Service } from '../../../crdt/objects.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
 import { filesNow } from '../../../daemon/exclusive/files.ts';
 import { candidatesFor, mightHold } from '../../../daemon/plan/candidates.ts';
-import { quietDynamics } from '../../../daemon/plan/candidate-dynamics.ts';
+import { emptyDynamics } from '../../../daemon/plan/candidate-dynamics.ts';
 import type { CandidateDynamics } from '../../../daemon/plan/candidate-dynamics.ts';
 import { committedInputs, leaseSubjects } from '../../../daemon/plan/leases.ts';
 import type { Holder, LeaseSubject } from '../../../daemon/plan/leases.ts';
@@ -24,7 +24,7 @@ import {
   sha256,
   storageOf,
 } from '../../property/plan/plan-arbitraries.ts';
-import { worldOf } from '../../property/plan/failover-world.ts';
+import { createWorld } from '../../property/plan/failover-world.ts';
 
 const imageOf = (reference: string, ...ports: string[]): ImageEntry => ({
   reference,
@@ -158,7 +158,7 @@ describe('a plan', () => {
 test("failover without a lease skips hosts on which another service's image uses the port", () => {
   for (const declared of [images, []]) {
     const spec = { count: { perRole: { min: 1, max: 1 } } };
-    const world = worldOf(2, [
+    const world = createWorld(2, [
       { ...hub, ...spec },
       { ...home, ...spec },
     ]);
@@ -197,7 +197,7 @@ describe('under leases', () => {
   const holding = (...held: [LeaseSubject, number][]): ReadonlyMap<LeaseName, Holder> =>
     new Map(held.map(([{ lease }, n]) => [lease, { host: hostId(n), epoch: 1 }]));
   const may = (subject: LeaseSubject, inputs: PlanInputs, dynamic: Partial<CandidateDynamics>) =>
-    candidatesFor(subject, inputs, { ...quietDynamics, ...dynamic });
+    candidatesFor(subject, inputs, { ...emptyDynamics, ...dynamic });
 
   test('a project never fails over to a host where another project uses its port', () => {
     const { inputs, first, second } = committed(projects());

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { imageNameFault } from '../../../crdt/containers/image-name.ts';
+import { imageNameError } from '../../../crdt/containers/image-name.ts';
 
 describe('image names', () => {
   test.each([
@@ -16,7 +16,7 @@ describe('image names', () => {
     'f'.repeat(64),
     '0123456789',
   ])('accepts %s', (name) => {
-    expect(imageNameFault(name)).toBe(null);
+    expect(imageNameError(name)).toBe(null);
   });
 
   test.each([
@@ -38,6 +38,6 @@ describe('image names', () => {
     ['', 'must be the name of an image'],
     ['a'.repeat(400), 'at most 300 characters'],
   ])('rejects %s with a helpful message', (name, words) => {
-    expect(imageNameFault(name)).toContain(words);
+    expect(imageNameError(name)).toContain(words);
   });
 });

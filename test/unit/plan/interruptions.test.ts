@@ -5,11 +5,11 @@ import { hostOperations } from '../../../daemon/operations/hosts/host.ts';
 import { isPlanStale, stepsWaiting } from '../../../daemon/operations/planning/planning.ts';
 import { serviceOperations } from '../../../daemon/operations/services/service.ts';
 import { runOperation, session } from '../operations/fake-node.ts';
-import { Trouble } from '../live/troubled.ts';
+import { FakeCluster } from '../live/fake-cluster.ts';
 
-let world: Trouble;
+let world: FakeCluster;
 beforeEach(async () => {
-  world = await Trouble.make();
+  world = await FakeCluster.make();
 });
 
 const operations = [...applyOperations, ...serviceOperations, ...hostOperations({} as never)];
@@ -20,7 +20,7 @@ const plan = async (services = ''): Promise<PlanAnswer> => {
   return (await run('plan/show', services === '' ? {} : { text })) as PlanAnswer;
 };
 /** Makes h1 run an older release, so that every host replaces its instances at once instead of in rollout steps. */
-const withFormerRelease = (): void => {
+const withOlderRelease = (): void => {
   world.node.host('h1').level = 4;
 };
 const shown = async (services: string): Promise<readonly unknown[]> =>
@@ -36,7 +36,7 @@ test('a plan without changes stops nothing', async () => {
 });
 
 test('all instances of a changed service stop together while a host runs an older release', async () => {
-  withFormerRelease();
+  withOlderRelease();
   const next = 'services: { site: { role: web, image: demo/site:2, count: { perRole: 3 } } }';
   expect(await plan(next)).toMatchObject({
     interrupts: [
@@ -84,7 +84,7 @@ services: { agent: { role: web, image: x, count: { perHost: 1 }, env: { ZONE: "{
     ['starting', 'agent stands still, nothing else does'],
     ['healthy', 'nothing stands still'],
   ] as const)('is summarized correctly while the others are %s: %s', async (health, still) => {
-    withFormerRelease();
+    withOlderRelease();
     await run('desired/apply', { text: agent });
     world.node.runEverything();
     for (const host of ['h2', 'h4', 'h5']) {
@@ -99,7 +99,7 @@ services: { agent: { role: web, image: x, count: { perHost: 1 }, env: { ZONE: "{
   });
 
   test('is unavailable if its only other instance is added by the same plan', async () => {
-    withFormerRelease();
+    withOlderRelease();
     const wiki = (more: string): string =>
       `services: { wiki: { role: web, image: demo/wiki:1, ${more} } }`;
     await run('desired/apply', {
@@ -145,9 +145,9 @@ test('estimates an interruption from the time that the last start on that host t
 });
 
 test('stopping and starting a service recreates nothing', async () => {
-  const told = async (deed: string): Promise<EditAnswer> =>
-    (await run(`service/${deed}`, { service: 'site', dryRun: true })) as EditAnswer;
-  const stop = await told('stop');
+  const dryRun = async (action: string): Promise<EditAnswer> =>
+    (await run(`service/${action}`, { service: 'site', dryRun: true })) as EditAnswer;
+  const stop = await dryRun('stop');
   expect(stop.planned?.steps).toHaveLength(3);
   for (const step of stop.planned?.steps ?? [])
     expect(step).toMatchObject({ kind: 'stop', effect: 'stop', reason: 'the service is stopped' });
@@ -165,7 +165,7 @@ test('stopping and starting a service recreates nothing', async () => {
     effect: 'change',
     reason: 'changed: image; it is stopped',
   });
-  const start = await told('start');
+  const start = await dryRun('start');
   expect(start.planned?.steps).toMatchObject(
     [0, 1, 2].map(() => ({ kind: 'start', effect: 'start', reason: 'the service was stopped' })),
   );
@@ -173,7 +173,7 @@ test('stopping and starting a service recreates nothing', async () => {
 });
 
 test('recreates a service when host metadata that it uses changes', async () => {
-  withFormerRelease();
+  withOlderRelease();
   const agent =
     'services: { agent: { role: web, image: x, count: { perHost: 1 }, env: { ZONE: "{{host.meta.zone}}" } } }';
   await run('desired/apply', { text: `apiVersion: trellis/v1\n${agent}` });
@@ -262,7 +262,7 @@ test('recreates a service in a separate step when the path of its storage change
 });
 
 test('recreates a service together with the service whose address it uses', async () => {
-  withFormerRelease();
+  withOlderRelease();
   const front = (image: string): string => `services:
   front: { role: web, image: demo/front:1, env: { BACK: '{{services.back.address}}' }, dependsOn: [{ service: back, onChange: restart }] }
   back: { role: web, image: '${image}' }

@@ -3,11 +3,11 @@ import type { EditAnswer, PlanAnswer } from '../../../daemon/operations/edit-ans
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import { serviceOperations } from '../../../daemon/operations/services/service.ts';
 import { runOperation, session } from '../operations/fake-node.ts';
-import { Trouble } from '../live/troubled.ts';
+import { FakeCluster } from '../live/fake-cluster.ts';
 
-let world: Trouble;
+let world: FakeCluster;
 beforeEach(async () => {
-  world = await Trouble.make();
+  world = await FakeCluster.make();
 });
 
 const run = (name: string, given: object): Promise<unknown> =>

@@ -12,7 +12,7 @@ import { firstLevel, knownLevel } from '../../../crdt/levels.ts';
 import { defaultConfig } from '../../../daemon/config.ts';
 import type { CommittedPlan, FactEntry } from '../../../daemon/node-api.ts';
 import { candidatesOf } from '../../../daemon/plan/candidates.ts';
-import { quietDynamics } from '../../../daemon/plan/candidate-dynamics.ts';
+import { emptyDynamics } from '../../../daemon/plan/candidate-dynamics.ts';
 import type { Holder } from '../../../daemon/plan/leases.ts';
 import { noLeases } from '../../../daemon/plan/planning-leases.ts';
 import { Planning } from '../../../daemon/plan/planning.ts';
@@ -578,17 +578,17 @@ describe('a service that has written to a volume declared by its image', () => {
 
   test('stays on the host where it wrote data after a failover, even when its planned host returns', () => {
     for (const written of [['s0-0'], []]) {
-      const [heir, home] = [begun(lowest), begun(second)];
-      heir.live(second, 'dead');
-      pass(heir, 1_000);
-      expect(heir.planning.own()).toHaveLength(1);
-      for (const world of [heir, home]) {
+      const [failoverHost, home] = [begun(lowest), begun(second)];
+      failoverHost.live(second, 'dead');
+      pass(failoverHost, 1_000);
+      expect(failoverHost.planning.own()).toHaveLength(1);
+      for (const world of [failoverHost, home]) {
         world.live(second, 'alive');
         world.report(lowest, [instance(db)], written);
         world.report(second, [instance(db)]);
         pass(world, 100_000);
       }
-      expect(heir.planning.own()).toHaveLength(written.length);
+      expect(failoverHost.planning.own()).toHaveLength(written.length);
       expect(home.planning.own()).toHaveLength(1 - written.length);
     }
   });
@@ -730,7 +730,7 @@ describe('an exclusive service in the plan', () => {
       expect(view?.instances).toEqual([]);
       const inputs = world.planning.leases.inputs();
       if (inputs === null) throw new Error('nothing was committed');
-      expect(candidatesOf(storageOf(0), inputs, quietDynamics).hosts).toEqual([lowest]);
+      expect(candidatesOf(storageOf(0), inputs, emptyDynamics).hosts).toEqual([lowest]);
     });
 
     test('gets its lease only once the services that follow it are prepared', () => {
@@ -834,7 +834,7 @@ describe('an exclusive service in the plan', () => {
     expect(world.places()).toHaveLength(1);
     const inputs = world.planning.leases.inputs();
     if (inputs === null) throw new Error('nothing was committed');
-    const { hosts } = candidatesOf(storageOf(0), inputs, quietDynamics);
+    const { hosts } = candidatesOf(storageOf(0), inputs, emptyDynamics);
     expect(hosts).toHaveLength(2);
     world.planning.evaluate(0);
     expect(states(world)).toEqual([['s0-0', null]]);

@@ -1,5 +1,9 @@
 import { expect, test } from 'vitest';
-import { isFor, processorIn, processorsOf } from '../../../crdt/containers/platforms.ts';
+import {
+  matchesPlatform,
+  architectureIn,
+  architecturesOf,
+} from '../../../crdt/containers/platforms.ts';
 
 test.each([
   ['linux/amd64', 'x64', true],
@@ -11,10 +15,10 @@ test.each([
   ['linux/arm/v7', 'arm64', true],
   ['linux/amd64', 'arm64', false],
 ])('an image for %s runs on the Node architecture %s: %s', (platform, architecture, runs) => {
-  expect(isFor(platform, processorsOf(architecture))).toBe(runs);
+  expect(matchesPlatform(platform, architecturesOf(architecture))).toBe(runs);
 });
 
 test('an emulator lets a host run images for another CPU architecture', () => {
-  expect(isFor('linux/arm64', processorsOf('x64', ['arm64']))).toBe(true);
-  expect([processorIn('linux/arm64/v8'), processorIn('linux')]).toEqual(['arm64', null]);
+  expect(matchesPlatform('linux/arm64', architecturesOf('x64', ['arm64']))).toBe(true);
+  expect([architectureIn('linux/arm64/v8'), architectureIn('linux')]).toEqual(['arm64', null]);
 });

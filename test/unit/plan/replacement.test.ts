@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest';
 import type { Service } from '../../../crdt/objects.ts';
 import type { Placement } from '../../../crdt/plan.ts';
-import { missingMax, orderOf } from '../../../daemon/plan/replacement.ts';
-import { Trouble } from '../live/troubled.ts';
+import { maxUnavailableOf, orderOf } from '../../../daemon/plan/replacement.ts';
+import { FakeCluster } from '../live/fake-cluster.ts';
 
 /** Returns why the old instance must stop first, or null if the new instance starts first. */
 async function whyOldFirst(service: string, more = ''): Promise<string | null> {
-  const { node } = await Trouble.make(`apiVersion: trellis/v1
+  const { node } = await FakeCluster.make(`apiVersion: trellis/v1
 roles: { web: {} }
 services:
   site: { role: web, image: demo/site:1, ${service} }
@@ -39,7 +39,7 @@ test('stops the old instance first if it writes to a storage, but not if it only
 });
 
 test('stops the old instance first on a host without memory for two instances', async () => {
-  const { node } = await Trouble.make(`apiVersion: trellis/v1
+  const { node } = await FakeCluster.make(`apiVersion: trellis/v1
 roles: { web: {} }
 services: { site: { role: web, image: demo/site:1 }, wiki: { role: web, image: demo/wiki:1 } }`);
   const [site, wiki] = node.planInputs().services;
@@ -70,7 +70,7 @@ services: { site: { role: web, image: demo/site:1 }, wiki: { role: web, image: d
 
 test('rounds a percentage for maxUnavailable down, but to at least one', () => {
   const most = (maxUnavailable: number | string | undefined, of: number): number =>
-    missingMax(maxUnavailable === undefined ? {} : { update: { maxUnavailable } }, of);
+    maxUnavailableOf(maxUnavailable === undefined ? {} : { update: { maxUnavailable } }, of);
   expect([most(undefined, 9), most(3, 9), most(3, 2)]).toEqual([1, 3, 2]);
   expect([most('25%', 9), most('25%', 3), most('100%', 3)]).toEqual([2, 1, 3]);
 });

@@ -3,7 +3,7 @@ import { applyEdits } from '../../../crdt/file/apply-file.ts';
 import type { ClusterId, Hash } from '../../../crdt/ids.ts';
 import { portsInConfig } from '../../../crdt/containers/image-ports.ts';
 import { levelPut, serviceAddressLevel } from '../../../crdt/levels.ts';
-import { addressPlaces, serviceAddressOf } from '../../../crdt/addresses/service-address.ts';
+import { addressIndexRange, serviceAddressOf } from '../../../crdt/addresses/service-address.ts';
 import type { ServiceSpec } from '../../../crdt/kinds/service.ts';
 import { buildEnvView, EnvViewCache } from '../../../crdt/view.ts';
 import { virtualAddressOf } from '../../../crdt/addresses/virtual-address.ts';
@@ -47,7 +47,7 @@ const addressesOf = (doc: MemoryDocument) => buildEnvView('prod', doc).addresses
 
 describe('service addresses', () => {
   test('are unique, and avoid the ranges that clouds, engines and the cluster itself use', () => {
-    const all = Array.from({ length: addressPlaces.count }, (_, place) =>
+    const all = Array.from({ length: addressIndexRange.count }, (_, place) =>
       serviceAddressOf(clusterId, place),
     );
     expect(new Set(all).size).toBe(all.length);

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { Service } from '../../../crdt/objects.ts';
-import { fieldWords } from '../../../crdt/kinds/object.ts';
+import { fieldTitles } from '../../../crdt/kinds/object.ts';
 import { sharedMemoryWarnings } from '../../../daemon/plan/shared-memory.ts';
 
 const service = (shmSize: number, memoryBytes?: number): Service =>
@@ -17,6 +17,6 @@ test('warns once, with both sizes, if shared memory exceeds the memory limit', (
 });
 
 test('lists a change of the required feature level only if nothing else changed', () => {
-  expect(fieldWords('service', ['image', 'needs'])).toBe('image');
-  expect(fieldWords('service', ['needs'])).toBe('release of Trellis that its hosts must have');
+  expect(fieldTitles('service', ['image', 'needs'])).toBe('image');
+  expect(fieldTitles('service', ['needs'])).toBe('release of Trellis that its hosts must have');
 });

@@ -2,14 +2,14 @@
 import { describe, expect, test } from 'vitest';
 import type { HostId } from '../../../crdt/ids.ts';
 import type { StorageFact } from '../../../crdt/facts/storage-fact.ts';
-import type { Service, Storage, StorageBegin } from '../../../crdt/objects.ts';
+import type { Service, Storage, StorageInit } from '../../../crdt/objects.ts';
 import type { PlanHost, PlanInputs } from '../../../crdt/plan.ts';
 import type { StorageFiles } from '../../../crdt/facts/storage-files.ts';
 import { filesNow, newestFirst } from '../../../daemon/exclusive/files.ts';
 import { leaseSubjects } from '../../../daemon/plan/leases.ts';
 import type { LeaseSubject } from '../../../daemon/plan/leases.ts';
 import { plan } from '../../../daemon/plan/plan.ts';
-import { keepersOf } from '../../../daemon/plan/storage-files.ts';
+import { fileOwnersOf } from '../../../daemon/plan/storage-files.ts';
 import {
   hostId,
   hostOf,
@@ -26,21 +26,21 @@ const perRole = (n: number) => ({ count: { perRole: { min: n, max: n } } });
 /**
  * Returns the hosts on which the storage may start, such as 'h0 h1', or '*' for any host, or the reason why none may.
  */
-function mayBegin(options: {
+function initialHosts(options: {
   readonly said?: readonly [host: HostId, use: number, hasFiles: boolean][];
   readonly remembered?: number;
-  readonly begin?: StorageBegin;
+  readonly begin?: StorageInit;
   readonly count?: number;
   readonly awaited?: readonly PlanHost[];
 }): string {
-  const { said, remembered = 0, begin, count = 1, awaited = [] } = options;
+  const { said: reported, remembered = 0, begin, count = 1, awaited = [] } = options;
   const storage = storageOf(0, begin === undefined ? {} : { begin });
   const files: StorageFiles = {
     storage: storage.id,
     use: remembered,
-    hosts: (said ?? []).map(([host, use, hasFiles]) => ({ host, use, hasFiles })),
+    hosts: (reported ?? []).map(([host, use, hasFiles]) => ({ host, use, hasFiles })),
   };
-  const found = keepersOf({ storage, files, hosts, count, awaited: () => awaited });
+  const found = fileOwnersOf({ storage, files, hosts, count, awaited: () => awaited });
   if (found.hosts === null) return '*';
   if (found.hosts.size === 0) return found.why;
   return hosts
@@ -52,63 +52,70 @@ function mayBegin(options: {
 describe('the host on which a storage starts', () => {
   test('is any host if none has files, or the only host that has files', () => {
     const none = [h0, h1, h2].map((host): [HostId, number, boolean] => [host, 0, false]);
-    expect(mayBegin({ said: none })).toBe('*');
-    expect(mayBegin({ said: [...none.slice(1), [h0, 0, true]] })).toBe('h0');
+    expect(initialHosts({ said: none })).toBe('*');
+    expect(initialHosts({ said: [...none.slice(1), [h0, 0, true]] })).toBe('h0');
   });
 
   test('must be named by an operator if several hosts have files and none has used them', () => {
-    const said: [HostId, number, boolean][] = [
+    const reported: [HostId, number, boolean][] = [
       [h0, 0, true],
       [h2, 0, true],
     ];
-    expect(mayBegin({ said })).toBe(
+    expect(initialHosts({ said: reported })).toBe(
       'may not begin: h0 and h2 have files in /srv/d0; name one with `trellis storage begin d0 --on HOST`',
     );
-    expect(mayBegin({ said, begin: { host: h2, use: 1 } })).toBe('h2');
+    expect(initialHosts({ said: reported, begin: { host: h2, use: 1 } })).toBe('h2');
   });
 
   test('is not chosen until every live host has reported its files, but dead hosts are not waited for', () => {
-    const said: [HostId, number, boolean][] = [[h0, 0, false]];
-    expect(mayBegin({ said, awaited: hosts })).toBe(
+    const reported: [HostId, number, boolean][] = [[h0, 0, false]];
+    expect(initialHosts({ said: reported, awaited: hosts })).toBe(
       'waits: h1 has not said yet what it has in /srv/d0',
     );
-    expect(mayBegin({ said, awaited: [hosts[0] as PlanHost, hostOf(1, { isAlive: false })] })).toBe(
-      '*',
-    );
+    expect(
+      initialHosts({
+        said: reported,
+        awaited: [hosts[0] as PlanHost, hostOf(1, { isAlive: false })],
+      }),
+    ).toBe('*');
   });
 
   test('is the host that used the storage last, as long as any host remembers that use', () => {
-    const said: [HostId, number, boolean][] = [
+    const reported: [HostId, number, boolean][] = [
       [h0, 3, true],
       [h1, 4, true],
       [h2, 0, true],
     ];
-    expect(mayBegin({ said, awaited: hosts })).toBe('h1');
-    expect(mayBegin({ said: said.slice(2), remembered: 4 })).toMatch(
+    expect(initialHosts({ said: reported, awaited: hosts })).toBe('h1');
+    expect(initialHosts({ said: reported.slice(2), remembered: 4 })).toMatch(
       /^is not known to have the newest files .* is gone; h2 has files in \/srv\/d0: name one/,
     );
-    const empty: typeof said = [[h2, 0, false]];
-    expect(mayBegin({ said: empty, remembered: 4 })).toMatch(/^has no files .* is gone: name one/);
-    expect(mayBegin({ said, remembered: 4, begin: { host: h2, use: 5 } })).toBe('h2');
+    const empty: typeof reported = [[h2, 0, false]];
+    expect(initialHosts({ said: empty, remembered: 4 })).toMatch(
+      /^has no files .* is gone: name one/,
+    );
+    expect(initialHosts({ said: reported, remembered: 4, begin: { host: h2, use: 5 } })).toBe('h2');
     // A later use on another host overrides the initial host that the operator named.
-    expect(mayBegin({ said: [...said, [h2, 6, true]], begin: { host: h0, use: 5 } })).toBe('h2');
+    expect(initialHosts({ said: [...reported, [h2, 6, true]], begin: { host: h0, use: 5 } })).toBe(
+      'h2',
+    );
   });
 
   test('can be any host with files if each instance has its own files', () => {
-    const said: [HostId, number, boolean][] = [
+    const reported: [HostId, number, boolean][] = [
       [h0, 1, true],
       [h1, 1, true],
     ];
-    expect(mayBegin({ said, count: 2 })).toBe('h0 h1');
-    expect(mayBegin({ said })).toMatch(/h0 and h1 ran on files of their own/);
+    expect(initialHosts({ said: reported, count: 2 })).toBe('h0 h1');
+    expect(initialHosts({ said: reported })).toMatch(/h0 and h1 ran on files of their own/);
   });
 });
 
 describe('a plan', () => {
   const storage = storageOf(0, { isExclusive: false });
   const db = serviceOf(0, { ...perRole(1), follows: 'd0' });
-  const files = (...said: readonly [HostId, number][]): Partial<PlanInputs> => {
-    const on = said.map(([host, use]) => ({ host, use, hasFiles: true }));
+  const files = (...reported: readonly [HostId, number][]): Partial<PlanInputs> => {
+    const on = reported.map(([host, use]) => ({ host, use, hasFiles: true }));
     return { files: [{ storage: storage.id, use: 0, hosts: on }] };
   };
   const planned = (on: readonly PlanHost[], more: Partial<PlanInputs> = {}, service = db) => {

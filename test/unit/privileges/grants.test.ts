@@ -6,8 +6,9 @@ import { grantsOf, newPrivileges } from '../../../crdt/privileges/objects.ts';
 import { describeGrants } from '../../../crdt/privileges/privilege.ts';
 import { serviceOf } from '../../property/plan/plan-arbitraries.ts';
 
-const hostPowers = (settings: ContainerSettings) => describeGrants(grantsOf('service', settings));
-const newPowers = (after: Service[], before: Service[]) =>
+const hostPrivileges = (settings: ContainerSettings) =>
+  describeGrants(grantsOf('service', settings));
+const addedPrivileges = (after: Service[], before: Service[]) =>
   newPrivileges({ services: after }, { services: before });
 const engine = 'controls the engine of its host, and so every container there';
 
@@ -51,7 +52,7 @@ test.each<[ContainerSettings, readonly string[]]>([
     ["receives its host's traffic to public addresses: 192.168.0.0/8"],
   ],
 ])('describes the privileges of %j', (settings, words) => {
-  expect(hostPowers(settings)).toEqual(words);
+  expect(hostPrivileges(settings)).toEqual(words);
 });
 
 test.each([
@@ -71,10 +72,10 @@ test.each([
   '/proc',
   '/run/trellis',
 ])('requires an admin to mount %s, even read-only', (path) => {
-  expect(hostPowers({ hostPaths: { '/x': `/srv/..${path}/` } })).toEqual([
+  expect(hostPrivileges({ hostPaths: { '/x': `/srv/..${path}/` } })).toEqual([
     `may write to files of its host: ${path}`,
   ]);
-  expect(hostPowers({ hostPaths: { '/x': `${path}:ro` } })).toEqual([
+  expect(hostPrivileges({ hostPaths: { '/x': `${path}:ro` } })).toEqual([
     `reads system files of its host: ${path}`,
   ]);
 });
@@ -86,7 +87,7 @@ test('detects a replaced path in a long list as a new privilege', () => {
         ['a', 'b', 'c', 'd', 'e', 'f', last].map((name) => [`/${name}`, `/etc/${name}`]),
       ),
     });
-  expect(newPowers([withLast('sudoers.d')], [withLast('h')])).toEqual([
+  expect(addedPrivileges([withLast('sudoers.d')], [withLast('h')])).toEqual([
     's0 may write to files of its host: /etc/sudoers.d',
   ]);
 });
@@ -109,14 +110,16 @@ test('grants no privileges for harmless settings', () => {
     runtime: 'nvidia',
     subnets: { a: '172.30.9.0/24', b: '10.0.0.0/8' },
   };
-  expect(hostPowers(none)).toEqual([]);
-  expect(hostPowers({})).toEqual([]);
+  expect(hostPrivileges(none)).toEqual([]);
+  expect(hostPrivileges({})).toEqual([]);
 });
 
 test('lists only new privileges in a plan', () => {
   const before = serviceOf(0, { privileged: true });
   const after = { ...before, networkMode: 'host' };
-  expect(newPowers([after], [before])).toEqual([`${before.name} uses the network of its host`]);
-  expect(newPowers([before], [before])).toEqual([]);
-  expect(newPowers([before], [])).toEqual([`${before.name} has all rights over its host`]);
+  expect(addedPrivileges([after], [before])).toEqual([
+    `${before.name} uses the network of its host`,
+  ]);
+  expect(addedPrivileges([before], [before])).toEqual([]);
+  expect(addedPrivileges([before], [])).toEqual([`${before.name} has all rights over its host`]);
 });

@@ -7,25 +7,25 @@ import { ManualClock, settled } from './manual-clock.ts';
 
 const silent = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} };
 
-interface Made extends Partial<Plugin> {
+interface PluginOverrides extends Partial<Plugin> {
   readonly name: string;
   readonly running?: Partial<RunningPlugin>;
 }
 
 function world() {
   const clock = new ManualClock();
-  const said: string[] = [];
+  const calls: string[] = [];
   const host = new PluginHost({
     self: { clusterId: '' as ClusterId, hostId: '' as HostId, env: 'prod' },
     clock,
     log: silent,
     blobs: {} as Blobs,
     stateDir: (plugin) => `/state/${plugin}`,
-    requestReconcile: (plugin, reason) => said.push(`${plugin} asks: ${reason}`),
-    publish: (topic) => said.push(`${topic} publishes`),
-    onLateStart: ({ name }) => said.push(`${name} is there`),
+    requestReconcile: (plugin, reason) => calls.push(`${plugin} asks: ${reason}`),
+    publish: (topic) => calls.push(`${topic} publishes`),
+    onLateStart: ({ name }) => calls.push(`${name} is there`),
   });
-  const plugin = ({ name, running, ...changes }: Made) => ({
+  const plugin = ({ name, running, ...changes }: PluginOverrides) => ({
     config: undefined,
     plugin: {
       name,
@@ -34,7 +34,7 @@ function world() {
       requires: [],
       parseConfig: (raw: unknown) => raw,
       start: () => {
-        said.push(`${name} starts`);
+        calls.push(`${name} starts`);
         return Promise.resolve(runningOf(name, running));
       },
       ...changes,
@@ -43,21 +43,21 @@ function world() {
   const runningOf = (name: string, changes: Partial<RunningPlugin> = {}): RunningPlugin => ({
     reconcile: () => Promise.resolve({ changes: [], failures: [] }),
     stop: () => {
-      said.push(`${name} stops`);
+      calls.push(`${name} stops`);
       return Promise.resolve();
     },
     purge: () => {
-      said.push(`${name} purges`);
+      calls.push(`${name} purges`);
       return Promise.resolve();
     },
     ...changes,
   });
-  return { clock, host, said, plugin, runningOf };
+  return { clock, host, said: calls, plugin, runningOf };
 }
 
 describe('plugin host', () => {
   test('starts plugins after their dependencies, and stops them in reverse order', async () => {
-    const { host, said, plugin } = world();
+    const { host, said: calls, plugin } = world();
     await host.start([
       plugin({ name: 'c', requires: ['b/1'] }),
       plugin({ name: 'b', requires: ['a/1'], provides: ['b/1'] }),
@@ -66,7 +66,7 @@ describe('plugin host', () => {
     await host.stop();
     await host.stop();
     const order = ['a starts', 'b starts', 'c starts', 'c stops', 'b stops', 'a stops'];
-    expect(said).toEqual(order);
+    expect(calls).toEqual(order);
   });
 
   test('rejects a cycle, an unmet requirement, a duplicate, a wrong API version and an invalid configuration', async () => {
@@ -106,7 +106,7 @@ describe('plugin host', () => {
   });
 
   test('does not wait for a slow plugin, and enables it once it has started', async () => {
-    const { host, clock, plugin, runningOf, said } = world();
+    const { host, clock, plugin, runningOf, said: calls } = world();
     let finish!: (running: RunningPlugin) => void;
     const start = (): Promise<RunningPlugin> => new Promise((resolve) => (finish = resolve));
     const starting = host.start([plugin({ name: 'late', start }), plugin({ name: 'good' })]);
@@ -115,13 +115,13 @@ describe('plugin host', () => {
     expect([...host.disabled]).toEqual([['late', 'it has not started within 10 s']]);
     finish(runningOf('late'));
     await settled();
-    expect([[...host.disabled], said]).toEqual([[], ['good starts', 'late is there']]);
+    expect([[...host.disabled], calls]).toEqual([[], ['good starts', 'late is there']]);
     await host.stop();
-    expect(said.slice(2)).toEqual(['late stops', 'good stops']);
+    expect(calls.slice(2)).toEqual(['late stops', 'good stops']);
   });
 
   test('retries a failed plugin with exponential backoff until it starts or the host stops', async () => {
-    const { host, clock, plugin, runningOf, said } = world();
+    const { host, clock, plugin, runningOf, said: calls } = world();
     const triedMs: number[] = [];
     const start = (): Promise<RunningPlugin> => {
       triedMs.push(clock.monotonicMs());
@@ -133,13 +133,13 @@ describe('plugin host', () => {
     await host.start([plugin({ name: 'a', start }), plugin({ name: 'b', start: never })]);
     for (let second = 0; second < 40; second++) await clock.advance(1_000);
     expect(triedMs.map((ms) => ms - (triedMs[0] ?? 0))).toEqual([0, 5_000, 15_000, 35_000]);
-    expect([[...host.disabled], said]).toEqual([[['b', 'broken']], ['a is there']]);
+    expect([[...host.disabled], calls]).toEqual([[['b', 'broken']], ['a is there']]);
     await host.stop();
     expect(clock.pending()).toEqual([]);
   });
 
   test('is not blocked by a plugin that throws or hangs on stop, and reports purge failures', async () => {
-    const { host, clock, plugin, said } = world();
+    const { host, clock, plugin, said: calls } = world();
     await host.start([
       plugin({ name: 'a' }),
       plugin({ name: 'hung', running: { stop: () => new Promise<void>(() => {}) } }),
@@ -152,26 +152,26 @@ describe('plugin host', () => {
       }),
     ]);
     expect(await host.purge(new AbortController().signal)).toEqual(['bad: still in use']);
-    expect(said).toContain('a purges');
+    expect(calls).toContain('a purges');
     const stopping = host.stop();
     await clock.advance(6_000);
     await stopping;
-    expect(said).toContain('a stops');
+    expect(calls).toContain('a stops');
   });
 
   test("scopes reconcile requests, facts and the state directory to the plugin's name", async () => {
-    const { host, plugin, said } = world();
+    const { host, plugin, said: calls } = world();
     await host.start([
       plugin({
         name: 'a',
         start: (context) => {
           context.requestReconcile('changed');
           context.publish(1);
-          said.push(context.stateDir);
+          calls.push(context.stateDir);
           return Promise.reject(new Error('enough'));
         },
       }),
     ]);
-    expect(said).toEqual(['a asks: changed', 'a publishes', '/state/a']);
+    expect(calls).toEqual(['a asks: changed', 'a publishes', '/state/a']);
   });
 });

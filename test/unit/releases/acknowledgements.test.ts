@@ -2,11 +2,11 @@
 import { beforeEach, expect, test } from 'vitest';
 import { findingsIn, fingerprintOf } from '../../../daemon/live/findings.ts';
 import type { Acknowledgement } from '../../../daemon/operations/overview/alert-rows.ts';
-import { Trouble } from '../live/troubled.ts';
+import { FakeCluster } from '../live/fake-cluster.ts';
 
-let world: Trouble;
+let world: FakeCluster;
 beforeEach(async () => {
-  world = await Trouble.make();
+  world = await FakeCluster.make();
   for (const name of ['h2', 'h3']) world.node.host(name).roles = ['db'];
 });
 

@@ -1,8 +1,8 @@
 /** Text that older releases compare, and that must therefore not be reworded. */
 import { PassThrough } from 'node:stream';
 import { expect, test } from 'vitest';
-import { missingWords } from '../../../crdt/files/problems.ts';
-import { meantBy } from '../../../crdt/files/references.ts';
+import { missingValueMessage } from '../../../crdt/files/problems.ts';
+import { resolveName } from '../../../crdt/files/references.ts';
 import type { ConfigValue } from '../../../crdt/files/model.ts';
 import { LineWriter } from '../../../daemon/api/lines.ts';
 import { changeIsMade, nothingIsChanged, readProgress } from '../../../daemon/operations/wire.ts';
@@ -27,12 +27,12 @@ test('displays the text of a progress line whose code is unknown', () => {
 test('keeps the messages about missing values that are part of plan inputs', () => {
   const known = { values: [], services: new Map([['db', ['sql']]]) };
   const paths = ['config.color', 'services.web', 'services.db.ports.http'];
-  expect(paths.map((path) => meantBy(path.split('.'), known))).toEqual([
+  expect(paths.map((path) => resolveName(path.split('.'), known))).toEqual([
     { fault: 'there is no value named color; declare it under config' },
     { fault: 'there is no service named web' },
     { fault: 'service db has no port named http; it has sql' },
   ]);
-  expect(missingWords({ name: 'color' } as ConfigValue)).toBe(
+  expect(missingValueMessage({ name: 'color' } as ConfigValue)).toBe(
     'value color is not set: `trellis config set color VALUE`',
   );
 });

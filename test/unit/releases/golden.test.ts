@@ -1,7 +1,7 @@
 /** Tests this release against the plans and containers of the first release; see `samples.ts`. */
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
-import { isSamePlaces } from '../../../crdt/decided.ts';
+import { isSamePlacements } from '../../../crdt/decided.ts';
 import { unhex } from '../../../crdt/ids.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import type { PlanHost } from '../../../crdt/plan.ts';
@@ -39,7 +39,7 @@ test('encodes plan inputs as the first release did and reads its plans', () => {
     decodePlan(bytesOf(text)),
   );
   expect(before?.placements).toHaveLength(6);
-  expect(isSamePlaces(now?.placements ?? [], before?.placements ?? [])).toBe(true);
+  expect(isSamePlacements(now?.placements ?? [], before?.placements ?? [])).toBe(true);
   expect(now?.inputHash).toBe(before?.inputHash);
 });
 

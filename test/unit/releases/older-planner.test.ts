@@ -6,7 +6,7 @@ import type { EnvView, Liveness } from '../../../crdt/model.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import type { PlanHost } from '../../../crdt/plan.ts';
 import { buildEnvView } from '../../../crdt/view.ts';
-import { areHostsAsHere } from '../../../daemon/plan/host-judgement.ts';
+import { matchesKnownHosts } from '../../../daemon/plan/host-validation.ts';
 import { decidedInputs } from '../../../daemon/plan/inputs.ts';
 import { MemoryDocument } from '../../property/plan/arbitraries.ts';
 import { hostOf, roleOf, serviceOf, storageOf } from '../../property/plan/plan-arbitraries.ts';
@@ -99,13 +99,13 @@ describe('the host list of a plan signed by a host', () => {
     ['a drain', [one, { ...two, isDrained: true }], false],
     ['an earlier release', [one, { ...two, level: 1 }], false],
   ])('is checked against the local view: %s', (_, said, isRight) => {
-    expect(areHostsAsHere(said, [known(one), known(two)])).toBe(isRight);
+    expect(matchesKnownHosts(said, [known(one), known(two)])).toBe(isRight);
   });
 
   test('may omit a host that has left or list it unchanged', () => {
     const here = [known(one), known({ ...two, isDrained: true }, 'left')];
-    expect(areHostsAsHere([one], here)).toBe(true);
-    expect(areHostsAsHere([one, two], here)).toBe(true);
-    expect(areHostsAsHere([one, { ...two, roles: ['lb'] }], here)).toBe(false);
+    expect(matchesKnownHosts([one], here)).toBe(true);
+    expect(matchesKnownHosts([one, two], here)).toBe(true);
+    expect(matchesKnownHosts([one, { ...two, roles: ['lb'] }], here)).toBe(false);
   });
 });

@@ -19,13 +19,13 @@ function factsOf(host: KitHost, incarnation = 1): Facts {
   return new Facts({ clusterId, self: host.node, keys: host.keys, incarnation, crypto, config });
 }
 
-function say(facts: Facts, topic: string, value: unknown, nowMs = 0): StoredFact {
+function publish(facts: Facts, topic: string, value: unknown, nowMs = 0): StoredFact {
   const fact = facts.publish(topic, value, { monotonicMs: nowMs, wallMs: 0 });
   if (fact === null || fact === 'too-large') throw new Error('nothing was published');
   return fact;
 }
 
-function made(host: KitHost, changes: Partial<FactRecord>): SignedBytes {
+function signedFact(host: KitHost, changes: Partial<FactRecord>): SignedBytes {
   const record: FactRecord = {
     kind: 'fact',
     v: 1,
@@ -56,8 +56,8 @@ function exchange(a: Facts, b: Facts, nowMs: number): void {
 describe('status facts', () => {
   test('the newest version wins regardless of arrival order, and an unchanged value is not republished', () => {
     const [own, peer] = [factsOf(h1), factsOf(h2)];
-    const old = say(own, 'weather', 1);
-    const later = say(own, 'weather', 2);
+    const old = publish(own, 'weather', 1);
+    const later = publish(own, 'weather', 2);
     expect(own.publish('weather', 2, { monotonicMs: 0, wallMs: 5 })).toBeNull();
     expect(peer.accept(later.signed, 0, 0, anybody)).toMatchObject({ owner: h1.node });
     expect(peer.accept(old.signed, 0, 0, anybody)).toBe('known');
@@ -67,7 +67,7 @@ describe('status facts', () => {
 
   test("ages accumulate across hops, so a dead host's facts expire everywhere", () => {
     const [own, second, third] = [factsOf(h1), factsOf(h2), factsOf(h3)];
-    const fact = say(own, 'weather', 1, 5_000);
+    const fact = publish(own, 'weather', 1, 5_000);
     second.accept(fact.signed, 100, 70_000, anybody);
     const passedOn = second.missingFrom({})[0];
     expect(passedOn).toBeDefined();
@@ -88,15 +88,15 @@ describe('status facts', () => {
     'an invalid age of %d is ignored',
     (age) => {
       const peer = factsOf(h2);
-      peer.accept(made(h1, {}), age, 50, anybody);
+      peer.accept(signedFact(h1, {}), age, 50, anybody);
       expect(peer.get('weather', h1.node, 60)?.ageMs).toBe(10);
     },
   );
 
   test("a host's own facts never expire, and those of a removed host are dropped immediately", () => {
     const facts = factsOf(h1);
-    say(facts, 'weather', 1);
-    facts.accept(made(h2, {}), 0, 0, anybody);
+    publish(facts, 'weather', 1);
+    facts.accept(signedFact(h2, {}), 0, 0, anybody);
     facts.forget(10, (node) => node !== h2.node);
     facts.forget(1_000_000, (node) => node !== h2.node);
     expect(Object.keys(facts.versions())).toEqual([h1.node]);
@@ -104,29 +104,35 @@ describe('status facts', () => {
 
   test('rejects facts that are forged, too large, over the topic limit, or from non-members or other clusters', () => {
     const facts = factsOf(h1);
-    expect(facts.accept(made(h2, {}), 0, 0, () => false)).toBe('stranger');
-    const forged = made(h3, { owner: h2.keys.publicKey });
+    expect(facts.accept(signedFact(h2, {}), 0, 0, () => false)).toBe('stranger');
+    const forged = signedFact(h3, { owner: h2.keys.publicKey });
     expect(facts.accept(forged, 0, 0, anybody)).toBe('rejected');
-    expect(facts.accept(made(h2, { clusterId: '0'.repeat(32) }), 0, 0, anybody)).toBe('rejected');
-    expect(facts.accept(made(h2, { body: 'x'.repeat(6_000) }), 0, 0, anybody)).toBe('rejected');
-    expect(facts.accept(made(h2, { incarnation: 2 ** 50 }), 0, 0, anybody)).toBe('rejected');
+    expect(facts.accept(signedFact(h2, { clusterId: '0'.repeat(32) }), 0, 0, anybody)).toBe(
+      'rejected',
+    );
+    expect(facts.accept(signedFact(h2, { body: 'x'.repeat(6_000) }), 0, 0, anybody)).toBe(
+      'rejected',
+    );
+    expect(facts.accept(signedFact(h2, { incarnation: 2 ** 50 }), 0, 0, anybody)).toBe('rejected');
     for (const topic of ['__proto__', 'Über', '', 'a b'])
-      expect(facts.accept(made(h2, { topic }), 0, 0, anybody)).toBe('rejected');
+      expect(facts.accept(signedFact(h2, { topic }), 0, 0, anybody)).toBe('rejected');
     for (let index = 0; index < 40; index++)
-      facts.accept(made(h2, { topic: `t${index}` }), 0, 0, anybody);
+      facts.accept(signedFact(h2, { topic: `t${index}` }), 0, 0, anybody);
     expect(Object.keys(facts.versions()[h2.node] ?? {})).toHaveLength(32);
-    expect(facts.accept(made(h2, { topic: 't1', seq: 2 }), 0, 0, anybody)).not.toBe('rejected');
+    expect(facts.accept(signedFact(h2, { topic: 't1', seq: 2 }), 0, 0, anybody)).not.toBe(
+      'rejected',
+    );
   });
 
   test('a fact whose topic is an Object property such as `constructor` is still replicated', () => {
     const facts = factsOf(h1);
-    say(facts, 'constructor', 1);
+    publish(facts, 'constructor', 1);
     expect(facts.missingFrom({ [h1.node]: {} })).toHaveLength(1);
   });
 
   test('a fact over the size limit is rejected, and the last valid one is kept', () => {
     const facts = factsOf(h1);
-    say(facts, 'tides', 'small');
+    publish(facts, 'tides', 'small');
     const large = facts.publish('tides', 'x'.repeat(5_000), { monotonicMs: 0, wallMs: 0 });
     expect(large).toBe('too-large');
     expect(facts.get('tides', h1.node, 0)?.value).toBe('small');
@@ -135,13 +141,13 @@ describe('status facts', () => {
   test('a host restored from a backup has its new facts accepted after it starts', () => {
     const peer = factsOf(h2);
     const before = factsOf(h1, 7);
-    for (let count = 0; count < 5; count++) say(before, 'weather', `before ${count}`);
-    say(before, 'inventory', 'before');
+    for (let count = 0; count < 5; count++) publish(before, 'weather', `before ${count}`);
+    publish(before, 'inventory', 'before');
     exchange(before, peer, 0);
 
     const restored = factsOf(h1, 3);
-    say(restored, 'weather', 'now');
-    say(restored, 'tides', 'now');
+    publish(restored, 'weather', 'now');
+    publish(restored, 'tides', 'now');
     exchange(restored, peer, 10);
     expect(peer.get('weather', h1.node, 10)?.value).toBe('now');
     expect(peer.get('tides', h1.node, 10)?.value).toBe('now');
@@ -151,15 +157,15 @@ describe('status facts', () => {
 
   test('a host hides its own facts from before a restart until it republishes them, and the digests still match', () => {
     const peer = factsOf(h2);
-    peer.accept(made(h1, { topic: 'events' }), 0, 0, anybody);
+    peer.accept(signedFact(h1, { topic: 'events' }), 0, 0, anybody);
     const restarted = factsOf(h1, 2);
-    say(restarted, 'weather', 1);
+    publish(restarted, 'weather', 1);
     exchange(restarted, peer, 0);
     expect(restarted.get('events', h1.node, 0)).toBeNull();
     expect(restarted.all('events', 0)).toEqual([]);
     expect(restarted.digest()).toBe(peer.digest());
-    const said = say(restarted, 'events', 'new');
-    expect(peer.accept(said.signed, 0, 0, anybody)).not.toBe('known');
+    const published = publish(restarted, 'events', 'new');
+    expect(peer.accept(published.signed, 0, 0, anybody)).not.toBe('known');
     expect(restarted.digest()).toBe(peer.digest());
   });
 });

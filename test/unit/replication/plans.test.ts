@@ -81,7 +81,7 @@ function compute(inputs: PlanInputs): Plan {
   };
 }
 
-interface Made {
+interface SignedPlan {
   readonly signed: SignedBytes;
   readonly blobs: ReadonlyMap<Hash, Uint8Array>;
 }
@@ -121,7 +121,11 @@ class Peer {
     });
   }
 
-  make(inputs: PlanInputs, by: KitHost | null = null, changes: Partial<PlanRecord> = {}): Made {
+  make(
+    inputs: PlanInputs,
+    by: KitHost | null = null,
+    changes: Partial<PlanRecord> = {},
+  ): SignedPlan {
     return this.makeFrom(encode(compute(inputs)), encode(inputs), by, {
       decided: decidedHash(inputs, crypto),
       ...changes,
@@ -133,7 +137,7 @@ class Peer {
     inputs: Uint8Array,
     by: KitHost | null,
     changes: Partial<PlanRecord>,
-  ): Made {
+  ): SignedPlan {
     const next = this.plans.next(env);
     const record: PlanRecord = {
       kind: 'plan',
@@ -154,13 +158,17 @@ class Peer {
     return { signed, blobs: new Map([plan, inputs].map((blob) => [hashOf(blob), blob])) };
   }
 
-  commit(inputs: PlanInputs, by: KitHost | null = null, changes: Partial<PlanRecord> = {}): Made {
+  commit(
+    inputs: PlanInputs,
+    by: KitHost | null = null,
+    changes: Partial<PlanRecord> = {},
+  ): SignedPlan {
     const made = this.make(inputs, by, changes);
     expect(this.take(made)).toBe('adopted');
     return made;
   }
 
-  take(made: Made): string {
+  take(made: SignedPlan): string {
     return this.plans.accept(made.signed, made.blobs);
   }
 
@@ -359,7 +367,7 @@ describe('plans signed by hosts', () => {
     const moved = onward(inputsOf([service('site')], ['h2']));
     a.take(moved);
     const again = onward(inputsOf([service('site')], ['h3']));
-    const joined = (made: Made): string => {
+    const joined = (made: SignedPlan): string => {
       const peer = new Peer();
       peer.now = image('x:2');
       return peer.take(made);
@@ -381,7 +389,7 @@ describe('plans signed by hosts', () => {
     const a = new Peer();
     const first = a.commit(image('x:1'));
     const second = a.commit(image('x:2'));
-    const moved = (was: string, decidedBy: SignedBytes): Made =>
+    const moved = (was: string, decidedBy: SignedBytes): SignedPlan =>
       a.make({ ...image(was), hosts: inputsOf([], ['h2']).hosts }, kit.host(1), { decidedBy });
     const wasAway = new Peer();
     wasAway.take(first);
@@ -593,7 +601,7 @@ describe('a plan that arrives in chunks', () => {
     const all = Array.from({ length: 30 }, (_, at) => a.commit(image(`x:${at}`)));
     for (const made of all) b.plans.accept(made.signed);
     expect(b.plans.wanted().length).toBeLessThanOrEqual(2 * 16);
-    b.take(all.at(-1) as Made);
+    b.take(all.at(-1) as SignedPlan);
     expect(b.images()).toEqual(['x:29']);
     expect(b.plans.wanted()).toEqual([]);
   });

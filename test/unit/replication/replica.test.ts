@@ -48,7 +48,7 @@ describe('a virtual machine restored from a memory snapshot', () => {
   /**
    * Restores a host to an earlier copy of its disk and session, after the cluster has received further edits from it.
    */
-  async function setBack(
+  async function restoreSnapshot(
     world: World,
     edits: { readonly since: number; readonly again: number },
     isLost: (frame: Frame) => boolean = () => false,
@@ -80,7 +80,7 @@ describe('a virtual machine restored from a memory snapshot', () => {
     'discards its edits that reuse sequence numbers: $since before and $again after the restore',
     async (edits) => {
       const world = new World(3);
-      const { again, login, disk } = await setBack(world, edits);
+      const { again, login, disk } = await restoreSnapshot(world, edits);
       world.rounds(12);
       const states = world.peers.map((peer) => peer.state());
       expect(states).toEqual([states[0], states[0], states[0]]);
@@ -107,7 +107,7 @@ describe('a virtual machine restored from a memory snapshot', () => {
       (node: NodeId | undefined) =>
       ({ from, to }: Frame): boolean =>
         from === node || to === node;
-    const { again } = await setBack(world, { since: 1, again: 1 }, isWith(third));
+    const { again } = await restoreSnapshot(world, { since: 1, again: 1 }, isWith(third));
     world.rounds(2, isWith(second));
     const other = world.peer(2);
     await other.edit(other.login(), put('/b', 30));
@@ -123,8 +123,8 @@ describe('sessions', () => {
     const world = new World(2);
     const [one, two] = [world.peer(0), world.peer(1)];
     const known = two.replica.roster.records().size;
-    const [looker, editor] = [one.login(), one.login()];
-    expect(one.replica.mayWrite(looker.session.id, 'env/prod')).toBe(true);
+    const [reader, editor] = [one.login(), one.login()];
+    expect(one.replica.mayWrite(reader.session.id, 'env/prod')).toBe(true);
     world.rounds(2);
     expect(two.replica.roster.records().size).toBe(known);
     expect(await one.edit(editor, put('/a', 1))).toMatchObject({ changed: 1 });
@@ -135,7 +135,7 @@ describe('sessions', () => {
     const again = new Peer(world, one.host, one.disk, 2);
     again.replica.load();
     expect(again.replica.documents.document('env/prod').leaf(object, '/a')).toBe(1);
-    expect(again.replica.roster.anySession(looker.session.id)).toBe(null);
+    expect(again.replica.roster.anySession(reader.session.id)).toBe(null);
   });
 
   test('are persisted before a plan that they signed is acknowledged', async () => {

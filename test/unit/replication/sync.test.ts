@@ -199,11 +199,11 @@ describe('gossip', () => {
     const world = new World(20);
     const peer = world.peer(0);
     peer.replica.publish('weather', 1);
-    const told = world.frames.map((frame) => frame.to);
-    expect(new Set(told).size).toBe(world.config.rumourFanout);
+    const recipients = world.frames.map((frame) => frame.to);
+    expect(new Set(recipients).size).toBe(world.config.rumorFanout);
     const others = world.hosts.map((host) => host.node).filter((node) => node !== peer.host.node);
     const next = others.toSorted().find((node) => node > peer.host.node) ?? others.toSorted()[0];
-    expect(told).toContain(next);
+    expect(recipients).toContain(next);
   });
 });
 

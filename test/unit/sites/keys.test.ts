@@ -11,11 +11,18 @@ import type { SiteCertificate } from '../../../daemon/certificates/pem.ts';
 import { CertificateStore } from '../../../daemon/certificates/store.ts';
 import type { MessageStream } from '../../../daemon/net/peer-network.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
-import { issueCertificate, makeCertificateAuthority } from '../../../daemon/trust/certificates.ts';
+import {
+  issueCertificate,
+  createCertificateAuthority,
+} from '../../../daemon/trust/certificates.ts';
 import { FakeNode, runOperation } from '../operations/fake-node.ts';
 
 const nowWallMs = Date.now();
-const authority = await makeCertificateAuthority({ clusterName: 'ca', clusterId: 'c', nowWallMs });
+const authority = await createCertificateAuthority({
+  clusterName: 'ca',
+  clusterId: 'c',
+  nowWallMs,
+});
 const make = (name: string) =>
   issueCertificate({ authority, dnsNames: [name], addresses: [], nowWallMs });
 const [{ certPem, keyPem }, other] = [await make('a.test'), await make('b.test')];

@@ -6,7 +6,7 @@ import { isShownLeaf } from '../../../crdt/kinds/shown-leaves.ts';
 import { levelPut } from '../../../crdt/levels.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import type { ApplyAnswer } from '../../../daemon/operations/desired/desired-answers.ts';
-import { removeOperations } from '../../../daemon/operations/desired/remove-made.ts';
+import { removeOperations } from '../../../daemon/operations/desired/remove-objects.ts';
 import type { EditAnswer } from '../../../daemon/operations/edit-answers.ts';
 import { roleOperations } from '../../../daemon/operations/hosts/role.ts';
 import { envOperations } from '../../../daemon/operations/environments/env.ts';
@@ -15,7 +15,7 @@ import { auditedParams } from '../../../daemon/operations/audit/audited-params.t
 import { siteRequests } from '../../../daemon/plan/sites/site-requests.ts';
 import { resolveSites } from '../../../crdt/sites/resolve.ts';
 import type { SiteAddAnswer, SiteRow } from '../../../daemon/operations/sites/site-answers.ts';
-import { siteTroubles } from '../../../daemon/operations/sites/site-troubles.ts';
+import { siteProblems } from '../../../daemon/operations/sites/site-problems.ts';
 import { siteOperations } from '../../../daemon/operations/sites/site.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { FakeNode, runOperation, session } from '../operations/fake-node.ts';
@@ -43,7 +43,7 @@ const lines = ({ plan }: ApplyAnswer): string[] =>
     .filter(({ name }) => name.startsWith('site '))
     .map(({ name, what, how }) => `${name}: ${what} | ${how}`);
 const row = async (): Promise<SiteRow> => (await run<SiteRow[]>('site/ls'))[0]!;
-const says = (host: string, more: object = {}): void =>
+const setBalancerFact = (host: string, more: object = {}): void =>
   node.setFact(balancerTopic, host, {
     state: 'running',
     plan: node.committed?.pointerHash,
@@ -117,17 +117,17 @@ test("rejects a service that takes port 80 from the load balancers, and the remo
 test('reports a site as serving only when its load balancers have the plan, their ports and a responding instance', async () => {
   await apply('a.test: { service: shop, tls: off }');
   expect(await row()).toMatchObject({ state: 'coming', url: 'http://a.test' });
-  says('h1');
-  says('h2', { taken: [{ port: 80, by: 'nginx (process 7)' }] });
+  setBalancerFact('h1');
+  setBalancerFact('h2', { taken: [{ port: 80, by: 'nginx (process 7)' }] });
   expect(await row()).toMatchObject({
     state: 'partly',
     reason: 'h2: port 80 is in use by nginx (process 7), so no site is served there',
   });
-  says('h2');
+  setBalancerFact('h2');
   expect(await row()).toMatchObject({ state: 'serving', reason: null });
-  expect(siteTroubles(node, 0)).toEqual([]);
+  expect(siteProblems(node, 0)).toEqual([]);
   for (const host of ['h1', 'h2'])
-    says(host, {
+    setBalancerFact(host, {
       empty: ['shop/http'],
       down: [{ pool: 'shop/http', host: 'h1', answer: 'status 500' }],
     });
@@ -135,7 +135,7 @@ test('reports a site as serving only when its load balancers have the plan, thei
     state: 'down',
     reason: 'no instance of shop answers on port 8080 (h1: status 500)',
   });
-  expect(siteTroubles(node, 0)).toMatchObject([{ subject: 'site a.test' }]);
+  expect(siteProblems(node, 0)).toMatchObject([{ subject: 'site a.test' }]);
   // An unrelated plan change does not clear the alert.
   await apply(
     'a.test: { service: shop, tls: off }',
@@ -143,7 +143,7 @@ test('reports a site as serving only when its load balancers have the plan, thei
     `${shop}, other: { role: web, image: "other:1" }`,
   );
   expect(await row()).toMatchObject({ state: 'down' });
-  says('h1');
+  setBalancerFact('h1');
   node.host('h2').liveness = 'dead';
   expect(await row()).toMatchObject({ state: 'partly', reason: 'h2 does not answer' });
 });
@@ -376,9 +376,9 @@ test.each([
 
 test('reports a site as down and raises an alert when its load balancers see only errors', async () => {
   await apply('a.test: { service: shop, tls: off }');
-  for (const host of ['h1', 'h2']) says(host, { failing: ['a.test'] });
+  for (const host of ['h1', 'h2']) setBalancerFact(host, { failing: ['a.test'] });
   expect(await row()).toMatchObject({ state: 'down', todo: expect.stringContaining('--protocol') });
-  expect(siteTroubles(node, 0)).toMatchObject([{ subject: 'site a.test' }]);
+  expect(siteProblems(node, 0)).toMatchObject([{ subject: 'site a.test' }]);
 });
 
 test("uses a site's domain for health checks, and a wildcard only as a last resort", async () => {

@@ -9,19 +9,25 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { balancerTopic } from '../../../crdt/facts/balancer-fact.ts';
 import { certificatesTopic } from '../../../crdt/facts/certificates-fact.ts';
 import { Orders } from '../../../daemon/certificates/orders.ts';
-import { standingsOf } from '../../../daemon/certificates/standing.ts';
+import { certificateStatuses } from '../../../daemon/certificates/status.ts';
 import { CertificateStore, claimOf } from '../../../daemon/certificates/store.ts';
-import { certificateTroubles } from '../../../daemon/certificates/troubles.ts';
+import { certificateProblems } from '../../../daemon/certificates/alerts.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
 import type { WithLease } from '../../../daemon/exclusive/hold.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import { FakeNode, runOperation } from '../operations/fake-node.ts';
-import { StandIn, lifeMs } from './stand-in.ts';
+import { MockAcmeServer, lifeMs } from './mock-acme-server.ts';
 
 const [minuteMs, hourMs, dayMs] = [60_000, 3_600_000, 86_400_000];
 const id = 'acme/192.0.2.7';
 const log = { debug() {}, info() {}, warn() {}, error() {} };
-let [authority, node, dir, nowMs, hasMajority] = [new StandIn(), new FakeNode(['h1']), '', 0, true];
+let [authority, node, dir, nowMs, hasMajority] = [
+  new MockAcmeServer(),
+  new FakeNode(['h1']),
+  '',
+  0,
+  true,
+];
 let store: CertificateStore;
 let orders: Orders;
 
@@ -44,12 +50,12 @@ function start(): void {
     look,
     clock,
     log,
-    onChange: tell,
+    onChange: publishFacts,
   });
-  tell();
+  publishFacts();
 }
 
-function tell(): void {
+function publishFacts(): void {
   const held = [...store.held.values()]
     .map(claimOf)
     .map((claim) => ({ ...claim, renewMs: orders.suggestedMs(claim.print) }));
@@ -79,14 +85,14 @@ function alerts(): readonly string[] {
     settings: node.envView().siteSettings ?? {},
     isAlive: () => true,
   };
-  return certificateTroubles(standingsOf(node).values(), moment).map(
+  return certificateProblems(certificateStatuses(node).values(), moment).map(
     ({ text, todo }) => `${text}; ${todo}`,
   );
 }
 
 beforeEach(async () => {
   [authority, node, dir, nowMs, hasMajority] = [
-    await new StandIn().start(),
+    await new MockAcmeServer().start(),
     new FakeNode(['h1']),
     mkdtempSync(join(tmpdir(), 'trellis-orders-')),
     Date.now(),

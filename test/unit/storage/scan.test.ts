@@ -11,7 +11,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { eventually } from '../../await.ts';
-import { distrust, scanAtRest, scanTree } from '../../../plugins/storage/rsync/scan.ts';
+import {
+  invalidateRecentFiles,
+  scanAtRest,
+  scanTree,
+} from '../../../plugins/storage/rsync/scan.ts';
 
 let dir: string;
 
@@ -57,7 +61,7 @@ test('marks a file modified during the sync for copying again, unless it is shar
   utimesSync(join(next, 'early'), 1_000, 1_000);
   for (const name of ['linked', 'both']) linkSync(join(next, name), join(next, 'deep', name));
   for (const name of ['shared', 'both']) linkSync(join(next, name), join(copy, name));
-  await distrust(next, Date.now() - 5_000);
+  await invalidateRecentFiles(next, Date.now() - 5_000);
   const distrusted = names.filter((name) => statSync(join(next, name)).mtimeMs === 0);
   expect(distrusted).toEqual(['deep/late', 'linked']);
 });

@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { copyPathOf, readTwice, writeTwice } from '../../../daemon/store/kept-twice.ts';
+import { copyPathOf, readMirrored, writeMirrored } from '../../../daemon/store/mirrored-file.ts';
 
 let dir: string;
 let path: string;
@@ -16,37 +16,37 @@ afterEach(() => rmSync(dir, { recursive: true, force: true }));
 const parse = (bytes: Buffer): string | null =>
   bytes.toString().startsWith('good ') ? bytes.toString() : null;
 
-function look(): { found: ReturnType<typeof readTwice<string>>; mended: string[] } {
+function read(): { found: ReturnType<typeof readMirrored<string>>; mended: string[] } {
   const mended: string[] = [];
-  return { found: readTwice(path, parse, mended), mended };
+  return { found: readMirrored(path, parse, mended), mended };
 }
 
 test('a file can be read from either copy, and the damaged copy is repaired', () => {
-  writeTwice(path, Buffer.from('good one'));
+  writeMirrored(path, Buffer.from('good one'));
   const value = { kind: 'found', value: 'good one' };
-  expect(look()).toEqual({ found: value, mended: [] });
+  expect(read()).toEqual({ found: value, mended: [] });
   for (const spoil of [
     () => rmSync(path),
     () => writeFileSync(path, 'bad'),
     () => writeFileSync(path, ''),
   ]) {
     spoil();
-    expect(look()).toEqual({ found: value, mended: ['file'] });
-    expect(look()).toEqual({ found: value, mended: [] });
+    expect(read()).toEqual({ found: value, mended: ['file'] });
+    expect(read()).toEqual({ found: value, mended: [] });
   }
   for (const spoil of [
     () => rmSync(copyPathOf(path)),
     () => writeFileSync(copyPathOf(path), 'good but older'),
   ]) {
     spoil();
-    expect(look()).toEqual({ found: value, mended: [] });
+    expect(read()).toEqual({ found: value, mended: [] });
     expect(readFileSync(copyPathOf(path), 'utf8')).toBe('good one');
   }
   for (const one of [path, copyPathOf(path)]) expect(statSync(one).mode & 0o777).toBe(0o600);
 });
 
 test('a file without a readable copy is reported as absent or damaged', () => {
-  expect(look().found).toEqual({ kind: 'absent' });
-  writeTwice(path, Buffer.from('bad'));
-  expect(look()).toEqual({ found: { kind: 'damaged' }, mended: [] });
+  expect(read().found).toEqual({ kind: 'absent' });
+  writeMirrored(path, Buffer.from('bad'));
+  expect(read()).toEqual({ found: { kind: 'damaged' }, mended: [] });
 });

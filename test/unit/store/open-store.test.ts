@@ -154,13 +154,13 @@ test('every acknowledged record survives kill -9 under load', async () => {
   open();
   await closeAll();
   const child = spawn(process.execPath, ['--input-type=module', '-e', script, dir]);
-  let told = '';
+  let output = '';
   child.stdout.on('data', (chunk: Buffer) => {
-    told += chunk.toString();
-    if (told.length > 4_000) child.kill('SIGKILL');
+    output += chunk.toString();
+    if (output.length > 4_000) child.kill('SIGKILL');
   });
   await once(child, 'exit');
-  const acknowledged = told.split('\n').slice(0, -1).map(Number);
+  const acknowledged = output.split('\n').slice(0, -1).map(Number);
   expect(acknowledged.length).toBeGreaterThan(100);
   const kept = new Set(
     open()

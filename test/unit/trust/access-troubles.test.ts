@@ -1,6 +1,6 @@
 /** Tests the alert text for a signature that was made after its login was revoked. */
 import { expect, test } from 'vitest';
-import { AccessTroubles } from '../../../daemon/alerts/access-troubles.ts';
+import { AccessProblems } from '../../../daemon/alerts/access-problems.ts';
 import type { Roster } from '../../../daemon/replication/roster.ts';
 
 const roster = {
@@ -10,7 +10,7 @@ const roster = {
 } as unknown as Roster;
 
 function todoFor(operator: string, from: string): string {
-  const troubles = new AccessTroubles(roster);
+  const troubles = new AccessProblems(roster);
   troubles.noteLate('an edit counts for nothing', { operator, from }, 0);
   return troubles.current(0)[0]?.todo ?? '';
 }

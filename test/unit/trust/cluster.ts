@@ -6,17 +6,17 @@ import { keyPairFromSeed, systemCrypto } from '../../../daemon/crypto.ts';
 import { silentLog } from '../../../daemon/logger.ts';
 import type { KeyPair } from '../../../daemon/ports.ts';
 import { systemRandom } from '../../../daemon/random.ts';
-import { knownOf } from '../../../daemon/replication/known.ts';
+import { knownOf } from '../../../daemon/replication/revocation-scope.ts';
 import { Roster } from '../../../daemon/replication/roster.ts';
 import { rosterView } from '../../../daemon/member/roster-view.ts';
-import { foundCluster } from '../../../daemon/trust/authority.ts';
-import type { Founding } from '../../../daemon/trust/authority.ts';
+import { bootstrapCluster } from '../../../daemon/trust/authority.ts';
+import type { NewCluster } from '../../../daemon/trust/authority.ts';
 import { randomHostId } from '../../../daemon/trust/identity.ts';
-import { makeInvite } from '../../../daemon/trust/invites.ts';
-import type { MadeInvite } from '../../../daemon/trust/invites.ts';
+import { createInvite } from '../../../daemon/trust/invites.ts';
+import type { CreatedInvite } from '../../../daemon/trust/invites.ts';
 import { Admission } from '../../../daemon/trust/join-server.ts';
 import type { AdmissionOptions, JoinAttempt } from '../../../daemon/trust/join-server.ts';
-import { SessionKeeper } from '../../../daemon/trust/login.ts';
+import { SessionKeyring } from '../../../daemon/trust/login.ts';
 import type { EditSession } from '../../../daemon/node-api.ts';
 import type { RosterAccess } from '../../../daemon/trust/roster-access.ts';
 
@@ -29,13 +29,13 @@ export interface TestHost {
 }
 
 export interface TestCluster {
-  readonly founding: Founding;
+  readonly founding: NewCluster;
   readonly host: TestHost;
   readonly roster: RosterAccess;
-  readonly keeper: SessionKeeper;
+  readonly keeper: SessionKeyring;
   readonly session: EditSession;
   readonly attempts: JoinAttempt[];
-  invite(changes?: Partial<Parameters<typeof makeInvite>[0]>): MadeInvite;
+  invite(changes?: Partial<Parameters<typeof createInvite>[0]>): CreatedInvite;
   admission(options?: {
     admit?: (record: SignedBytes) => Promise<void>;
     host?: TestHost;
@@ -67,7 +67,7 @@ export function rosterOf(clusterId: ClusterId, records: readonly SignedBytes[]):
 
 export async function newCluster(name = 'shop'): Promise<TestCluster> {
   const host = newHost();
-  const founding = await foundCluster({
+  const founding = await bootstrapCluster({
     name,
     env: 'prod',
     operator: 'ada',
@@ -81,7 +81,7 @@ export async function newCluster(name = 'shop'): Promise<TestCluster> {
   });
   const { clusterId } = founding;
   const roster = rosterOf(clusterId, founding.records);
-  const keeper = new SessionKeeper({ clusterId, host: host.hostId, wallMs: Date.now });
+  const keeper = new SessionKeyring({ clusterId, host: host.hostId, wallMs: Date.now });
   const opened = keeper.open(founding.login, { isKept: true });
   roster.add(opened.record);
   const attempts: JoinAttempt[] = [];
@@ -93,7 +93,7 @@ export async function newCluster(name = 'shop'): Promise<TestCluster> {
     session: opened.session,
     attempts,
     invite: (changes) => {
-      const made = makeInvite({
+      const made = createInvite({
         clusterId,
         session: opened.session.id,
         sign: (bytes) => keeper.sign(opened.session.id, bytes),

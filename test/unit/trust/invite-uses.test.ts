@@ -14,7 +14,7 @@ import type { Clock } from '../../../daemon/ports.ts';
 import { silentLog } from '../../../daemon/logger.ts';
 import type { PeerNetwork } from '../../../daemon/net/peer-network.ts';
 import { InviteVoters } from '../../../daemon/trust/invite-uses.ts';
-import { usesOf } from '../../../daemon/trust/invites.ts';
+import { countInviteUses } from '../../../daemon/trust/invites.ts';
 import { Admission } from '../../../daemon/trust/join-server.ts';
 import type { RosterAccess } from '../../../daemon/trust/roster-access.ts';
 import { newCluster, newHost, rosterOf } from './cluster.ts';
@@ -34,7 +34,7 @@ let waitedMs: number;
 let knownAtRelease: number[];
 
 /** A clock that skips ahead instead of waiting. */
-const hurried: Clock = {
+const fastClock: Clock = {
   monotonicMs: () => waitedMs,
   wallMs: () => waitedMs,
   setTimer: (delayMs, fire) => {
@@ -90,7 +90,7 @@ class Member {
       roster: this.roster,
       voters: () => (this.voters === 'none' ? null : members.map(({ node }) => node)),
       keep,
-      clock: hurried,
+      clock: fastClock,
       log: silentLog,
     });
     uses.serve();
@@ -137,7 +137,9 @@ class Member {
     try {
       return await work(hold);
     } finally {
-      knownAtRelease.push(members.filter(({ roster }) => usesOf(roster, invite.id) > 0).length);
+      knownAtRelease.push(
+        members.filter(({ roster }) => countInviteUses(roster, invite.id) > 0).length,
+      );
       isHeld = false;
     }
   };
@@ -280,7 +282,7 @@ test('if the lease is lost before the record is created, the host can retry else
   at(0).assertsMax = 0;
   const host = newHost();
   expect(await outcomes([at(0).join(host)])).toEqual(['BUSY']);
-  expect(usesOf(at(0).roster, invite.id)).toBe(0);
+  expect(countInviteUses(at(0).roster, invite.id)).toBe(0);
   expect(await outcomes([at(1).join(host)])).toEqual(['joined']);
 });
 

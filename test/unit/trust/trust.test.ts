@@ -6,12 +6,12 @@ import { hex } from '../../../crdt/ids.ts';
 import { openAs, seal } from '../../../crdt/records.ts';
 import { systemCrypto } from '../../../daemon/crypto.ts';
 import { silentLog } from '../../../daemon/logger.ts';
-import { foundCluster, openAuthority } from '../../../daemon/trust/authority.ts';
+import { bootstrapCluster, openAuthority } from '../../../daemon/trust/authority.ts';
 import { base32, unbase32 } from '../../../daemon/trust/base32.ts';
 import { dnsLabelOf, randomHostId } from '../../../daemon/trust/identity.ts';
 import { checkCode, inviteState } from '../../../daemon/trust/invites.ts';
-import { LoginThrottle, StrangerLimits } from '../../../daemon/trust/limits.ts';
-import { Logins, loginMsMax, makeLogin, SessionKeeper } from '../../../daemon/trust/login.ts';
+import { LoginThrottle, JoinRateLimits } from '../../../daemon/trust/limits.ts';
+import { Logins, loginMsMax, createLogin, SessionKeyring } from '../../../daemon/trust/login.ts';
 import {
   argon2id,
   argon2idWasm,
@@ -145,7 +145,7 @@ describe('passphrases', () => {
       hostKeySeed: host.seed,
       hostId: host.hostId,
     };
-    const founded = foundCluster({
+    const founded = bootstrapCluster({
       ...options,
       passphrase: 'hello',
       hostName: 'h',
@@ -238,7 +238,7 @@ describe('logins', () => {
     await logins(runDir).login({ operator: 'ada', passphrase, isKept: true });
     const file = join(runDir, 'login-ada.json');
     const good = JSON.parse(readFileSync(file, 'utf8')) as Record<string, string>;
-    const forged = makeLogin({
+    const forged = createLogin({
       clusterId: founding.clusterId,
       operator: 'ada',
       operatorKeys: newHost().keys,
@@ -272,7 +272,7 @@ describe('logins', () => {
 
   test('the number of sessions per process is limited', () => {
     const { founding, host } = cluster;
-    const keeper = new SessionKeeper({
+    const keeper = new SessionKeyring({
       clusterId: founding.clusterId,
       host: host.hostId,
       wallMs: Date.now,
@@ -361,7 +361,7 @@ describe('names and limits', () => {
 
   test('failed join attempts are rate-limited per address', () => {
     const clock = { ms: 0 };
-    const limits = new StrangerLimits(() => clock.ms);
+    const limits = new JoinRateLimits(() => clock.ms);
     for (let i = 0; i < 10; i++) {
       limits.enter('10.0.0.9');
       limits.failed('10.0.0.9');

@@ -5,12 +5,12 @@ import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { BesideFiles } from '../../../daemon/ui/add/beside.ts';
 import { placed } from '../../../daemon/ui/add/dropped.ts';
-import { besideBytes, tarOf } from '../../../daemon/compose/tar.ts';
+import { extraEntryBytes, tarOf } from '../../../daemon/compose/tar.ts';
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 
 /**
- * Creates an archive as the CLI does in `beside-file.ts`, but with the default owner and modes that the browser must
+ * Creates an archive as the CLI does in `project-directory.ts`, but with the default owner and modes that the browser must
  * assume.
  */
 function packed(directory: string, name: string): Buffer {
@@ -54,7 +54,7 @@ test('packs a directory into the same bytes as the CLI', () => {
   const [archive] = [...beside.packed.values()];
   expect(
     Buffer.from(archive ?? [])
-      .subarray(besideBytes)
+      .subarray(extraEntryBytes)
       .equals(packed(directory, 'conf')),
   ).toBe(true);
 });

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import type {
   ChangeAnswer,
   ChangedSlot,
-} from '../../../daemon/operations/services/change-answers.ts';
+} from '../../../daemon/operations/services/rollout-answers.ts';
 import {
   changedWords,
   mayHurry,

@@ -59,7 +59,7 @@ import type { LeaseWorld } from '../world.ts';
 /** Time that a restarted guard process has to close open gates: one tick, plus the kernel's delay. */
 export const settleMs = 150;
 
-export class Breach extends Error {
+export class Violation extends Error {
   readonly law: string;
   constructor(law: string, text: string) {
     super(`${law}: ${text}`);
@@ -118,7 +118,7 @@ interface LinkRef {
 }
 
 /** Everything that the checker tracks about one lease, across all hosts. */
-class LeaseBook {
+class LeaseTracker {
   readonly acceptors: ShadowAcceptor[];
   readonly attempts: (Attempt | null)[];
   readonly arms: (Arm | null)[];
@@ -151,7 +151,7 @@ class LeaseBook {
 
 export class Checks {
   readonly #world: LeaseWorld;
-  readonly #books = new Map<string, LeaseBook>();
+  readonly #trackers = new Map<string, LeaseTracker>();
   /** For each host, the time on its monotonic clock until which it must not vote. */
   readonly #silentUntil: number[] = [];
   readonly #configs = new Map<string, ChosenConfig>();
@@ -162,7 +162,7 @@ export class Checks {
    * Whether the current event is a new desired state. Deadlines are processed before the event, so requests in the same
    * step may still follow the previous desired state.
    */
-  #isTold = false;
+  #isDesiredEvent = false;
   /**
    * Whether the current event is a completed fsync, after which the acceptor sends responses that it decided on
    * earlier.
@@ -211,16 +211,16 @@ export class Checks {
   }
 
   activationsOf(name: string): readonly Activation[] {
-    return this.#book(name).activations;
+    return this.#tracker(name).activations;
   }
 
-  #book(name: string): LeaseBook {
-    let book = this.#books.get(name);
-    if (book === undefined) {
-      book = new LeaseBook(this.#world.machines.length);
-      this.#books.set(name, book);
+  #tracker(name: string): LeaseTracker {
+    let tracker = this.#trackers.get(name);
+    if (tracker === undefined) {
+      tracker = new LeaseTracker(this.#world.machines.length);
+      this.#trackers.set(name, tracker);
     }
-    return book;
+    return tracker;
   }
 
   // ---- Starts and crashes ----
@@ -229,7 +229,7 @@ export class Checks {
     const { index } = machine;
     if (isVolatileKept) {
       // Renewals that need only the local vote are not saved, so a restart restores an older, shorter grant.
-      for (const { acceptors } of this.#books.values()) {
+      for (const { acceptors } of this.#trackers.values()) {
         const own = acceptors[index];
         if (own?.record?.host === machine.id) own.record = { ...own.record, isDoubtful: true };
       }
@@ -254,21 +254,21 @@ export class Checks {
 
   /** Records that this host's acceptor has lost its volatile state. */
   #forget(index: number): void {
-    for (const book of this.#books.values()) {
-      const acceptor = book.acceptors[index];
+    for (const tracker of this.#trackers.values()) {
+      const acceptor = tracker.acceptors[index];
       if (acceptor === undefined) continue;
       acceptor.record = null;
       acceptor.promised = 0;
-      book.arms[index] = null;
+      tracker.arms[index] = null;
       // A workload that this host had parked is no longer running, so the host may give up the parked lease.
-      if (book.parkedBy === index) book.parkedBy = null;
+      if (tracker.parkedBy === index) tracker.parkedBy = null;
     }
   }
 
   /** Marks this host's grants as uncertain. The next check shows whether the host still has them. */
   #doubt(index: number): void {
-    for (const book of this.#books.values()) {
-      const acceptor = book.acceptors[index];
+    for (const tracker of this.#trackers.values()) {
+      const acceptor = tracker.acceptors[index];
       const record = acceptor?.record ?? null;
       if (acceptor !== undefined && record !== null)
         acceptor.record = { ...record, isDoubtful: true };
@@ -280,13 +280,13 @@ export class Checks {
     const state = machine.volatile;
     if (state === null) return;
     const { agents } = state as CoreMemory;
-    for (const [name, book] of this.#books) {
+    for (const [name, tracker] of this.#trackers) {
       const agent = agents.find((one) => one.name === name);
-      const arm = book.lastArms[machine.index] ?? null;
+      const arm = tracker.lastArms[machine.index] ?? null;
       if (agent?.isHolding === true && arm?.epoch === agent.proposer.epoch)
-        book.arms[machine.index] = { ...arm, untilMs: agent.proposer.untilMs };
-      const acceptor = book.acceptors[machine.index] as ShadowAcceptor;
-      acceptor.promised = Math.min(acceptor.promised, seatOf(state, name)?.promised ?? 0);
+        tracker.arms[machine.index] = { ...arm, untilMs: agent.proposer.untilMs };
+      const acceptor = tracker.acceptors[machine.index] as ShadowAcceptor;
+      acceptor.promised = Math.min(acceptor.promised, readVoterLease(state, name)?.promised ?? 0);
       const { record } = acceptor;
       if (record !== null) acceptor.record = { ...record, isDoubtful: true };
     }
@@ -303,18 +303,18 @@ export class Checks {
    */
   #mayVote(machine: Machine, kind: string): void {
     if (this.#forgotten[machine.index] ?? null)
-      throw new Breach('I7', `h${machine.index} sends ${kind} although its log lost its middle`);
+      throw new Violation('I7', `h${machine.index} sends ${kind} although its log lost its middle`);
   }
 
   onPowerCut(machine: Machine): void {
     this.#forget(machine.index);
-    for (const book of this.#books.values()) book.arms[machine.index] = null;
+    for (const tracker of this.#trackers.values()) tracker.arms[machine.index] = null;
   }
 
   // ---- Events and effects ----
 
   beforeEvent(machine: Machine, event: CoreEvent, now: Instant): void {
-    this.#isTold = event.kind === 'desired';
+    this.#isDesiredEvent = event.kind === 'desired';
     this.#isLateAnswer = event.kind === 'persisted';
     if (event.kind === 'desired') this.#desired[machine.index] = event.desired;
     if (event.kind === 'clock' && event.what === 'suspend') {
@@ -328,7 +328,7 @@ export class Checks {
   }
 
   #onReleaseArrived(machine: Machine, from: HostId, message: Release, now: Instant): void {
-    const acceptor = this.#book(message.name).acceptors[machine.index];
+    const acceptor = this.#tracker(message.name).acceptors[machine.index];
     const record = acceptor?.record;
     if (acceptor === undefined || record === null || record === undefined) return;
     if (this.#isSilent(machine, now)) return;
@@ -348,7 +348,7 @@ export class Checks {
     // Requests are checked after responses, because a host answers its own messages last.
     this.#onSends(machine, effects, now, false);
     this.#onSends(machine, effects, now, true);
-    if (event !== null && this.#mayHoldMore(machine, event)) this.#lookAtTenures(machine, now);
+    if (event !== null && this.#mayHoldMore(machine, event)) this.#checkHeldLeases(machine, now);
     for (const effect of effects)
       if (effect.kind === 'lease-file') this.#onLeaseFileMade(machine, effect, now);
     if (this.#isPolicyFixed()) this.#onThaws(machine, effects, now);
@@ -366,7 +366,7 @@ export class Checks {
       const written = files.get(effect.name);
       const untilMs = written === undefined ? machine.gate(effect.name).fileUntilMs : written;
       if (untilMs === null || now.authorityMs >= untilMs)
-        throw new Breach('I15', `h${machine.index} opens ${effect.name} beyond ${untilMs}`);
+        throw new Violation('I15', `h${machine.index} opens ${effect.name} beyond ${untilMs}`);
     }
   }
 
@@ -408,7 +408,8 @@ export class Checks {
   }
 
   #holds(machine: Machine): boolean {
-    for (const book of this.#books.values()) if (book.arms[machine.index] !== null) return true;
+    for (const tracker of this.#trackers.values())
+      if (tracker.arms[machine.index] !== null) return true;
     return false;
   }
 
@@ -435,12 +436,12 @@ export class Checks {
   #onAccepted(machine: Machine, message: Accepted, now: Instant): void {
     const { index } = machine;
     if (this.#isSilent(machine, now))
-      throw new Breach('I7', `h${index} accepts ${message.name} while it has to be silent`);
+      throw new Violation('I7', `h${index} accepts ${message.name} while it has to be silent`);
     this.#onServed(machine, message);
-    const acceptor = this.#book(message.name).acceptors[index] as ShadowAcceptor;
+    const acceptor = this.#tracker(message.name).acceptors[index] as ShadowAcceptor;
     const { ballot } = message;
     if (ballot.counter < acceptor.promised)
-      throw new Breach('I7', `h${index} accepts ballot ${ballot.counter} below its promise`);
+      throw new Violation('I7', `h${index} accepts ballot ${ballot.counter} below its promise`);
     acceptor.promised = ballot.counter;
     this.#observe(machine, message.name, now, message);
   }
@@ -458,9 +459,9 @@ export class Checks {
     const { index } = machine;
     const core = this.#world.guards[index]?.core;
     if (core === null || core === undefined) return;
-    const book = this.#book(name);
-    const acceptor = book.acceptors[index] as ShadowAcceptor;
-    const seat = seatOf(core.volatileState(), name);
+    const tracker = this.#tracker(name);
+    const acceptor = tracker.acceptors[index] as ShadowAcceptor;
+    const seat = readVoterLease(core.volatileState(), name);
     const { record } = acceptor;
     const granted = seat === null ? null : seat.granted;
     if (
@@ -471,7 +472,7 @@ export class Checks {
         (seat?.untilMs ?? 0) < record.deadlineMonoMs - 0.001) &&
       !(record.host === machine.id && !isHeld(core.volatileState(), name))
     )
-      throw new Breach(
+      throw new Violation(
         'I6',
         `h${index} gives up the live grant of ${record.host[0]}/${record.session.slice(0, 4)} on ${name} for ` +
           (granted === null ? 'nothing' : `${granted.host[0]}/${granted.session.slice(0, 4)}`),
@@ -505,18 +506,18 @@ export class Checks {
    */
   #mayBeGranted(machine: Machine, message: Accept): void {
     const { host, session, counter } = message.ballot;
-    const seat = seatOf(this.#world.core(machine.index).volatileState(), message.name);
+    const seat = readVoterLease(this.#world.core(machine.index).volatileState(), message.name);
     if (seat?.granted?.session !== session || seat.granted.counter !== counter) return;
-    const book = this.#book(message.name);
+    const tracker = this.#tracker(message.name);
     const ballot = `${counter} ${session}`;
-    if (book.grants[machine.index] === ballot) return;
-    book.grants[machine.index] = ballot;
+    if (tracker.grants[machine.index] === ballot) return;
+    tracker.grants[machine.index] = ballot;
     const lease = this.#desired[machine.index]?.leases.find(({ name }) => name === message.name);
     if (lease === undefined || lease.candidates.includes(host)) return;
     // A host may reacquire a lease that it parked.
     const index = this.#world.indexOf(host);
-    if (book.hasParked[index] === true) return;
-    throw new Breach(
+    if (tracker.hasParked[index] === true) return;
+    throw new Violation(
       'I21',
       `h${machine.index} grants ${message.name} to a host that is no candidate`,
     );
@@ -526,12 +527,12 @@ export class Checks {
   #onReject(machine: Machine, message: Reject, now: Instant): void {
     if (message.why !== 'ballot' || this.#isLateAnswer) return;
     const { ballot } = message;
-    const seat = seatOf(this.#world.core(machine.index).volatileState(), message.name);
+    const seat = readVoterLease(this.#world.core(machine.index).volatileState(), message.name);
     if (seat === null || seat.granted === null || now.monoMs >= seat.untilMs) return;
     if (seat.granted.session !== ballot.session || ballot.counter <= seat.granted.counter) return;
     // The ballot was superseded by a later ballot of the same session.
     if (seat.promisedTo === ballot.session) return;
-    throw new Breach(
+    throw new Violation(
       'L3',
       `h${machine.index} refuses the holder of ${message.name} for a rival's ballot`,
     );
@@ -540,11 +541,11 @@ export class Checks {
   #onPromise(machine: Machine, message: PromiseReply, now: Instant): void {
     const { index } = machine;
     if (this.#isSilent(machine, now))
-      throw new Breach('I7', `h${index} promises ${message.name} while it has to be silent`);
+      throw new Violation('I7', `h${index} promises ${message.name} while it has to be silent`);
     if (!message.isOpen) return;
     this.#onServed(machine, message);
     // This is the acceptor's state before the current step, during which the host may have granted itself a lease.
-    const acceptor = this.#book(message.name).acceptors[index] as ShadowAcceptor;
+    const acceptor = this.#tracker(message.name).acceptors[index] as ShadowAcceptor;
     const { record } = acceptor;
     if (
       record !== null &&
@@ -555,9 +556,9 @@ export class Checks {
         record.host === machine.id && !isHeld(this.#world.core(index).volatileState(), message.name)
       )
     )
-      throw new Breach('I6', `h${index} promises ${message.name} under a live lease of another`);
+      throw new Violation('I6', `h${index} promises ${message.name} under a live lease of another`);
     if (message.ballot.counter < acceptor.promised)
-      throw new Breach('I7', `h${index} promises a ballot below an earlier promise`);
+      throw new Violation('I7', `h${index} promises a ballot below an earlier promise`);
     acceptor.promised = message.ballot.counter;
     this.#observe(machine, message.name, now, message);
   }
@@ -569,7 +570,7 @@ export class Checks {
     // response.
     if (this.#isLateAnswer) return;
     if (at < (this.#newestServed[machine.index] ?? 0))
-      throw new Breach('I13', `h${machine.index} serves voters ${message.n} after newer ones`);
+      throw new Violation('I13', `h${machine.index} serves voters ${message.n} after newer ones`);
     this.#newestServed[machine.index] = at;
   }
 
@@ -580,86 +581,86 @@ export class Checks {
     else if (message.kind === 'accept') {
       // A message that does not request a grant does not count as an attempt.
       if (message.exclusionMs > 0) this.#onAttempt(machine, message, message.purpose);
-      if (message.purpose === 'park') this.#book(message.name).hasParked[machine.index] = true;
+      if (message.purpose === 'park') this.#tracker(message.name).hasParked[machine.index] = true;
     } else if (message.kind === 'release') {
       const gate = machine.gates.get(message.name);
       if (gate !== undefined && (gate.process?.hasRun === true || !gate.isFrozen))
-        throw new Breach('I11', `h${machine.index} releases ${message.name} before it is empty`);
+        throw new Violation('I11', `h${machine.index} releases ${message.name} before it is empty`);
     }
   }
 
   /** Invariant I10: a host never reuses a ballot or goes back to a lower one. */
   #onAttempt(machine: Machine, message: Prepare | Accept, use: string): void {
     const { index } = machine;
-    const book = this.#book(message.name);
+    const tracker = this.#tracker(message.name);
     const { counter, session } = message.ballot;
     const { life } = this.#world.guards[index] as { life: number };
-    const last = book.attempts[index] ?? null;
+    const last = tracker.attempts[index] ?? null;
     if (last !== null && last.session === session && last.counter === counter) {
       if (last.life !== life)
-        throw new Breach('I10', `h${index} uses ballot ${counter} again after a restart`);
+        throw new Violation('I10', `h${index} uses ballot ${counter} again after a restart`);
       const isSame = last.use === use || (last.use === 'prepare' && use !== 'prepare');
       if (!isSame)
-        throw new Breach('I10', `h${index} uses ballot ${counter} for ${last.use} and ${use}`);
+        throw new Violation('I10', `h${index} uses ballot ${counter} for ${last.use} and ${use}`);
       if (last.use === use) return;
     } else if (last !== null && last.session === session && counter < last.counter) {
-      throw new Breach('I10', `h${index} goes back from ballot ${last.counter} to ${counter}`);
+      throw new Violation('I10', `h${index} goes back from ballot ${last.counter} to ${counter}`);
     }
-    book.attempts[index] = { session, counter, use, life, atMs: this.#world.nowMs };
+    tracker.attempts[index] = { session, counter, use, life, atMs: this.#world.nowMs };
   }
 
   /** Invariant I19: a witness never requests a lease, and no host requests a frozen lease. */
   #mayAsk(machine: Machine, message: Prepare): void {
-    if (this.#isTold) return;
+    if (this.#isDesiredEvent) return;
     const { index } = machine;
-    const book = this.#book(message.name);
-    const last = book.attempts[index] ?? null;
+    const tracker = this.#tracker(message.name);
+    const last = tracker.attempts[index] ?? null;
     // The attempt is a retransmission, or it started before the lease was frozen.
     if (last?.session === message.ballot.session && last.counter >= message.ballot.counter) return;
     const desired = this.#desired[machine.index] ?? null;
     const lease = desired?.leases.find(({ name }) => name === message.name);
-    if (desired === null || lease === undefined || book.forced) return;
+    if (desired === null || lease === undefined || tracker.forced) return;
     // A host may always unpark a lease that it parked.
-    if (book.isUnparking[index] === true) return;
+    if (tracker.isUnparking[index] === true) return;
     if (desired.isWitness)
-      throw new Breach('I19', `the witness h${index} asks for ${message.name}`);
+      throw new Violation('I19', `the witness h${index} asks for ${message.name}`);
     if (desired.isFrozen || lease.isFrozen)
-      throw new Breach('I19', `h${index} asks for ${message.name}, which is frozen`);
+      throw new Violation('I19', `h${index} asks for ${message.name}, which is frozen`);
   }
 
   // ---- Lease authority ----
 
   /** Validates the leases that the core believes it holds, after an event that may have changed them. */
-  #lookAtTenures(machine: Machine, now: Instant): void {
+  #checkHeldLeases(machine: Machine, now: Instant): void {
     const core = this.#world.guards[machine.index]?.core;
     if (core === null || core === undefined) return;
     const memory = core.volatileState() as CoreMemory;
     for (const agent of memory.agents) {
-      const book = this.#book(agent.name);
-      const before = book.arms[machine.index] ?? null;
+      const tracker = this.#tracker(agent.name);
+      const before = tracker.arms[machine.index] ?? null;
       // Forcing the voter configuration cancels all parked leases.
-      if (!agent.isParked && book.parkedBy === machine.index && this.#isForcing)
-        book.parkedBy = null;
+      if (!agent.isParked && tracker.parkedBy === machine.index && this.#isForcing)
+        tracker.parkedBy = null;
       if (!agent.isHolding && !agent.isParked) {
-        if (before !== null) book.arms[machine.index] = null;
-        book.isUnparking[machine.index] = false;
+        if (before !== null) tracker.arms[machine.index] = null;
+        tracker.isUnparking[machine.index] = false;
         // The host may have released its own vote without sending a message.
-        const own = book.acceptors[machine.index];
+        const own = tracker.acceptors[machine.index];
         if (own?.record?.host === machine.id) own.record = null;
         continue;
       }
       const { untilMs } = agent.proposer;
       if (agent.isParked) {
-        if (book.parkedBy !== machine.index && !book.isUnparking[machine.index]) {
-          book.parkedBy = machine.index;
-          book.parkedMs = this.#world.nowMs;
+        if (tracker.parkedBy !== machine.index && !tracker.isUnparking[machine.index]) {
+          tracker.parkedBy = machine.index;
+          tracker.parkedMs = this.#world.nowMs;
           this.counters.parks++;
         }
         if (before !== null && before.untilMs !== foreverMs)
-          book.arms[machine.index] = { ...before, untilMs: foreverMs };
+          tracker.arms[machine.index] = { ...before, untilMs: foreverMs };
         continue;
       }
-      if (before?.untilMs === foreverMs) book.isUnparking[machine.index] = false;
+      if (before?.untilMs === foreverMs) tracker.isUnparking[machine.index] = false;
       if (before?.untilMs === untilMs) continue;
       this.#granted(machine, agent, memory.session, now);
     }
@@ -670,32 +671,33 @@ export class Checks {
     const { index } = machine;
     const { name } = agent;
     const { epoch, untilMs } = agent.proposer;
-    const book = this.#book(name);
-    const before = book.arms[index] ?? null;
-    if (untilMs <= now.authorityMs) throw new Breach('I3', `h${index} takes ${name} after its end`);
+    const tracker = this.#tracker(name);
+    const before = tracker.arms[index] ?? null;
+    if (untilMs <= now.authorityMs)
+      throw new Violation('I3', `h${index} takes ${name} after its end`);
     const isContinued =
       before !== null &&
       before.epoch === epoch &&
       before.session === session &&
       before.boot === machine.boot;
     if (isContinued && before.untilMs <= now.authorityMs && untilMs > before.untilMs)
-      throw new Breach('I17', `h${index} renews ${name} after its authority has ended`);
+      throw new Violation('I17', `h${index} renews ${name} after its authority has ended`);
     if (isContinued && untilMs <= before.untilMs) {
-      book.arms[index] = { ...before, untilMs };
+      tracker.arms[index] = { ...before, untilMs };
       return;
     }
     const config = this.#world.guards[index]?.core?.status(now).chosen?.config;
     if (config !== undefined) this.#observe(machine, name, now, config);
-    for (const [at, { record }] of book.acceptors.entries()) {
+    for (const [at, { record }] of tracker.acceptors.entries()) {
       const voter = this.#world.machines[at];
       if (record?.isDoubtful === true && voter !== undefined)
         this.#observe(voter, name, this.#now(voter), record);
     }
-    const under = this.#certificate(machine, book, { name, session, untilMs, isContinued });
-    book.arms[index] = { session, epoch, ...under, untilMs, boot: machine.boot };
-    book.lastArms[index] = book.arms[index];
+    const under = this.#certificate(machine, tracker, { name, session, untilMs, isContinued });
+    tracker.arms[index] = { session, epoch, ...under, untilMs, boot: machine.boot };
+    tracker.lastArms[index] = tracker.arms[index];
     this.counters.renewals++;
-    this.#onActivation(index, name, book, epoch, session, under);
+    this.#onActivation(index, name, tracker, epoch, session, under);
   }
 
   /**
@@ -710,10 +712,10 @@ export class Checks {
     const { name, epoch, authorityUntilMs } = effect;
     if (authorityUntilMs === null || authorityUntilMs >= foreverMs) return;
     if (authorityUntilMs <= now.authorityMs)
-      throw new Breach('I3', `h${machine.index} opens ${name} after its end`);
-    const arm = this.#book(name).arms[machine.index] ?? null;
+      throw new Violation('I3', `h${machine.index} opens ${name} after its end`);
+    const arm = this.#tracker(name).arms[machine.index] ?? null;
     if (arm === null || authorityUntilMs > arm.untilMs || epoch !== arm.epoch)
-      throw new Breach('I3', `h${machine.index} opens ${name} for longer than it holds it`);
+      throw new Violation('I3', `h${machine.index} opens ${name} for longer than it holds it`);
   }
 
   #now(machine: Machine): Instant {
@@ -727,7 +729,7 @@ export class Checks {
    */
   #certificate(
     machine: Machine,
-    book: LeaseBook,
+    tracker: LeaseTracker,
     tenure: { name: string; session: string; untilMs: number; isContinued: boolean },
   ): { generation: number; n: number } {
     const { name, session, untilMs, isContinued } = tenure;
@@ -741,21 +743,27 @@ export class Checks {
       let isFull = false;
       for (const voter of config.voters) {
         const index = this.#world.indexOf(voter);
-        if (!this.#excludes(index, book, session, key, endMs)) continue;
+        if (!this.#excludes(index, tracker, session, key, endMs)) continue;
         count++;
-        isFull ||= book.acceptors[index]?.record?.isFull === true;
+        isFull ||= tracker.acceptors[index]?.record?.isFull === true;
       }
       const isPair = config.voters.length === 2 && isContinued && !isFull;
       const need = isPair ? 1 : majorityOf(config.voters.length);
       if (count >= need) return { generation: config.generation, n: config.n };
       seen = ` (${key}: ${count} of ${need})`;
     }
-    throw new Breach('I5', `h${machine.index} holds ${name} without a quorum that lasts${seen}`);
+    throw new Violation('I5', `h${machine.index} holds ${name} without a quorum that lasts${seen}`);
   }
 
-  #excludes(index: number, book: LeaseBook, session: string, key: string, endMs: number): boolean {
+  #excludes(
+    index: number,
+    tracker: LeaseTracker,
+    session: string,
+    key: string,
+    endMs: number,
+  ): boolean {
     const machine = this.#world.machines[index];
-    const record = book.acceptors[index]?.record;
+    const record = tracker.acceptors[index]?.record;
     if (machine === undefined) return false;
     const realMs = this.#world.nowMs;
     if (machine.isUp && machine.realOfMono(this.#silentUntil[index] ?? 0, realMs) >= endMs)
@@ -769,14 +777,14 @@ export class Checks {
   #onActivation(
     host: number,
     name: string,
-    book: LeaseBook,
+    tracker: LeaseTracker,
     epoch: number,
     session: string,
     under: { generation: number; n: number },
   ): void {
     this.#epochUnder.set(name, this.#raise(this.#epochUnder.get(name) ?? [], under.n, epoch));
     this.#adjacent(under, name);
-    const last = book.activations.at(-1);
+    const last = tracker.activations.at(-1);
     if (
       last !== undefined &&
       last.epoch === epoch &&
@@ -785,16 +793,19 @@ export class Checks {
     )
       return;
     // If the lease was parked within a second of a force command, the operator is assumed to have overridden that too.
-    if ((book.forcedMs[host] ?? -1e9) + 1_100 > book.parkedMs && book.forcedMs[host] !== undefined)
-      book.parkedBy = null;
-    if (book.parkedBy !== null && book.parkedBy !== host)
-      throw new Breach('I18', `h${host} takes ${name}, which h${book.parkedBy} has parked`);
+    if (
+      (tracker.forcedMs[host] ?? -1e9) + 1_100 > tracker.parkedMs &&
+      tracker.forcedMs[host] !== undefined
+    )
+      tracker.parkedBy = null;
+    if (tracker.parkedBy !== null && tracker.parkedBy !== host)
+      throw new Violation('I18', `h${host} takes ${name}, which h${tracker.parkedBy} has parked`);
     if (last !== undefined && epoch <= last.epoch && !this.#isKept(name))
-      throw new Breach(
+      throw new Violation(
         'I8',
         `${name}: epoch ${epoch} of h${host} after ${last.epoch} of h${last.host}`,
       );
-    book.activations.push({ epoch, host, session, atMs: this.#world.nowMs });
+    tracker.activations.push({ epoch, host, session, atMs: this.#world.nowMs });
     this.counters.activations++;
   }
 
@@ -807,12 +818,12 @@ export class Checks {
   /** Invariant I12: no host holds a lease under a voter configuration that is two or more steps old. */
   #adjacent(under: { generation: number; n: number }, name: string): void {
     for (const [index, machine] of this.#world.machines.entries()) {
-      const arm = this.#book(name).arms[index];
+      const arm = this.#tracker(name).arms[index];
       if (arm === null || arm === undefined || arm.boot !== machine.boot) continue;
       if (arm.generation !== under.generation || arm.n >= under.n - 1) continue;
       if (arm.untilMs >= foreverMs) continue;
       if (machine.authorityMs(this.#world.nowMs) < arm.untilMs)
-        throw new Breach(
+        throw new Violation(
           'I12',
           `h${index} holds ${name} under voters ${arm.n}, another under ${under.n}`,
         );
@@ -823,11 +834,11 @@ export class Checks {
 
   onThaw(machine: Machine, gate: SimGate): void {
     const { process } = gate;
-    const fence = this.#book(gate.name).fences[machine.index];
+    const fence = this.#tracker(gate.name).fences[machine.index];
     if (fence?.epoch === gate.fileEpoch && !fence.isDone)
-      throw new Breach('I16', `h${machine.index} opens ${gate.name} before its owner is fenced`);
+      throw new Violation('I16', `h${machine.index} opens ${gate.name} before its owner is fenced`);
     if (process !== null && process.epoch !== gate.fileEpoch && !this.#isKept(gate.name)) {
-      const { activations } = this.#book(gate.name);
+      const { activations } = this.#tracker(gate.name);
       const lease = this.#world.truth.leases.find(({ spec }) => spec.name === gate.name);
       const since = activations.findLast(({ epoch }) => epoch === gate.fileEpoch);
       const isOlder = since !== undefined && process.startedMs < since.atMs;
@@ -836,7 +847,7 @@ export class Checks {
           epoch > process.epoch && epoch <= gate.fileEpoch && host !== machine.index,
       );
       if (isOlder && (foreign || (lease?.onLoss === 'stop' && this.#isPolicyFixed())))
-        throw new Breach(
+        throw new Violation(
           'I16',
           `h${machine.index} thaws what was started under epoch ${process.epoch} of ${gate.name} under ${gate.fileEpoch}`,
         );
@@ -850,7 +861,7 @@ export class Checks {
 
   /** Records that the fence command, which powers off the previous holder, was requested or has completed. */
   onFence(machine: Machine, name: string, epoch: number, isDone: boolean): void {
-    this.#book(name).fences[machine.index] = { epoch, isDone };
+    this.#tracker(name).fences[machine.index] = { epoch, isDone };
     if (isDone) this.counters.fences++;
   }
 
@@ -874,7 +885,7 @@ export class Checks {
       if (other === machine || !other.isUp || other.isAsleep) continue;
       const theirs = other.gates.get(gate.name);
       if (theirs === undefined || !theirs.isRunning || this.#isExcused(other, theirs)) continue;
-      throw new Breach('I1', `${gate.name} runs on h${machine.index} and h${other.index}`);
+      throw new Violation('I1', `${gate.name} runs on h${machine.index} and h${other.index}`);
     }
     this.#write(machine, gate);
   }
@@ -882,13 +893,13 @@ export class Checks {
   /** Invariant I9: a host that is allowed to write is never rejected by a resource that has seen a higher epoch. */
   #write(machine: Machine, gate: SimGate): void {
     if (gate.trafficUntilMs <= machine.authorityMs(this.#world.nowMs)) return;
-    const book = this.#book(gate.name);
-    if (gate.fileEpoch < book.written)
-      throw new Breach(
+    const tracker = this.#tracker(gate.name);
+    if (gate.fileEpoch < tracker.written)
+      throw new Violation(
         'I9',
-        `h${machine.index} writes ${gate.name} with ${gate.fileEpoch} after ${book.written}`,
+        `h${machine.index} writes ${gate.name} with ${gate.fileEpoch} after ${tracker.written}`,
       );
-    book.written = gate.fileEpoch;
+    tracker.written = gate.fileEpoch;
   }
 
   #isExcused(machine: Machine, gate: SimGate): boolean {
@@ -909,7 +920,7 @@ export class Checks {
       if (other === machine || !other.isUp) continue;
       const theirs = other.gates.get(gate.name);
       if (theirs === undefined || theirs.trafficUntilMs <= other.authorityMs(realMs)) continue;
-      throw new Breach(
+      throw new Violation(
         'I2',
         `traffic of ${gate.name} is let in on h${machine.index} and h${other.index}`,
       );
@@ -926,11 +937,11 @@ export class Checks {
         if (gate.fileUntilMs !== null && gate.fileUntilMs >= foreverMs) continue;
         if (this.#isKept(gate.name)) continue;
         if (this.#isLateToClose(machine, gate))
-          throw new Breach('I15', `h${machine.index} does not freeze ${gate.name} in time`);
+          throw new Violation('I15', `h${machine.index} does not freeze ${gate.name} in time`);
         if (this.#isExcused(machine, gate)) continue;
         const authorityMs = machine.authorityMs(this.#world.nowMs);
         if (gate.fileUntilMs === null || authorityMs > gate.fileUntilMs + clockMarginMs)
-          throw new Breach(
+          throw new Violation(
             'I15',
             `the gate of ${gate.name} on h${machine.index} is open without authority`,
           );
@@ -989,7 +1000,7 @@ export class Checks {
     const known = this.#configTexts.get(key);
     if (known !== undefined) {
       if (known !== text)
-        throw new Breach('I12', `two voter configurations ${key}: ${known} and ${text}`);
+        throw new Violation('I12', `two voter configurations ${key}: ${known} and ${text}`);
       return;
     }
     this.#configTexts.set(key, text);
@@ -1008,13 +1019,13 @@ export class Checks {
         config.voters.filter((voter) => !before.voters.includes(voter)).length +
         before.voters.filter((voter) => !config.voters.includes(voter)).length;
       if (changed > 1)
-        throw new Breach('I12', `configuration ${key} changes ${changed} voters at once`);
+        throw new Violation('I12', `configuration ${key} changes ${changed} voters at once`);
     }
     for (const [name, epochs] of this.#epochUnder) {
       const floor = config.floors.find((one) => one.name === name)?.epoch ?? config.floorRest;
       for (let n = 0; n <= config.n - 2; n++)
         if (floor < (epochs[n] ?? 0))
-          throw new Breach(
+          throw new Violation(
             'I14',
             `configuration ${key} lets ${name} fall to ${floor} below ${epochs[n]}`,
           );
@@ -1025,29 +1036,29 @@ export class Checks {
 
   onCommand(machine: Machine, command: GuardCommand, _id: number): void {
     if (command.kind === 'unpark' || command.kind === 'park') {
-      for (const [name, book] of this.#books) {
+      for (const [name, tracker] of this.#trackers) {
         if (command.name !== null && command.name !== name) continue;
         const isUnpark = command.kind === 'unpark';
-        if (isUnpark) book.isUnparking[machine.index] = true;
-        if (isUnpark && book.parkedBy === machine.index) book.parkedBy = null;
+        if (isUnpark) tracker.isUnparking[machine.index] = true;
+        if (isUnpark && tracker.parkedBy === machine.index) tracker.parkedBy = null;
       }
     }
     if (command.kind === 'force-active') {
-      const book = this.#book(command.name);
-      book.parkedBy = null;
-      book.forced = true;
-      book.forcedMs[machine.index] = this.#world.nowMs;
+      const tracker = this.#tracker(command.name);
+      tracker.parkedBy = null;
+      tracker.forced = true;
+      tracker.forcedMs[machine.index] = this.#world.nowMs;
     }
     if (command.kind === 'force-voters') this.#isForcing = true;
     if (command.kind === 'force-voters')
-      for (const book of this.#books.values()) book.parkedBy = null;
+      for (const tracker of this.#trackers.values()) tracker.parkedBy = null;
   }
 
   /** Invariant Y10: each scheduled run of a job starts at most once, regardless of hosts and clocks. */
   onTick(host: number, tick: number): void {
     const before = this.#ticks.get(tick);
     if (before !== undefined)
-      throw new Breach('Y10', `h${host} begins tick ${tick}, which h${before} has begun`);
+      throw new Violation('Y10', `h${host} begins tick ${tick}, which h${before} has begun`);
     this.#ticks.set(tick, host);
     this.counters.ticks++;
   }
@@ -1060,7 +1071,7 @@ export class Checks {
   onNotice(_machine: Machine, _notice: GuardNotice): void {}
 }
 
-interface SeenSeat {
+interface ObservedVoterLease {
   readonly granted: {
     readonly host: HostId;
     readonly session: string;
@@ -1078,7 +1089,7 @@ function isHeld(state: unknown, name: string): boolean {
 }
 
 /** Reads the acceptor's state for one lease from the core's internal state. */
-function seatOf(state: unknown, name: string): SeenSeat | null {
+function readVoterLease(state: unknown, name: string): ObservedVoterLease | null {
   const { seats } = (state as { readonly acceptor: AcceptorState }).acceptor;
   const seat = seats.find(([known]) => known === name);
   if (seat === undefined) return null;

@@ -6,14 +6,14 @@
 import type { HostId } from '../../../../crdt/ids.ts';
 import type { Message } from '../../../../daemon/lease/wire/messages.ts';
 import { profiles } from '../../../../daemon/lease/profiles.ts';
-import { Breach } from '../checkers/checks.ts';
+import { Violation } from '../checkers/checks.ts';
 import { hostIdOf } from '../machine.ts';
 import { calm, serviceLease, type LeaseWorldOptions } from '../options.ts';
 import { LeaseWorld } from '../world.ts';
 
 const name = serviceLease.name;
 
-function worldOf(options: Partial<LeaseWorldOptions> = {}, seed = 1): LeaseWorld {
+function createWorld(options: Partial<LeaseWorldOptions> = {}, seed = 1): LeaseWorld {
   const hostCount = options.hostCount ?? calm.hostCount;
   return new LeaseWorld({
     seed,
@@ -54,8 +54,8 @@ function park(world: LeaseWorld, host: number): void {
   world.runUntil(() => isParked, { withinMs: 3_000, what: 'parked' });
 }
 
-function insist(isTrue: boolean, law: string, text: string): void {
-  if (!isTrue) throw new Breach(law, text);
+function assertInvariant(isTrue: boolean, law: string, text: string): void {
+  if (!isTrue) throw new Violation(law, text);
 }
 
 function cutOff(world: LeaseWorld, host: number): void {
@@ -72,7 +72,7 @@ function cutOff(world: LeaseWorld, host: number): void {
  */
 function powerCut(): void {
   for (let seed = 1; seed <= 20; seed++) {
-    const world = worldOf({ exactVolatile: false }, seed);
+    const world = createWorld({ exactVolatile: false }, seed);
     untilRunsOn(world, 0);
     world.run({ forMs: 1_000 + seed * 37 });
     world.cutPower(0);
@@ -80,14 +80,14 @@ function powerCut(): void {
       withinMs: 3_000,
       what: 'h1 opens its gate',
     });
-    insist(tookMs <= 1_800, 'L1', `failover took ${Math.round(tookMs)} ms`);
+    assertInvariant(tookMs <= 1_800, 'L1', `failover took ${Math.round(tookMs)} ms`);
   }
 }
 
 /** Both voters that granted the lease lose their state while the holder is unreachable. */
 function quarantine(): void {
   for (const delayMs of [0, 100, 300]) {
-    const world = worldOf({ resumeOrder: 'messages-first' }, delayMs + 1);
+    const world = createWorld({ resumeOrder: 'messages-first' }, delayMs + 1);
     untilRunsOn(world, 0);
     untilNext(world, (message) => message.kind === 'accepted');
     world.run({ forMs: 20 });
@@ -98,7 +98,7 @@ function quarantine(): void {
     world.startGuard(1);
     world.startGuard(2);
     world.run({ forMs: 1_200 });
-    insist(world.machines[1]?.gates.get(name)?.isFrozen !== false, 'I1', 'h1 too early');
+    assertInvariant(world.machines[1]?.gates.get(name)?.isFrozen !== false, 'I1', 'h1 too early');
     world.runUntil(() => (world.runningOn(name) ?? 0) > 0, {
       withinMs: 8_000,
       what: 'a successor',
@@ -111,7 +111,7 @@ function quarantine(): void {
  */
 function releaseOfAnotherLife(): void {
   // Host 3 is not a voter, so everything it does goes over the network.
-  const world = worldOf({ hostCount: 4, voterCount: 3, candidates: [[3, 0, 1, 2]] });
+  const world = createWorld({ hostCount: 4, voterCount: 3, candidates: [[3, 0, 1, 2]] });
   untilRunsOn(world, 3);
   world.run({ forMs: 8_000 });
   world.network.rule = (_from, _to, message) => (message.kind === 'release' ? 'hold' : 'pass');
@@ -128,7 +128,7 @@ function releaseOfAnotherLife(): void {
   untilRunsOn(world, 3, 30_000);
   allow(world, [0, 1, 2, 3]);
   world.run({ forMs: 100 });
-  insist(world.network.release() > 0, 'I11', 'no release was held back');
+  assertInvariant(world.network.release() > 0, 'I11', 'no release was held back');
   world.network.rule = null;
   cutOff(world, 3);
   world.run({ forMs: 4_000 });
@@ -136,7 +136,7 @@ function releaseOfAnotherLife(): void {
 
 /** A delayed release message arrives after the same guard process has reacquired the lease with a higher ballot. */
 function releaseOfEarlierTenure(): void {
-  const world = worldOf({ hostCount: 4, voterCount: 3, candidates: [[3, 0, 1, 2]] });
+  const world = createWorld({ hostCount: 4, voterCount: 3, candidates: [[3, 0, 1, 2]] });
   untilRunsOn(world, 3);
   allow(world, [3]);
   world.network.rule = (_from, _to, message) => (message.kind === 'release' ? 'hold' : 'pass');
@@ -144,7 +144,7 @@ function releaseOfEarlierTenure(): void {
   world.run({ forMs: 2_500 });
   untilRunsOn(world, 3, 30_000);
   world.run({ forMs: 3_000 });
-  insist(world.network.release() > 0, 'I11', 'no release was held back');
+  assertInvariant(world.network.release() > 0, 'I11', 'no release was held back');
   world.network.rule = null;
   allow(world, [0, 1, 2, 3]);
   cutOff(world, 3);
@@ -164,7 +164,7 @@ function allow(world: LeaseWorld, hosts: readonly number[]): void {
 
 /** A delayed release message reaches voters that have since granted the lease to another host. */
 function releaseAcrossVoters(): void {
-  const world = worldOf();
+  const world = createWorld();
   untilRunsOn(world, 0);
   world.run({ forMs: 2_000 });
   world.network.rule = (from, to, message) =>
@@ -174,7 +174,7 @@ function releaseAcrossVoters(): void {
   world.run({ forMs: 300 });
   world.network.release();
   world.run({ forMs: 3_000 });
-  insist(world.runningOn(name) === 1, 'I6', 'h1 lost it to an old release');
+  assertInvariant(world.runningOn(name) === 1, 'I6', 'h1 lost it to an old release');
 }
 
 /**
@@ -185,7 +185,7 @@ function suspendedLoop(): void {
   for (const resumeOrder of ['messages-first', 'reversed', 'timer-first'] as const) {
     // Some pauses outlast only the old lease, and others also outlast the renewal in progress.
     for (const pauseMs of [1_200, 1_300, 1_400, 1_700]) {
-      const world = worldOf({ resumeOrder });
+      const world = createWorld({ resumeOrder });
       untilRunsOn(world, 0);
       untilNext(world, (message, from) => message.kind === 'accept' && from === 0);
       world.stopGuard(0);
@@ -199,30 +199,30 @@ function suspendedLoop(): void {
 /** The holder's guard process is paused long enough for another host to take over. */
 function longPause(): void {
   for (let seed = 1; seed <= 10; seed++) {
-    const world = worldOf({ resumeOrder: 'messages-first' }, seed);
+    const world = createWorld({ resumeOrder: 'messages-first' }, seed);
     untilRunsOn(world, 0);
     world.run({ forMs: seed * 61 });
     world.stopGuard(0);
     world.run({ forMs: 10_000 });
     world.resumeGuard(0);
     world.run({ forMs: 3_000 });
-    insist(world.runningOn(name) !== 0, 'I1', 'the old holder runs on');
+    assertInvariant(world.runningOn(name) !== 0, 'I1', 'the old holder runs on');
   }
 }
 
 /** Only one voter responds, but its responses are duplicated. That must not count as a quorum. */
 function scalarCount(): void {
-  const world = worldOf({ hostCount: 4, voterCount: 3, candidates: [[3]] });
+  const world = createWorld({ hostCount: 4, voterCount: 3, candidates: [[3]] });
   world.network.rule = (_from, to, message) =>
     message.kind === 'accept' && to !== 0 ? 'drop' : 'pass';
   Object.assign(world.network.options, { duplicate: 1 });
   world.run({ forMs: 5_000 });
-  insist(world.runningOn(name) === null, 'I5', 'one voter was enough');
+  assertInvariant(world.runningOn(name) === null, 'I5', 'one voter was enough');
 }
 
 /** With two voters, the holder is paused until its lease expires. The expired lease must not be renewed. */
 function pairAfterExpiry(): void {
-  const world = worldOf({ hostCount: 2, voterCount: 2 });
+  const world = createWorld({ hostCount: 2, voterCount: 2 });
   untilRunsOn(world, 0);
   world.run({ forMs: 1_000 });
   world.stopGuard(0);
@@ -233,20 +233,20 @@ function pairAfterExpiry(): void {
 
 /** When the only two voters are partitioned, the holder keeps running and the other host never takes over. */
 function pairSplit(): void {
-  const world = worldOf({ hostCount: 2, voterCount: 2 });
+  const world = createWorld({ hostCount: 2, voterCount: 2 });
   untilRunsOn(world, 0);
   cutOff(world, 0);
   world.run({ forMs: 20_000 });
-  insist(world.runningOn(name) === 0, 'L1', 'the holder of a pair stopped');
+  assertInvariant(world.runningOn(name) === 0, 'L1', 'the holder of a pair stopped');
   world.network.heal();
   world.run({ forMs: 5_000 });
-  insist(world.runningOn(name) === 0, 'L1', 'the holder of a pair was replaced');
+  assertInvariant(world.runningOn(name) === 0, 'L1', 'the holder of a pair was replaced');
 }
 
 /** A container starts 25 s late, after its lease has moved to another host and back. */
 function lateStart(): void {
   for (let seed = 1; seed <= 10; seed++) {
-    const world = worldOf({ engineStartMsMax: 30_000 }, seed);
+    const world = createWorld({ engineStartMsMax: 30_000 }, seed);
     world.run({ forMs: 2_000 });
     for (let round = 0; round < 6; round++) {
       const holder = world.holderOf(name) ?? 0;
@@ -264,7 +264,7 @@ function lateStart(): void {
  */
 function growWhileSplit(): void {
   for (let seed = 1; seed <= 12; seed++) {
-    const world = worldOf(
+    const world = createWorld(
       {
         hostCount: 3,
         voterCount: 2,
@@ -277,7 +277,7 @@ function growWhileSplit(): void {
       seed,
     );
     untilRunsOn(world, 0);
-    want(world, [0, 1, 2]);
+    requestVoters(world, [0, 1, 2]);
     world.run({ forMs: 200 + seed * 250 });
     world.network.setCut(0, 1, true);
     world.network.setCut(1, 0, true);
@@ -295,7 +295,7 @@ function growWhileSplit(): void {
  * restarts after voting.
  */
 function votedPair(restarts: boolean): void {
-  const world = worldOf({
+  const world = createWorld({
     hostCount: 4,
     voterCount: 2,
     leases: [serviceLease, plannerLease],
@@ -306,7 +306,7 @@ function votedPair(restarts: boolean): void {
   });
   untilRunsOn(world, 2);
   world.run({ forMs: 2_000 });
-  want(world, [0, 1, 3]);
+  requestVoters(world, [0, 1, 3]);
   untilNext(
     world,
     (message, from) => message.kind === 'chain-accepted' && message.isAccepted && from === 0,
@@ -317,13 +317,13 @@ function votedPair(restarts: boolean): void {
     world.startGuard(0);
   }
   world.run({ forMs: 12_000 });
-  insist(world.chosenOf(1)?.config.voters.length === 3, 'L1', 'the third is no voter');
-  insist(world.runningOn(name) !== 2, 'I1', 'h2 renews with a voter that has gone on');
+  assertInvariant(world.chosenOf(1)?.config.voters.length === 3, 'L1', 'the third is no voter');
+  assertInvariant(world.runningOn(name) !== 2, 'I1', 'h2 renews with a voter that has gone on');
 }
 
 /** The holder adds a second voter, and is partitioned before the first voter learns of the change. */
 function growFromOne(): void {
-  const world = worldOf({
+  const world = createWorld({
     hostCount: 3,
     voterCount: 1,
     leases: [serviceLease, plannerLease],
@@ -331,7 +331,7 @@ function growFromOne(): void {
   });
   untilRunsOn(world, 1);
   world.run({ forMs: 2_000 });
-  want(world, [0, 1]);
+  requestVoters(world, [0, 1]);
   untilNext(world, (message) => message.kind === 'chain-accepted' && message.isAccepted);
   world.network.rule = (_from, to, message) =>
     message.kind === 'config' && to === 0 ? 'drop' : 'pass';
@@ -342,7 +342,7 @@ function growFromOne(): void {
 
 const plannerLease = { ...serviceLease, name: 'planner/e', hasGate: false };
 
-function want(world: LeaseWorld, hosts: readonly number[]): void {
+function requestVoters(world: LeaseWorld, hosts: readonly number[]): void {
   world.truth = { ...world.truth, votersWanted: hosts.map((index) => hostIdOf(index)).toSorted() };
   for (const daemon of world.daemons) daemon.refresh();
 }
@@ -352,7 +352,7 @@ function want(world: LeaseWorld, hosts: readonly number[]): void {
  * restart.
  */
 function allVotersReplaced(): void {
-  const world = worldOf({
+  const world = createWorld({
     hostCount: 6,
     voterCount: 3,
     leases: [serviceLease, plannerLease],
@@ -362,11 +362,11 @@ function allVotersReplaced(): void {
     ],
   });
   untilRunsOn(world, 0);
-  want(world, [3, 4, 5]);
+  requestVoters(world, [3, 4, 5]);
   const isDone = (): boolean =>
     [3, 4, 5].every((index) => world.chosenOf(index)?.config.voters.join() === voters([3, 4, 5]));
   world.runUntil(isDone, { withinMs: 120_000, what: 'the voters are replaced' });
-  insist(world.runningOn(name) === 0, 'L1', 'it moved');
+  assertInvariant(world.runningOn(name) === 0, 'L1', 'it moved');
   world.cutPower(0);
   world.runUntil(() => world.runningOn(name) !== null, { withinMs: 5_000, what: 'it moves' });
 }
@@ -377,7 +377,7 @@ function voters(indexes: readonly number[]): string {
 
 /** The number of voters changes 1 -> 2 -> 3 -> 5 -> 3 -> 1 without disturbing the lease holder. */
 function growAndShrink(): void {
-  const world = worldOf({
+  const world = createWorld({
     hostCount: 5,
     voterCount: 1,
     leases: [serviceLease, plannerLease],
@@ -388,12 +388,12 @@ function growAndShrink(): void {
   });
   untilRunsOn(world, 1);
   for (const wanted of [[0, 1], [0, 1, 2], [0, 1, 2, 3, 4], [2, 3, 4], [4]]) {
-    want(world, wanted);
+    requestVoters(world, wanted);
     world.runUntil(() => world.chosenOf(4)?.config.voters.join() === voters(wanted), {
       withinMs: 90_000,
       what: `voters become ${wanted.join()}`,
     });
-    insist(world.runningOn(name) === 1, 'L1', 'the holder was disturbed');
+    assertInvariant(world.runningOn(name) === 1, 'L1', 'the holder was disturbed');
   }
 }
 
@@ -402,23 +402,23 @@ function growAndShrink(): void {
  * afterward.
  */
 function parkedForHours(): void {
-  const world = worldOf({ exactVolatile: true });
+  const world = createWorld({ exactVolatile: true });
   untilRunsOn(world, 0);
   park(world, 0);
   world.killGuard(0, { isVolatileKept: true });
   world.run({ forMs: 7_200_000 });
-  insist(world.runningOn(name) === 0, 'I18', 'the parked workload does not run');
+  assertInvariant(world.runningOn(name) === 0, 'I18', 'the parked workload does not run');
   for (const other of [1, 2]) {
     world.killGuard(other, { isVolatileKept: false });
     world.startGuard(other);
   }
   world.run({ forMs: 30_000 });
-  insist(world.runningOn(name) === 0, 'I18', 'somebody took a parked lease');
+  assertInvariant(world.runningOn(name) === 0, 'I18', 'somebody took a parked lease');
   world.startGuard(0);
   world.run({ forMs: 1_000 });
   world.command(0, { kind: 'unpark', name: null });
   world.run({ forMs: 5_000 });
-  insist(world.runningOn(name) === 0, 'L1', 'the holder did not come back from its park');
+  assertInvariant(world.runningOn(name) === 0, 'L1', 'the holder did not come back from its park');
 }
 
 /**
@@ -427,7 +427,7 @@ function parkedForHours(): void {
  */
 function allStoppedForHours(): void {
   const second = { ...serviceLease, name: 'storage/e/b' };
-  const world = worldOf({
+  const world = createWorld({
     leases: [serviceLease, second, plannerLease],
     candidates: [
       [0, 1, 2],
@@ -461,10 +461,18 @@ function allStoppedForHours(): void {
   const insistSame = (law: string, what: string): void => {
     for (const [at, [lease, host]] of places.entries()) {
       const gate = world.machines[host]?.gate(lease);
-      insist(world.runningOn(lease) === host, law, `${lease} does not run on h${host} ${what}`);
-      insist(gate?.process === before[at]?.process, law, `${lease} was started anew ${what}`);
+      assertInvariant(
+        world.runningOn(lease) === host,
+        law,
+        `${lease} does not run on h${host} ${what}`,
+      );
+      assertInvariant(
+        gate?.process === before[at]?.process,
+        law,
+        `${lease} was started anew ${what}`,
+      );
       const isReached = gate !== undefined && gate.trafficUntilMs > world.nowMs + 1e9;
-      insist(isReached || what !== 'meanwhile', law, `traffic of ${lease} is cut ${what}`);
+      assertInvariant(isReached || what !== 'meanwhile', law, `traffic of ${lease} is cut ${what}`);
     }
   };
   for (let minutes = 0; minutes < 120; minutes += 10) {
@@ -485,7 +493,11 @@ function allStoppedForHours(): void {
   world.run({ forMs: 5_000 });
   insistSame('L1', 'afterwards');
   for (const [at, [lease, host]] of places.entries())
-    insist(world.epochOf(host, lease) === before[at]?.epoch, 'I8', `${lease} has another epoch`);
+    assertInvariant(
+      world.epochOf(host, lease) === before[at]?.epoch,
+      'I8',
+      `${lease} has another epoch`,
+    );
 }
 
 /**
@@ -493,7 +505,7 @@ function allStoppedForHours(): void {
  * voters must keep the lease parked too.
  */
 function unparkInVain(): void {
-  const world = worldOf();
+  const world = createWorld();
   untilRunsOn(world, 0);
   park(world, 0);
   world.run({ forMs: 2_000 });
@@ -504,12 +516,16 @@ function unparkInVain(): void {
   world.killGuard(0, { isVolatileKept: true });
   world.startGuard(0);
   world.run({ forMs: 15_000 });
-  insist(world.runningOn(name) === 0, 'I18', 'it does not run on');
+  assertInvariant(world.runningOn(name) === 0, 'I18', 'it does not run on');
   world.network.rule = null;
   world.run({ forMs: 1_000 });
   world.command(0, { kind: 'unpark', name: null });
   world.run({ forMs: 5_000 });
-  insist(world.holderOf(name) === 0 && world.runningOn(name) === 0, 'L1', 'it does not hold again');
+  assertInvariant(
+    world.holderOf(name) === 0 && world.runningOn(name) === 0,
+    'L1',
+    'it does not hold again',
+  );
 }
 
 /**
@@ -518,7 +534,7 @@ function unparkInVain(): void {
  */
 function unparkAmongStrangers(): void {
   for (const isOneDead of [false, true]) {
-    const world = worldOf({ candidates: [[2, 0, 1]] });
+    const world = createWorld({ candidates: [[2, 0, 1]] });
     untilRunsOn(world, 2);
     world.network.rule = (_from, to, message) =>
       message.kind === 'accept' && message.purpose === 'park' && to === 1 ? 'drop' : 'pass';
@@ -544,7 +560,7 @@ function unparkAmongStrangers(): void {
       what: 'h2 holds what it had parked',
     });
     world.run({ forMs: 5_000 });
-    insist(world.runningOn(name) === 2, 'L1', 'it does not run on');
+    assertInvariant(world.runningOn(name) === 2, 'L1', 'it does not run on');
   }
 }
 
@@ -553,7 +569,7 @@ function unparkAmongStrangers(): void {
  * removing it and adding it again.
  */
 function damagedLog(): void {
-  const world = worldOf({
+  const world = createWorld({
     leases: [serviceLease, plannerLease],
     candidates: [
       [0, 1, 2],
@@ -570,23 +586,27 @@ function damagedLog(): void {
     return guard?.core?.status(guard.now()).hasForgotten === true;
   };
   world.run({ forMs: 10_000 });
-  insist(hasForgotten() && world.runningOn(name) === 0, 'I7', 'it does not say that it forgot');
+  assertInvariant(
+    hasForgotten() && world.runningOn(name) === 0,
+    'I7',
+    'it does not say that it forgot',
+  );
   for (const wanted of [
     [0, 1],
     [0, 1, 2],
   ]) {
-    want(world, wanted);
+    requestVoters(world, wanted);
     world.runUntil(() => world.chosenOf(2)?.config.voters.join() === voters(wanted), {
       withinMs: 30_000,
       what: `voters become ${wanted.join()}`,
     });
-    insist(!hasForgotten(), 'I7', 'it is silent although it was let in anew');
+    assertInvariant(!hasForgotten(), 'I7', 'it is silent although it was let in anew');
   }
   world.run({ forMs: 2_000 });
-  insist(world.runningOn(name) === 0, 'L1', 'the holder was disturbed');
+  assertInvariant(world.runningOn(name) === 0, 'L1', 'the holder was disturbed');
   world.cutPower(1);
   world.run({ forMs: 5_000 });
-  insist(world.runningOn(name) === 0, 'L1', 'its vote does not count again');
+  assertInvariant(world.runningOn(name) === 0, 'L1', 'its vote does not count again');
 }
 
 /**
@@ -594,7 +614,7 @@ function damagedLog(): void {
  * block voter changes for long.
  */
 function parkOfNothing(): void {
-  const world = worldOf({
+  const world = createWorld({
     hostCount: 4,
     voterCount: 3,
     leases: [serviceLease, plannerLease],
@@ -614,7 +634,7 @@ function parkOfNothing(): void {
   world.run({ forMs: 1_000 });
   world.boot(0, 50);
   world.run({ forMs: 5_000 });
-  want(world, [0, 1, 2, 3]);
+  requestVoters(world, [0, 1, 2, 3]);
   world.runUntil(() => world.chosenOf(3)?.config.voters.join() === voters([0, 1, 2, 3]), {
     withinMs: 30_000,
     what: 'the voters change',
@@ -626,7 +646,7 @@ function parkOfNothing(): void {
  * then the service is added again. New voters that did not know about the parked lease would grant it to another host.
  */
 function removedWhileParked(): void {
-  const world = worldOf({
+  const world = createWorld({
     hostCount: 5,
     voterCount: 3,
     leases: [serviceLease, plannerLease],
@@ -644,16 +664,16 @@ function removedWhileParked(): void {
     for (const daemon of world.daemons) daemon.refresh();
   };
   decide(leases.filter(({ spec }) => spec.name !== name));
-  want(world, [2, 3, 4]);
+  requestVoters(world, [2, 3, 4]);
   world.run({ forMs: 60_000 });
   decide(leases);
   world.run({ forMs: 30_000 });
-  insist(world.runningOn(name) === 0, 'I18', 'somebody took a parked lease');
+  assertInvariant(world.runningOn(name) === 0, 'I18', 'somebody took a parked lease');
 }
 
 /** The only voter dies while a lease is parked with its vote, and the other hosts are forced to become the voters. */
 function forcedWhileParked(): void {
-  const world = worldOf({ hostCount: 3, voterCount: 1, candidates: [[1, 2]] });
+  const world = createWorld({ hostCount: 3, voterCount: 1, candidates: [[1, 2]] });
   untilRunsOn(world, 1);
   park(world, 1);
   world.cutPower(0);
@@ -665,7 +685,7 @@ function forcedWhileParked(): void {
     assertDead: [hostIdOf(0)],
   });
   world.run({ forMs: 20_000 });
-  insist(world.chosenOf(2)?.config.generation === 1, 'L1', 'nothing was forced');
+  assertInvariant(world.chosenOf(2)?.config.generation === 1, 'L1', 'nothing was forced');
   // The workload may be paused for storage replication at this point.
   world.runUntil(() => world.runningOn(name) !== null, {
     withinMs: 4_100,
@@ -675,7 +695,7 @@ function forcedWhileParked(): void {
 
 /** The lease switches to a shorter timing profile, and the responses to the first short renewal are lost. */
 function shorterProfile(): void {
-  const world = worldOf({ ttlMsMax: 5_000, leases: [{ ...serviceLease, profile: 'wan' }] });
+  const world = createWorld({ ttlMsMax: 5_000, leases: [{ ...serviceLease, profile: 'wan' }] });
   untilRunsOn(world, 0, 12_000);
   world.run({ forMs: 5_000 });
   untilNext(world, (message, from) => message.kind === 'accepted' && from !== 0);
@@ -696,7 +716,7 @@ function shorterProfile(): void {
 /** All voters are replaced while the lease is free. Then a host that knows none of its earlier epochs acquires it. */
 function floorsOfNewVoters(): void {
   const all = [0, 1, 2, 3, 4, 5, 6];
-  const world = worldOf({
+  const world = createWorld({
     hostCount: 7,
     voterCount: 3,
     leases: [serviceLease, plannerLease],
@@ -722,7 +742,7 @@ function floorsOfNewVoters(): void {
   only([]);
   world.command(holder, { kind: 'release', name, reason: 'asked' });
   world.run({ forMs: 3_000 });
-  want(world, [3, 4, 5]);
+  requestVoters(world, [3, 4, 5]);
   world.runUntil(
     () =>
       [3, 4, 5].every((index) => world.chosenOf(index)?.config.voters.join() === voters([3, 4, 5])),
@@ -737,7 +757,7 @@ function floorsOfNewVoters(): void {
 
 /** In a planned handover, the old holder stops first and the gap without a holder is short. */
 function handover(): void {
-  const world = worldOf({ exactVolatile: false });
+  const world = createWorld({ exactVolatile: false });
   untilRunsOn(world, 0);
   let isDone = false;
   world.command(0, { kind: 'switch', name, to: hostIdOf(1), reason: 'asked' }, (reply) => {
@@ -753,7 +773,7 @@ function handover(): void {
     what: 'h1 takes over',
   });
   const gapMs = world.nowMs - releasedMs;
-  insist(gapMs < 60, 'L4', `a gap of ${Math.round(gapMs)} ms`);
+  assertInvariant(gapMs < 60, 'L4', `a gap of ${Math.round(gapMs)} ms`);
   world.runUntil(() => isDone, { withinMs: 2_000, what: 'the answer to the operator' });
 }
 
@@ -764,7 +784,7 @@ function handover(): void {
 function targetLost(): void {
   const steps = ['here', 'ready', 'stopped'];
   for (const [index, step] of steps.entries()) {
-    const world = worldOf({ exactVolatile: false }, index + 1);
+    const world = createWorld({ exactVolatile: false }, index + 1);
     untilRunsOn(world, 0);
     let code = '';
     const move = (): void =>
@@ -776,9 +796,9 @@ function targetLost(): void {
     cutOff(world, 1);
     // The holder first stops its workload gracefully, and then asks the target to fetch the final storage changes.
     const tookMs = world.runUntil(() => code !== '', { withinMs: 5_000, what: 'an answer' });
-    insist(code === 'HANDOVER_ABORTED', 'handover', `${step}: ${code} after ${tookMs} ms`);
+    assertInvariant(code === 'HANDOVER_ABORTED', 'handover', `${step}: ${code} after ${tookMs} ms`);
     untilRunsOn(world, 0);
-    insist(world.checks.activationsOf(name).length === 1, 'handover', `${step}: it moved`);
+    assertInvariant(world.checks.activationsOf(name).length === 1, 'handover', `${step}: it moved`);
     world.network.heal();
     code = '';
     world.run({ forMs: 3_000 });
@@ -794,7 +814,7 @@ function duel(): void {
   const seeds = 20;
   let attempts = 0;
   for (let seed = 1; seed <= seeds; seed++) {
-    const world = worldOf(
+    const world = createWorld(
       {
         hostCount: 5,
         voterCount: 5,
@@ -819,10 +839,10 @@ function duel(): void {
     attempts += ballots.size;
     const second = world.holderOf(name);
     world.run({ forMs: 30_000 });
-    insist(world.holderOf(name) === second, 'L3', 'a renewal failed with nothing wrong');
+    assertInvariant(world.holderOf(name) === second, 'L3', 'a renewal failed with nothing wrong');
   }
   // Over a thousand seeds, all candidates together need 2.8 attempts on average.
-  insist(attempts / seeds < 3, 'L2', `${attempts / seeds} attempts for one takeover`);
+  assertInvariant(attempts / seeds < 3, 'L2', `${attempts / seeds} attempts for one takeover`);
 }
 
 /**
@@ -831,7 +851,7 @@ function duel(): void {
  */
 function frozenMeanwhile(options: Partial<LeaseWorldOptions>, others: (world: LeaseWorld) => void) {
   const frozen = { ...serviceLease, onLoss: 'freeze' } as const;
-  const world = worldOf({
+  const world = createWorld({
     hostCount: 5,
     voterCount: 3,
     leases: [frozen, plannerLease],
@@ -852,7 +872,7 @@ function frozenMeanwhile(options: Partial<LeaseWorldOptions>, others: (world: Le
   world.run({ forMs: 2_000 });
   const isSame = process !== null && world.machines[2]?.gate(name).process === process;
   const isAlone = world.checks.activationsOf(name).every(({ host }) => host === 2);
-  insist(isSame === isAlone, 'I16', `frozen work ${isSame ? 'goes on' : 'was killed'}`);
+  assertInvariant(isSame === isAlone, 'I16', `frozen work ${isSame ? 'goes on' : 'was killed'}`);
 }
 
 function allowService(world: LeaseWorld, hosts: readonly number[]): void {
@@ -866,7 +886,7 @@ function allowService(world: LeaseWorld, hosts: readonly number[]): void {
 const givenUpMs = profiles.fast.authorityMs - profiles.fast.lastChanceMs + 50;
 
 /** Reconnects h2, but lets only its own voter grant its requests. */
-function tryInVain(world: LeaseWorld): void {
+function failAttempt(world: LeaseWorld): void {
   world.network.rule = (from, _to, message) =>
     message.kind === 'accept' && message.name === name && from === 2 ? 'drop' : 'pass';
   world.network.heal();
@@ -886,14 +906,14 @@ function holdElsewhere(world: LeaseWorld): void {
 
 function frozenAfterFailure(): void {
   frozenMeanwhile({}, (world) => {
-    tryInVain(world);
+    failAttempt(world);
     world.run({ forMs: givenUpMs - 100 });
-    world.network.rule = isUnknowing;
+    world.network.rule = dropPromisesFromH1;
   });
 }
 
 /** Drops promises from h1 to h2. h1 has granted only renewals, so it cannot confirm that h2 was the last holder. */
-function isUnknowing(from: number, to: number, message: Message): 'drop' | 'pass' {
+function dropPromisesFromH1(from: number, to: number, message: Message): 'drop' | 'pass' {
   return from === 1 && to === 2 && message.kind === 'promise' ? 'drop' : 'pass';
 }
 
@@ -920,11 +940,11 @@ function frozenBehindAttempts(): void {
  */
 function frozenBehindLateAccept(): void {
   frozenMeanwhile({}, (world) => {
-    tryInVain(world);
+    failAttempt(world);
     world.run({ forMs: givenUpMs - 100 });
     world.network.rule = (from, to, message) => {
       if (message.kind !== 'accept' || from !== 2 || to === 2)
-        return isUnknowing(from, to, message);
+        return dropPromisesFromH1(from, to, message);
       return to === 0 ? 'hold' : 'drop';
     };
     untilNext(world, (message, from) => message.kind === 'accept' && from === 2);
@@ -934,7 +954,7 @@ function frozenBehindLateAccept(): void {
     world.killGuard(0, { isVolatileKept: false });
     world.startGuard(0);
     world.run({ forMs: 3_000 });
-    insist(world.network.release() > 0, 'I16', 'no attempt was held back');
+    assertInvariant(world.network.release() > 0, 'I16', 'no attempt was held back');
     world.run({ forMs: 100 });
     world.network.rule = (from, to, message) =>
       to === 2 && (from === 1 || message.kind === 'learn') ? 'drop' : 'pass';
@@ -948,7 +968,7 @@ function frozenBehindLateAccept(): void {
  */
 function frozenBehindFloors(): void {
   frozenMeanwhile({}, (world) => {
-    tryInVain(world);
+    failAttempt(world);
     holdElsewhere(world);
     world.network.rule = (from, to, message) => {
       const isOfChain = message.kind.startsWith('chain') || message.kind.startsWith('config');
@@ -956,7 +976,7 @@ function frozenBehindFloors(): void {
       return isOfChain || (from !== 2 && to !== 2) ? 'pass' : 'drop';
     };
     world.network.heal();
-    want(world, [2, 3, 4]);
+    requestVoters(world, [2, 3, 4]);
     world.runUntil(() => world.chosenOf(2)?.config.voters.join() === voters([2, 3, 4]), {
       withinMs: 120_000,
       what: 'the voters are replaced',
@@ -970,7 +990,7 @@ function frozenBehindFloors(): void {
 function sleepingHolder(): void {
   for (const forMs of [600, 1_550, 5_000]) {
     for (const resumeOrder of ['messages-first', 'timer-first'] as const) {
-      const world = worldOf({ resumeOrder });
+      const world = createWorld({ resumeOrder });
       untilRunsOn(world, 0);
       world.run({ forMs: 777 });
       world.sleep(0, forMs);
@@ -982,7 +1002,7 @@ function sleepingHolder(): void {
 
 /** Guards ignore a request from a non-candidate, a request sent in another host's name and a forged `learn` message. */
 function forgeries(): void {
-  const world = worldOf({ hostCount: 4, voterCount: 3, candidates: [[0, 1]] });
+  const world = createWorld({ hostCount: 4, voterCount: 3, candidates: [[0, 1]] });
   untilRunsOn(world, 0);
   const header = { env: 'e', generation: 0, n: 2, name };
   const ballot = { counter: 1_000, host: hostIdOf(3), session: 'f'.repeat(24) };
@@ -1016,7 +1036,7 @@ function forgeries(): void {
       },
     });
   world.run({ forMs: 5_000 });
-  insist(world.runningOn(name) === 0, 'I21', 'a forger had its way');
+  assertInvariant(world.runningOn(name) === 0, 'I21', 'a forger had its way');
 }
 
 /**
@@ -1024,7 +1044,7 @@ function forgeries(): void {
  * stays (L5).
  */
 function oscillatingProbes(): void {
-  const world = worldOf({ exactVolatile: false });
+  const world = createWorld({ exactVolatile: false });
   untilRunsOn(world, 0);
   for (let round = 0; round < 100; round++) {
     const holder = world.holderOf(name);
@@ -1034,7 +1054,7 @@ function oscillatingProbes(): void {
     world.run({ forMs: 30_000 });
   }
   const moves = world.checks.activationsOf(name).length - 1;
-  insist(moves === 3, 'L5', `it moved ${moves} times within an hour`);
+  assertInvariant(moves === 3, 'L5', `it moved ${moves} times within an hour`);
 }
 
 export const scripts: Readonly<Record<string, () => void>> = {

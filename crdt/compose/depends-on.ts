@@ -1,0 +1,124 @@
+/** Reads `depends_on` and `links`, which define the services to start first and the state they must reach. */
+import { fieldsOf, join } from '../file/file-tree.ts';
+import type { FileNode, Place } from '../file/file-tree.ts';
+import { scalarText } from './nodes.ts';
+import type { DesiredFields, ServiceReading } from './reading.ts';
+
+const conditions: Readonly<Record<string, string>> = {
+  service_started: 'started',
+  service_healthy: 'healthy',
+  service_completed_successfully: 'done',
+};
+
+export function orderOf(service: ServiceReading): DesiredFields {
+  const { services, idle, off } = service.project;
+  const node = service.node('depends_on');
+  const waitFor: Record<string, string> = {};
+  const declared = node === undefined ? [] : dependencies(service, node);
+  const all = [...linked(service), ...declared];
+  for (const { name, at, condition, isRequired } of all) {
+    const target = services.get(name);
+    const profiles = idle.get(name);
+    if (condition === 'healthy') warnOfNoCheck(service, name, at);
+    // Services scaled to zero are never waited for.
+    if (off.has(name)) continue;
+    if (target !== undefined) waitFor[target] = condition;
+    else if (!isRequired)
+      service.warn(at, 'depends_on', `refers to ${name}, which will not be started`);
+    else if (profiles === undefined)
+      service.error(at, 'depends_on', `refers to unknown service ${name}`);
+    else
+      service.error(
+        at,
+        'depends_on',
+        `refers to ${name}, which is only enabled with \`--profile ${profiles[0]}\``,
+      );
+  }
+  return Object.keys(waitFor).length === 0 ? {} : { waitFor };
+}
+
+/**
+ * Warns when a service waits for a healthy dependency that has no health check. Docker Compose fails in this case after
+ * creating the containers.
+ */
+function warnOfNoCheck(service: ServiceReading, name: string, at: Dependency['at']): void {
+  const { checks, images, imageChecks, checkedImages } = service.project;
+  const check = checks.get(name);
+  if (check === undefined || check === 'own') return;
+  const image = check === 'image' ? (images.get(name) ?? '') : '';
+  if (image !== '') checkedImages.add(image);
+  const isChecked = image === '' ? false : imageChecks.get(image);
+  if (isChecked === true) return;
+  const unless = isChecked === undefined ? ' (unless its image defines one)' : '';
+  service.warn(
+    at,
+    'depends_on',
+    `waits for ${name} to be healthy, but that service has no health check${unless}: it counts as healthy as soon as it is running`,
+  );
+}
+
+interface Dependency {
+  readonly name: string;
+  readonly at: Place;
+  readonly condition: string;
+  readonly isRequired: boolean;
+}
+
+/**
+ * Treats `links` as start dependencies. Services can reach each other without links, and a link alias is visible to the
+ * entire network.
+ */
+function linked(service: ServiceReading): Dependency[] {
+  const node = service.node('links');
+  if (node === undefined) return [];
+  return (service.texts('links') ?? []).flatMap((text) => {
+    const [name = '', alias = name] = text.split(':');
+    const names = service.project.links.get(name) ?? [];
+    if (alias !== name && !names.includes(alias))
+      service.error(
+        node,
+        'links',
+        `cannot use alias ${alias} for ${name}: another service already has that name`,
+      );
+    return [{ name, at: node, condition: 'started', isRequired: true }];
+  });
+}
+
+function dependencies(service: ServiceReading, node: FileNode): Dependency[] {
+  if (node.kind !== 'map')
+    return (service.texts('depends_on') ?? []).map((name) => ({
+      name,
+      at: node,
+      condition: 'started',
+      isRequired: true,
+    }));
+  return node.entries.map(({ key, at, value }) => {
+    const path = join(join(service.path, 'depends_on'), key);
+    const known = ['condition', 'required', 'restart'];
+    const fields = fieldsOf(value, path, service.project.errors, { known });
+    const of = (field: string): string | undefined => {
+      const found = fields?.get(field)?.value;
+      return found === undefined ? undefined : scalarText(found);
+    };
+    if (of('restart') === 'true')
+      service.warn(
+        at,
+        join('depends_on', key),
+        `does not restart this service when ${key} is restarted`,
+      );
+    const word = of('condition') ?? 'service_started';
+    const condition = Object.hasOwn(conditions, word) ? conditions[word] : undefined;
+    if (condition === undefined)
+      service.error(
+        value,
+        join('depends_on', key),
+        `condition must be one of ${Object.keys(conditions).join(', ')}`,
+      );
+    return {
+      name: key,
+      at,
+      condition: condition ?? 'started',
+      isRequired: of('required') !== 'false',
+    };
+  });
+}

@@ -1,0 +1,111 @@
+/**
+ * Maps validation errors in a generated desired-state file back to the fields and lines of the original Compose file.
+ */
+import type { FileError, MapEntry } from '../file/file-tree.ts';
+import { entryOf } from './nodes.ts';
+import { extensionKey } from './parse-file.ts';
+import type { Project } from './reading.ts';
+
+/**
+ * The Compose fields that a differently named desired-state field can come from. The first one present in the service
+ * is used.
+ */
+const origins: Readonly<Record<string, readonly string[]>> = {
+  addresses: ['networks'],
+  capAdd: ['cap_add'],
+  capDrop: ['cap_drop'],
+  carries: ['volumes', 'secrets', 'configs'],
+  cgroupMode: ['cgroup'],
+  count: ['deploy', 'scale'],
+  cpuSet: ['cpuset'],
+  deviceRules: ['device_cgroup_rules'],
+  dnsOptions: ['dns_opt'],
+  dnsSearch: ['dns_search'],
+  env: ['environment', 'env_file'],
+  extraHosts: ['extra_hosts'],
+  gpus: ['gpus', 'deploy'],
+  groupAdd: ['group_add'],
+  health: ['healthcheck'],
+  image: ['image', 'build'],
+  hostPaths: ['volumes'],
+  ipcMode: ['ipc'],
+  keeps: ['volumes'],
+  logFiles: ['logging'],
+  logSize: ['logging'],
+  mounts: ['volumes'],
+  networkMode: ['network_mode'],
+  networkVolumes: ['volumes'],
+  pathScopes: ['volumes'],
+  pidMode: ['pid'],
+  pidsMax: ['pids_limit', 'deploy'],
+  placement: ['deploy'],
+  ports: ['ports', 'expose'],
+  'resources.cpu': ['cpus', 'deploy', 'cpu_quota', 'cpu_count'],
+  'resources.memory': ['mem_limit', 'deploy'],
+  run: [extensionKey, 'deploy', 'labels'],
+  securityOptions: ['security_opt'],
+  shmSize: ['shm_size'],
+  stopGrace: ['stop_grace_period'],
+  stopSignal: ['stop_signal'],
+  subnets: ['networks'],
+  timeZone: [extensionKey, 'deploy', 'labels'],
+  update: ['deploy'],
+  userMode: ['userns_mode'],
+  utsMode: ['uts'],
+  waitFor: ['depends_on'],
+  workingDir: ['working_dir'],
+};
+
+const intoFile = 'move the data to a file and mount it with `configs` or `volumes`';
+
+/** Suggestions for a value that exceeds a limit, by Compose field. */
+const alternatives: Readonly<Record<string, string>> = {
+  command: 'move it to a script and mount the script with `configs` or `volumes`',
+  configs: 'mount one directory that contains the files',
+  deploy: 'use a value within the limit, or remove the setting',
+  entrypoint: 'move it to a script and mount the script with `configs` or `volumes`',
+  env_file: intoFile,
+  environment: intoFile,
+  extra_hosts: 'serve the names from a DNS server and list it under `dns`',
+  healthcheck: 'use a value within the limit, or `disable: true`',
+  label_file: intoFile,
+  labels: intoFile,
+  logging: 'keep fewer files with a larger max-size',
+  secrets: 'mount one directory that contains the files',
+  security_opt: "shorten the profile, or set it as `seccomp-profile` in Docker's daemon.json",
+  stop_grace_period: 'use 1h, and run longer work as a job',
+  volumes: 'mount a common parent directory',
+};
+const exceeded = / (more|longer) than \d| must be between \d| number from \d+ to /;
+
+/**
+ * Rewrites errors to use Compose field names and positions. An error that does not belong to any service gets line 0.
+ */
+export function mapErrorsToCompose(
+  errors: readonly FileError[],
+  project: Project,
+  services: readonly MapEntry[],
+): readonly FileError[] {
+  return errors.map((error) => {
+    const [, name = '', field = ''] =
+      /^services\.([^.[]+)\.?(resources\.[a-z]+|[^.[]*)/.exec(error.path) ?? [];
+    const entry = services.find(({ key }) => project.services.get(key) === name);
+    if (entry === undefined) return { ...error, line: 0, column: 0 };
+    const fields = entry.value.kind === 'map' ? entry.value.entries : [];
+    const possible = origins[field] ?? [field];
+    const found = possible.flatMap((one) => fields.find(({ key }) => key === one) ?? [])[0];
+    const nested = found?.key === extensionKey ? entryOf(found.value, field) : undefined;
+    const origin =
+      nested === undefined ? (found?.key ?? possible[0] ?? field) : `${extensionKey}.${field}`;
+    const at = (nested ?? found ?? entry).at;
+    const translate = (text: string): string =>
+      text
+        .replaceAll(`services.${name}.${field}`, `services.${entry.key}.${origin}`)
+        .replaceAll(`services.${name}`, `services.${entry.key}`)
+        .replace('.healthcheck.startPeriod', '.healthcheck.start_period')
+        .replace('.deploy.watch', '.deploy.update_config.monitor');
+    const todo = exceeded.test(error.message) ? alternatives[origin] : undefined;
+    const message = [translate(error.message), ...(todo === undefined ? [] : [todo])].join('; ');
+    return { ...error, ...at, path: translate(error.path), message };
+  });
+}

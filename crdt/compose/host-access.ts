@@ -1,0 +1,121 @@
+/**
+ * Reads the Compose fields that grant access to the host: `privileged`, devices, GPUs, the runtime and security
+ * options.
+ */
+import { fieldsOf, join } from '../file/file-tree.ts';
+import type { FileNode } from '../file/file-tree.ts';
+import { isHostSpecific, missingPathWarning } from './host-paths.ts';
+import { entryOf, itemsOf, textIn, scalarText } from './nodes.ts';
+import { optionalField } from './reading.ts';
+import type { DesiredFields, ServiceReading } from './reading.ts';
+
+export const hostAccessFields = [
+  'device_cgroup_rules',
+  'devices',
+  'gpus',
+  'privileged',
+  'runtime',
+  'security_opt',
+] as const;
+
+export function hostAccessOf(service: ServiceReading): DesiredFields {
+  const rules = service.texts('device_cgroup_rules');
+  return {
+    ...optionalField('privileged', service.flag('privileged') === true ? true : undefined),
+    ...optionalField('devices', devicesOf(service)),
+    ...optionalField('deviceRules', rules?.length === 0 ? undefined : rules),
+    ...optionalField('gpus', gpusOf(service)),
+    ...optionalField('runtime', service.text('runtime')),
+    ...securityOf(service),
+  };
+}
+
+function devicesOf(service: ServiceReading): readonly string[] | undefined {
+  const found = itemsOf(service.node('devices')).map((item): string => {
+    const text = deviceIn(service, item);
+    const [source = ''] = text.split(':');
+    if (isHostSpecific(source)) service.project.bound.add(source);
+    // CDI devices are named by vendor and have no path to check.
+    if (source.startsWith('/') && service.project.files.kind(source) === 'missing')
+      service.warn(item, 'devices', `${source} ${missingPathWarning}`);
+    return text;
+  });
+  return found.length === 0 ? undefined : found;
+}
+
+function deviceIn(service: ServiceReading, item: FileNode): string {
+  if (item.kind !== 'map') return scalarText(item) ?? '';
+  const path = join(service.path, 'devices');
+  fieldsOf(item, path, service.project.errors, { known: ['source', 'target', 'permissions'] });
+  const parts = ['source', 'target', 'permissions'].map((field) => textIn(item, field));
+  return parts.filter((part) => part !== undefined).join(':');
+}
+
+/** Reads the GPU request as 'all', a count, or a list of IDs such as 'ids:0,1'. */
+function gpusOf(service: ServiceReading): string | undefined {
+  const gpus = service.node('gpus');
+  if (gpus !== undefined && scalarText(gpus) === 'all') return 'all';
+  const reserved = entryOf(
+    entryOf(entryOf(service.node('deploy'), 'resources')?.value, 'reservations')?.value,
+    'devices',
+  );
+  const [wanted, ...others] = [
+    ...itemsOf(gpus).map((node) => ({ node, field: 'gpus' })),
+    ...itemsOf(reserved?.value).map((node) => ({ node, field: 'deploy' })),
+  ];
+  if (wanted === undefined) return undefined;
+  const { node, field } = wanted;
+  const path = field === 'gpus' ? 'gpus' : 'deploy.resources.reservations.devices';
+  const kinds = itemsOf(entryOf(node, 'capabilities')?.value).flatMap(
+    (kind) => scalarText(kind) ?? [],
+  );
+  if (others.length > 0) service.warn(node, path, 'has several entries: only the first is used');
+  if (field === 'deploy' && !kinds.some((kind) => ['gpu', 'nvidia', 'compute'].includes(kind))) {
+    service.unsupported(node, path, kinds.join(', '), 'list the device under `devices`');
+    return undefined;
+  }
+  return countOf(service, node);
+}
+
+function countOf(service: ServiceReading, node: FileNode): string {
+  const ids = itemsOf(entryOf(node, 'device_ids')?.value).flatMap((id) => scalarText(id) ?? []);
+  if (ids.length === 0) {
+    const count = textIn(node, 'count') ?? 'all';
+    return count === '-1' ? 'all' : count;
+  }
+  service.project.bound.add(`GPU ${ids.join(', ')}`);
+  return `ids:${ids.join(',')}`;
+}
+
+function securityOf(service: ServiceReading): DesiredFields {
+  const node = service.node('security_opt');
+  const options = (service.texts('security_opt') ?? []).map((option) =>
+    option.replace(/^([a-z-]+):/, '$1='),
+  );
+  const isAsked = options.some((option) => /^no-new-privileges(=(true|t|1))?$/i.test(option));
+  const others = options.filter((option) => !option.startsWith('no-new-privileges'));
+  const found = others.flatMap((option) => {
+    const [, file] = /^seccomp=((?:\.{0,2}\/).*|.*\.json)$/.exec(option) ?? [];
+    if (file === undefined || node === undefined) return [option];
+    const profile = profileIn(service.project.files.text(file));
+    if (profile === null)
+      service.error(node, 'security_opt', `${file}: no such file, or not valid JSON`);
+    return profile === null ? [] : [`seccomp=${profile}`];
+  });
+  return {
+    noNewPrivileges: isAsked,
+    ...optionalField('securityOptions', found.length === 0 ? undefined : found),
+  };
+}
+
+/**
+ * Compacts a seccomp profile to the single line of JSON that Docker expects. Returns null if it is missing or invalid.
+ */
+function profileIn(text: string | null): string | null {
+  try {
+    return text === null ? null : JSON.stringify(JSON.parse(text));
+  } catch {
+    // The caller reports the error, because it knows the source position.
+    return null;
+  }
+}

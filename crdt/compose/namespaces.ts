@@ -1,0 +1,77 @@
+/**
+ * Reads the namespace fields `network_mode`, `pid`, `ipc`, `uts`, `userns_mode` and `cgroup`. A container can share a
+ * namespace with its host or with another service of the project, in which case both always run on the same host.
+ */
+import { scalarText } from './nodes.ts';
+import type { DesiredFields, ServiceReading } from './reading.ts';
+
+/** Maps Docker's namespace modes to Trellis values. Default modes need no entry. */
+const network = { host: 'host', none: 'none' } as const;
+const pid = { host: 'host' } as const;
+const ipc = { host: 'host', none: 'none', private: 'private', shareable: 'shareable' } as const;
+const cgroup = { host: 'host', private: 'private' } as const;
+const host = { host: 'host' } as const;
+
+const modes = [
+  { field: 'network_mode', as: 'networkMode', words: network, hasOthers: true },
+  { field: 'pid', as: 'pidMode', words: pid, hasOthers: true },
+  { field: 'ipc', as: 'ipcMode', words: ipc, hasOthers: true },
+  { field: 'cgroup', as: 'cgroupMode', words: cgroup, hasOthers: false },
+  { field: 'userns_mode', as: 'userMode', words: host, hasOthers: false },
+  { field: 'uts', as: 'utsMode', words: host, hasOthers: false },
+] as const;
+
+export const modeFields = modes.map(({ field }) => field);
+export const sharedFields = ['network_mode', 'pid', 'ipc'] as const;
+
+export function modesOf(service: ServiceReading): DesiredFields {
+  const found: Record<string, string> = {};
+  for (const { field, as, words, hasOthers } of modes) {
+    const node = service.node(field);
+    const text = node === undefined ? '' : (scalarText(node) ?? '');
+    // Docker's default mode needs no setting.
+    if (node === undefined || ['', 'bridge', 'default'].includes(text)) continue;
+    const word = Object.hasOwn(words, text) ? (words as Record<string, string>)[text] : undefined;
+    const mode = word ?? (hasOthers ? sharedNamespaceMode(service, field) : undefined);
+    if (mode === undefined)
+      service.unsupported(node, field, text, `use ${Object.keys(words).join(' or ')}`);
+    else if (mode !== null) found[as] = mode;
+  }
+  return found;
+}
+
+/**
+ * Converts `service:db` to 'with:shop-db'. Returns null after reporting an error, or undefined if the value is not a
+ * service or container reference.
+ */
+function sharedNamespaceMode(service: ServiceReading, field: string): string | null | undefined {
+  const { services, containers } = service.project;
+  const text = service.text(field);
+  const [, kind = ''] = sharing.exec(text ?? '') ?? [];
+  if (kind === '') return undefined;
+  const cluster = services.get(sharedService(text, containers) ?? '');
+  if (cluster !== undefined) return `with:${cluster}`;
+  const there = [...(kind === 'service' ? services : containers).keys()].join(', ');
+  const known = there === '' ? 'no service has a `container_name`' : `available: ${there}`;
+  service.error(
+    service.at(field),
+    field,
+    `refers to ${text}, which is not defined in this file; ${known}`,
+  );
+  return null;
+}
+
+const sharing = /^(service|container):(.+)$/;
+
+/**
+ * Resolves 'service:NAME' or 'container:NAME' to a Compose service name. Returns undefined for other values and for
+ * unknown containers.
+ */
+export function sharedService(
+  text: string | undefined,
+  containers: ReadonlyMap<string, string>,
+): string | undefined {
+  const [, kind, name = ''] = sharing.exec(text ?? '') ?? [];
+  if (kind === undefined) return undefined;
+  return kind === 'service' ? name : containers.get(name);
+}

@@ -1,0 +1,101 @@
+/** Parses one Compose file into a tree with source positions, and interpolates its variables. */
+import { FileErrors, parseTree, textBytesMax } from '../file/file-tree.ts';
+import type { FileNode, MapNode } from '../file/file-tree.ts';
+import { mergeTags } from './merge.ts';
+import type { ProjectFiles } from './project-files.ts';
+import type { ComposeWarning } from './warnings.ts';
+import { replaceVariables, unsetVariableMessage } from './variables.ts';
+import type { Variables } from './variables.ts';
+
+export interface ComposeText {
+  readonly text: string;
+  /** The file name shown in messages, relative to the project directory. */
+  readonly fileName: string;
+}
+
+/** State that all files of a project share while they are read. */
+export interface Loading {
+  readonly files: ProjectFiles;
+  readonly errors: FileErrors;
+  readonly warnings: ComposeWarning[];
+  /** Variables that are referenced without a default and are not set. */
+  readonly unset: Set<string>;
+  /** The number of characters added by interpolation so far, and the warnings already issued. */
+  readonly expansion: { chars: number; readonly warned: Set<string> };
+  /** The variables for these files. An included project can define additional ones. */
+  readonly variables: Variables;
+  /**
+   * The base directory for paths in these files, relative to the project directory; '' is the project directory itself.
+   */
+  readonly base: string;
+  /** The chain of files that included this one. */
+  readonly trail: readonly string[];
+  /** The variables of declarations that came from an included project, by path, such as 'services.db'. */
+  readonly owners: Map<string, Variables>;
+}
+
+/** Parses a Compose file. Returns null and reports errors if it is not valid YAML. */
+export function treeOf({ text, fileName }: ComposeText, errors: FileErrors): FileNode | null {
+  // Each file gets its own error list, so that errors in other files do not cut its parsing short.
+  const own = new FileErrors(fileName);
+  const tree = parseTree(text, own, { tags: mergeTags, file: fileName });
+  errors.take(own.sorted());
+  return tree;
+}
+
+/** Maps whose keys the user chooses: `x-ui` is a name there, not an extension. */
+const nameMaps: ReadonlySet<string> = new Set([
+  'args',
+  'configs',
+  'depends_on',
+  'environment',
+  'extra_hosts',
+  'labels',
+  'networks',
+  'secrets',
+  'services',
+  'volumes',
+]);
+
+/** Interpolates variables in all string values, except in map keys and in `x-` extensions meant for other tools. */
+export function withVariables(tree: FileNode, loading: Loading): FileNode {
+  const { errors, warnings, unset, variables, expansion } = loading;
+  const replace = (node: FileNode, key = ''): FileNode => {
+    if (node.kind === 'list') return { ...node, items: node.items.map((item) => replace(item)) };
+    if (node.kind === 'map') return replaceIn(node, nameMaps.has(key));
+    if (typeof node.value !== 'string' || !node.value.includes('$')) return node;
+    if (expansion.chars > textBytesMax) return node;
+    const text = replaceVariables(node.value, variables, {
+      unset: (name) => {
+        unset.add(name);
+        const message = `${unsetVariableMessage(name)}; write $$ for a literal $`;
+        const { line, file } = node;
+        const warning = `${file}:${line} ${name}`;
+        if (expansion.warned.has(warning)) return;
+        expansion.warned.add(warning);
+        warnings.push({ ...(file === undefined ? {} : { file }), line, path: '', message });
+      },
+      error: (words) => errors.add(node, '', words),
+    });
+    expansion.chars += Math.max(0, text.length - node.value.length);
+    if (expansion.chars > textBytesMax)
+      errors.add(
+        node,
+        '',
+        `the variables of this project expand to more than ${textBytesMax >> 20} MiB; move the data to a file`,
+      );
+    return { ...node, value: text, text, isPlain: false };
+  };
+  const replaceIn = (node: MapNode, hasNames: boolean): MapNode => ({
+    ...node,
+    entries: node.entries.map((entry) =>
+      !hasNames && entry.key.startsWith('x-') && entry.key !== extensionKey
+        ? entry
+        : { ...entry, value: replace(entry.value, entry.key) },
+    ),
+  });
+  return replace(tree);
+}
+
+/** The extension key for Trellis-specific settings in a Compose file. */
+export const extensionKey = 'x-trellis';

@@ -1,0 +1,129 @@
+/**
+ * Reads a service's `secrets` and `configs`. These files are distributed with the service and mounted at
+ * `/run/secrets/NAME` and `/NAME` unless a target is given.
+ */
+import { fieldsOf, join } from '../file/file-tree.ts';
+import type { FileNode } from '../file/file-tree.ts';
+import { entryOf, itemsOf, scalarText } from './nodes.ts';
+import { extensionKey } from './parse-file.ts';
+import { optionalField } from './reading.ts';
+import type { PackError, FilePermissions } from './project-files.ts';
+import type { DesiredFields, ServiceReading } from './reading.ts';
+import { modeOf } from './file-modes.ts';
+import type { DeclaredFile } from './top-files.ts';
+
+const directories = { secrets: '/run/secrets', configs: '' } as const;
+type Section = keyof typeof directories;
+
+interface Wanted {
+  readonly at: FileNode;
+  readonly name: string;
+  readonly target: string;
+  readonly rights: FilePermissions;
+}
+
+/** The file mode that Docker gives secrets and configs when the Compose file sets none. */
+const readableByAll = 0o444;
+
+export function carriedFilesOf(service: ServiceReading): DesiredFields {
+  const carries = (['secrets', 'configs'] as const).flatMap((section) =>
+    itemsOf(service.node(section)).flatMap((item): [string, string][] => {
+      const wanted = wantedFile(service, section, item);
+      const hash = wanted === null ? null : packed(service, section, wanted);
+      return wanted === null || hash === null ? [] : [[wanted.target, hash]];
+    }),
+  );
+  const all = { ...exportedIn(service, 'carries'), ...Object.fromEntries(carries) };
+  const keeps = exportedIn(service, 'keeps');
+  return {
+    ...optionalField('carries', Object.keys(all).length === 0 ? undefined : all),
+    ...optionalField('keeps', Object.keys(keeps).length === 0 ? undefined : keeps),
+  };
+}
+
+/**
+ * Reads the `carries` or `keeps` map of an exported Compose file: the hashes of files already stored in the cluster, or
+ * which of them containers may write to.
+ */
+function exportedIn(
+  service: ServiceReading,
+  field: 'carries' | 'keeps',
+): Readonly<Record<string, string>> {
+  const said = entryOf(service.node(extensionKey), field)?.value;
+  if (said?.kind !== 'map') return {};
+  return Object.fromEntries(said.entries.map(({ key, value }) => [key, scalarText(value) ?? '']));
+}
+
+/** Parses one entry of `secrets` or `configs`. Returns null after reporting an error. */
+function wantedFile(service: ServiceReading, section: Section, item: FileNode): Wanted | null {
+  const fields =
+    item.kind === 'map'
+      ? fieldsOf(item, join(service.path, section), service.project.errors, {
+          known: ['source', 'target', 'uid', 'gid', 'mode'],
+        })
+      : null;
+  const of = (key: string): string | undefined => {
+    const value = fields?.get(key)?.value;
+    return value === undefined ? undefined : scalarText(value);
+  };
+  const name = scalarText(item) ?? of('source') ?? '';
+  if (name === '')
+    return (
+      service.error(
+        item,
+        section,
+        'must refer to an entry in the top-level section of the same name',
+      ) ?? null
+    );
+  const place = of('target') ?? name;
+  const rights: Record<string, number> = {};
+  for (const key of ['uid', 'gid', 'mode'] as const) {
+    const text = of(key);
+    if (text === undefined) continue;
+    const value = key === 'mode' ? modeOf(text) : /^\d{1,9}$/.test(text) ? Number(text) : null;
+    if (value === null)
+      service.error(
+        fields?.get(key)?.at ?? item,
+        join(section, key),
+        key === 'mode' ? 'must be a file mode such as 0440' : 'must be a number',
+      );
+    else rights[key] = value;
+  }
+  const target = place.startsWith('/') ? place : `${directories[section]}/${place}`;
+  return { at: item, name, target, rights };
+}
+
+/** Packs a secret or config and returns its hash, or null after reporting an error. */
+function packed(
+  service: ServiceReading,
+  section: Section,
+  { at, name, rights }: Wanted,
+): string | null {
+  const declared = service.project[section].get(name);
+  if (declared === undefined)
+    return (
+      service.error(
+        at,
+        section,
+        `refers to ${name}, which is not declared in the top-level \`${section}\` section`,
+      ) ?? null
+    );
+  const made = contentOf(service, declared, rights);
+  if ('hash' in made) return made.hash;
+  service.project.errors.add(declared.at, join(section, name), made.refusal);
+  return null;
+}
+
+function contentOf(
+  { project }: ServiceReading,
+  { from }: DeclaredFile,
+  rights: FilePermissions,
+): { readonly hash: string } | PackError {
+  const { files } = project;
+  if ('fault' in from)
+    return { refusal: [from.fault, from.todo].filter((words) => words !== undefined).join('; ') };
+  if ('text' in from) return files.packText(from.text, { mode: readableByAll, ...rights });
+  if (files.kind(from.path) !== 'file') return { refusal: `${from.path}: no such file` };
+  const made = files.pack(from.path, rights);
+  return 'hash' in made ? made : { refusal: `${from.path} ${made.refusal}` };
+}

@@ -1,0 +1,190 @@
+/**
+ * Detects contradictions in exclusive services and storage: between a service and the storage it follows, between
+ * services that share a lease, and between the directories of one role. The same rules validate files and merged
+ * documents.
+ */
+import { compareText } from './codec.ts';
+import { leaseDefaults, differsFromDefaults } from './kinds/lease.ts';
+import { hasHostPreference, policies } from './kinds/placement.ts';
+import type { Placement } from './kinds/placement.ts';
+import type { LeaseSettings, Service, Storage } from './objects.ts';
+import { pathsOverlap } from './storage-path.ts';
+
+export interface ExclusiveError {
+  readonly object: { readonly kind: 'service' | 'storage'; readonly name: string };
+  /** The field name as written in a file. */
+  readonly field: 'follows' | 'count' | 'lease' | 'placement' | 'path' | 'ports';
+  readonly words: string;
+}
+
+/** The placement policies that non-exclusive services may use. */
+const sharedPolicies = policies.slice(0, 2);
+
+/** Returns all contradictions, sorted by object and field so that input order does not matter. */
+export function exclusiveErrors(
+  services: Iterable<Service>,
+  storage: ReadonlyMap<string, Storage>,
+): readonly ExclusiveError[] {
+  const faults: ExclusiveError[] = [];
+  const followers = new Map<string, Service[]>();
+  for (const service of services) {
+    const followed = service.follows === undefined ? undefined : storage.get(service.follows);
+    if (followed?.isExclusive === true)
+      followers.set(followed.name, [...(followers.get(followed.name) ?? []), service]);
+    faults.push(...serviceErrors(service, followed));
+  }
+  for (const [name, group] of followers) {
+    const owner = storage.get(name);
+    if (owner !== undefined) faults.push(...disagreements(owner, group));
+  }
+  faults.push(...overlaps([...storage.values()]));
+  return faults.toSorted(
+    (a, b) =>
+      compareText(a.object.kind, b.object.kind) ||
+      compareText(a.object.name, b.object.name) ||
+      compareText(a.field, b.field) ||
+      compareText(a.words, b.words),
+  );
+}
+
+function serviceErrors(service: Service, followed: Storage | undefined): ExclusiveError[] {
+  const { follows, placement } = service;
+  const fault = (field: ExclusiveError['field'], words: string): ExclusiveError => ({
+    object: { kind: 'service', name: service.name },
+    field,
+    words,
+  });
+  if (follows !== undefined && followed === undefined)
+    return [fault('follows', `there is no storage named ${follows}`)];
+  const faults: ExclusiveError[] = [];
+  if (followed !== undefined && followed.role !== service.role)
+    faults.push(
+      fault(
+        'follows',
+        `storage ${followed.name} has role ${followed.role}, but the service has role ${service.role}`,
+      ),
+    );
+  const isExclusive = service.isExclusive === true || followed?.isExclusive === true;
+  if (isExclusive && !isSingleInstance(service.count))
+    faults.push(fault('count', 'an exclusive service has exactly one instance: remove `count`'));
+  if (!isExclusive && service.lease !== undefined && differsFromDefaults(service.lease))
+    faults.push(fault('lease', 'requires `exclusive: true`, or `follows` with exclusive storage'));
+  if (!isExclusive && !sharedPolicies.includes(placement.policy))
+    faults.push(
+      fault(
+        'placement',
+        `policy ${placement.policy} is only for exclusive services; others can use ${sharedPolicies.join(' or ')}`,
+      ),
+    );
+  return faults;
+}
+
+function isSingleInstance({ perHost, perRole }: Service['count']): boolean {
+  return perRole?.min === 1 && perRole.max === 1 && (perHost === undefined || perHost.max >= 1);
+}
+
+/**
+ * Reports conflicting lease or placement settings among services and storage that share a lease. An object without such
+ * settings inherits them from the others.
+ */
+function disagreements(storage: Storage, services: readonly Service[]): ExclusiveError[] {
+  const faults: ExclusiveError[] = [];
+  const sorted = services.toSorted((a, b) => compareText(a.name, b.name));
+  const all = [
+    { kind: 'storage' as const, of: storage },
+    ...sorted.map((of) => ({ kind: 'service' as const, of })),
+  ];
+  faults.push(...portClashes(sorted, storage));
+  const firsts: { lease?: (typeof all)[number]; placement?: (typeof all)[number] } = {};
+  for (const one of all) {
+    const { lease, placement } = one.of;
+    const object = { kind: one.kind, name: one.of.name };
+    if (lease !== undefined && differsFromDefaults(lease)) {
+      firsts.lease ??= one;
+      if (!sameLease(lease, firsts.lease.of.lease ?? leaseDefaults))
+        faults.push({ object, field: 'lease', words: mismatchMessage(firsts.lease, storage) });
+    }
+    if (hasHostPreference(placement)) {
+      firsts.placement ??= one;
+      if (!samePlacement(placement, firsts.placement.of.placement))
+        faults.push({
+          object,
+          field: 'placement',
+          words: mismatchMessage(firsts.placement, storage),
+        });
+    }
+  }
+  return faults;
+}
+
+/** Reports duplicate host ports among services that follow the same storage and therefore run on the same host. */
+function portClashes(services: readonly Service[], storage: Storage): ExclusiveError[] {
+  const owners = new Map<string, string>();
+  return services.flatMap(({ name, ports }) =>
+    ports.flatMap((port): ExclusiveError[] => {
+      if (port.host === undefined) return [];
+      const key = `${port.host}/${port.protocol}`;
+      const owner = owners.get(key);
+      owners.set(key, owner ?? name);
+      if (owner === undefined || owner === name) return [];
+      const words = `${key} is also published by service ${owner}, and both run on the host where storage ${storage.name} is active`;
+      return [{ object: { kind: 'service', name }, field: 'ports', words }];
+    }),
+  );
+}
+
+function mismatchMessage(
+  one: { readonly kind: string; readonly of: { readonly name: string } },
+  storage: Storage,
+): string {
+  return `differs from the setting of ${one.kind} ${one.of.name}, and both share the lease of storage ${storage.name}`;
+}
+
+function sameLease(a: LeaseSettings, b: LeaseSettings): boolean {
+  return Object.keys(leaseDefaults).every((key) => {
+    const field = key as keyof LeaseSettings;
+    return field === 'isFrozen' || JSON.stringify(a[field]) === JSON.stringify(b[field]);
+  });
+}
+
+function samePlacement(a: Placement, b: Placement): boolean {
+  return (
+    a.policy === b.policy &&
+    a.key === b.key &&
+    JSON.stringify(a.hosts ?? []) === JSON.stringify(b.hosts ?? [])
+  );
+}
+
+/**
+ * Reports storage directories of the same role that are equal or nested, which would be replicated and mounted twice.
+ */
+function overlaps(all: readonly Storage[]): ExclusiveError[] {
+  const byRole = new Map<string, Storage[]>();
+  for (const storage of all)
+    byRole.set(storage.role, [...(byRole.get(storage.role) ?? []), storage]);
+  const faults: ExclusiveError[] = [];
+  for (const group of byRole.values()) {
+    // With a trailing slash, a directory sorts directly before its contents.
+    const sorted = group.toSorted(
+      (a, b) => compareText(`${a.path}/`, `${b.path}/`) || compareText(a.name, b.name),
+    );
+    let outer: Storage | undefined;
+    for (const one of sorted) {
+      if (outer === undefined || !pathsOverlap(outer.path, one.path)) {
+        outer = one;
+        continue;
+      }
+      // Two databases of the same kind need the same container path, but their host paths can differ.
+      const inside =
+        one.path === outer.path
+          ? `; use a different host path and mount it at the container path: \`mounts: { ${one.path}: files }\``
+          : '';
+      faults.push({
+        object: { kind: 'storage', name: one.name },
+        field: 'path',
+        words: `${one.path} overlaps ${outer.path} of storage ${outer.name} on hosts of role ${one.role}${inside}`,
+      });
+    }
+  }
+  return faults;
+}

@@ -1,0 +1,89 @@
+/** Allocates and frees service numbers and service addresses during an apply. */
+import { chosenNumber, freeNumber, isServiceNumber } from '../addresses/numbers.ts';
+import { addressIndexRange } from '../addresses/service-address.ts';
+import type { LeafPut, LeafReader } from '../document/leaves.ts';
+import { pointerOf } from '../document/pointer.ts';
+import type { EnvView } from '../model.ts';
+import type { ChangeSummary } from './apply-result.ts';
+import type { DesiredFile } from './desired-file.ts';
+
+interface Given {
+  readonly file: DesiredFile;
+  readonly current: { readonly view: EnvView; readonly reader: LeafReader };
+}
+
+/**
+ * Allocates service numbers for a file's ports. Numbers are stable: a port keeps its number, even if it was removed and
+ * added again.
+ */
+export function numberPuts(
+  { file: { services }, current }: Given,
+  summary: readonly ChangeSummary[],
+): readonly LeafPut[] {
+  const { view, reader } = current;
+  const chosen = services.flatMap(({ ports = [], publish = {} }) =>
+    ports.flatMap((port) => chosenNumber(port, publish[port.name]) ?? []),
+  );
+  const taken = new Set([...view.numbers.values(), ...chosen]);
+  const wanted = new Set<string>();
+  const puts: LeafPut[] = [];
+  for (const service of services) {
+    for (const port of service.ports ?? []) {
+      const key = `${service.name}/${port.name}`;
+      wanted.add(key);
+      if (chosenNumber(port, service.publish?.[port.name]) !== null) continue;
+      const pointer = pointerOf('numbers', service.name, port.name);
+      const recorded = reader.leaf('settings', pointer);
+      const isFree = isServiceNumber(recorded) && !taken.has(recorded);
+      const number = view.numbers.get(key) ?? (isFree ? recorded : freeNumber(key, taken));
+      if (number === null) continue;
+      taken.add(number);
+      if (number !== recorded) puts.push({ object: 'settings', pointer, value: number });
+    }
+  }
+  return [...puts, ...freedNumbers(current, summary, wanted)];
+}
+
+/** Frees the service numbers of ports that the edit removes. `wanted` lists the file's ports as '<service>/<port>'. */
+function freedNumbers(
+  { view, reader }: Given['current'],
+  summary: readonly ChangeSummary[],
+  wanted: ReadonlySet<string>,
+): readonly LeafPut[] {
+  return summary.flatMap(({ object, kind, name, fields }) => {
+    if (object !== 'service' || (kind !== 'update' && kind !== 'delete')) return [];
+    const gone = (view.services.get(name)?.ports ?? []).filter(
+      (port) =>
+        kind === 'delete' ||
+        fields.some(
+          ({ pointer, to }) =>
+            to === null && pointer === pointerOf('ports', port.name, 'container'),
+        ),
+    );
+    return gone.flatMap((port): LeafPut[] => {
+      const pointer = pointerOf('numbers', name, port.name);
+      const isKept =
+        wanted.has(`${name}/${port.name}`) || reader.leaf('settings', pointer) === null;
+      return isKept ? [] : [{ object: 'settings', pointer, value: null }];
+    });
+  });
+}
+
+/**
+ * Allocates addresses for a file's services. An address stays with the service name, even while no such service exists.
+ */
+export function addressPuts({ file, current }: Given): readonly LeafPut[] {
+  const { addresses } = current.view;
+  if (addresses === undefined) return [];
+  const taken = new Set(addresses.values());
+  const puts: LeafPut[] = [];
+  for (const { name } of file.services) {
+    const pointer = pointerOf('addresses', name);
+    const place = addresses.get(name) ?? freeNumber(name, taken, addressIndexRange);
+    if (place === null) continue;
+    taken.add(place);
+    if (place !== current.reader.leaf('settings', pointer))
+      puts.push({ object: 'settings', pointer, value: place });
+  }
+  return puts;
+}

@@ -1,0 +1,106 @@
+/**
+ * Serves the web UI. Its files need no authentication because they contain no cluster data, which the UI fetches with
+ * the logged-in user's token.
+ *
+ * The Content Security Policy allows scripts and connections only from the same origin, so user-supplied text cannot
+ * run as a script or style.
+ */
+import { promisify } from 'node:util';
+import { brotliCompress, constants, gzip } from 'node:zlib';
+import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
+import { ClusterError } from '../errors.ts';
+import { systemRandom } from '../random.ts';
+import type { ApiContext } from './context.ts';
+
+export const pagePath = '/ui/';
+
+const types: Readonly<Record<string, string>> = {
+  css: 'text/css; charset=utf-8',
+  html: 'text/html; charset=utf-8',
+  js: 'text/javascript; charset=utf-8',
+  svg: 'image/svg+xml',
+};
+/** Maximum number of compressed files to cache, which is ample for the files of two releases. */
+const packedMax = 200;
+const nonceBytes = 16;
+/** Placeholders in index.html for the CSP nonce and for the relative path from the current URL to the UI's files. */
+const noncePlaceholder = 'NONCE';
+const basePathPlaceholder = 'HERE';
+
+export function addWebUi(app: FastifyInstance, context: ApiContext): void {
+  const packed = new Map<string, Promise<Buffer>>();
+  // Redirect with a relative URL, like all URLs in the UI, because a proxy may serve it under a path prefix that this
+  // host does not know.
+  for (const path of ['/', '/ui']) app.get(path, async (_, reply) => reply.redirect('ui/', 302));
+  app.get<{ Params: { '*': string } }>(`${pagePath}*`, async (request, reply) => {
+    const name = request.params['*'];
+    // The UI is a single-page app, so every path that is not a file name gets index.html.
+    if (!/^[\w-]+\.\w+$/.test(name)) return sendIndex(context, request, reply);
+    const body = await context.pageFile(name);
+    const type = types[name.split('.').at(-1) ?? ''];
+    if (body === null || type === undefined || name === 'index.html')
+      throw new ClusterError('NOT_FOUND', { kind: 'web UI file', name, list: 'GET /ui/' });
+    // File names change with their content, so browsers can cache them indefinitely.
+    reply.header('cache-control', 'public, max-age=31536000, immutable');
+    return send(reply, { request, type, body, packed: { key: name, all: packed } });
+  });
+}
+
+async function sendIndex(
+  context: ApiContext,
+  request: FastifyRequest,
+  reply: FastifyReply,
+): Promise<FastifyReply> {
+  const body = await context.pageFile('index.html');
+  if (body === null)
+    throw new ClusterError('NOT_FOUND', { kind: 'page', name: '/ui/', list: 'trellis help' });
+  const nonce = Buffer.from(systemRandom.bytes(nonceBytes)).toString('base64url');
+  reply.header('content-security-policy', policy(nonce));
+  const [path = ''] = request.url.slice(pagePath.length).split('?', 1);
+  const here = '../'.repeat(path.split('/').length - 1);
+  const text = Buffer.from(body).toString('utf8');
+  const page = text.replaceAll(noncePlaceholder, nonce).replaceAll(basePathPlaceholder, here);
+  return send(reply, { request, type: types['html'] ?? '', body: Buffer.from(page), packed: null });
+}
+
+function policy(nonce: string): string {
+  return [
+    "default-src 'none'",
+    "script-src 'self'",
+    `style-src 'self' 'nonce-${nonce}'`,
+    "img-src 'self'",
+    "connect-src 'self'",
+    "base-uri 'none'",
+    "form-action 'none'",
+    "frame-ancestors 'none'",
+  ].join('; ');
+}
+
+interface Sent {
+  readonly request: FastifyRequest;
+  readonly type: string;
+  readonly body: Uint8Array;
+  /** The cache for compressed copies, or null if the content differs per request and must not be cached. */
+  readonly packed: { readonly key: string; readonly all: Map<string, Promise<Buffer>> } | null;
+}
+
+async function send(
+  reply: FastifyReply,
+  { request, type, body, packed }: Sent,
+): Promise<FastifyReply> {
+  const accepted = String(request.headers['accept-encoding'] ?? '');
+  const encoding = /\bbr\b/.test(accepted) ? 'br' : /\bgzip\b/.test(accepted) ? 'gzip' : null;
+  reply.type(type).header('vary', 'accept-encoding');
+  if (encoding === null || packed === null) return reply.send(Buffer.from(body));
+  const key = `${encoding} ${packed.key}`;
+  const known = packed.all.get(key);
+  const made = known ?? pack[encoding](body);
+  if (known === undefined && packed.all.size < packedMax) packed.all.set(key, made);
+  return reply.header('content-encoding', encoding).send(await made);
+}
+
+const pack = {
+  br: (body: Uint8Array): Promise<Buffer> =>
+    promisify(brotliCompress)(body, { params: { [constants.BROTLI_PARAM_QUALITY]: 9 } }),
+  gzip: (body: Uint8Array): Promise<Buffer> => promisify(gzip)(body, { level: 9 }),
+};

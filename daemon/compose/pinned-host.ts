@@ -1,0 +1,195 @@
+/** Pins a project to a host if it uses that host's directories or devices. */
+import { ClusterError } from '../errors.ts';
+import type { ProjectGround } from '../operations/projects/project-answers.ts';
+
+/** The maximum number of paths that hosts are asked to check. */
+const partsMax = 64;
+
+interface Desired {
+  readonly services?: Readonly<Record<string, Readonly<Record<string, unknown>>>>;
+  readonly storage?: Readonly<Record<string, Readonly<Record<string, unknown>>>>;
+}
+
+interface Bound {
+  readonly name: string;
+  /** The host directories and devices that the project uses, such as '/mnt/photos'. */
+  readonly parts: readonly string[];
+  /** The project's role, or null if a new role will be created for all hosts. */
+  readonly role: string | null;
+  /** The host that the user requested, or null. */
+  readonly said: string | null;
+  /** The project as it was last applied. */
+  readonly applied: Desired;
+  /** The directories in `parts` that do not exist on this host. */
+  readonly missing: readonly string[];
+}
+
+interface BoundHost {
+  readonly host: string;
+  readonly notes: readonly string[];
+  /** The directories that `apply` should create on this host, as Docker would. */
+  readonly toMake: readonly string[];
+}
+
+type ClusterInfo = Pick<ProjectGround, 'hosts'> & Partial<Pick<ProjectGround, 'project'>>;
+type Host = ProjectGround['hosts'][number];
+
+/**
+ * Lists the directories and devices that hosts must be asked about before pinning the project. Empty if the choice of
+ * host is clear.
+ */
+export function pathsToCheck(
+  { hosts }: ClusterInfo,
+  { name, parts, said, applied, missing }: Omit<Bound, 'role'>,
+): readonly string[] {
+  const [pinned] = hostsIn(applied.storage?.[name]?.['placement']);
+  const host = said ?? pinned;
+  const isHere = hosts.find((one) => one.name === host)?.isSelf === true;
+  const isKept = pinned === undefined || (host === pinned && missing.length === 0);
+  if (host === undefined || (isHere && isKept)) return [];
+  return parts.filter((part) => part.startsWith('/')).slice(0, partsMax);
+}
+
+/**
+ * Chooses the host to pin a project to, or returns null if it can run anywhere. Throws if that host lacks the role or
+ * the paths that the project uses.
+ */
+export function choosePinnedHost(info: ClusterInfo, bound: Bound): BoundHost | null {
+  const { name, parts, role, said, applied, missing } = bound;
+  const { hosts } = info;
+  if (parts.length === 0) return null;
+  const [pinned, ...others] = hostsIn(applied.storage?.[name]?.['placement']);
+  const stranded = said === null ? strandedOn(info, pinned) : null;
+  const self = hosts.find(({ isSelf }) => isSelf)?.name;
+  const host = said ?? (stranded === null ? pinned : info.project?.runsOn) ?? self;
+  const found = hosts.find((one) => one.name === host);
+  if (host === undefined) return null;
+  const used = parts.join(' and ');
+  if (found !== undefined && role !== null && !found.roles.includes(role))
+    throw new ClusterError('CONFLICT', {
+      reason: `project ${name} uses ${used} on ${host}, which does not have role ${role}`,
+      todo: `add the role with \`trellis role add ${role} --host ${host}\`, or use \`--init-on HOST\` to choose another host that has ${used}`,
+    });
+  const isThere = applied.storage?.[name] !== undefined;
+  if (found !== undefined && isThere && said !== null && host !== pinned)
+    refuseMove(found, { name, used, home: info.project?.runsOn ?? pinned });
+  const words = parts.every(isDirectory) ? 'mounts' : 'uses';
+  const why =
+    stranded === null ? '' : `: ${stranded.name} does not have ${missingPathsOf(stranded)}`;
+  const isKnown = pinned === host && others.length === 0;
+  const stays = isKnown ? [] : [`${name} stays on ${host} because it ${words} ${used} there${why}`];
+  if (found?.isSelf !== true)
+    return {
+      host,
+      notes: [...stays, ...missingPathNotes(hosts, found, { name, role })],
+      toMake: [],
+    };
+  if (missing.length === 0) return { host, notes: stays, toMake: [] };
+  // Do not recreate a directory that an earlier apply used, because its disk may just be unmounted.
+  const known = pathsIn(applied);
+  const gone = missing.filter((path) => known.has(path));
+  const toMake = missing.filter((path) => !known.has(path));
+  return {
+    host,
+    notes: [
+      ...stays,
+      ...(toMake.length === 0
+        ? []
+        : [`\`apply\` creates ${toMake.join(' and ')} on ${host} (currently missing)`]),
+      ...gone.map((path) => `${path} no longer exists on ${host}: check that its disk is mounted`),
+    ],
+    toMake,
+  };
+}
+
+/** Explains how to declare the bind mounts in `parts` so that they no longer pin the project. */
+export function unpinNotes({ name, parts }: Pick<Bound, 'name' | 'parts'>): readonly string[] {
+  const paths = parts.filter(isDirectory);
+  // A device pins the project regardless of any declaration.
+  if (paths.length === 0 || paths.length < parts.length) return [];
+  const declared = paths.map((path) => `${path}: shared`).join(', ');
+  return [
+    `to let ${name} fail over, add \`x-trellis: { paths: { ${declared} } }\` at the top of the file: use \`shared\` if all hosts see the same files there, or \`local\` if each host keeps its own`,
+  ];
+}
+
+function isDirectory(part: string): boolean {
+  return /^\/(?!dev\/)/.test(part);
+}
+
+/**
+ * Returns the pinned host if it lacks paths that the project uses while the project's current host has all of them.
+ * Otherwise returns null.
+ */
+function strandedOn({ hosts, project }: ClusterInfo, pinned: string | undefined): Host | null {
+  const bound = hosts.find(({ name }) => name === pinned);
+  const home = hosts.find(({ name }) => name === project?.runsOn);
+  if (bound === undefined || home === undefined || missingPathsOf(bound) === '') return null;
+  return home.lacks?.length === 0 ? bound : null;
+}
+
+/**
+ * Rejects moving an existing project to a host that is offline or lacks its paths. The project would keep running where
+ * it is and wait forever for the new host.
+ */
+function refuseMove(
+  host: Host,
+  {
+    name,
+    used,
+    home = 'its current host',
+  }: { name: string; used: string; home?: string | undefined },
+): void {
+  const lacked = missingPathsOf(host);
+  if (host.isAlive && lacked === '') return;
+  const reason = host.isAlive
+    ? `${host.name} does not have ${lacked}, which project ${name} uses`
+    : `project ${name} uses ${used}, which cannot be checked because ${host.name} is not responding`;
+  const todo = `omit \`--init-on\` so that it stays on ${home}, or choose a host that has ${used}`;
+  throw new ClusterError('CONFLICT', { reason, todo });
+}
+
+/** Returns a note if the chosen host, which is not the local one, lacks paths that the project uses. */
+function missingPathNotes(
+  hosts: readonly Host[],
+  host: Host | undefined,
+  { name, role }: Pick<Bound, 'name' | 'role'>,
+): readonly string[] {
+  if (host === undefined || missingPathsOf(host) === '') return [];
+  const mayRun = ({ roles }: Host): boolean => role === null || roles.includes(role);
+  const other = hosts.find((one) => one.lacks?.length === 0 && mayRun(one));
+  const way =
+    other === undefined
+      ? ''
+      : `; run \`trellis apply --init-on ${other.name}\` to use ${other.name}, which has all required paths`;
+  return [
+    `${host.name} does not have ${missingPathsOf(host)}, so ${name} cannot start there yet${way}`,
+  ];
+}
+
+/** Lists the paths that a host lacks. Returns '' if it has all of them or did not report. */
+function missingPathsOf({ lacks = [] }: Host): string {
+  return lacks.join(' and ');
+}
+
+function pathsIn({ services = {} }: Desired): ReadonlySet<string> {
+  const texts = Object.values(services).flatMap(({ hostPaths }) => Object.values(hostPaths ?? {}));
+  return new Set(texts.map((text) => String(text).split(':')[0] ?? ''));
+}
+
+/**
+ * Pins a project's storage to a host in its desired-state JSON. Storage without a lease never moves, so it is left
+ * unchanged.
+ */
+export function pinToHost(text: string, name: string, host: string): string {
+  const desired = JSON.parse(text) as Desired;
+  const storage = desired.storage?.[name];
+  if (storage?.['exclusive'] !== true) return text;
+  const placed = { ...storage, placement: { policy: 'pinned', hosts: [host] } };
+  return JSON.stringify({ ...desired, storage: { ...desired.storage, [name]: placed } }, null, 1);
+}
+
+function hostsIn(placement: unknown): readonly string[] {
+  const { hosts } = (placement ?? {}) as { readonly hosts?: unknown };
+  return Array.isArray(hosts) ? hosts.map(String) : [];
+}

@@ -1,0 +1,147 @@
+/** Reads files from the directory of a Compose file, and packs those that must be distributed to hosts. */
+import { spawnSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import { readdirSync, readFileSync, realpathSync, statSync } from 'node:fs';
+import path from 'node:path';
+import type { PackError, ProjectFiles, FilePermissions } from '../../crdt/compose/project-files.ts';
+import { decodeLeniently } from '../../crdt/file/file-text.ts';
+import { ClusterError, reasonOf } from '../errors.ts';
+import type { Run } from '../cli/spec.ts';
+import { Salting } from './salt.ts';
+import type { ProjectSalt } from './salt.ts';
+import { sendBlob } from './send-blob.ts';
+import { tarOf } from './tar.ts';
+
+/** The maximum total size of all distributed files. */
+const packedBytesMax = 16 << 20;
+
+interface ProjectDirectory extends ProjectFiles {
+  /** Switches to the project's existing salt, so that unchanged files keep their hashes. */
+  follow(project: ProjectSalt | null): void;
+  /** Uploads the packed files that this desired-state text refers to. */
+  send(run: Run, text: string): Promise<void>;
+}
+
+export function projectDirectory(directory: string): ProjectDirectory {
+  const packed = new Map<string, { readonly hash: string } | PackError>();
+  const bytes = new Map<string, Uint8Array>();
+  const salting = new Salting();
+  const at = (name: string): string => path.resolve(directory, name);
+  const keep = (archive: Uint8Array): { readonly hash: string } => {
+    const named = salting.named(archive, (one) => createHash('sha256').update(one).digest('hex'));
+    bytes.set(named.hash, named.archive);
+    return { hash: named.hash };
+  };
+  const pack = (name: string, rights?: FilePermissions): { readonly hash: string } | PackError => {
+    const sizes = [...bytes.values()].reduce((sum, one) => sum + one.length, 0);
+    const bytesLeft = packedBytesMax - sizes;
+    const archive =
+      rights === undefined || Object.keys(rights).length === 0
+        ? archiveOf(at(name), bytesLeft)
+        : packWithPermissions(at(name), rights);
+    if ('refusal' in archive) return archive;
+    return archive.length > bytesLeft ? tooLarge : keep(archive);
+  };
+  return {
+    follow: (project) => {
+      salting.follow(project);
+      packed.clear();
+      bytes.clear();
+    },
+    text: (name) => {
+      try {
+        return decodeLeniently(readFileSync(at(name)));
+      } catch (error) {
+        const { code = '' } = error as NodeJS.ErrnoException;
+        // A directory named .env is not an env file, so treat it as missing.
+        if (['ENOENT', 'ENOTDIR', 'EISDIR'].includes(code)) return null;
+        throw new ClusterError('INVALID', { reason: `cannot read ${name}: ${reasonOf(error)}` });
+      }
+    },
+    inside: (name) => {
+      const below = path.relative(directory, name);
+      return below === '..' || below.startsWith('../') ? null : `./${below}`;
+    },
+    kind: (name) => kindOf(at(name)),
+    rights: (name) => {
+      const found = kindOf(at(name)) === 'file' ? statSync(at(name)) : null;
+      return found && { mode: found.mode & 0o7777, uid: found.uid, gid: found.gid };
+    },
+    pack: (name, rights) => {
+      const key = JSON.stringify([name, rights]);
+      const known = packed.get(key) ?? pack(name, rights);
+      packed.set(key, known);
+      return known;
+    },
+    packText: (text, rights) => keep(tarOf([{ path: '', bytes: Buffer.from(text), rights }])),
+    send: async (run, text) => {
+      for (const [hash, archive] of bytes)
+        if (text.includes(hash)) await sendBlob(run, hash, archive);
+    },
+  };
+}
+
+function kindOf(file: string): ReturnType<ProjectFiles['kind']> {
+  try {
+    const found = statSync(file, { throwIfNoEntry: false });
+    if (found === undefined) return 'missing';
+    if (found.isFile()) return 'file';
+    if (!found.isDirectory()) return 'other';
+    return readdirSync(file).length === 0 ? 'empty directory' : 'directory';
+  } catch {
+    // The current user is not allowed to inspect this path.
+    return 'other';
+  }
+}
+
+const tooLarge: PackError = {
+  refusal: `is too large to distribute: the limit for all such files together is ${packedBytesMax >> 20} MiB`,
+  isTooLarge: true,
+};
+
+/** Packs one file with an overridden owner or mode. */
+function packWithPermissions(file: string, rights: FilePermissions): Uint8Array | PackError {
+  try {
+    const { mode, uid, gid } = statSync(file);
+    const own = { mode: mode & 0o7777, uid, gid, ...rights };
+    return tarOf([{ path: '', bytes: readFileSync(file), rights: own }]);
+  } catch (error) {
+    return { refusal: `cannot be read: ${reasonOf(error)}` };
+  }
+}
+
+/**
+ * Packs a file or directory as a tar entry named `content`, with modes and owners. Timestamps are omitted so that
+ * identical files always have the same hash.
+ */
+function archiveOf(file: string, bytesMax: number): Buffer | PackError {
+  const real = realpathSync(file);
+  const name = path.basename(real).replaceAll(/[\\.*^$[\]|&]/g, String.raw`\$&`);
+  const options = [
+    '--sort=name',
+    '--mtime=@0',
+    '--numeric-owner',
+    '--format=gnu',
+    '--hard-dereference',
+  ];
+  const made = spawnSync(
+    'tar',
+    [
+      ...options,
+      `--transform=flags=r;s|^\\./${name}|content|`,
+      '-C',
+      path.dirname(real),
+      '-c',
+      '--',
+      `./${path.basename(real)}`,
+    ],
+    { maxBuffer: Math.max(1, bytesMax), env: { ...process.env, LC_ALL: 'C' } },
+  );
+  const error = made.error as NodeJS.ErrnoException | undefined;
+  if (error?.code === 'ENOBUFS') return tooLarge;
+  if (error !== undefined || made.status !== 0)
+    return {
+      refusal: `cannot be read: ${error?.message ?? made.stderr.toString().trim().slice(0, 200)}`,
+    };
+  return made.stdout;
+}

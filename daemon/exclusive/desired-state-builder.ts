@@ -1,0 +1,182 @@
+/**
+ * Builds the desired state for this host's guard from the cluster state: the leases, which of them this host may
+ * acquire now, and which hosts should vote. If this host has to wait for something, the reason is included.
+ */
+import type { HostId } from '../../crdt/ids.ts';
+import { nextWanted } from '../lease/chain/voters.ts';
+import type { LeaseName } from '../lease/model.ts';
+import type { LocalMember } from '../member/local-member.ts';
+import { holdersOf } from '../plan/holders.ts';
+import type { Clock } from '../ports.ts';
+import { guardDesired, evaluateLeases } from './desired.ts';
+import type { LeaseDesiredInput, LeaseEvaluation } from './desired.ts';
+import { FirstPlacement } from './first-placement.ts';
+import type { Founding } from './founding.ts';
+import { CatchUp, leasesAwaitingCatchUp } from './catch-up.ts';
+import { gatherLeaseInput, leaseFactsOf, rivalsOf, standbyInput } from './input.ts';
+import type { LeaseLink } from './link.ts';
+import { PrimaryWait } from './primary-wait.ts';
+import type { LeaseProbes } from './probes.ts';
+import { Standbys } from './standbys.ts';
+import type { StartWatch } from './start-watch.ts';
+import type { StorageEpochs } from './storage-epochs.ts';
+import { VoterHosts } from './voter-hosts.ts';
+import type { LeaseWorkload } from './workload.ts';
+
+export interface DesiredStateBuilderParts {
+  readonly member: LocalMember;
+  readonly clock: Clock;
+  readonly link: Pick<LeaseLink, 'status' | 'push'>;
+  readonly workload: Pick<LeaseWorkload, 'isNearlyReady' | 'unpreparedReason'>;
+  readonly founding: Founding;
+  readonly starts: StartWatch;
+  readonly probes: Pick<LeaseProbes, 'failing'>;
+  readonly storageEpochs: StorageEpochs;
+  /** Requests a reconciliation because deferred preparation is now due. */
+  readonly requestReconcile: () => void;
+}
+
+/**
+ * The longest delay of the first push while plugins scan this host. Before the scan, the host would report that it is
+ * ready for nothing.
+ */
+const firstPushMsMax = 5_000;
+
+export class DesiredStateBuilder {
+  readonly #parts: DesiredStateBuilderParts;
+  readonly #firstPlacement = new FirstPlacement();
+  readonly #standbys = new Standbys();
+  readonly #catchUp = new CatchUp();
+  readonly #primaryWait = new PrimaryWait();
+  readonly #voterHosts = new VoterHosts();
+  #startedAtMs = 0;
+  #hasScanned = false;
+  /** True if this host is about to leave the cluster and so acquires no more leases. */
+  isLeaving = false;
+
+  constructor(parts: DesiredStateBuilderParts) {
+    this.#parts = parts;
+  }
+
+  start(): void {
+    this.#startedAtMs = this.#parts.clock.monotonicMs();
+  }
+
+  /** Whether the desired state can change merely because time passes. */
+  get isWaiting(): boolean {
+    const parts = [this.#catchUp, this.#primaryWait, this.#standbys];
+    return parts.some(({ isWaiting }) => isWaiting) || !this.#hasScanned;
+  }
+
+  /** Records that the Docker plugin has completed a scan of this host. */
+  onScanned(): void {
+    this.#hasScanned = true;
+  }
+
+  /** Stops deferring preparation for a lease that is about to be handed over to this host. */
+  hurry(lease: LeaseName): void {
+    this.#standbys.hurry(lease);
+  }
+
+  /** Returns the leases whose preparation can be deferred, with the reason. See `ExclusiveControl.askLater`. */
+  later(leases: ReadonlySet<LeaseName>): ReadonlyMap<LeaseName, string> {
+    return this.#standbys.later(leases, this.#standbyInput());
+  }
+
+  /**
+   * Sends the desired state to the guard and returns the inputs that it was built from, or null if it is too early to
+   * send one.
+   */
+  push(): {
+    readonly input: LeaseDesiredInput;
+    readonly outlooks: readonly LeaseEvaluation[];
+  } | null {
+    const { clock, link, requestReconcile } = this.#parts;
+    const known = this.#input();
+    const outlooks = evaluateLeases(known);
+    if (this.#standbys.isWaiting && this.#standbys.isDue(this.#standbyInput(outlooks)))
+      requestReconcile();
+    const hasQuorum = link.status()?.hasQuorum === true;
+    const hasHeard = this.#catchUp.look(hasQuorum, clock.monotonicMs());
+    const unheard = hasHeard ? [] : leasesAwaitingCatchUp(outlooks, known);
+    const now = { hasHeard, nowMs: clock.monotonicMs() };
+    const voters = link.status()?.voters ?? [];
+    const reachable = voters.filter(({ isReachable }) => isReachable).map(({ host }) => host);
+    const awaited = this.#primaryWait.refusals(outlooks, { ...known, reachable }, now);
+    const input: LeaseDesiredInput = {
+      ...known,
+      unready: new Map([...this.#unready(outlooks), ...unheard, ...awaited]),
+      isNearlyReady: (lease, others) => !awaited.has(lease) && known.isNearlyReady(lease, others),
+    };
+    const isEarly = clock.monotonicMs() < this.#startedAtMs + firstPushMsMax;
+    if (!this.#hasScanned && isEarly) return null;
+    link.push(guardDesired(input, outlooks));
+    return { input, outlooks };
+  }
+
+  #input(): LeaseDesiredInput {
+    const { member, link, founding, starts, workload, probes, storageEpochs } = this.#parts;
+    return gatherLeaseInput(member.node, {
+      status: link.status(),
+      isFounded: founding.isFounded,
+      votersWanted: this.#votersWanted(),
+      engine: member.ownFact.published?.engine ?? 'absent',
+      startFailures: starts.refusals(),
+      isNearlyReady: (...of) => this.#catchUp.hasHeard && workload.isNearlyReady(...of),
+      failingProbes: probes.failing(),
+      storageEpochs: storageEpochs.look(),
+      storageUses: storageEpochs.uses(),
+      isLeaving: this.isLeaving,
+    });
+  }
+
+  /**
+   * Returns the leases that this host should not acquire yet, because their containers cannot start or because a better
+   * host gets the first start.
+   */
+  #unready(outlooks: readonly LeaseEvaluation[]): ReadonlyMap<LeaseName, string> {
+    const { member, workload } = this.#parts;
+    const unready = new Map(this.#deferredToOthers(outlooks));
+    for (const { subject, candidates } of outlooks) {
+      const isCandidate = candidates.hosts.includes(member.node.self.host);
+      if (!isCandidate || !subject.services.some(({ isEnabled }) => isEnabled)) continue;
+      const why = workload.unpreparedReason(subject.lease);
+      if (why !== null) unready.set(subject.lease, why);
+    }
+    return unready;
+  }
+
+  #deferredToOthers(outlooks: readonly LeaseEvaluation[]): ReadonlyMap<LeaseName, string> {
+    const { node } = this.#parts.member;
+    return this.#firstPlacement.refusals(outlooks, {
+      self: node.self.host,
+      nowMs: this.#parts.clock.monotonicMs(),
+      known: this.#parts.link.status()?.leases ?? [],
+      held: holdersOf(leaseFactsOf(node)),
+      rival: rivalsOf(node),
+      placements: node.leaseInputs()?.previous ?? [],
+    });
+  }
+
+  #standbyInput(outlooks = evaluateLeases(this.#input())): ReturnType<typeof standbyInput> {
+    const nowMs = this.#parts.clock.monotonicMs();
+    const deferredToOthers = this.#deferredToOthers(outlooks);
+    return standbyInput(this.#parts.member.node, outlooks, {
+      nowMs,
+      deferredToOthers: deferredToOthers,
+    });
+  }
+
+  /** Returns the desired voters, or null while the current ones are unknown to this host. */
+  #votersWanted(): readonly HostId[] | null {
+    const { member, clock, link } = this.#parts;
+    const current = link.status()?.chosen?.config.voters;
+    if (current === undefined) return null;
+    const hosts = this.#voterHosts.look(member.node, {
+      current,
+      nowMs: clock.monotonicMs(),
+      isLeaving: this.isLeaving,
+    });
+    return nextWanted({ hosts, current, operatorChoice: member.node.envView().voters });
+  }
+}

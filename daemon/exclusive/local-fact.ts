@@ -1,0 +1,64 @@
+/**
+ * Publishes this host's lease fact, based on its guard's latest status. An unreachable guard is most likely restarting,
+ * so its last status stays valid for a grace period. Leases that it parked stay in the fact until it is back.
+ */
+import type { GuardStatus } from '../lease/guard-api.ts';
+import type { LocalMember } from '../member/local-member.ts';
+import type { Clock } from '../ports.ts';
+import { leaseFactOf, leaseTopic } from './facts.ts';
+import { leaseFactsOf } from './input.ts';
+import type { LeaseLink } from './link.ts';
+
+const graceMs = 5_000;
+
+export class LocalLeaseFact {
+  readonly #member: LocalMember;
+  readonly #link: Pick<LeaseLink, 'status' | 'leasePort' | 'unguarded'>;
+  readonly #clock: Clock;
+  readonly #startedMs: number;
+  #isPublished = false;
+  #status: GuardStatus | null = null;
+  #port = 0;
+  #lostAtMs: number | null = null;
+
+  constructor(parts: {
+    readonly member: LocalMember;
+    readonly link: Pick<LeaseLink, 'status' | 'leasePort' | 'unguarded'>;
+    readonly clock: Clock;
+  }) {
+    this.#member = parts.member;
+    this.#link = parts.link;
+    this.#clock = parts.clock;
+    this.#startedMs = parts.clock.monotonicMs();
+  }
+
+  /** Whether the fact can change merely because time passes, as it does while the guard is unreachable. */
+  get isWaiting(): boolean {
+    return this.#lostAtMs !== null || !this.#isPublished;
+  }
+
+  /** Records a new status from the guard, or that the guard has become unreachable. */
+  look(): void {
+    const status = this.#link.status();
+    if (status === null) {
+      this.#lostAtMs ??= this.#clock.monotonicMs();
+      return;
+    }
+    this.#lostAtMs = null;
+    this.#status = status;
+    this.#port = this.#link.leasePort;
+  }
+
+  publish(): void {
+    // An empty fact from a restarted daemon would make other hosts drop their routes to the services that run here.
+    if (this.#status === null && this.#clock.monotonicMs() - this.#startedMs < graceMs) return;
+    this.#isPublished = true;
+    const { node } = this.#member;
+    const isLost = this.#lostAtMs !== null && this.#clock.monotonicMs() - this.#lostAtMs >= graceMs;
+    const status = isLost ? null : this.#status;
+    const port = status === null ? 0 : this.#port;
+    const fact = leaseFactOf(status, port, node.self.host, leaseFactsOf(node));
+    const parked = this.#link.unguarded().map(({ name, epoch, state }) => ({ name, epoch, state }));
+    node.publishFact(leaseTopic, isLost ? { ...fact, held: parked } : fact);
+  }
+}

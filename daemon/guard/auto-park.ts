@@ -1,0 +1,278 @@
+/**
+ * Parks leases automatically when a guard, or the voters that it depends on, are stopped cleanly. The workloads keep
+ * running, no other host takes over, and the leases are resumed once a quorum is back. Leases that an operator parked
+ * stay parked.
+ *
+ * Parking needs a quorum, so a stopping voter announces its shutdown and stays up briefly. All guards can therefore be
+ * stopped at once, or one by one in any order.
+ *
+ * When the machine shuts down, only replicated storage is parked, because other hosts may be missing its last writes.
+ * Other leases are released. A voter then delays its shutdown for as long as a holder needs its vote.
+ */
+import { join } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
+import type { HostId } from '../../crdt/ids.ts';
+import type { Log } from '../ports.ts';
+import { reasonOf } from '../errors.ts';
+import { writeFileDurablySync } from '../store/durable.ts';
+import { readText } from '../store/latest-file.ts';
+import type { GuardCommand, GuardReply, GuardStatus, LeaseStatus } from '../lease/guard-api.ts';
+import { isServiceOrStorageLease, majorityOf } from '../lease/model.ts';
+import type { LeaseName } from '../lease/model.ts';
+
+/** The timeout for parking. By then a majority has either stored the park or is not responding. */
+const parkMsMax = 2_000;
+/** How long to wait for shutdown announcements from other guards that are being stopped at the same time. */
+const announceWaitMs = 300;
+/** How long a stopping voter stays up for holders that need its vote to park their leases. */
+const stayMs = 1_000;
+/**
+ * For this long after a guard stop, clients are told to retry commands that move an automatically parked lease. After
+ * that, it is treated as parked by an operator.
+ */
+const resumeGraceMs = 10_000;
+/**
+ * A voter that is heard from this long after announcing its shutdown counts as restarted. This covers voters that
+ * receive no requests.
+ */
+const goneMsMax = 5_000;
+
+/** The longest that a voter delays a shutdown. A handover allows ten minutes for containers to stop. */
+export const shutdownStayMsMax = 12 * 60_000;
+
+export interface AutoParkParts {
+  /**
+   * A directory on tmpfs, so that no slow disk delays recording a park as automatic, which must happen before it is
+   * granted. It is cleared at boot, when no workload is left and the lease core ends such parks itself.
+   */
+  readonly runDir: string;
+  readonly log: Log;
+  readonly nowMs: () => number;
+  readonly ask: (command: GuardCommand) => Promise<GuardReply>;
+  readonly status: () => Pick<GuardStatus, 'env' | 'self' | 'voters' | 'leases'>;
+  readonly isReplicated: (name: LeaseName) => boolean;
+  /** Announces this guard's shutdown to all other guards. Returns false if there are none. */
+  readonly say: () => boolean;
+}
+
+interface StoppingVoter {
+  readonly sinceMs: number;
+  /**
+   * True once the last connection to the voter has closed. Any later message from that host comes from its restarted
+   * guard.
+   */
+  isDisconnected: boolean;
+}
+
+export class AutoPark {
+  readonly #parts: AutoParkParts;
+  readonly #path: string;
+  /** The leases that this host parked automatically. */
+  #names: readonly string[];
+  readonly #stopping = new Map<HostId, StoppingVoter>();
+  /** The time at which this guard started or another voter last announced its shutdown. */
+  #sinceMs: number;
+  #resuming: Promise<unknown> | null = null;
+  #parking: Promise<void> | null = null;
+  /**
+   * The number of park requests without a reply. They may still succeed after this module has stopped waiting for them.
+   */
+  #unanswered = 0;
+  #isEnding = false;
+
+  constructor(parts: AutoParkParts) {
+    this.#parts = parts;
+    this.#path = join(parts.runDir, 'stopped-work');
+    this.#sinceMs = parts.nowMs();
+    this.#names = (readText(this.#path) ?? '').split('\n').filter((name) => name !== '');
+  }
+
+  /** Handles another voter's shutdown announcement by parking this host's leases if the quorum would be lost. */
+  onStopping(from: HostId): void {
+    if (!this.#parts.status().voters.some(({ host }) => host === from)) return;
+    this.#sinceMs = this.#parts.nowMs();
+    this.#stopping.set(from, { sinceMs: this.#sinceMs, isDisconnected: false });
+    if (!this.#isEnding && !this.#isMajorityLeft()) void this.#park();
+  }
+
+  /** Records that the last connection to another guard has closed. */
+  onDisconnected(from: HostId): void {
+    const voter = this.#stopping.get(from);
+    if (voter !== undefined) voter.isDisconnected = true;
+  }
+
+  /**
+   * Records that a restarted voter is granting leases again. In a rolling restart, however fast, each guard then parks
+   * only its own leases.
+   */
+  onAccepted(from: HostId): void {
+    if (this.#stopping.get(from)?.isDisconnected === true) this.#stopping.delete(from);
+  }
+
+  /**
+   * Parks or releases leases because this guard is stopping. Never rejects. The caller freezes or kills workloads that
+   * are not parked.
+   */
+  async end(isHostStopping: () => Promise<boolean>): Promise<void> {
+    this.#isEnding = true;
+    if (await isHostStopping()) return await this.#shutDown();
+    const { self, voters } = this.#parts.status();
+    const isNeeded = voters.some(({ host }) => host === self) && this.#parts.say();
+    await this.#park();
+    if (!isNeeded) return;
+    await pause(announceWaitMs);
+    this.#stopping.set(self, { sinceMs: this.#parts.nowMs(), isDisconnected: false });
+    if (!this.#isMajorityLeft()) await pause(stayMs);
+  }
+
+  async #shutDown(): Promise<void> {
+    const { status, say, nowMs, log } = this.#parts;
+    const { self, voters } = status();
+    await this.#settleOwnLeases();
+    if (!voters.some(({ host }) => host === self)) return;
+    const dueMs = nowMs() + shutdownStayMsMax;
+    // Repeat the announcement, because a holder cannot park during a handover, and the handover may fail.
+    for (let round = 0; say(); round += 1) {
+      await pause(announceWaitMs);
+      this.#stopping.set(self, { sinceMs: nowMs(), isDisconnected: false });
+      const needed = status().leases.filter((lease) => isRenewedByOther(lease, self));
+      if (needed.length === 0 || this.#isMajorityLeft() || nowMs() >= dueMs) return;
+      if (round === 3)
+        log.info('guard.delaying-shutdown', { leases: needed.map(({ title }) => title) });
+    }
+  }
+
+  /**
+   * Releases or parks the remaining leases at machine shutdown. By now the containers have stopped and the daemon has
+   * handed over what it could.
+   */
+  async #settleOwnLeases(): Promise<void> {
+    const { ask, status, isReplicated } = this.#parts;
+    const reason = 'the host is shutting down';
+    const released = status()
+      .leases.filter((lease) => isActiveObject(lease) && !isReplicated(lease.name))
+      .map(({ name }) => ask({ kind: 'release', name, reason }));
+    await Promise.race([Promise.all(released), pause(parkMsMax, null, { ref: false })]);
+    await this.#park();
+  }
+
+  /**
+   * Resumes automatically parked leases, and should be called periodically. Without a quorum they stay parked and their
+   * workloads keep running.
+   */
+  async takeUp(): Promise<void> {
+    const { ask, status } = this.#parts;
+    if (this.#names.length === 0 || this.#isEnding) return;
+    if (this.#resuming !== null || this.#unanswered > 0 || !this.#isMajorityLeft()) return;
+    const known = new Map(status().leases.map(({ name, state }) => [name, state]));
+    const left = this.#names.filter((name) => (known.get(name) ?? 'parked') === 'parked');
+    if (left.length < this.#names.length) this.#keep(left);
+    const parked = left.filter((name) => known.has(name));
+    this.#resuming = Promise.all(parked.map((name) => ask({ kind: 'unpark', name })));
+    await this.#resuming;
+    this.#resuming = null;
+  }
+
+  /**
+   * Intercepts client commands. An operator's park turns an automatic park into one that only an operator ends. An
+   * automatically parked lease must be resumed before it can move, so the client is told to retry. Returns null to pass
+   * the command to the lease core.
+   */
+  onCommand(command: GuardCommand): GuardReply | null {
+    if (command.kind === 'park') {
+      const left = this.#names.filter((name) => command.name !== null && name !== command.name);
+      if (left.length < this.#names.length) this.#keep(left);
+    }
+    if (command.kind === 'unpark' && this.#isWaitingForQuorum(command.name)) {
+      // Voters that are stopping would still grant the unpark, and the lease would then expire without them.
+      const details = {
+        env: this.#parts.status().env,
+        reason: 'the lease stays parked and its workload keeps running',
+      };
+      return { isOk: false, code: 'NO_QUORUM', details };
+    }
+    if (command.kind !== 'switch' && command.kind !== 'release') return null;
+    const { self, leases } = this.#parts.status();
+    const lease = leases.find(({ name }) => name === command.name);
+    const isSoon = this.#parts.nowMs() - this.#sinceMs < resumeGraceMs;
+    const isOurs = lease?.state === 'parked' && this.#names.includes(command.name);
+    // A stopping guard would park the lease in the middle of the move, and leave it to its successor to resume.
+    const isParking = this.#unanswered > 0 && this.#names.includes(command.name);
+    const isLeft = isOurs
+      ? isSoon || this.#isEnding
+      : (isParking || this.#isEnding) && lease?.state === 'active';
+    if (!isLeft) return null;
+    const details = { host: self, reason: 'it is restarting and has not resumed its leases yet' };
+    return { isOk: false, code: 'GUARD_UNREACHABLE', details };
+  }
+
+  /** Sets `isForMoment` on the leases that were parked automatically. */
+  mark(leases: readonly LeaseStatus[]): readonly LeaseStatus[] {
+    if (this.#names.length === 0) return leases;
+    const isOurs = ({ name, state }: LeaseStatus): boolean =>
+      state === 'parked' && this.#names.includes(name);
+    return leases.map((lease) => (isOurs(lease) ? { ...lease, isForMoment: true } : lease));
+  }
+
+  #isWaitingForQuorum(name: LeaseName | null): boolean {
+    return name !== null && this.#names.includes(name) && !this.#isMajorityLeft();
+  }
+
+  #park(): Promise<void> {
+    this.#parking ??= this.#parkNow().finally(() => (this.#parking = null));
+    return this.#parking;
+  }
+
+  async #parkNow(): Promise<void> {
+    const { ask, status, log } = this.#parts;
+    const limit = pause(parkMsMax, null, { ref: false });
+    // Wait for any unpark in progress, because such a lease is neither parked nor active and would be missed.
+    if (this.#resuming !== null) await Promise.race([this.#resuming, limit]);
+    // Park only services and storage. Leases acquired by command end with their client, and another host can become the
+    // planner.
+    const held = status().leases.filter(isActiveObject);
+    if (held.length === 0) return;
+    // Record the names first. The next guard would never resume a park that it does not know to be automatic.
+    this.#keep([...new Set([...this.#names, ...held.map(({ name }) => name)])]);
+    this.#unanswered += 1;
+    const asked = Promise.all(held.map(({ name }) => ask({ kind: 'park', name }))).finally(
+      () => (this.#unanswered -= 1),
+    );
+    const replies = await Promise.race([asked, limit]);
+    const isParked = replies?.every(({ isOk }) => isOk) === true;
+    log[isParked ? 'info' : 'warn']('guard.parked', { leases: held.length, isParked });
+  }
+
+  /** Whether a majority of the voters is reachable and not shutting down. */
+  #isMajorityLeft(): boolean {
+    const { self, voters } = this.#parts.status();
+    const nowMs = this.#parts.nowMs();
+    for (const { host, lastHeardMs } of voters) {
+      const sinceMs = this.#stopping.get(host)?.sinceMs ?? nowMs;
+      if (lastHeardMs !== null && nowMs - lastHeardMs - sinceMs >= goneMsMax)
+        this.#stopping.delete(host);
+    }
+    const left = voters.filter(
+      ({ host, isReachable }) => (isReachable || host === self) && !this.#stopping.has(host),
+    );
+    return left.length >= majorityOf(voters.length);
+  }
+
+  #keep(names: readonly string[]): void {
+    this.#names = names;
+    try {
+      writeFileDurablySync(this.#path, Buffer.from(names.map((name) => `${name}\n`).join('')));
+    } catch (error) {
+      this.#parts.log.error('guard.stopped-work', { error: reasonOf(error) });
+    }
+  }
+}
+
+function isActiveObject({ name, state }: LeaseStatus): boolean {
+  return state === 'active' && isServiceOrStorageLease(name);
+}
+
+function isRenewedByOther({ name, holder }: LeaseStatus, self: HostId): boolean {
+  if (holder === null || holder.owner.host === self) return false;
+  return isServiceOrStorageLease(name) && holder.state === 'active' && holder.remainMs > 0;
+}

@@ -1,0 +1,173 @@
+/**
+ * Runs the lease core in the guard process. It starts the core from the previous guard's state once the first desired
+ * state arrives, passes events to it, and saves its state so that the next guard can resume.
+ */
+import type { HostId } from '../../crdt/ids.ts';
+import type { CoreEffect, CoreEvent, CoreStart } from '../lease/core-api.ts';
+import type { GuardDesired, GuardStatus } from '../lease/guard-api.ts';
+import type { Log } from '../ports.ts';
+import type { Clocks } from './clocks.ts';
+import type { Effects } from './effects.ts';
+import type { Fencing } from './fencing.ts';
+import { HistoryFile, type HistorySource } from './history-file.ts';
+import type { LeaseTable } from './lease-table.ts';
+import type { Continuity } from './memory/continuity.ts';
+import type { DurableLog } from './memory/durable-state.ts';
+import { emptyStatus } from './status.ts';
+import { EventLoop, type Core } from './event-loop.ts';
+
+export interface CoreRunnerParts {
+  readonly log: Log;
+  readonly clocks: Clocks;
+  readonly makeCore: (start: CoreStart) => Core;
+  readonly stateDir: string;
+  /** True if no guard has run since the kernel booted. */
+  readonly isFreshBoot: boolean;
+  readonly table: LeaseTable;
+  readonly durable: DurableLog;
+  readonly continuity: Continuity;
+  readonly fencing: Fencing;
+  readonly effects: Effects;
+  readonly afterTick: (events: readonly CoreEvent[], effects: readonly CoreEffect[]) => void;
+  /** Called just before the core handles its first event. */
+  readonly onStarted: () => void;
+  /** Returns the status of all leases as reported to clients. */
+  readonly leases: () => GuardStatus['leases'];
+}
+
+export class CoreRunner {
+  readonly #parts: CoreRunnerParts;
+  readonly #history: HistoryFile;
+  /** The latest desired state from the daemon, or null if none has been received. */
+  desired: GuardDesired | null = null;
+  #core: Core | null = null;
+  #loop: EventLoop | null = null;
+  #isStarting = false;
+  #isDaemonThere = false;
+
+  constructor(parts: CoreRunnerParts) {
+    this.#parts = parts;
+    this.#history = new HistoryFile(parts.stateDir, parts.log);
+  }
+
+  /** The lease core, or null until it has started. */
+  get core(): Core | null {
+    return this.#core;
+  }
+
+  get isRunning(): boolean {
+    return this.#loop !== null;
+  }
+
+  /** Applies a new desired state, or reapplies the current one after this host's fencing capabilities have changed. */
+  follow(desired = this.desired): void {
+    this.desired = desired;
+    if (desired === null) return;
+    if (this.#loop !== null) {
+      this.#loop.enqueue({ kind: 'desired', desired: this.#parts.fencing.mask(desired) });
+    } else if (!this.#isStarting) {
+      this.#isStarting = true;
+      // A rejection here is a bug. It crashes the process, which is then restarted.
+      void this.#start(desired);
+    }
+  }
+
+  enqueue(event: CoreEvent, then?: readonly CoreEffect[]): void {
+    this.#loop?.enqueue(event, then);
+  }
+
+  onDaemon(isConnected: boolean): void {
+    this.#isDaemonThere = isConnected;
+    this.enqueue({ kind: 'daemon', isConnected });
+  }
+
+  status(): GuardStatus {
+    return (
+      this.#core?.status(this.#parts.clocks.now(), Date.now()) ??
+      emptyStatus(this.desired?.env ?? '', this.desired?.self ?? ('' as HostId))
+    );
+  }
+
+  counters(): Record<string, number> {
+    return {
+      turns: this.#loop?.turns ?? 0,
+      latenessMs: Math.round(this.#loop?.latenessMs ?? 0),
+    };
+  }
+
+  /** Saves the state that the next guard needs to resume. Throws on failure. */
+  keep(): void {
+    if (this.#core !== null && this.desired !== null)
+      this.#parts.continuity.keep(this.#core, this.desired);
+  }
+
+  keepHistory(): void {
+    if (this.#core === null || this.desired === null) return;
+    const { monoMs } = this.#parts.clocks.now();
+    void this.#history.keep(this.desired, this.#historyOf(this.#core), monoMs);
+  }
+
+  /** Stops processing events. */
+  stop(): void {
+    this.#loop?.stop();
+  }
+
+  /** Flushes the lease history before the process exits. A hung disk does not prevent the exit. */
+  async lastWrites(): Promise<void> {
+    if (this.#core === null || this.desired === null) return;
+    const { monoMs } = this.#parts.clocks.now();
+    await this.#history.settle(this.desired, this.#historyOf(this.#core), monoMs);
+  }
+
+  async #start(desired: GuardDesired): Promise<void> {
+    const { clocks, continuity, durable, effects, fencing, log, table } = this.#parts;
+    await fencing.ensureTried(desired);
+    const kept = continuity.read(desired);
+    if (kept !== null) table.restoreAcquired(kept.acquired);
+    if (kept === null) await continuity.closeLeftovers(desired);
+    const now = clocks.now();
+    const start: CoreStart = {
+      self: desired.self,
+      env: desired.env,
+      durable: durable.records(),
+      volatile: kept?.core ?? null,
+      // Measure the voter's abstention after a reboot from now. Time since the kernel started does not count toward it.
+      bootMonoMs: now.monoMs,
+      isFreshBoot: kept === null && this.#parts.isFreshBoot,
+      remembered: this.#history.read(desired, now, Date.now()),
+    };
+    const core = this.#parts.makeCore(start);
+    this.#core = core;
+    if (kept !== null) await continuity.resumeGates(core, desired, effects);
+    fencing.traffic?.follow(table, this.desired ?? desired, core);
+    this.#loop = new EventLoop({
+      core,
+      clocks,
+      run: (wanted) => effects.run(wanted),
+      isGateOpen: () => effects.open.size > 0,
+      afterTick: this.#parts.afterTick,
+    });
+    const { env } = desired;
+    log.info('guard.core-started', {
+      env,
+      isResumed: kept !== null,
+      records: start.durable.length,
+    });
+    this.follow();
+    this.#loop.start();
+    if (this.#isDaemonThere) this.onDaemon(true);
+    this.#parts.onStarted();
+  }
+
+  /**
+   * Selects the histories to save. Only configured leases are included, because a lease acquired by command ends with
+   * its client.
+   */
+  #historyOf(core: Core): HistorySource {
+    const { leases, table } = this.#parts;
+    return {
+      changes: core.historyChanges(),
+      leases: () => leases().filter(({ name }) => table.isWanted(name)),
+    };
+  }
+}

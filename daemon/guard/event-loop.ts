@@ -1,0 +1,135 @@
+/**
+ * The guard's event loop. Each tick passes all queued events to the lease core in order and then executes the resulting
+ * effects. A single timer wakes it at the core's next deadline, and every `tickMs` while a gate is open. A late wake-up
+ * affects only availability.
+ */
+import { tickMs, type CoreEffect, type CoreEvent } from '../lease/core-api.ts';
+import type { GuardStatus } from '../lease/guard-api.ts';
+import type { Instant } from '../lease/model.ts';
+import type { Clocks } from './clocks.ts';
+
+/** The part of `GuardCore` that the guard process uses. Tests substitute a simpler implementation. */
+export interface Core {
+  handle(event: CoreEvent, now: Instant): readonly CoreEffect[];
+  /** Returns the next deadline on the monotonic clock, or Infinity if there is none. */
+  nextDeadlineMs(): number;
+  /** Returns the status. `wallMs` is the current wall-clock time, used only for displayed timestamps. */
+  status(now: Instant, wallMs: number): GuardStatus;
+  volatileState(): unknown;
+  /** Returns a counter that changes whenever any lease's history does. */
+  historyChanges(): number;
+  /** Whether the lease is not held here and its gate was left empty. */
+  isVacant(name: string): boolean;
+}
+
+/** Maximum number of events per tick. The rest wait for the next, so that a flood cannot delay effects. */
+const eventsPerTickMax = 1_024;
+/** The longest sleep, which ensures that the clocks are checked for jumps at least this often. */
+const idleMs = 1_000;
+/** The core gets a tick on every tenth wake-up, even if its next deadline is later. */
+const wakesPerTick = 10;
+
+interface Queued {
+  readonly event: CoreEvent;
+  readonly then: readonly CoreEffect[];
+}
+
+export class EventLoop {
+  readonly #core: Core;
+  readonly #clocks: Clocks;
+  readonly #run: (effects: readonly CoreEffect[]) => void;
+  readonly #isGateOpen: () => boolean;
+  readonly #afterTurn: (events: readonly CoreEvent[], effects: readonly CoreEffect[]) => void;
+  readonly #queue: Queued[] = [];
+  #timer: NodeJS.Timeout | null = null;
+  #wakeAtMs = 0;
+  #isScheduled = false;
+  #isStopped = false;
+  /** The longest delay of any wake-up so far, in milliseconds. */
+  latenessMs = 0;
+  turns = 0;
+  #wakes = 0;
+
+  constructor(options: {
+    readonly core: Core;
+    readonly clocks: Clocks;
+    readonly run: (effects: readonly CoreEffect[]) => void;
+    readonly isGateOpen: () => boolean;
+    readonly afterTick: (events: readonly CoreEvent[], effects: readonly CoreEffect[]) => void;
+  }) {
+    this.#core = options.core;
+    this.#clocks = options.clocks;
+    this.#run = options.run;
+    this.#isGateOpen = options.isGateOpen;
+    this.#afterTurn = options.afterTick;
+  }
+
+  enqueue(event: CoreEvent, then: readonly CoreEffect[] = []): void {
+    this.#queue.push({ event, then });
+    this.#schedule();
+  }
+
+  /** Starts the loop with an initial tick event. */
+  start(): void {
+    this.enqueue({ kind: 'tick' });
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    if (this.#timer !== null) clearTimeout(this.#timer);
+  }
+
+  /** Schedules a tick after the current round of I/O, so that events that arrived together are handled in one batch. */
+  #schedule(): void {
+    if (this.#isScheduled || this.#isStopped) return;
+    this.#isScheduled = true;
+    setImmediate(() => {
+      this.#isScheduled = false;
+      if (!this.#isStopped) this.#tick();
+    });
+  }
+
+  #tick(): void {
+    this.turns += 1;
+    const batch = this.#queue.splice(0, eventsPerTickMax);
+    // Handle clock jumps first, so that messages received before a suspend are not mistaken for current ones.
+    const jump = this.#clocks.jump();
+    if (jump !== null) batch.unshift({ event: { kind: 'clock', what: jump }, then: [] });
+    const effects: CoreEffect[] = [];
+    for (const { event, then } of batch) {
+      effects.push(...this.#core.handle(event, this.#clocks.now()), ...then);
+    }
+    this.#run(effects);
+    this.#afterTurn(
+      batch.map(({ event }) => event),
+      effects,
+    );
+    if (this.#queue.length > 0) this.#schedule();
+    this.#setWake();
+  }
+
+  #setWake(): void {
+    if (this.#timer !== null) clearTimeout(this.#timer);
+    const nowMs = this.#clocks.monoMs();
+    const ticksMs = this.#isGateOpen() ? tickMs : idleMs;
+    const delayMs = Math.max(0, Math.min(this.#core.nextDeadlineMs() - nowMs, ticksMs));
+    this.#wakeAtMs = nowMs + delayMs;
+    this.#timer = setTimeout(() => this.#wake(), Math.ceil(delayMs));
+  }
+
+  #wake(): void {
+    this.#timer = null;
+    const nowMs = this.#clocks.monoMs();
+    this.latenessMs = Math.max(this.latenessMs, nowMs - this.#wakeAtMs);
+    this.#wakes += 1;
+    // Most wake-ups find no clock jump and no deadline. Skipping the tick then costs microseconds instead of 0.1 ms.
+    const isDue = nowMs >= this.#core.nextDeadlineMs() || this.#wakes % wakesPerTick === 0;
+    if (!isDue && this.#queue.length === 0 && !this.#clocks.hasJumped()) {
+      this.#setWake();
+      return;
+    }
+    this.#queue.push({ event: { kind: 'tick' }, then: [] });
+    // Run now rather than through `setImmediate`, so that deadlines are handled before messages waiting in the sockets.
+    this.#tick();
+  }
+}

@@ -1,0 +1,132 @@
+/**
+ * Tracks whether cgroup gates work on this host. The self-test runs once per boot, on request, and again after a
+ * failure, since the host may just have been overloaded. A restarted guard reuses a successful result from the same
+ * boot, because it must be running before its leases expire.
+ */
+import { readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { GuardDesired } from '../../lease/guard-api.ts';
+import type { Log } from '../../ports.ts';
+import { reasonOf } from '../../errors.ts';
+import { testGate, type GateTest } from './gate-test.ts';
+import type { Gates } from './gates.ts';
+
+interface SavedResult {
+  readonly bootId: string;
+  readonly result: GateTest;
+}
+
+/** The delay before a failed self-test is retried. It doubles with each failure. */
+const retryFirstMs = 15_000;
+const retryMaxMs = 600_000;
+
+export class GateHealth {
+  readonly #gates: Gates | string;
+  readonly #runDir: string;
+  readonly #bootId: string;
+  readonly #log: Log;
+  #result: GateTest | null = null;
+  #running: Promise<void> | null = null;
+  #failures = 0;
+  /** The monotonic time at which the last failure was noticed, or null if none has been since the last test. */
+  #failedMs: number | null = null;
+
+  constructor(options: {
+    readonly gates: Gates | string;
+    readonly runDir: string;
+    readonly bootId: string;
+    readonly log: Log;
+  }) {
+    this.#gates = options.gates;
+    this.#runDir = options.runDir;
+    this.#bootId = options.bootId;
+    this.#log = options.log;
+  }
+
+  /** The reason why exclusive workloads cannot be fenced on this host, or null if they can. */
+  get fault(): string | null {
+    if (typeof this.#gates === 'string') return this.#gates;
+    return this.#result === null ? 'the cgroup gate has not been tested yet' : this.#result.fault;
+  }
+
+  times(): Record<string, number> {
+    const { freezeMs, thawMs, killMs } = this.#result ?? {};
+    return { gateFreezeMs: freezeMs ?? 0, gateThawMs: thawMs ?? 0, gateKillMs: killMs ?? 0 };
+  }
+
+  /** Runs the self-test unless it has already passed since boot. */
+  async ensure(desired: GuardDesired): Promise<void> {
+    this.#result ??= this.#read();
+    if (this.#result === null) await this.run(desired);
+  }
+
+  /** Runs the self-test. Concurrent calls share one run. */
+  run(desired: GuardDesired | null): Promise<void> {
+    this.#running ??= this.#try(desired).finally(() => (this.#running = null));
+    return this.#running;
+  }
+
+  /**
+   * Retries a failed self-test once its backoff has passed, and should be called periodically. Returns true if the
+   * result changed.
+   */
+  async again(desired: GuardDesired | null, monoMs: number): Promise<boolean> {
+    const before = this.#result?.fault ?? null;
+    if (before === null || this.#running !== null) return false;
+    this.#failedMs ??= monoMs;
+    const pauseMs = Math.min(retryMaxMs, retryFirstMs * 2 ** Math.max(0, this.#failures - 1));
+    if (monoMs < this.#failedMs + pauseMs) return false;
+    await this.run(desired);
+    return this.fault !== before;
+  }
+
+  /** Disables acquisition of leases that this host cannot fence, even if the daemon allows it. */
+  mask(desired: GuardDesired): GuardDesired {
+    const { fault } = this;
+    if (fault === null) return desired;
+    const why = `exclusive workloads cannot be fenced on this host: ${fault}`;
+    const leases = desired.leases.map((lease) =>
+      lease.gate === null ? lease : { ...lease, mayAcquire: false, why },
+    );
+    return { ...desired, leases };
+  }
+
+  async #try(desired: GuardDesired | null): Promise<void> {
+    if (typeof this.#gates === 'string') return;
+    const cluster8 = desired?.cluster8 ?? '00000000';
+    const host6 = desired?.self.slice(0, 6) ?? '000000';
+    const gate = `trellis-x-${cluster8}-test${process.pid}-${host6}`;
+    this.#result = await testGate(this.#gates, gate, this.#runDir);
+    this.#failures = this.#result.fault === null ? 0 : Math.min(this.#failures + 1, 16);
+    this.#failedMs = null;
+    this.#log[this.#result.fault === null ? 'info' : 'error']('guard.gate-tried', {
+      ...this.#result,
+      version: this.#gates.tree.version,
+    });
+    this.#write(this.#result);
+  }
+
+  #read(): GateTest | null {
+    try {
+      const kept = JSON.parse(readFileSync(this.#path(), 'utf8')) as SavedResult;
+      return kept.bootId === this.#bootId && kept.result.fault === null ? kept.result : null;
+    } catch {
+      // The file is missing or incomplete, so the self-test runs again.
+      return null;
+    }
+  }
+
+  #write(result: GateTest): void {
+    try {
+      const kept: SavedResult = { bootId: this.#bootId, result };
+      writeFileSync(`${this.#path()}.tmp`, JSON.stringify(kept));
+      renameSync(`${this.#path()}.tmp`, this.#path());
+    } catch (error) {
+      this.#log.warn('guard.gate-result-not-kept', { error: reasonOf(error) });
+    }
+  }
+
+  #path(): string {
+    return join(this.#runDir, 'gate-test.json');
+  }
+}

@@ -1,0 +1,80 @@
+/**
+ * The second line of defense: manages the packet filter rules for all leases with container addresses, and reports when
+ * they fail.
+ */
+import type { Log } from '../../ports.ts';
+import type { GuardDesired, GuardNotice } from '../../lease/guard-api.ts';
+import type { Clocks } from '../clocks.ts';
+import type { LeaseTable } from '../lease-table.ts';
+import { openUntil } from '../open-leases.ts';
+import { TrafficGate } from './traffic.ts';
+import type { Core } from '../event-loop.ts';
+
+export class TrafficFilter {
+  readonly #clocks: Clocks;
+  readonly #log: Log;
+  #gate: TrafficGate | null = null;
+  #reportedFault: string | null = null;
+
+  constructor(clocks: Clocks, log: Log) {
+    this.#clocks = clocks;
+    this.#log = log;
+  }
+
+  /** The traffic gate, or null until some lease has container addresses. */
+  get gate(): TrafficGate | null {
+    return this.#gate;
+  }
+
+  /** The reason why the traffic gate is not working, or null if it works or is not needed. */
+  get fault(): string | null {
+    return this.#gate?.fault ?? null;
+  }
+
+  /**
+   * Updates the filtered addresses. It consults the lease core, so that a restarted guard does not block the traffic of
+   * leases that are still open.
+   */
+  follow(table: LeaseTable, desired: GuardDesired, core: Core): void {
+    const wanted = new Map(
+      table
+        .all()
+        .filter(({ traffic }) => traffic.length > 0)
+        .map(({ name, traffic }) => [name, traffic] as const),
+    );
+    if (wanted.size > 0 && this.#gate === null) {
+      this.#gate = new TrafficGate({
+        cluster8: desired.cluster8,
+        host4: desired.self.slice(0, 4),
+        log: this.#log,
+        nowMs: () => this.#clocks.now().authorityMs,
+      });
+    }
+    const now = this.#clocks.now();
+    this.#gate?.setLeases(wanted, openUntil(core.status(now, 0).leases, now.authorityMs));
+  }
+
+  /**
+   * Returns an event if the traffic gate's health has changed, or null. A failure is only a warning, because fencing
+   * relies on the cgroup gate.
+   */
+  news(): GuardNotice | null {
+    const { fault } = this;
+    if (fault === this.#reportedFault) return null;
+    this.#reportedFault = fault;
+    return {
+      kind: 'event',
+      event: 'lease.traffic-gate',
+      severity: fault === null ? 'info' : 'warn',
+      name: null,
+      text:
+        fault === null
+          ? 'the packet filter rules for exclusive services are working again'
+          : `the packet filter cannot block exclusive services, so only the cgroup gate protects them: ${fault}`,
+    };
+  }
+
+  close(): void {
+    this.#gate?.close();
+  }
+}

@@ -1,0 +1,209 @@
+/**
+ * Tracks which session the processes in a lease's gate belong to, and decides whether they may run, must be frozen or
+ * must be killed.
+ */
+import type { HostId } from '../../../crdt/ids.ts';
+import type { Gate, DesiredGateState } from './gate.ts';
+import type { LeaseDesired } from '../guard-api.ts';
+import type { Handovers } from './handover.ts';
+import type { Epoch, LeaseName } from '../model.ts';
+import type { Proposer } from './proposer.ts';
+import type { EventContext } from '../event-context.ts';
+
+/** The delay before a failed fence command is retried, if no other host takes the lease. */
+const fenceAgainMs = 5_000;
+
+/** The view of a lease that `GateContents` needs. */
+export interface ContentsHost {
+  readonly name: LeaseName;
+  readonly desired: LeaseDesired | null;
+  readonly epoch: Epoch;
+  readonly proposer: Proposer;
+  readonly handovers: Handovers;
+  readonly isHolding: boolean;
+  readonly isParked: boolean;
+}
+
+export class GateContents {
+  readonly #host: ContentsHost;
+  readonly #gate: Gate;
+  /** The session that last acquired the lease, or '' if the gate's processes belong to no valid session. */
+  #session = '';
+  /** True if the gate's processes ran under a lease that has ended, and another host may have held the lease since. */
+  #mustEmpty = false;
+  /**
+   * True if the same session reacquired the lease with no other holder in between, so that frozen processes may resume.
+   */
+  #isResumable = false;
+  /** True after a wall clock step. The gate then stays closed until a renewal succeeds. */
+  #isWallHold = false;
+  /** The host that the fence command is running against, or null if it is not running. */
+  #fenced: HostId | null = null;
+  #fenceAgainMs = 0;
+
+  constructor(host: ContentsHost, gate: Gate) {
+    this.#host = host;
+    this.#gate = gate;
+  }
+
+  resume(session: string, mustEmpty: boolean): void {
+    this.#session = session;
+    this.#mustEmpty = mustEmpty;
+  }
+
+  get session(): string {
+    return this.#session;
+  }
+
+  get mustEmpty(): boolean {
+    return this.#mustEmpty;
+  }
+
+  /** Whether the gate is closed and contains no processes. */
+  get isGone(): boolean {
+    return this.#gate.isEmpty && this.#gate.state === 'closed';
+  }
+
+  /** Whether the gate may still contain processes from an earlier period of holding the lease. */
+  get hasRemains(): boolean {
+    return this.#mayBeUsed && !this.#gate.isEmpty;
+  }
+
+  /** Whether processes have run in the gate, or may have before this guard lost its state. */
+  get #mayBeUsed(): boolean {
+    const { hasGate, epoch, state } = this.#gate;
+    return hasGate && (epoch > 0 || state === 'unknown');
+  }
+
+  /** Whether this host holds the lease but a previous holder is not yet known to be off. */
+  get isFencing(): boolean {
+    return this.#host.isHolding && this.#host.proposer.tenure.unfenced.length > 0;
+  }
+
+  /** Whether the gate still contains processes that are no longer allowed to run. */
+  get isOusted(): boolean {
+    return this.#mustEmpty && this.#gate.hasGate && !this.isGone;
+  }
+
+  /** Brings the gate into the required state. Invariant: the gate is open only while the lease is valid. */
+  settle(turn: EventContext): void {
+    this.#fence(turn);
+    const { isHolding, epoch, proposer } = this.#host;
+    const gate = this.#gate;
+    gate.settle(
+      turn,
+      this.#desiredGateState(),
+      epoch,
+      isHolding ? proposer.tenure.untilMs : 0,
+      this.#isResumable,
+    );
+    if (this.#mustEmpty && this.isGone) this.#mustEmpty = false;
+    // The gate is open for the current epoch, so everything that runs in it from now on belongs to that epoch.
+    if (isHolding && gate.isOpen && gate.epoch === epoch) {
+      this.#isResumable = false;
+      this.#mustEmpty = false;
+    }
+  }
+
+  #desiredGateState(): DesiredGateState {
+    const host = this.#host;
+    const gate = this.#gate;
+    const isUnfenced = host.proposer.tenure.unfenced.length > 0;
+    if (host.isParked) return isUnfenced ? 'closed' : 'parked';
+    if (host.handovers.giver.wantsEmpty) return 'empty';
+    if (host.isHolding) return this.#isWallHold || isUnfenced ? 'closed' : 'open';
+    if (host.desired === null || this.#mustEmpty) return 'empty';
+    if (gate.state === 'unknown' && gate.onLoss !== 'keep') return 'empty';
+    return 'closed';
+  }
+
+  // ---- Lease events
+  // ---------------------------------------------------------------------------------------------------------
+
+  /**
+   * Records an acquisition. `isUninterrupted` means that no other host held the lease in between. Must be called before
+   * `isParked` is cleared.
+   */
+  onAcquired(session: string, isUninterrupted: boolean): void {
+    const isOurs = isUninterrupted && this.#session === session;
+    // Processes that were due to be killed must still be killed, even if this host has held the lease again since.
+    this.#isResumable =
+      isOurs && !this.#mustEmpty && (this.#gate.onLoss !== 'stop' || this.#host.isParked);
+    if (!this.#isResumable && !this.isGone) this.#mustEmpty = true;
+    this.#session = session;
+  }
+
+  onRenewed(): void {
+    this.#isWallHold = false;
+  }
+
+  /** Keeps the gate closed until the next renewal, because the wall clock stepped while the lease was held. */
+  onWall(): void {
+    this.#isWallHold = true;
+  }
+
+  /**
+   * Handles the release or loss of the lease. The result of a running fence command is ignored, and the next
+   * acquisition runs its own.
+   */
+  onGivenUp(): void {
+    this.#fenced = null;
+    this.#isWallHold = false;
+  }
+
+  /** Marks the gate's processes to be killed because another host has acquired the lease. */
+  onTaken(): void {
+    if (this.#mayBeUsed && !this.isGone) this.#mustEmpty = true;
+  }
+
+  /** Handles this host resuming from suspend or from a snapshot. */
+  onSlept(): void {
+    const { onLoss, state } = this.#gate;
+    if (onLoss === 'stop' || state === 'unknown') this.#mustEmpty = true;
+  }
+
+  onForcedOut(): void {
+    this.#session = '';
+    this.#mustEmpty = true;
+  }
+
+  evict(): void {
+    this.#mustEmpty = true;
+  }
+
+  // ---- Fence command ------------------------------------------------------------------------------------------------------
+
+  /**
+   * Runs the fence command against each previous holder that may still be running. The gate stays closed until all are
+   * known to be off. The voters store the list, so the next holder inherits any that remain.
+   */
+  #fence(turn: EventContext): void {
+    const { name, desired, epoch, isHolding, proposer } = this.#host;
+    const victim = proposer.tenure.unfenced[0];
+    if (victim === undefined || !isHolding || desired === null) return;
+    // An operator removed the fence command and so takes responsibility. Proceed regardless of any command that is
+    // still running.
+    if (desired.fence !== 'command') {
+      proposer.tenure.unfenced = [];
+      this.#fenced = null;
+      return;
+    }
+    if (this.#fenced !== null || turn.authorityMs < this.#fenceAgainMs) return;
+    this.#fenced = victim;
+    turn.push({ kind: 'fence', name, how: 'command', victim, epoch });
+  }
+
+  /**
+   * Handles the result of the fence command. Returns false if it failed, in which case nothing may start on this host.
+   */
+  onFenced(epoch: Epoch, isFenced: boolean, turn: EventContext): boolean {
+    const { proposer } = this.#host;
+    const victim = this.#fenced;
+    if (victim === null || epoch !== this.#host.epoch) return true;
+    this.#fenced = null;
+    this.#fenceAgainMs = isFenced ? 0 : turn.authorityMs + fenceAgainMs;
+    if (isFenced)
+      proposer.tenure.unfenced = proposer.tenure.unfenced.filter((host) => host !== victim);
+    return isFenced;
+  }
+}

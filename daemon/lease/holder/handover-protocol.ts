@@ -1,0 +1,61 @@
+/** Timeouts and message helpers shared by the source and the target of a lease handover. */
+import type { HostId } from '../../../crdt/ids.ts';
+import type { LeaseDesired } from '../guard-api.ts';
+import type { ReleaseKind } from './handover-state.ts';
+import type { Epoch, LeaseName } from '../model.ts';
+import type { EventContext } from '../event-context.ts';
+import type { Handover } from '../wire/messages.ts';
+
+/** Timeouts for the other host and for the daemons. The handover is aborted when one expires. */
+export const handoverLimits = Object.freeze({
+  prepareMsMax: 180_000,
+  stopMsMax: 600_000,
+  settleMsMax: 600_000,
+  clearMsMax: 5_000,
+  doneMsMax: 10_000,
+  resendMs: 500,
+  /** A target that is polled every `resendMs` counts as unreachable after this long without a response. */
+  silentMsMax: 3_000,
+  /** The interval for repeating an unanswered request to the daemon. These requests are idempotent. */
+  askAgainMs: 10_000,
+  /** With several targets, how long to wait for a preferred one after the first becomes ready. */
+  chooseMs: 300,
+});
+
+/** The view of a lease that both sides of a handover need. */
+export interface HandoverHost {
+  readonly name: LeaseName;
+  readonly env: string;
+  readonly epoch: Epoch;
+  readonly isHolding: boolean;
+  readonly desired: LeaseDesired | null;
+  /** Whether the lease is frozen, which prevents it from moving. */
+  readonly isFrozen: boolean;
+  /** False if the lease has no workload, in which case the daemons have nothing to stop or prepare. */
+  readonly hasGate: boolean;
+  readonly isDaemonHere: boolean;
+  readonly isGateEmpty: boolean;
+  readonly isGateFailed: boolean;
+  /** Returns the other candidate hosts in order of preference. */
+  others(): readonly HostId[];
+  /** Returns the reason why this host may not acquire the lease, or '' if it may. */
+  whyNotHere(): string;
+  /** Releases the lease. Called once the gate is empty and the handover or release is ready to complete. */
+  released(kind: ReleaseKind, successor: HostId | null, why: string, turn: EventContext): void;
+  /** Makes the handover target, for which the lease is reserved, try to acquire it immediately. */
+  tryNow(turn: EventContext): void;
+}
+
+/**
+ * Sends a handover message to the host `to`. The `to` field inside the message names the host that is to receive the
+ * lease.
+ */
+export function sendHandover(
+  { name, env }: HandoverHost,
+  to: HostId,
+  message: Pick<Handover, 'step' | 'id' | 'epoch' | 'to' | 'reason'>,
+  turn: EventContext,
+): void {
+  const { step, id, epoch, reason } = message;
+  turn.send(to, { kind: 'handover', env, name, step, id, epoch, to: message.to, reason });
+}

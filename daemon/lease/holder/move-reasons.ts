@@ -1,0 +1,51 @@
+/**
+ * Identifies the automatic moves in a lease's history, which indicate flapping: those caused by a problem on the holder
+ * or by a better candidate. Moves requested by an operator do not count. Neither do failed first starts, which point to
+ * the workload and already make each host back off. These are pure functions.
+ */
+import type { HostId } from '../../../crdt/ids.ts';
+import type { LeaseHistory } from '../guard-api.ts';
+
+/**
+ * The reasons recorded in the lease history. They are stored, sent to other hosts and matched, so the text must not
+ * change.
+ */
+export const automaticMoveReasons = Object.freeze({
+  probes: 'failing: ',
+  daemon: 'the daemon is gone',
+  better: 'a better candidate is there',
+  /** Recorded by the host that took over an expired lease. */
+  silent: 'did not renew it',
+  /** Recorded by the host whose lease expired. */
+  late: 'not renewed in time',
+});
+const handedOver = ' handed it over: ';
+
+/** Formats the reason that the target of a handover records in the lease history. */
+export function handedOverBy(from: HostId, why: string): string {
+  return `${from}${why === '' ? handedOver.slice(0, -2) : `${handedOver}${why}`}`;
+}
+
+/**
+ * Returns the history entries for automatic moves to another host, oldest first. Only the two hosts involved in a move
+ * count it, because other guards do not know its reason.
+ */
+export function automaticMoves<Entry extends Pick<LeaseHistory, 'host' | 'what' | 'why'>>(
+  history: readonly Entry[],
+): readonly Entry[] {
+  return history.filter((entry, i) => {
+    const before = history[i - 1];
+    if (before === undefined || before.host === entry.host || entry.what !== 'acquired')
+      return false;
+    const end = before.what === 'acquired' ? '' : before.why;
+    return isAutomaticReason(end) || isAutomaticReason(entry.why);
+  });
+}
+
+function isAutomaticReason(why: string): boolean {
+  const at = why.indexOf(handedOver);
+  const reason = at < 0 ? why : why.slice(at + handedOver.length);
+  const { probes, daemon, better, silent, late } = automaticMoveReasons;
+  const isExactMatch = reason === daemon || reason === better || reason === late;
+  return isExactMatch || reason.startsWith(probes) || reason.endsWith(silent);
+}

@@ -1,0 +1,189 @@
+/** Positions the map's lanes and boxes on a grid of columns, and splits them into pages for printing. */
+import type { MapBox, MapLane } from './response.ts';
+import type { BoxText } from './box-text.ts';
+import {
+  boxWidth,
+  columnStep,
+  headHeight,
+  laneEdge,
+  laneGap,
+  laneLine,
+  margin,
+  nameLine,
+  padding,
+  rowGap,
+  stateLine,
+  textLine,
+} from './sizes.ts';
+
+/** A lane that has not been positioned yet. */
+export interface Block {
+  readonly name: string;
+  readonly titleFor: (text: string, width: number) => readonly string[];
+  readonly boxes: readonly BoxText[];
+}
+
+export interface Sheet {
+  readonly lanes: readonly MapLane[];
+  readonly boxes: readonly MapBox[];
+  readonly height: number;
+}
+
+interface Row {
+  readonly boxes: readonly BoxText[];
+  readonly height: number;
+}
+
+interface Framed {
+  readonly block: Block;
+  readonly columns: number;
+  readonly title: readonly string[];
+  readonly rows: readonly Row[];
+}
+
+/** A horizontal band of lanes. If it has several lanes, each has only one row of boxes. */
+type Shelf = readonly Framed[];
+
+/**
+ * Lays out the sections on one sheet, or on several if `heightMax` requires it. Each section starts below the previous
+ * one.
+ */
+export function sheetsOf(
+  sections: readonly (readonly Block[])[],
+  { columns, heightMax = Infinity }: { readonly columns: number; readonly heightMax?: number },
+): readonly Sheet[] {
+  const whole = heightMax - headHeight - margin;
+  let page: Shelf[] = [];
+  let spaceLeft = whole;
+  const pages = [page];
+  for (const shelf of sections.flatMap((blocks) => shelvesOf(blocks, columns))) {
+    let rest: Shelf | null = shelf;
+    while (rest !== null) {
+      const { now, later }: Cut = cut(rest, spaceLeft, page.length === 0);
+      if (now !== null) {
+        page.push(now);
+        spaceLeft -= heightOf(now) + laneGap;
+      }
+      if (later !== null) {
+        page = [];
+        pages.push(page);
+        spaceLeft = whole;
+      }
+      rest = later;
+    }
+  }
+  return pages.map(placed);
+}
+
+/** Places small lanes side by side for as long as columns are free. */
+function shelvesOf(blocks: readonly Block[], columns: number): readonly Shelf[] {
+  const shelves: Framed[][] = [];
+  let free = 0;
+  for (const block of blocks) {
+    const framed = framedOf(block, Math.min(columns, block.boxes.length));
+    if (framed.columns > free) {
+      shelves.push([]);
+      free = columns;
+    }
+    shelves.at(-1)?.push(framed);
+    free -= framed.columns;
+  }
+  return shelves;
+}
+
+function framedOf(block: Block, columns: number): Framed {
+  const { name, boxes, titleFor } = block;
+  const rows: Row[] = [];
+  for (let at = 0; at < boxes.length; at += columns) {
+    const row = boxes.slice(at, at + columns);
+    rows.push({ boxes: row, height: Math.max(...row.map(boxHeight)) });
+  }
+  return { block, columns, rows, title: titleFor(name, laneWidth(columns) - 2 * padding) };
+}
+
+function boxHeight({ title, linesMax }: BoxText): number {
+  return 2 * padding + title.length * nameLine + stateLine + linesMax * textLine;
+}
+
+function laneWidth(columns: number): number {
+  return (columns - 1) * columnStep + boxWidth + 2 * laneEdge;
+}
+
+interface Cut {
+  readonly now: Shelf | null;
+  readonly later: Shelf | null;
+}
+
+/**
+ * Splits a band of lanes into the part that fits on this page and the part for the next. An empty page always takes at
+ * least one row.
+ */
+function cut(shelf: Shelf, spaceLeft: number, isEmpty: boolean): Cut {
+  if (heightOf(shelf) <= spaceLeft) return { now: shelf, later: null };
+  const [lane] = shelf;
+  if (lane === undefined || shelf.length > 1)
+    return isEmpty ? { now: shelf, later: null } : { now: null, later: shelf };
+  const { block, columns, rows } = lane;
+  const upTo = (count: number): Shelf => [{ ...lane, rows: rows.slice(0, count) }];
+  let count = rows.length - 1;
+  while (count > 0 && heightOf(upTo(count)) > spaceLeft) count--;
+  if (isEmpty) count = Math.max(1, count);
+  if (count === 0) return { now: null, later: shelf };
+  if (count === rows.length) return { now: shelf, later: null };
+  const title = block.titleFor(`${block.name}, continued`, laneWidth(columns) - 2 * padding);
+  return { now: upTo(count), later: [{ ...lane, title, rows: rows.slice(count) }] };
+}
+
+function heightOf(shelf: Shelf): number {
+  return Math.max(
+    ...shelf.map(
+      ({ title, rows }) =>
+        titleHeight(title) +
+        rows.reduce((sum, { height }) => sum + height + rowGap, -rowGap) +
+        laneEdge,
+    ),
+  );
+}
+
+function titleHeight(title: readonly string[]): number {
+  return laneEdge + title.length * laneLine + laneEdge;
+}
+
+function placed(shelves: readonly Shelf[]): Sheet {
+  const lanes: MapLane[] = [];
+  const boxes: MapBox[] = [];
+  let y = headHeight;
+  for (const shelf of shelves) {
+    const height = heightOf(shelf);
+    let x = margin;
+    for (const framed of shelf) {
+      const { block, columns, title } = framed;
+      // A lane that shares its band has a single row, which is stretched to the height of the band.
+      const whole = height - titleHeight(title) - laneEdge;
+      const rows =
+        shelf.length === 1 ? framed.rows : framed.rows.map((row) => ({ ...row, height: whole }));
+      lanes.push({ name: block.name, title, x, y, width: laneWidth(columns), height });
+      const place = { lane: block.name, left: x + laneEdge, top: y + titleHeight(title) };
+      boxes.push(...placedBoxes(rows, place));
+      x += columns * columnStep;
+    }
+    y += height + laneGap;
+  }
+  return { lanes, boxes, height: y - laneGap + margin };
+}
+
+function placedBoxes(
+  rows: readonly Row[],
+  { lane, left, top }: { readonly lane: string; readonly left: number; readonly top: number },
+): MapBox[] {
+  let y = top;
+  return rows.flatMap((row) => {
+    const here = y;
+    y += row.height + rowGap;
+    return row.boxes.map((text, column) => {
+      const { linesMax: _, ...box } = text;
+      const x = left + column * columnStep;
+      return { ...box, lane, x, y: here, width: boxWidth, height: row.height };
+    });
+  });
+}

@@ -1,0 +1,92 @@
+/**
+ * The input for the map: the hosts, services and storage as one host sees them. Names are unique per kind and
+ * environment.
+ */
+import type { HostState } from '../operations/hosts/host-answers.ts';
+import type { WorkState } from '../operations/services/service-answers.ts';
+
+export interface KnownHost {
+  readonly name: string;
+  readonly env: string;
+  readonly state: HostState;
+  /** When the host went offline, in ISO 8601 format. Null if it is online or has never been seen. */
+  readonly silentSince: string | null;
+  readonly roles: readonly string[];
+  /** The address at which other members reach the host. */
+  readonly address: string | null;
+  readonly meta: Readonly<Record<string, string>>;
+}
+
+/** The lease of an exclusive service or storage. Those that are not exclusive have null instead. */
+export interface KnownLease {
+  readonly holder: string | null;
+  /** The hosts that would take over the lease if its holder failed, best first. */
+  readonly next: readonly string[];
+}
+
+export interface KnownService {
+  readonly name: string;
+  readonly role: string;
+  readonly condition: WorkState;
+  readonly desired: number;
+  readonly running: number;
+  /** The hosts on which an instance is running or starting. */
+  readonly on: readonly string[];
+  /** The maximum number of hosts that should have an instance. */
+  readonly hostsMax: number;
+  /** The names of the services that this service depends on. */
+  readonly uses: readonly string[];
+  /** The name of the storage that the service uses, or null if it uses none. */
+  readonly storage: string | null;
+  readonly lease: KnownLease | null;
+}
+
+export interface KnownStorage {
+  readonly name: string;
+  readonly role: string;
+  /**
+   * `copied`: replicated to the other hosts of the role. `shared`: all hosts see the same directory. `local`: neither
+   * replicated nor shared.
+   */
+  readonly kind: 'copied' | 'shared' | 'local';
+  /** The host on which the storage is currently in use. */
+  readonly activeOn: string | null;
+  /** The other hosts that have the storage's role. */
+  readonly others: readonly {
+    readonly host: string;
+    readonly hasFiles: boolean;
+    readonly isInSync: boolean;
+  }[];
+  readonly lease: KnownLease | null;
+}
+
+export type KnownWorkload = KnownService | KnownStorage;
+export type MapItem = KnownHost | KnownWorkload;
+
+export interface MapInput {
+  readonly cluster: string;
+  readonly env: string;
+  readonly at: string;
+  readonly seenBy: string;
+  readonly hosts: readonly KnownHost[];
+  readonly services: readonly KnownService[];
+  readonly storage: readonly KnownStorage[];
+}
+
+export function isHost(thing: MapItem): thing is KnownHost {
+  return 'state' in thing;
+}
+
+export function isService(thing: MapItem): thing is KnownService {
+  return 'condition' in thing;
+}
+
+/**
+ * Returns the box ID of a host, service or storage. Hosts outside the map's environment `env` include their environment
+ * in the ID.
+ */
+export function boxId(thing: MapItem, env: string): string {
+  const { name } = thing;
+  if (isHost(thing)) return thing.env === env ? `host/${name}` : `host/${thing.env}/${name}`;
+  return isService(thing) ? `service/${name}` : `storage/${name}`;
+}

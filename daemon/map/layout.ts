@@ -1,0 +1,153 @@
+/**
+ * Lays out the cluster map as positioned lanes and boxes. The layout is pure and depends only on the roster and the
+ * configuration, so it is the same on every host and does not shift when a host fails.
+ */
+import { compareText } from '../../crdt/codec.ts';
+import type { MapAnswer } from './response.ts';
+import { BoxTexts } from './box-text.ts';
+import type { BoxText } from './box-text.ts';
+import { widthInPdf, widthOnScreen } from './helvetica.ts';
+import type { Measure } from './helvetica.ts';
+import { boxId } from './input.ts';
+import type { MapInput, MapItem, KnownWorkload } from './input.ts';
+import { hostLanes, roleLanes } from './lanes.ts';
+import type { Lane } from './lanes.ts';
+import { linksOf } from './links.ts';
+import { compareNames } from './order.ts';
+import { sheetsOf } from './grid.ts';
+import type { Block, Sheet } from './grid.ts';
+import { laneFont, margin, widthOf } from './sizes.ts';
+import { visibleText, wrapped } from './text.ts';
+import { hostCounts, workCounts } from './status-text.ts';
+
+/** With more hosts than this, or more services and storage, each lane is collapsed into one summary box. */
+export const expandedMax = 60;
+
+export interface MapOptions {
+  /** The metadata key by which to group hosts, or 'network'. By default it is chosen from the hosts' metadata. */
+  readonly by?: string | undefined;
+  /** The name of a lane to expand, regardless of its size. */
+  readonly lane?: string | undefined;
+  /** Whether to expand all lanes. */
+  readonly isWhole?: boolean | undefined;
+  /** The ID of the selected box. Its lane is expanded, and only its links are listed. */
+  readonly selected?: string | undefined;
+}
+
+/** The space available on a printed page. */
+export interface Paper {
+  readonly columns: number;
+  readonly heightMax: number;
+}
+
+const screenColumns = 5;
+/** The minimum map width, which leaves space for the title and time even above a single box. */
+const columnsMin = 3;
+
+export function layoutMap(known: MapInput, options: MapOptions = {}): MapAnswer {
+  const sorted = inOrder(known);
+  const { sections, boxOf } = drawingOf(sorted, options, widthOnScreen);
+  const [sheet = { lanes: [], boxes: [], height: 0 }] = sheetsOf(sections, {
+    columns: screenColumns,
+  });
+  const right = Math.max(0, ...sheet.lanes.map(({ x, width }) => x + width));
+  const width = Math.max(right + margin, widthOf(columnsMin));
+  return { ...toResponse(sorted, sheet, width), ...linksOf(sorted, boxOf, options.selected) };
+}
+
+/**
+ * Lays out the map for printing. All lanes are expanded because paper is not interactive, and relationships appear only
+ * as text in the boxes.
+ */
+export function mapPages(known: MapInput, { by }: MapOptions, paper: Paper): readonly MapAnswer[] {
+  const sorted = inOrder(known);
+  const { sections } = drawingOf(sorted, { by, isWhole: true }, widthInPdf);
+  return sheetsOf(sections, paper).map((sheet) =>
+    toResponse(sorted, sheet, widthOf(paper.columns)),
+  );
+}
+
+function toResponse(known: MapInput, sheet: Sheet, width: number): MapAnswer {
+  const { cluster, env, at, seenBy, hosts, services } = known;
+  return {
+    cluster,
+    env,
+    at,
+    seenBy,
+    hosts: `${counted(hosts.length, 'host')}: ${hostCounts(hosts)}`,
+    services:
+      services.length === 0
+        ? 'no services'
+        : `${counted(services.length, 'service')}: ${workCounts(services)}`,
+    width,
+    ...sheet,
+    links: [],
+    moreLinks: 0,
+  };
+}
+
+function counted(count: number, noun: string): string {
+  return `${count} ${noun}${count === 1 ? '' : 's'}`;
+}
+
+interface Drawing {
+  readonly sections: readonly (readonly Block[])[];
+  /** Maps each host, service and storage to the ID of the box that represents it. */
+  readonly boxOf: ReadonlyMap<string, string>;
+}
+
+function drawingOf(known: MapInput, options: MapOptions, measure: Measure): Drawing {
+  const texts = new BoxTexts(known, measure);
+  const titleFor = (text: string, width: number): readonly string[] =>
+    wrapped(visibleText(text), { width, font: laneFont, measure });
+  const boxOf = new Map<string, string>();
+  /** The expanded lanes come first, followed by one lane with a summary box for each collapsed lane. */
+  const fold = (lanes: readonly Lane<MapItem>[], title: string): Block[] => {
+    const count = lanes.reduce((sum, { members }) => sum + members.length, 0);
+    const isFew = options.isWhole === true || count <= expandedMax;
+    const blocks: Block[] = [];
+    const folded: BoxText[] = [];
+    for (const lane of lanes) {
+      const { name, members } = lane;
+      const ids = members.map((member) => boxId(member, known.env));
+      if (isFew || name === options.lane || ids.includes(options.selected ?? '')) {
+        for (const id of ids) boxOf.set(id, id);
+        blocks.push({ name, titleFor, boxes: members.map((member) => texts.of(member)) });
+      } else {
+        const box = texts.ofLane(lane);
+        for (const id of ids) boxOf.set(id, box.id);
+        folded.push(box);
+      }
+    }
+    return folded.length === 0 ? blocks : [...blocks, { name: title, titleFor, boxes: folded }];
+  };
+  const work = roleLanes<KnownWorkload>([...known.services, ...known.storage]);
+  const hosts = fold(hostLanes(known.hosts, options.by), 'hosts');
+  return { sections: [hosts, fold(work, 'services')], boxOf };
+}
+
+/**
+ * Sorts the input so that the map does not depend on reporting order. Failover candidates keep their order, which is
+ * their priority.
+ */
+function inOrder(known: MapInput): MapInput {
+  return {
+    ...known,
+    hosts: known.hosts
+      .map((host) => ({ ...host, roles: host.roles.toSorted(compareNames) }))
+      .toSorted((a, b) => compareNames(a.name, b.name) || compareText(a.env, b.env)),
+    services: known.services
+      .map((service) => ({
+        ...service,
+        on: service.on.toSorted(compareNames),
+        uses: service.uses.toSorted(compareNames),
+      }))
+      .toSorted((a, b) => compareNames(a.name, b.name)),
+    storage: known.storage
+      .map((storage) => ({
+        ...storage,
+        others: storage.others.toSorted((a, b) => compareNames(a.host, b.host)),
+      }))
+      .toSorted((a, b) => compareNames(a.name, b.name)),
+  };
+}

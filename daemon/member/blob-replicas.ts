@@ -1,0 +1,135 @@
+/**
+ * Keeps each service's image and bundled files on two hosts, if two are alive, so that they survive the failure of the
+ * host that first stored them. The hosts are chosen from the blob's hash, so all hosts agree without coordination, and
+ * the choice adapts as hosts join and leave.
+ */
+import { createHash } from 'node:crypto';
+import { carriedBlobs } from '../../crdt/containers/carried-blobs.ts';
+import { blobsOf } from '../../crdt/files/model.ts';
+import type { Hash, HostId } from '../../crdt/ids.ts';
+import type { HostView } from '../../crdt/model.ts';
+import type { PlanInputs } from '../../crdt/plan.ts';
+import type { Blobs } from '../../plugins/api.ts';
+import { referencedBlobs } from '../../plugins/docker/manifest.ts';
+import type { NodeApi } from '../node-api.ts';
+import { previousVersionsOf } from '../plan/rollout-records.ts';
+import type { Clock, Log, Timer } from '../ports.ts';
+
+export const blobReplicasMin = 2;
+const scanIntervalMs = 15_000;
+/** The delay between a new plan and the start of blob replication. Until then, only one host may have a new image. */
+const planPollMs = 1_500;
+
+/**
+ * Returns the root blobs that a plan needs: image manifests and service files. Previous versions are included for
+ * rollbacks.
+ */
+export function neededBlobs(
+  inputs: Pick<PlanInputs, 'services' | 'images' | 'changes' | 'configFiles'>,
+  services: readonly string[] | null = null,
+): Hash[] {
+  const chosen = inputs.services.filter(({ name }) => services?.includes(name) ?? true);
+  const names = new Set(chosen.map(({ image }) => image));
+  const images = (inputs.images ?? []).filter(({ reference }) => names.has(reference));
+  const ids = new Set(chosen.map(({ id }) => id));
+  const former = (inputs.changes ?? [])
+    .filter(({ service }) => ids.has(service))
+    .flatMap(previousVersionsOf);
+  return [
+    ...new Set([
+      ...images.map(({ manifest }) => manifest),
+      ...chosen.flatMap(carriedBlobs),
+      ...former.flatMap(({ formerImage }) => formerImage?.manifest ?? []),
+      ...former.flatMap((change) => carriedBlobs(change.former)),
+      ...[...chosen, ...former.map((change) => change.former)].flatMap(({ given }) =>
+        blobsOf(given?.files ?? []),
+      ),
+      ...(services === null ? blobsOf(inputs.configFiles ?? []) : []),
+    ]),
+  ];
+}
+
+/** Returns the hosts that must keep a replica of a blob, regardless of where it is used, best first. */
+export function replicaHostsOf(
+  blob: Hash,
+  hosts: readonly Pick<HostView, 'id' | 'liveness' | 'env'>[],
+  env: string,
+): HostId[] {
+  const weight = (host: HostId): string =>
+    createHash('sha256').update(`${blob} ${host}`).digest('hex');
+  return hosts
+    .filter((host) => host.liveness === 'alive' && host.env === env)
+    .map(({ id }) => ({ id, weight: weight(id) }))
+    .toSorted((a, b) => (a.weight < b.weight ? -1 : 1))
+    .slice(0, blobReplicasMin)
+    .map(({ id }) => id);
+}
+
+/**
+ * Fetches a blob if it is missing locally and, for an image manifest, every blob that it references. Throws the same
+ * errors as `fetch`.
+ */
+export async function ensureBlob(
+  blobs: Pick<Blobs, 'fetch' | 'has' | 'path'>,
+  blob: Hash,
+  signal: AbortSignal,
+): Promise<void> {
+  if (!blobs.has(blob)) await blobs.fetch(blob, { signal });
+  for (const part of referencedBlobs(blobs, [blob]))
+    if (!blobs.has(part)) await blobs.fetch(part, { signal });
+}
+
+export interface BlobReplicasOptions {
+  readonly node: Pick<NodeApi, 'committedPlan' | 'hosts' | 'env' | 'self'>;
+  readonly blobs: Pick<Blobs, 'fetch' | 'has' | 'path'>;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+export class BlobReplicas {
+  readonly #options: BlobReplicasOptions;
+  readonly #stopping = new AbortController();
+  #timer: Timer | null = null;
+  #scannedMs = Number.NEGATIVE_INFINITY;
+  #scannedPlan: string | undefined = undefined;
+
+  constructor(options: BlobReplicasOptions) {
+    this.#options = options;
+  }
+
+  start(): void {
+    const { clock, node } = this.#options;
+    this.#timer = clock.setTimer(planPollMs, () => {
+      const plan = node.committedPlan()?.pointerHash;
+      const nowMs = clock.monotonicMs();
+      if (plan === this.#scannedPlan && nowMs - this.#scannedMs < scanIntervalMs)
+        return this.start();
+      [this.#scannedPlan, this.#scannedMs] = [plan, nowMs];
+      void this.look().finally(() => {
+        if (!this.#stopping.signal.aborted) this.start();
+      });
+    });
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+    this.#stopping.abort();
+  }
+
+  /** Fetches the missing blobs that this host must keep. Never throws; failed fetches are retried on the next pass. */
+  async look(): Promise<void> {
+    const { node, blobs, log } = this.#options;
+    const inputs = node.committedPlan()?.inputs;
+    if (inputs === undefined) return;
+    const hosts = node.hosts();
+    for (const blob of neededBlobs(inputs)) {
+      if (!replicaHostsOf(blob, hosts, node.env).includes(node.self.host)) continue;
+      try {
+        await ensureBlob(blobs, blob, this.#stopping.signal);
+      } catch (error) {
+        if (this.#stopping.signal.aborted) return;
+        log.info('blobs.no-copy-yet', { blob, reason: String(error) });
+      }
+    }
+  }
+}

@@ -1,0 +1,295 @@
+/**
+ * Owns everything that exists only while this host is a cluster member: its node and network, leases, alerts, blobs,
+ * remote calls and the workload.
+ *
+ * The constructor creates all parts, and `start` starts them in order. The Unix socket keeps responding in the
+ * meantime.
+ */
+import type { NodeId } from '../../crdt/ids.ts';
+import { join } from 'node:path';
+import { alertReminder } from '../alerts/reminder.ts';
+import { AlertWatch } from '../alerts/watch.ts';
+import { diskFaults } from '../alerts/host-faults.ts';
+import type { HostFault } from '../alerts/host-fault.ts';
+import { defaultConfig } from '../config.ts';
+import { ClusterError } from '../errors.ts';
+import { leaseRootOf, Leases } from '../exclusive/leases.ts';
+import type { GuardOptions } from '../exclusive/leases.ts';
+import { freeBytes } from '../load/free-bytes.ts';
+import { BlobTransfer } from '../net/blob-transfer.ts';
+import type { Bus, RemoteCaller } from '../operations/bus.ts';
+import type { ClusterAccess, Control, LeaveRequest } from '../operations/cluster/lifecycle.ts';
+import { createRemoteCaller, serveRemoteCalls } from '../operations/remote.ts';
+import { siteProblems } from '../operations/sites/site-problems.ts';
+import type { Paths } from '../paths.ts';
+import { noLeases } from '../plan/planning-leases.ts';
+import type { PlanningLeases } from '../plan/planning-leases.ts';
+import type { Clock, Log, Random } from '../ports.ts';
+import { BlobStore } from '../store/blobs.ts';
+import type { Store } from '../store/open-store.ts';
+import type { Certificate } from '../trust/certificates.ts';
+import type { JoinAttempt } from '../trust/join-server.ts';
+import { Workload } from '../workload.ts';
+import { clusterAccess } from './cluster-access.ts';
+import { LocalMember } from './local-member.ts';
+import type { Membership } from './membership-file.ts';
+
+/** The settings with which the daemon was started. */
+export interface DaemonSettings {
+  readonly paths: Paths;
+  readonly version: string;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Log;
+  readonly listen: readonly string[];
+  readonly advertise: string | null;
+  readonly api: { readonly address: string; readonly port: number };
+  readonly hostsFile: string | null;
+  readonly guard: GuardOptions;
+}
+
+/** The HTTPS API. It is available only on members, because it needs a certificate from the cluster. */
+export interface HttpsApi {
+  /** Starts listening and returns the port. Port 0 picks a free one. */
+  openHttps(options: {
+    readonly address: string;
+    readonly port: number;
+    readonly certificate: Certificate;
+  }): Promise<number>;
+  closeHttps(): Promise<void>;
+  setCertificate(certificate: Certificate): void;
+}
+
+export interface MemberLifecycleOptions {
+  readonly settings: DaemonSettings;
+  readonly store: Store;
+  readonly membership: Membership;
+  /** The names of the state files that were restored from their backup copies. */
+  readonly mended: string[];
+  readonly api: HttpsApi;
+  /** Runs the operations that other hosts request from this one. */
+  readonly bus: Bus;
+  readonly onJoinAttempt: (attempt: JoinAttempt) => void;
+}
+
+const blobChunkBytes = 256 << 10;
+
+export class MemberLifecycle {
+  readonly member: LocalMember;
+  readonly cluster: ClusterAccess;
+  readonly leases: Leases;
+  readonly blobs: BlobTransfer;
+  readonly remote: RemoteCaller;
+  readonly workload: Workload;
+  readonly #options: MemberLifecycleOptions;
+  readonly #alerts: AlertWatch;
+  #apiPort = 0;
+
+  /** Throws ROSTER_LOST if the stored roster is missing or does not include this host. */
+  constructor(options: MemberLifecycleOptions) {
+    const { settings, store } = options;
+    const { paths, clock, random, log, version, guard, hostsFile } = settings;
+    this.#options = options;
+    let leases: Leases | null = null;
+    this.member = this.#createMember(() => leases);
+    const { member } = this;
+    this.cluster = clusterAccess(member, { ...settings.api, port: () => this.#apiPort });
+    this.leases = leases = new Leases({
+      member,
+      stateDir: paths.state,
+      runDir: paths.run,
+      hostKeys: store.identity.keyPair,
+      guard,
+      version,
+      clock,
+      random,
+      log,
+    });
+    this.#alerts = new AlertWatch({
+      node: member.node,
+      leases: leases.link,
+      clock,
+      version,
+      faults: () => this.#faults(),
+    });
+    this.blobs = createBlobTransfer(options, member);
+    this.remote = makeRemoteCaller(settings, member);
+    this.workload = new Workload({
+      member,
+      store,
+      blobs: this.blobs,
+      leases,
+      config: defaultConfig,
+      clock,
+      random,
+      log,
+      runDir: paths.run,
+      hostsFile,
+    });
+  }
+
+  /** The port of the HTTPS API, or 0 while it is not listening. */
+  get apiPort(): number {
+    return this.#apiPort;
+  }
+
+  async start(): Promise<void> {
+    const { settings, api } = this.#options;
+    const { member, leases } = this;
+    await member.start();
+    leases.start();
+    this.#alerts.start();
+    leases.jobs.register(alertReminder(member.node, leases.link, () => settings.clock.wallMs()));
+    const certificate = await member.certificate.start();
+    this.#apiPort = await api.openHttps({ ...settings.api, certificate });
+    this.#serveCalls();
+    member.ownFact.publish();
+    await this.workload.start();
+  }
+
+  /** Stops the daemon's member components. The services on this host keep running. */
+  async stop(): Promise<void> {
+    await this.workload.stop();
+    this.#alerts.stop();
+    await this.leases.stop();
+    await this.member.stop();
+  }
+
+  /**
+   * Leaves the cluster: releases this host's leases, notifies the other members and removes the resources managed by
+   * Trellis. Call `purge` afterward. Returns the number of members notified. Throws CONFLICT if no member is reachable,
+   * unless forced.
+   */
+  async leave({ isForced }: LeaveRequest, control: Control): Promise<number> {
+    const { node, network } = this.member;
+    const isOut = node.exclusion() !== null;
+    const others = isOut ? [] : node.members().filter((other) => !other.isSelf);
+    if (others.length > 0 && network.connected().length === 0 && !isForced) {
+      throw new ClusterError('CONFLICT', {
+        reason: 'cannot leave the cluster because no other member is reachable',
+        todo: 'reconnect this host, or use --force and then run `trellis host remove` on another host',
+      });
+    }
+    // Release the leases while still a member, because the guard process needs the other hosts to give up its leases
+    // and its vote.
+    const kept = await this.leases.leave(control.signal, (text) => control.progress(text));
+    for (const what of kept) control.progress(`could not release: ${what}`);
+    control.progress('notifying the other hosts');
+    const toldPeers = await this.member.depart();
+    control.progress('removing Trellis resources from this host');
+    const left = await this.workload.purge();
+    for (const what of left) control.progress(`could not remove ${what}`);
+    try {
+      this.member.logins.logout(null);
+    } catch (error) {
+      this.#options.settings.log.warn('logout.failed', { error: String(error) });
+    }
+    return toldPeers;
+  }
+
+  async closeHttps(): Promise<void> {
+    await this.#options.api.closeHttps();
+    this.#apiPort = 0;
+  }
+
+  /**
+   * Stops everything, including the guard process, and removes the guard's files. Used when this host is no longer in a
+   * cluster.
+   */
+  async purge(): Promise<void> {
+    await this.workload.stop();
+    await this.leases.purge();
+    await this.stop();
+  }
+
+  #createMember(leases: () => Leases | null): LocalMember {
+    const { settings, store, membership, mended, api, onJoinAttempt } = this.#options;
+    const { paths, clock, random, log, listen, advertise, version } = settings;
+    return new LocalMember({
+      clusterId: membership.clusterId,
+      store,
+      runDir: paths.run,
+      clock,
+      random,
+      log,
+      config: defaultConfig,
+      listen,
+      advertise,
+      version,
+      hints: membership.hints,
+      mended,
+      leases: lazyLeases(leases, leaseRootOf(paths.run)),
+      apiPort: () => this.#apiPort,
+      onJoinAttempt,
+      onCertificate: (certificate) => api.setCertificate(certificate),
+    });
+  }
+
+  #serveCalls(): void {
+    const { settings, store, bus } = this.#options;
+    const { node, network, roster } = this.member;
+    serveRemoteCalls({
+      clusterId: node.clusterId,
+      self: node.self.host,
+      net: network,
+      bus,
+      roster,
+      clock: settings.clock,
+      log: settings.log,
+      pastCallsFile: join(store.stateDir, 'past-calls'),
+      onLate: (session) => node.replica.late.ofOther(session, 'a command'),
+    });
+  }
+
+  /** Returns the current problems on this host. */
+  #faults(): readonly HostFault[] {
+    const free = freeBytes(this.#options.store.stateDir);
+    return [
+      ...diskFaults(free, defaultConfig.diskFloorBytes, this.workload.disks.current()),
+      ...this.workload.faults(),
+      ...siteProblems(this.member.node, this.#options.settings.clock.wallMs()),
+    ];
+  }
+}
+
+/** Forwards to the leases once they exist. The node is created before them, so they are looked up on every call. */
+function lazyLeases(leases: () => PlanningLeases | null, leaseRoot: string): PlanningLeases {
+  const now = (): PlanningLeases => leases() ?? noLeases;
+  return {
+    held: () => now().held(),
+    holders: () => now().holders(),
+    grants: () => now().grants(),
+    voters: () => now().voters?.() ?? [],
+    plannerLease: () => now().plannerLease(),
+    jobTurns: () => now().jobTurns?.() ?? new Map(),
+    leaseRoot,
+  };
+}
+
+function createBlobTransfer(
+  { settings, store }: MemberLifecycleOptions,
+  member: LocalMember,
+): BlobTransfer {
+  const { random, log } = settings;
+  const blobs = new BlobStore({
+    dir: store.blobsDir,
+    diskFloorBytes: defaultConfig.diskFloorBytes,
+    chunkBytes: blobChunkBytes,
+    log,
+  });
+  const { node } = member;
+  const mayRead = (peer: NodeId): boolean =>
+    node.replica.roster.members().get(peer)?.record.env === node.env;
+  return new BlobTransfer({ store: blobs, peers: member.network.blobs, mayRead, random, log });
+}
+
+function makeRemoteCaller({ clock }: DaemonSettings, member: LocalMember): RemoteCaller {
+  return createRemoteCaller({
+    clusterId: member.node.clusterId,
+    net: member.network,
+    nodeOf: (host) => member.nodeOf(host),
+    sessionRecord: (id) => member.sessionRecord(id),
+    sign: (id, bytes) => member.sessions.sign(id, bytes),
+    clock,
+  });
+}

@@ -1,0 +1,111 @@
+/**
+ * Publishes this host's `host` status fact whenever it changes. The fact describes the host to the other members and
+ * includes its readiness, which `init` and `join` wait for.
+ */
+import { knownLevel } from '../../crdt/levels.ts';
+import type { HostFact } from '../../crdt/facts/host-fact.ts';
+import { localAddresses } from '../net/local-addresses.ts';
+import type { NodeApi } from '../node-api.ts';
+import type { Clock } from '../ports.ts';
+import { addressToUse } from './last-address.ts';
+
+export interface LocalHostFactOptions {
+  readonly node: Pick<NodeApi, 'self' | 'hosts' | 'publishFact'>;
+  readonly version: string;
+  readonly bootId: string;
+  /** The multiaddrs to listen on. */
+  readonly listen: readonly string[];
+  /** The address to advertise, or null to use the first usable address. */
+  readonly advertise: string | null;
+  /** The address that this host advertised before the daemon started, or null if it never did. */
+  readonly lastAddress: string | null;
+  readonly clock: Clock;
+  readonly peerPort: () => number;
+  readonly apiPort: () => number;
+}
+
+/** The fields of the host fact that other components supply. Omitted fields keep their values. */
+export type HostState = Partial<
+  Pick<HostFact, 'isLeaving' | 'isDraining' | 'engine' | 'plan' | 'isBusy'>
+>;
+
+export class LocalHostFact {
+  readonly #options: LocalHostFactOptions;
+  readonly #onReady: (() => void)[] = [];
+  #published: HostFact | null = null;
+  #lastAddress: string;
+  #isReady = false;
+  #state: HostState = {};
+
+  constructor(options: LocalHostFactOptions) {
+    this.#options = options;
+    this.#lastAddress = options.lastAddress ?? '127.0.0.1';
+  }
+
+  /** The most recently published fact, or null if none has been published yet. */
+  get published(): HostFact | null {
+    return this.#published;
+  }
+
+  get isReady(): boolean {
+    return this.#isReady;
+  }
+
+  hostName(): string {
+    const { node } = this.#options;
+    return node.hosts().find((host) => host.id === node.self.host)?.name ?? 'host';
+  }
+
+  /** Returns the address at which other hosts should reach this one. */
+  advertise(): string {
+    if (this.#options.advertise !== null) return this.#options.advertise;
+    const listened = /^\/ip[46]\/([^/]+)\//.exec(this.#options.listen[0] ?? '')?.[1];
+    if (listened !== undefined && listened !== '0.0.0.0' && listened !== '::') return listened;
+    this.#lastAddress = addressToUse(this.#lastAddress, localAddresses());
+    return this.#lastAddress;
+  }
+
+  publish(state: HostState = {}): void {
+    this.#state = { ...this.#state, ...state };
+    const { node, version, bootId, peerPort, apiPort } = this.#options;
+    const fact: HostFact = {
+      v: 1,
+      name: this.hostName(),
+      version,
+      level: knownLevel,
+      addresses: localAddresses().map((entry) => entry.address),
+      advertise: this.advertise(),
+      peerPort: peerPort(),
+      apiPort: apiPort(),
+      isReady: this.#isReady,
+      isLeaving: this.#state.isLeaving ?? false,
+      isDraining: this.#state.isDraining ?? false,
+      plansData: true,
+      bootId,
+      engine: this.#state.engine ?? 'absent',
+      plan: this.#state.plan ?? null,
+      isBusy: this.#state.isBusy ?? false,
+    };
+    this.#published = fact;
+    node.publishFact('host', fact);
+  }
+
+  /**
+   * Resolves once the plugins have inspected this host, or after `limitMs`. After a timeout, the host still becomes
+   * ready later.
+   */
+  whenReady(limitMs: number): Promise<void> {
+    if (this.#isReady) return Promise.resolve();
+    return new Promise((resolve) => {
+      this.#options.clock.setTimer(limitMs, resolve);
+      this.#onReady.push(resolve);
+    });
+  }
+
+  markReady(): void {
+    if (this.#isReady) return;
+    this.#isReady = true;
+    for (const resolve of this.#onReady.splice(0)) resolve();
+    this.publish();
+  }
+}

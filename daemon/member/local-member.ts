@@ -1,0 +1,406 @@
+/**
+ * This host's role as a cluster member: its node on the network, its logins, and the admission of joining hosts.
+ * `member/lifecycle.ts` creates and stops it.
+ */
+import { join } from 'node:path';
+import type { ClusterId, HostId, NodeId, SessionId } from '../../crdt/ids.ts';
+import type { HostFact } from '../../crdt/facts/host-fact.ts';
+import type { SignedBytes } from '../../crdt/records.ts';
+import type { Config } from '../config.ts';
+import { ClusterError } from '../errors.ts';
+import { Gateway } from '../net/gateway.ts';
+import { localAddresses, watchLocalAddresses } from '../net/local-addresses.ts';
+import type { PeerNetwork } from '../net/peer-network.ts';
+import { tcpMultiaddr } from '../net/format-address.ts';
+import type { EditSession, MemberInfo } from '../node-api.ts';
+import type { TrellisNode } from '../node.ts';
+import type { PlanningLeases } from '../plan/planning-leases.ts';
+import type { Clock, Log, Random } from '../ports.ts';
+import type { Right } from '../replication/authorization.ts';
+import type { Store } from '../store/open-store.ts';
+import { ApiCertificate } from '../trust/api-certificate.ts';
+import type { Certificate, CertificateAuthority } from '../trust/certificates.ts';
+import { pemOf } from '../trust/certificates.ts';
+import { createRevocation, createLoginRevocation, loginsToRevoke } from '../trust/revocations.ts';
+import { introduce } from '../trust/introduce.ts';
+import { readIssuingKey } from '../trust/issuing-key.ts';
+import { JoinProgress, progressTopic } from '../trust/join-progress.ts';
+import { Admission } from '../trust/join-server.ts';
+import type { JoinAttempt } from '../trust/join-server.ts';
+import type { PeerHint } from '../trust/join-wire.ts';
+import { Logins } from '../trust/login.ts';
+import type { RosterAccess } from '../trust/roster-access.ts';
+import { AuditHeads } from './audit-heads.ts';
+import { readBootId } from './boot-id.ts';
+import { Introductions } from './introductions.ts';
+import { lastAddressOf } from './last-address.ts';
+import { LoginWatch } from './login-watch.ts';
+import { createNodeOnNetwork } from './node-on-network.ts';
+import { LocalHostFact } from './local-host-fact.ts';
+import { PeerAddresses } from './peer-addresses.ts';
+import { rosterView } from './roster-view.ts';
+import { SessionWatch } from './session-watch.ts';
+
+export interface LocalMemberOptions {
+  readonly clusterId: ClusterId;
+  readonly store: Store;
+  readonly runDir: string;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Log;
+  readonly config: Config;
+  /** The multiaddrs to listen on. */
+  readonly listen: readonly string[];
+  /** The address to advertise, or null to use the first usable address. */
+  readonly advertise: string | null;
+  readonly version: string;
+  /**
+   * The initial addresses of other members, from the join response. The addresses that they publish take precedence.
+   */
+  readonly hints: readonly PeerHint[];
+  /** The names of the state files that were restored from their backup copies. Each is reported as damage. */
+  readonly mended: string[];
+  readonly leases: PlanningLeases;
+  /** Returns the port of the HTTPS API, or 0 while it is not listening. */
+  readonly apiPort: () => number;
+  onJoinAttempt(attempt: JoinAttempt): void;
+  onCertificate(certificate: Certificate): void;
+}
+
+/**
+ * How long to let a new member record propagate before responding to the joining host. Anti-entropy reaches any members
+ * that missed it.
+ */
+const admitPushMs = 300;
+
+export class LocalMember {
+  readonly node: TrellisNode;
+  readonly network: PeerNetwork;
+  readonly roster: RosterAccess;
+  readonly logins: Logins;
+  readonly admission: Admission;
+  readonly certificate: ApiCertificate;
+  readonly auditHeads: AuditHeads;
+  readonly sessionEnds: SessionWatch;
+  readonly addresses: PeerAddresses;
+  readonly ownFact: LocalHostFact;
+  /** The cluster's CA certificate in PEM format. */
+  readonly caPem: string;
+  readonly #options: LocalMemberOptions;
+  readonly #gateway: Gateway;
+  readonly #loginWatch: LoginWatch;
+  readonly #introductions: Introductions;
+  readonly #joinProgress: JoinProgress;
+  #stopWatching: () => void = () => {};
+
+  /** Throws ROSTER_LOST or STATE_DAMAGED if the stored state is unusable. */
+  constructor(options: LocalMemberOptions) {
+    const { store, clusterId, log, clock } = options;
+    this.#options = options;
+    this.#gateway = new Gateway(log);
+    this.addresses = new PeerAddresses(options.hints, (node) => this.#hostFactOf(node));
+    const made = createNodeOnNetwork(options, {
+      gateway: this.#gateway,
+      signer: {
+        sign: (session, bytes) => this.sessions.sign(session, bytes),
+        retire: (session) => this.logins.retire(session),
+      },
+      addressesOf: (node) => this.addresses.of(node),
+    });
+    [this.node, this.network] = [made.node, made.network];
+    this.roster = rosterView(this.node.replica.roster, {
+      add: (signed) => this.node.addRecord(signed),
+      knownOf: (ended) => this.node.replica.knownOf(ended),
+    });
+    this.node.start();
+    const bootId = readBootId();
+    this.ownFact = this.#createHostFact(bootId);
+    const authority = this.#authority();
+    this.sessionEnds = new SessionWatch({ clock, isOver: (session) => this.#isOver(session) });
+    this.logins = new Logins({
+      runDir: this.#loginDir(),
+      bootId,
+      clusterId,
+      host: store.identity.hostId,
+      roster: this.roster,
+      wallMs: () => clock.wallMs(),
+      log,
+      onEnd: () => this.sessionEnds.look(),
+    });
+    this.caPem = pemOf(authority.caCertificate);
+    const issuing = readIssuingKey(store.stateDir, authority.caCertificate, options.mended);
+    for (const name of options.mended)
+      this.node.noteDamage({
+        name,
+        kind: 'corrupt',
+        setAside: null,
+        detail: 'it was restored from its backup copy',
+      });
+    this.certificate = this.#createCertificate(authority.name, issuing);
+    this.#joinProgress = new JoinProgress({
+      clock,
+      publish: (fact) => this.node.publishFact(progressTopic, fact),
+    });
+    this.admission = this.#createAdmission(issuing);
+    this.auditHeads = new AuditHeads({
+      stateDir: store.stateDir,
+      self: this.node.self.node,
+      clock,
+      log,
+      members: () => [...this.node.replica.roster.members().keys()],
+      facts: () => this.node.facts('audit'),
+    });
+    this.#introductions = new Introductions({
+      clock,
+      log,
+      introduce: (node) => this.#introduceTo(node),
+    });
+    this.#loginWatch = new LoginWatch({
+      logins: this.logins,
+      roster: this.roster,
+      clock,
+      isReady: () => this.ownFact.isReady,
+      isInStep: (host) => this.node.isInStep(host),
+      add: (record) => this.node.addRecord(record),
+    });
+  }
+
+  get sessions(): Logins['sessions'] {
+    return this.logins.sessions;
+  }
+
+  async start(): Promise<void> {
+    await this.network.start();
+    this.logins.resume();
+    this.#loginWatch.start();
+    this.auditHeads.start();
+    this.ownFact.publish();
+    this.node.onChange(() => this.#onNodeChange());
+    this.#stopWatching = watchLocalAddresses(() => {
+      this.ownFact.publish();
+      this.network.rosterChanged();
+      void this.certificate
+        .refresh()
+        .catch((error: unknown) =>
+          this.#options.log.warn('api.certificate-failed', { error: String(error) }),
+        );
+    });
+  }
+
+  async stop(): Promise<void> {
+    this.#introductions.stop();
+    this.#joinProgress.stop();
+    this.auditHeads.stop();
+    this.sessionEnds.stop();
+    this.#loginWatch.stop();
+    this.#stopWatching();
+    this.#gateway.stop();
+    this.certificate.stop();
+    this.node.stop();
+    await this.network.stop();
+  }
+
+  // ---- Authorization ----
+
+  mayAct({ id }: EditSession, right: Right, env: string): boolean {
+    const { roster } = this.node.replica;
+    const signer = roster.signer(id);
+    // The admin permission applies to the whole cluster, not to one environment.
+    const need = { right, env: right === 'admin' ? null : env };
+    return signer !== null && roster.standing().mayAct(signer, need);
+  }
+
+  /**
+   * Whether a session has expired, been revoked or been closed. This also covers local logins that other hosts never
+   * learned of.
+   */
+  #isOver({ id, expiresAtWallMs }: EditSession): boolean {
+    if (expiresAtWallMs <= this.#options.clock.wallMs() || this.roster.endOf(id) !== null)
+      return true;
+    const host = this.roster.session(id)?.host;
+    return host === this.node.self.host && this.logins.isOver(id);
+  }
+
+  sessionRecord(id: SessionId): SignedBytes | null {
+    return this.node.replica.roster.anySession(id)?.signed ?? null;
+  }
+
+  nodeOf(host: HostId): NodeId | null {
+    for (const member of this.node.replica.roster.members().values())
+      if (member.host === host) return member.node;
+    return null;
+  }
+
+  // ---- Roster records ----
+
+  /** Persists a signed record and replicates it. Throws JOIN_REFUSED or DISK_FULL. */
+  async keep(record: SignedBytes): Promise<void> {
+    const written = Promise.withResolvers<void>();
+    const outcome = this.node.addRecord(record, (error) => {
+      if (error === undefined) written.resolve();
+      else {
+        const details = { dir: this.#options.store.stateDir, reason: error.message };
+        written.reject(new ClusterError('DISK_FULL', details, error));
+      }
+    });
+    if (outcome.kind === 'added' || outcome.kind === 'known') return written.promise;
+    throw new ClusterError('JOIN_REFUSED', {
+      reason: outcome.reason,
+      todo: 'ask for a new invitation',
+    });
+  }
+
+  /** Like `keep`, but for a member's admission or removal, which takes effect on the network immediately. */
+  async keepMember(record: SignedBytes): Promise<void> {
+    await this.keep(record);
+    this.network.rosterChanged();
+  }
+
+  /**
+   * Removes a member from the cluster and revokes the logins created on it. Throws LOGIN_REQUIRED, FORBIDDEN or
+   * DISK_FULL.
+   */
+  async removeMember(session: EditSession, node: NodeId, reason: string): Promise<void> {
+    const member = this.node.replica.roster.memberEver(node);
+    const env = member?.record.env ?? this.node.env;
+    if (!this.node.mayWrite(session.id, `env/${env}`)) {
+      throw new ClusterError('FORBIDDEN', { operator: session.operator, action: 'remove a host' });
+    }
+    const sign = (bytes: Uint8Array): Uint8Array => this.sessions.sign(session.id, bytes);
+    const ending = { by: session.id, reason, sign };
+    const logins = loginsToRevoke(this.roster, session.id, (one) => one.host === member?.host);
+    for (const one of logins) await this.keep(createLoginRevocation(this.roster, one, ending));
+    await this.keepMember(createRevocation(this.roster, { subject: 'member', id: node }, ending));
+  }
+
+  /** Announces that this host is leaving the cluster. Returns the number of connected members that were notified. */
+  async depart(): Promise<number> {
+    const { clock, store } = this.#options;
+    const { nodeId, keyPair } = store.identity;
+    this.ownFact.publish({ isLeaving: true });
+    this.logins.logout(null);
+    const record = createRevocation(
+      this.roster,
+      { subject: 'member', id: nodeId },
+      { by: 'self', reason: 'left', sign: (bytes) => keyPair.sign(bytes) },
+    );
+    this.node.membership.leave(clock.monotonicMs());
+    const notified = this.network.connected().length;
+    this.node.addRecord(record);
+    await settle(clock, admitPushMs);
+    return notified;
+  }
+
+  // ---- Internals ----
+
+  #createHostFact(bootId: string): LocalHostFact {
+    const { version, listen, advertise, clock, apiPort } = this.#options;
+    const known = this.node.replica.journal.addresses();
+    return new LocalHostFact({
+      node: this.node,
+      version,
+      bootId,
+      listen,
+      advertise,
+      lastAddress: lastAddressOf(this.node.self.node, known),
+      clock,
+      peerPort: () => this.network.port(),
+      apiPort,
+    });
+  }
+
+  /**
+   * Returns the authority record. Throws ROSTER_LOST if the roster must be recovered (see `member/roster-recovery.ts`).
+   */
+  #authority(): NonNullable<ReturnType<RosterAccess['authority']>> {
+    const authority = this.roster.authority();
+    if (authority !== null && this.node.replica.roster.memberEver(this.node.self.node) !== null)
+      return authority;
+    this.node.stop();
+    throw new ClusterError('ROSTER_LOST', { seconds: 0 });
+  }
+
+  #createCertificate(clusterName: string, authority: CertificateAuthority): ApiCertificate {
+    const { store, clock, log } = this.#options;
+    return new ApiCertificate({
+      dir: store.stateDir,
+      authority,
+      clusterName,
+      hostName: () => this.ownFact.hostName(),
+      addresses: () => [
+        ...new Set([this.ownFact.advertise(), ...localAddresses().map((entry) => entry.address)]),
+      ],
+      clock,
+      log,
+      onRenewed: (certificate) => this.#options.onCertificate(certificate),
+    });
+  }
+
+  #createAdmission(issuing: CertificateAuthority): Admission {
+    const { store, clock, log } = this.#options;
+    return new Admission({
+      roster: this.roster,
+      hostKeys: store.identity.keyPair,
+      issuingKeyPem: issuing.keyPem,
+      peers: () => this.#peerHints(),
+      admit: (record) => this.keepMember(record),
+      settled: () => settle(clock, admitPushMs),
+      onAttempt: (attempt, fault) => {
+        this.#joinProgress.note(attempt, fault);
+        this.#options.onJoinAttempt(attempt);
+      },
+      isHeard: (host) => this.node.fact('host', host) !== null,
+      onReturn: (removed) => this.node.exclusions.recordContact(removed),
+      clock,
+      log,
+    });
+  }
+
+  #onNodeChange(): void {
+    this.network.rosterChanged();
+    this.sessionEnds.look();
+    this.ownFact.publish();
+    this.#introductions.look(this.#others());
+  }
+
+  /** Sends this host's admission chain to the HTTPS API of a member that rejects its connections. */
+  async #introduceTo(node: NodeId): Promise<void> {
+    const peer = this.addresses.apiOf(node);
+    if (peer === null) return;
+    const self = this.node.self.node;
+    const removal = await introduce({ roster: this.roster, self, peer, caPem: this.caPem });
+    for (const record of removal) this.node.addRecord(record);
+    this.network.rosterChanged();
+  }
+
+  #peerHints(): readonly PeerHint[] {
+    const { node } = this.node.self;
+    return [
+      { node, addresses: [tcpMultiaddr(this.ownFact.advertise(), this.network.port())] },
+      ...this.#others().map((other) => ({
+        node: other.node,
+        addresses: this.addresses.of(other.node),
+      })),
+    ];
+  }
+
+  #others(): readonly MemberInfo[] {
+    return this.node.members().filter((member) => !member.isSelf);
+  }
+
+  #hostFactOf(node: NodeId): HostFact | undefined {
+    return this.node.fact('host', node)?.value as HostFact | undefined;
+  }
+
+  /**
+   * Returns the directory for login files. It is specific to this host, because several daemons may share a run
+   * directory.
+   */
+  #loginDir(): string {
+    return join(this.#options.runDir, this.#options.store.identity.hostId.slice(0, 8));
+  }
+}
+
+function settle(clock: Clock, forMs: number): Promise<void> {
+  return new Promise((resolve) => clock.setTimer(forMs, resolve));
+}

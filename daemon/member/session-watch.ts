@@ -1,0 +1,75 @@
+/**
+ * Closes shells, followed logs and event streams together with the session that opened them. That happens on logout,
+ * after 12 hours, and when the session's login, operator or host is revoked on any host.
+ */
+import type { SessionId } from '../../crdt/ids.ts';
+import { ClusterError } from '../errors.ts';
+import type { EditSession } from '../node-api.ts';
+import type { Clock, Timer } from '../ports.ts';
+
+/** How often to poll for expired sessions. Revocations are handled as soon as they arrive. */
+const pollMs = 30_000;
+
+interface Open {
+  readonly session: EditSession;
+  readonly controller: AbortController;
+  count: number;
+}
+
+export interface SessionWatchOptions {
+  readonly clock: Clock;
+  isOver(session: EditSession): boolean;
+}
+
+export class SessionWatch {
+  readonly #options: SessionWatchOptions;
+  readonly #open = new Map<SessionId, Open>();
+  #timer: Timer | null = null;
+
+  constructor(options: SessionWatchOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Returns a signal that is aborted with LOGIN_REQUIRED when the session closes. Call `release` when the signal is no
+   * longer needed.
+   */
+  watch(session: EditSession): { readonly signal: AbortSignal; release(): void } {
+    const open = this.#open.get(session.id) ?? {
+      session,
+      controller: new AbortController(),
+      count: 0,
+    };
+    open.count += 1;
+    this.#open.set(session.id, open);
+    this.#timer ??= this.#options.clock.setTimer(pollMs, () => this.#tick());
+    return {
+      signal: open.controller.signal,
+      release: () => {
+        open.count -= 1;
+        if (open.count === 0 && this.#open.get(session.id) === open) this.#open.delete(session.id);
+      },
+    };
+  }
+
+  /** Aborts the signals of closed sessions. Call this after a logout and after every roster change. */
+  look(): void {
+    for (const [id, { session, controller }] of this.#open) {
+      if (!this.#options.isOver(session)) continue;
+      this.#open.delete(id);
+      const action = 'continuing this command';
+      controller.abort(new ClusterError('LOGIN_REQUIRED', { action }));
+    }
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+    this.#timer = null;
+  }
+
+  #tick(): void {
+    this.#timer = null;
+    this.look();
+    if (this.#open.size > 0) this.#timer = this.#options.clock.setTimer(pollMs, () => this.#tick());
+  }
+}

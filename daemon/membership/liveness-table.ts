@@ -1,0 +1,310 @@
+/**
+ * Tracks each member's liveness as seen from this node, and contains all rules for changing it (invariants 1 to 3 in
+ * `membership.ts`). Every change is queued as a rumor to be gossiped.
+ */
+import { compareText } from '../../crdt/codec.ts';
+import type { NodeId } from '../../crdt/ids.ts';
+import type { Liveness } from '../../crdt/model.ts';
+import type { Config } from '../config.ts';
+import type { Log, Random } from '../ports.ts';
+import type { LocalHealth } from './health.ts';
+import { isLive, neverHeard, newMember, type Member } from './member.ts';
+import type { Rumor } from './messages.ts';
+import { RumorQueue } from './rumors.ts';
+import { confirmed, deadlineMs, suspicionScale } from './suspicion.ts';
+
+export interface StatusChange {
+  readonly node: NodeId;
+  readonly was: Liveness;
+  readonly status: Liveness;
+  readonly incarnation: number;
+}
+
+export interface LivenessTableOptions {
+  readonly self: NodeId;
+  readonly incarnation: number;
+  readonly config: Pick<Config, 'suspicionTimeoutMsMin' | 'suspicionTimeoutMsMax'>;
+  readonly random: Random;
+  readonly log: Log;
+  readonly health: LocalHealth;
+  /** Probes a member immediately, outside the regular probe order. */
+  readonly probe: (member: Member, nowMs: number) => void;
+  readonly onChange: (change: StatusChange) => void;
+}
+
+/** The number of confirmations after which the minimum suspicion timeout applies ("k" in the Lifeguard paper). */
+const confirmationsWantedMax = 2;
+/** Roughly this many members probe a suspect themselves, regardless of cluster size. */
+const checkersWanted = 8;
+
+export class LivenessTable {
+  /** The liveness updates that are waiting to be gossiped. */
+  readonly rumours = new RumorQueue();
+  readonly #options: LivenessTableOptions;
+  readonly #members = new Map<NodeId, Member>();
+  readonly #suspects = new Set<Member>();
+  #incarnation: number;
+
+  constructor(options: LivenessTableOptions) {
+    this.#options = options;
+    this.#incarnation = options.incarnation;
+  }
+
+  /** This node's SWIM incarnation number. */
+  get incarnation(): number {
+    return this.#incarnation;
+  }
+
+  get size(): number {
+    return this.#members.size;
+  }
+
+  get(id: NodeId): Member | undefined {
+    return this.#members.get(id);
+  }
+
+  members(): Iterable<Member> {
+    return this.#members.values();
+  }
+
+  sorted(): readonly Member[] {
+    return [...this.#members.values()].sort((a, b) => compareText(a.id, b.id));
+  }
+
+  /** Returns the live members to which this node has a connection. */
+  reachable(): Member[] {
+    return [...this.#members.values()].filter((member) => isLive(member) && member.isConnected);
+  }
+
+  add(id: NodeId): void {
+    if (!this.#members.has(id)) this.#members.set(id, newMember(id, this.#options.random));
+  }
+
+  remove(id: NodeId): void {
+    const member = this.#members.get(id);
+    if (member !== undefined) this.#suspects.delete(member);
+    this.#members.delete(id);
+    this.rumours.forget(id);
+  }
+
+  /** Returns the rumor that announces that this node has left. The node has to refute it after its next start. */
+  leave(): Rumor {
+    this.#incarnation++;
+    return { node: this.#options.self, status: 'left', incarnation: this.#incarnation, from: null };
+  }
+
+  // ---- Incoming rumors ----
+
+  onRumor(rumor: Rumor, sender: NodeId, nowMs: number): void {
+    if (rumor.node === this.#options.self) {
+      this.#onRumorAboutSelf(rumor);
+      return;
+    }
+    const member = this.#members.get(rumor.node);
+    if (member === undefined) return;
+    const { incarnation } = rumor;
+    switch (rumor.status) {
+      case 'alive':
+        this.onAlive(member, incarnation);
+        break;
+      case 'suspect':
+        this.#onSuspect(member, { incarnation, by: rumor.from ?? sender, nowMs });
+        break;
+      case 'dead':
+        this.#onDead(member, { incarnation, by: rumor.from ?? sender, nowMs });
+        break;
+      case 'left':
+        if (incarnation >= member.incarnation) this.#setStatus(member, 'left', incarnation, null);
+        break;
+    }
+  }
+
+  /** Handles a claim that a member is alive, whether from the member itself or relayed by another node. */
+  onAlive(member: Member, incarnation: number): void {
+    if (incarnation > member.incarnation) this.#setStatus(member, 'alive', incarnation, null);
+  }
+
+  /** Marks a member as suspect after a probe from this node has failed. */
+  accuse(member: Member, nowMs: number): void {
+    if (!isLive(member)) return;
+    this.#onSuspect(member, { incarnation: member.incarnation, by: this.#options.self, nowMs });
+  }
+
+  /**
+   * Refutes a rumor that this node is not alive. A higher incarnation number must come from before a restart, so
+   * counting continues from there.
+   */
+  #onRumorAboutSelf(rumor: Rumor): void {
+    if (rumor.incarnation < this.#incarnation) return;
+    this.#incarnation = rumor.incarnation;
+    if (rumor.status === 'alive') return;
+    this.#incarnation++;
+    if (rumor.status === 'suspect') this.#options.health.worsen(1);
+    this.#options.log.info('membership.refuted', {
+      status: rumor.status,
+      incarnation: this.#incarnation,
+    });
+    this.rumours.add({
+      node: this.#options.self,
+      status: 'alive',
+      incarnation: this.#incarnation,
+      from: null,
+    });
+  }
+
+  #onSuspect(member: Member, claim: { incarnation: number; by: NodeId; nowMs: number }): void {
+    const { incarnation, by, nowMs } = claim;
+    if (incarnation < member.incarnation) return;
+    const isSameIncarnation = incarnation === member.incarnation;
+    if (member.status === 'suspect' && isSameIncarnation) {
+      this.#confirm(member, by);
+      return;
+    }
+    // At the same incarnation, only an alive member can become suspect. A higher incarnation proves that the member has
+    // been alive since.
+    if (member.status !== 'alive' && isSameIncarnation) return;
+    this.#suspect(member, claim);
+    // Verify another node's suspicion with a probe from this node. In a large cluster only a random subset of nodes
+    // does this.
+    const isChecker = this.#options.random.next() * this.#members.size < checkersWanted;
+    if (by !== this.#options.self && isChecker) this.#options.probe(member, nowMs);
+  }
+
+  /**
+   * Handles a rumor that a member is dead. Unless this node already suspects the member, the rumor counts only as a
+   * suspicion (invariant 1).
+   */
+  #onDead(member: Member, claim: { incarnation: number; by: NodeId; nowMs: number }): void {
+    const { incarnation, nowMs } = claim;
+    if (incarnation < member.incarnation) return;
+    if (!isLive(member)) {
+      member.incarnation = incarnation;
+      return;
+    }
+    const { suspicion } = member;
+    if (suspicion === null || incarnation > member.incarnation) this.#onSuspect(member, claim);
+    else if (wasHeardSince(member, suspicion.sinceMs)) this.#options.probe(member, nowMs);
+    // Do not trust an early repeat: a host that returns from a partition reports every other member as dead, and does
+    // so more than once.
+    else if (nowMs - suspicion.sinceMs < suspicion.minMs / 2)
+      member.suspicion = { ...suspicion, maxMs: suspicion.minMs };
+    else this.#setStatus(member, 'dead', incarnation, claim.by);
+  }
+
+  // ---- Suspicion ----
+
+  /** Declares suspects dead when their suspicion timeout has expired. */
+  expireSuspects(nowMs: number): void {
+    for (const member of this.#suspects) {
+      const { suspicion } = member;
+      if (suspicion === null || deadlineMs(suspicion) > nowMs) continue;
+      if (wasHeardSince(member, suspicion.sinceMs)) {
+        // The suspect is still sending frames but has not refuted the suspicion, perhaps because it never received it.
+        // Restart the timeout for as long as frames keep arriving.
+        member.suspicion = { ...suspicion, sinceMs: nowMs };
+        this.#options.probe(member, nowMs);
+      } else {
+        this.#setStatus(member, 'dead', member.incarnation, this.#options.self);
+      }
+    }
+  }
+
+  /**
+   * Extends all suspicion timeouts after this node was starved of CPU for `lateMs`, with extra time to read the
+   * messages that arrived meanwhile.
+   */
+  extendSuspicions(lateMs: number, nowMs: number): void {
+    for (const member of this.#suspects) {
+      if (member.suspicion === null) continue;
+      const sinceMs = Math.max(
+        member.suspicion.sinceMs + lateMs,
+        nowMs - member.suspicion.minMs / 2,
+      );
+      member.suspicion = { ...member.suspicion, sinceMs };
+    }
+  }
+
+  /** Returns the time at which the earliest suspicion timeout expires. */
+  nextDeadlineMs(): number {
+    let nextMs = Number.POSITIVE_INFINITY;
+    for (const { suspicion } of this.#suspects) {
+      if (suspicion !== null) nextMs = Math.min(nextMs, deadlineMs(suspicion));
+    }
+    return nextMs;
+  }
+
+  #suspect(member: Member, claim: { incarnation: number; by: NodeId; nowMs: number }): void {
+    const liveCount = this.#liveCount();
+    const scale = suspicionScale(liveCount);
+    // Any live member can confirm the suspicion, except the suspect and the node that first reported it.
+    const witnesses = liveCount - (isLive(member) ? 1 : 0) - 1;
+    this.#setStatus(member, 'suspect', claim.incarnation, claim.by);
+    member.suspicion = {
+      sinceMs: claim.nowMs,
+      accuser: claim.by,
+      confirmedBy: new Set(),
+      confirmationsWanted: Math.max(0, Math.min(confirmationsWantedMax, witnesses)),
+      minMs: this.#options.config.suspicionTimeoutMsMin * scale,
+      maxMs: this.#options.config.suspicionTimeoutMsMax * scale,
+    };
+    this.#suspects.add(member);
+  }
+
+  #confirm(member: Member, by: NodeId): void {
+    const { suspicion } = member;
+    const next = suspicion === null ? null : confirmed(suspicion, by);
+    if (next === null) return;
+    member.suspicion = next;
+    // Gossip the confirmation so that other nodes count it too.
+    this.rumours.add({
+      node: member.id,
+      status: 'suspect',
+      incarnation: member.incarnation,
+      from: by,
+    });
+  }
+
+  #setStatus(member: Member, status: Liveness, incarnation: number, by: NodeId | null): void {
+    const was = member.status;
+    const isNews = status !== was || incarnation > member.incarnation;
+    member.incarnation = incarnation;
+    if (status !== 'suspect') {
+      member.suspicion = null;
+      this.#suspects.delete(member);
+    }
+    if (isNews) this.rumours.add({ node: member.id, status, incarnation, from: by });
+    if (status === was) return;
+    member.status = status;
+    this.#options.log.info(statusEvents[status], { node: member.id, incarnation });
+    this.#options.onChange({ node: member.id, was, status, incarnation });
+  }
+
+  /** Counts the live members, including this node. */
+  #liveCount(): number {
+    let count = 1;
+    for (const member of this.#members.values()) if (isLive(member)) count++;
+    return count;
+  }
+}
+
+/** Builds a rumor that describes this node's current view of a member. */
+export function claimAbout(member: Member): Rumor {
+  const { id, status, incarnation, suspicion } = member;
+  return { node: id, status, incarnation, from: suspicion?.accuser ?? null };
+}
+
+/** Whether this node has no information about the member yet, and therefore nothing to gossip. */
+export function isUnknown(member: Member): boolean {
+  return member.incarnation === neverHeard;
+}
+
+function wasHeardSince(member: Member, sinceMs: number): boolean {
+  return member.lastHeardMs !== null && member.lastHeardMs > sinceMs;
+}
+
+const statusEvents = {
+  alive: 'membership.alive',
+  suspect: 'membership.suspect',
+  dead: 'membership.dead',
+  left: 'membership.left',
+} as const satisfies Record<Liveness, string>;

@@ -1,0 +1,31 @@
+/**
+ * Makes Noise send each message in a single write. The library writes the length and the ciphertext separately, and
+ * with Nagle's algorithm off each becomes a packet. That doubles the packet count, when headers already make up two
+ * thirds of a heartbeat.
+ */
+import type { ConnectionEncrypter, MessageStream } from '@libp2p/interface';
+import { noise } from '@libp2p/noise';
+import { cacheCipherKeys } from './cipher-keys.ts';
+
+/** A drop-in replacement for `noise()` in `connectionEncrypters`. */
+export function noiseWithCoalescedWrites(): ReturnType<typeof noise> {
+  const make = noise();
+  return (components) => wrap(cacheCipherKeys(make(components)));
+}
+
+function wrap<T extends ConnectionEncrypter>(encrypter: T): T {
+  const secureInbound = encrypter.secureInbound.bind(encrypter);
+  const secureOutbound = encrypter.secureOutbound.bind(encrypter);
+  encrypter.secureInbound = (connection, options) =>
+    secureInbound(coalesceWrites(connection), options);
+  encrypter.secureOutbound = (connection, options) =>
+    secureOutbound(coalesceWrites(connection), options);
+  return encrypter;
+}
+
+/** Patches a stream so that it copies each message into one contiguous buffer before sending it. */
+function coalesceWrites<T extends MessageStream>(connection: T): T {
+  const send = connection.send.bind(connection);
+  connection.send = (data) => send(data.subarray());
+  return connection;
+}

@@ -1,0 +1,75 @@
+/**
+ * Builds the errors for a rejected desired state file, with a message for users and all error locations for scripts.
+ */
+import type { StaleField } from '../../../crdt/file/apply-result.ts';
+import { arePortsTaken } from '../../../crdt/addresses/cluster-ports.ts';
+import type { FileError } from '../../../crdt/file/file-tree.ts';
+import { segmentsOf } from '../../../crdt/document/pointer.ts';
+import { andMore } from '../../../crdt/listed.ts';
+import { ClusterError } from '../../errors.ts';
+import { inFileSyntax } from '../history/format-change.ts';
+import { pathOf } from './file-changes.ts';
+
+const errorsNamedMax = 20;
+
+/**
+ * Builds one error from a file's validation errors. The message lists the first few, and the details contain all of
+ * them.
+ */
+export function fileError(fileName: string, errors: readonly FileError[]): ClusterError {
+  const named = errors.slice(0, errorsNamedMax);
+  const more = andMore(errors.length - named.length);
+  if (errors.every(({ code }) => code === 'NOT_SUPPORTED')) {
+    const features = named.map(({ message }) => message.replace(/ is not supported yet.*$/s, ''));
+    const lines = [...new Set(errors.map(({ line }) => line))].slice(0, errorsNamedMax);
+    return new ClusterError('NOT_SUPPORTED', {
+      feature: features.join(', ') + more,
+      place: `line ${lines.join(', ')} of ${fileName}`,
+      path: errors[0]?.path,
+      errors,
+    });
+  }
+  const reasons = named.map(({ line, message }) =>
+    line === 0 ? message : `line ${line}: ${message}`,
+  );
+  const all = [`${errors.length} errors`, ...reasons, ...(more === '' ? [] : [more.trim()])];
+  const reason = errors.length === 1 ? (reasons[0] ?? '') : all.join('\n  ');
+  return new ClusterError('FILE_INVALID', { file: fileName, reason, errors, ...takenIn(errors) });
+}
+
+/** Flags the whole error as a port conflict, which selects a different message in `errors.ts`. */
+function takenIn(errors: readonly FileError[]): { readonly isTaken?: true } {
+  return arePortsTaken(errors.map(({ message }) => message)) ? { isTaken: true } : {};
+}
+
+export function staleError(
+  given: { readonly fileName: string; readonly was?: string | undefined },
+  stale: readonly StaleField[],
+): ClusterError {
+  const fields = stale.map(({ object, name, pointer, current }) => ({
+    path: pathOf(object, name, pointer),
+    current,
+  }));
+  const isByHand = given.was !== undefined;
+  const named = stale.slice(0, 5).map(({ object, name, pointer, current }) => {
+    const place = pathOf(object, name, '');
+    if (pointer === '/deleted') return `${place} (which would be removed)`;
+    const field = segmentsOf(pointer).join('/');
+    const now = inFileSyntax({ object: place, field, from: null, to: current });
+    return `${place}/${now.field} (now ${JSON.stringify(now.to)})`;
+  });
+  const more = andMore(fields.length - named.length);
+  // `trellis down` may have no file to compare, so for an object that would be removed, point to its history instead.
+  const gone = fields.find(({ path }) => path.endsWith('/deleted'));
+  const look =
+    gone === undefined
+      ? `trellis diff -f ${given.fileName}`
+      : `trellis history ${gone.path.replace(/\/deleted$/, '')} --values`;
+  return new ClusterError('STALE', {
+    what: named.join(', ') + more,
+    since: isByHand ? 'you read it' : `${given.fileName} was last applied`,
+    look: isByHand ? 'trellis export' : look,
+    override: '--overwrite',
+    fields,
+  });
+}

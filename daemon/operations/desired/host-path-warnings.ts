@@ -1,0 +1,72 @@
+/**
+ * Warns when a container needs host directories or devices that only some hosts have, because it cannot fail over to
+ * the others. The hosts are queried before anything is changed.
+ */
+import { isHostSpecific } from '../../../crdt/compose/host-paths.ts';
+import type { Service } from '../../../crdt/objects.ts';
+import type { PlanInputs } from '../../../crdt/plan.ts';
+import { eligibleCandidates } from '../../plan/candidates.ts';
+import { emptyDynamics } from '../../plan/candidate-dynamics.ts';
+import { leaseSubjects } from '../../plan/leases.ts';
+import { nodeOf } from '../member-access.ts';
+import { lackingParts, partsMax } from '../hosts/host-parts.ts';
+import type { OperationContext } from '../operation.ts';
+
+/** Returns the distinct host paths that the services need, excluding those that each host creates for itself. */
+export function requiredHostPaths(services: readonly Service[]): readonly string[] {
+  const texts = services.flatMap(({ hostPaths = {}, pathScopes = {}, devices = [] }) => [
+    ...Object.values(hostPaths).filter((text) => pathScopes[text.split(':')[0] ?? ''] !== 'local'),
+    ...devices,
+  ]);
+  const paths = texts.map((text) => text.split(':')[0] ?? '');
+  return [...new Set(paths)].filter((path) => path.startsWith('/') && path !== '/');
+}
+
+/**
+ * Returns the warnings for the services in `names`. If `isDone` is false, directories that the apply creates are
+ * allowed to be missing.
+ */
+export async function hostPathWarnings(
+  context: OperationContext,
+  inputs: PlanInputs,
+  { names, isDone }: { readonly names: readonly string[]; readonly isDone: boolean },
+): Promise<readonly string[]> {
+  const users = [...leaseSubjects(inputs).values()].flatMap((subject) => {
+    const own = subject.services.some(({ name }) => names.includes(name));
+    const parts = own ? requiredHostPaths(subject.services) : [];
+    return parts.length === 0 ? [] : [{ subject, parts }];
+  });
+  if (users.length === 0) return [];
+  const node = nodeOf(context);
+  const alive = node
+    .hosts()
+    .filter(({ env, liveness }) => env === node.env && liveness === 'alive');
+  const asked = [...new Set(users.flatMap(({ parts }) => parts))].slice(0, partsMax);
+  const lacking = await lackingParts(context, alive, asked);
+  return users.flatMap(({ subject, parts }) => {
+    const able = new Set<string>(eligibleCandidates(subject, inputs, emptyDynamics, Infinity));
+    const eligible = alive.filter(({ id }) => able.has(id));
+    const hosts = eligible.flatMap(({ name }) => {
+      const lacks = lacking.get(name)?.filter((part) => parts.includes(part));
+      return lacks === undefined ? [] : [{ name, lacks }];
+    });
+    // A host that did not respond may have all of the paths, so do not warn.
+    if (hosts.length < eligible.length) return [];
+    const having = hosts.filter(({ lacks }) => lacks.length === 0);
+    const others = hosts.filter(({ lacks }) => lacks.length > 0);
+    const missing = [...new Set(others.flatMap(({ lacks }) => lacks))];
+    const [only] = having;
+    if (others.length === 0 || having.length > 1) return [];
+    if (only !== undefined) return [singleHostWarning(subject.title, only.name, missing)];
+    if (!isDone && missing.some(isHostSpecific)) return [];
+    return [`${subject.title} cannot run: no eligible host has ${missing.join(' and ')}`];
+  });
+}
+
+/**
+ * Formats the warning for a workload that can run on only one host. `parts` lists the paths that the other hosts are
+ * missing.
+ */
+export function singleHostWarning(title: string, host: string, parts: readonly string[]): string {
+  return `${title} can only run on ${host}, the only host that has ${parts.join(' and ')}: it cannot fail over if that host goes down`;
+}

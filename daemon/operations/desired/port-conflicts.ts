@@ -1,0 +1,199 @@
+/**
+ * Rejects a file that publishes a port of another service. The check runs before anything is written, and the error
+ * includes the line number and possible fixes.
+ */
+import { formatPortClash, clusterPortClashes } from '../../../crdt/addresses/cluster-ports.ts';
+import type { PortClash } from '../../../crdt/addresses/cluster-ports.ts';
+import { FileErrors, parseTree } from '../../../crdt/file/file-tree.ts';
+import type { FileNode, MapEntry, Place } from '../../../crdt/file/file-tree.ts';
+import { claimsWith, mayShare } from '../../../crdt/addresses/host-claims.ts';
+import type { HostId } from '../../../crdt/ids.ts';
+import {
+  earlierPortsMax,
+  firstLevel,
+  narrowPortsLevel,
+  raisedLimitsLevel,
+} from '../../../crdt/levels.ts';
+import type { Problem } from '../../../crdt/document/problem.ts';
+import type { EnvView } from '../../../crdt/model.ts';
+import type { Service } from '../../../crdt/objects.ts';
+import { hostNames } from '../../host-names.ts';
+import type { NodeApi } from '../../node-api.ts';
+import { leaseNameOfService } from '../../plan/leases.ts';
+import { fileError } from './file-errors.ts';
+
+interface Views {
+  readonly before: EnvView;
+  readonly after: EnvView;
+}
+
+interface GivenFile {
+  readonly text: string;
+  readonly fileName: string;
+}
+
+/** Maximum file size in characters for which line numbers are looked up, because the lookup blocks the daemon. */
+const searchedMax = 64 << 10;
+
+/**
+ * Formats problems as messages. In a port conflict, the service that already had the port in `before` keeps it, and the
+ * error names the new service.
+ */
+export function formatProblems(
+  problems: readonly Problem[],
+  before: EnvView,
+  after: EnvView,
+): string[] {
+  const isWide = isWideIn(after);
+  const unordered = new Set(
+    clusterPortClashes(after.services.values(), { isWide }).map(formatPortClash),
+  );
+  const others = problems.map(({ detail }) => detail).filter((detail) => !unordered.has(detail));
+  if (others.length === problems.length) return others;
+  return [...others, ...clashesOf({ before, after }).map(formatPortClash)];
+}
+
+function clashesOf({ before, after }: Views): readonly PortClash[] {
+  const isFirst = ({ name }: Service, port: string): boolean => hadPort(before, name, port);
+  return clusterPortClashes(after.services.values(), { isFirst, isWide: isWideIn(after) });
+}
+
+function hadPort({ services }: EnvView, name: string, port: string): boolean {
+  const ports = services.get(name)?.ports ?? [];
+  return ports.some((one) => `${one.host}/${one.protocol}` === port);
+}
+
+function isWideIn({ needs = firstLevel }: EnvView): boolean {
+  return needs < narrowPortsLevel;
+}
+
+/** Throws FILE_INVALID where a service has more ports than hosts of the previous release accept. */
+export function refuseManyPorts(given: GivenFile, { needs = firstLevel, services }: EnvView): void {
+  if (needs >= raisedLimitsLevel) return;
+  const words = `publishing more than ${earlierPortsMax} ports requires feature level ${raisedLimitsLevel}; upgrade all hosts and run \`trellis env set level ${raisedLimitsLevel}\`, or publish fewer ports`;
+  const many = [...services.values()].filter(({ ports }) => ports.length > earlierPortsMax);
+  refuse(
+    given,
+    many.map(({ name }) => ({ service: name, words })),
+    true,
+  );
+}
+
+/**
+ * Throws FILE_INVALID if a service in the file publishes a port that another service has reserved across the
+ * environment.
+ */
+export function refuseOwnedPorts(node: NodeApi, given: GivenFile, views: Views): void {
+  const hosts = node.hosts().filter(({ env, liveness }) => env === node.env && liveness !== 'left');
+  const isWide = isWideIn(views.after);
+  refuse(
+    given,
+    clashesOf(views).map(({ port, owner, other }) => {
+      const alone = hosts.length > 1 ? ', or `mode: host` (`reach: host`)' : '';
+      const isNarrow = isWide || port.includes(':');
+      const more = isNarrow
+        ? ''
+        : `, or publish it on one host only: prefix it with \`127.0.0.1:\` (\`reach: loopback\`)${alone}`;
+      return {
+        service: other.name,
+        words: `port ${port} belongs to service ${owner.name}; publish another${more}`,
+      };
+    }),
+  );
+}
+
+/**
+ * Throws FILE_INVALID if a service with storage is given a port that another service uses on the same host. Neither
+ * service could move without unrequested downtime.
+ */
+export function refuseSameHostPorts(
+  node: NodeApi,
+  given: GivenFile,
+  { before, after }: Views,
+): void {
+  const inputs = node.committedPlan()?.inputs;
+  if (inputs === undefined) return;
+  const claimsOf = claimsWith(
+    after.images.size === 0 ? [] : [...after.images.values()],
+    inputs.hosts,
+  );
+  const homeOf = serviceHostLookup(node);
+  const names = hostNames(node);
+  const changed = [...after.services.values()].filter((service) => {
+    const was = before.services.get(service.name);
+    return was !== undefined && was !== service && service.follows !== undefined;
+  });
+  const taken = changed.flatMap((service) => {
+    const home = homeOf(service, true);
+    if (home === null || !service.isEnabled) return [];
+    const declared = claimsOf(before.services.get(service.name)!).filter((one) => !one.isGuessed);
+    const had = new Set(declared.map(({ key }) => key));
+    const fresh = claimsOf(service).filter(({ key, isGuessed }) => !isGuessed && !had.has(key));
+    if (fresh.length === 0) return [];
+    const others = [...after.services.values()].filter(
+      (one) => one.isEnabled && one.follows !== service.follows && homeOf(one) === home,
+    );
+    return fresh.flatMap((claim) => {
+      const owner = others.find((other) =>
+        claimsOf(other).some(
+          (one) =>
+            one.key === claim.key && !mayShare({ ...claim, service }, { ...one, service: other }),
+        ),
+      );
+      if (owner === undefined) return [];
+      const host = names.get(home) ?? home;
+      const move = `move one of the services first with \`trellis lease switch ${service.follows}\``;
+      const words = `port ${claim.key.split('/')[0]} of ${host} belongs to service ${owner.name}, and ${service.name} has its data on ${host}; publish another, or ${move}`;
+      return [{ service: service.name, words }];
+    });
+  });
+  refuse(given, taken, true);
+}
+
+/**
+ * Returns a function that finds the host on which a service runs or is planned to run. With `hasBegun`, it ignores
+ * services whose lease has never been held, because they can still start on any host.
+ */
+function serviceHostLookup(node: NodeApi): (service: Service, hasBegun?: boolean) => HostId | null {
+  const committed = node.committedPlan();
+  const holders = node.leaseHolders();
+  const places = new Map(
+    committed?.plan.placements.map(({ service, host }) => [service as string, host]),
+  );
+  return ({ id }, hasBegun = false) => {
+    const lease = committed === null ? null : leaseNameOfService(id, committed.inputs);
+    const holder = lease === null ? undefined : holders.get(lease)?.host;
+    return holder ?? (hasBegun && lease !== null ? null : (places.get(id) ?? null));
+  };
+}
+
+/**
+ * Throws a file error for the given port problems. `isOfFile` means that all of the services are in the file, so each
+ * is reported even if its line is not found.
+ */
+function refuse(
+  { text, fileName }: GivenFile,
+  taken: readonly { readonly service: string; readonly words: string }[],
+  isOfFile = false,
+): void {
+  if (taken.length === 0) return;
+  const errors = new FileErrors(fileName);
+  const tree = text.length > searchedMax ? null : parseTree(text, new FileErrors(fileName));
+  for (const { service, words } of taken) {
+    const path = `services.${service}.ports`;
+    const at = placeOf(tree, service) ?? (isOfFile ? { line: 0, column: 0 } : null);
+    // A service without a position is defined outside this file. The caller's general error message covers that
+    // conflict.
+    if (at !== null) errors.add(at, path, `${path}: ${words}`);
+  }
+  if (errors.count > 0) throw fileError(fileName, errors.sorted());
+}
+
+function placeOf(tree: FileNode | null, service: string): Place | null {
+  const found = entryOf(entryOf(tree, 'services')?.value, service);
+  return (entryOf(found?.value, 'ports') ?? found)?.at ?? null;
+}
+
+function entryOf(node: FileNode | null | undefined, key: string): MapEntry | undefined {
+  return node?.kind === 'map' ? node.entries.find((entry) => entry.key === key) : undefined;
+}

@@ -1,0 +1,97 @@
+/**
+ * `trellis service rm` and `trellis file rm`: remove objects that were created by a command and therefore cannot be
+ * removed by editing a file.
+ */
+import { z } from 'zod';
+import type { LeafPut } from '../../../crdt/document/leaves.ts';
+import { pointerOf } from '../../../crdt/document/pointer.ts';
+import { objectsOf } from '../../../crdt/kinds/kinds.ts';
+import { commandSource } from '../../../crdt/kinds/object.ts';
+import { listed } from '../../../crdt/listed.ts';
+import type { EnvView } from '../../../crdt/model.ts';
+import type { Service } from '../../../crdt/objects.ts';
+import { ClusterError } from '../../errors.ts';
+import { define, editParams, params } from '../define.ts';
+import type { EditAnswer } from '../edit-answers.ts';
+import { newFileErrors } from '../files/file-edits.ts';
+import { nodeOf } from '../member-access.ts';
+import type { Operation, OperationContext } from '../operation.ts';
+import { viewAfter } from '../planning/plan-after.ts';
+import { editAndPlan } from '../planning/planning.ts';
+import type { EditOptions } from '../planning/planning.ts';
+
+type Removed = 'service' | 'file';
+
+const nameParam = z.string().min(1).max(63);
+const common = {
+  command: 'rm',
+  access: 'operator',
+  privilege: 'none',
+  isMutation: true,
+  timeLimitMs: 3_700_000,
+} as const;
+
+export const removeOperations: readonly Operation[] = [
+  define({
+    ...common,
+    group: 'service',
+    summary: 'Remove a service that was created by a command',
+    params: params({ ...editParams, service: nameParam }),
+    run: (context, given) => remove(context, given, { kind: 'service', name: given.service }),
+  }),
+  define({
+    ...common,
+    group: 'file',
+    summary: 'Remove a file that was created by a command',
+    params: params({ ...editParams, name: nameParam }),
+    run: (context, given) => remove(context, given, { kind: 'file', name: given.name }),
+  }),
+];
+
+async function remove(
+  context: OperationContext,
+  given: EditOptions,
+  { kind, name }: { readonly kind: Removed; readonly name: string },
+): Promise<EditAnswer> {
+  const node = nodeOf(context, given);
+  const view = node.envView();
+  const object = objectsOf(view, kind).get(name);
+  if (object === undefined)
+    throw new ClusterError('NOT_FOUND', { kind, name, list: `trellis ${kind} ls` });
+  if (object.source !== commandSource)
+    throw new ClusterError('CONFLICT', {
+      reason: `${kind} ${name} belongs to ${object.source}`,
+      todo: 'delete it from the file and run `trellis apply --prune`, or run `trellis down` to remove the whole project',
+    });
+  const puts: LeafPut[] = [
+    { object: object.id, pointer: '/deleted', value: true },
+    { object: 'names', pointer: pointerOf(kind, name), value: null },
+  ];
+  const users = usersOf(view, kind, name);
+  const reason =
+    users.length > 0
+      ? `${kind} ${name} is used by ${listed(users)}`
+      : newFileErrors(node, viewAfter(node, puts));
+  if (reason !== '')
+    throw new ClusterError('CONFLICT', {
+      reason,
+      todo: 'remove or update the dependent objects first',
+    });
+  const message = `remove ${kind} ${name}`;
+  return await editAndPlan(context, { ...given, deeds: [message] }, { message, puts });
+}
+
+function usersOf({ services, sites }: EnvView, kind: Removed, name: string): readonly string[] {
+  const uses = (one: Service): boolean =>
+    kind === 'file'
+      ? (one.files ?? []).some(({ file }) => file === name)
+      : one.dependsOn.some(({ service }) => service === name) ||
+        Object.hasOwn(one.waitFor ?? {}, name) ||
+        [one.networkMode, one.pidMode, one.ipcMode].includes(`service:${name}`);
+  return [
+    ...[...sites.values()].flatMap((site) =>
+      kind === 'service' && site.service === name ? `site ${site.name}` : [],
+    ),
+    ...[...services.values()].flatMap((one) => (uses(one) ? `service ${one.name}` : [])),
+  ];
+}

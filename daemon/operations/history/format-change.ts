@@ -1,0 +1,140 @@
+/**
+ * Describes changes to the desired state for the web UI, the history and undo. Fields and values are shown as they are
+ * written in files, and changes made by commands are shown as sentences. Keep the imports light, because the CLI and
+ * the web UI load this file.
+ */
+import { formatDuration, formatSize } from '../../../crdt/durations.ts';
+import type { LeafValue } from '../../../crdt/document/leaves.ts';
+import type { ValueChange } from './history-answers.ts';
+
+type Formatter = (object: string, to: LeafValue) => string | null;
+
+/** Sentence formatters by field. A value written by a newer release has no formatter and is shown as it is. */
+const actionFormatters: Readonly<Partial<Record<string, Formatter>>> = {
+  deleted: (object, to) => `${object} ${to === true ? 'is removed' : 'is restored'}`,
+  isEnabled: (object, to) => `${object} is ${to === false ? 'stopped' : 'started'}`,
+  restarts: (object) => `${object} is restarted`,
+  runAsked: (object, to) =>
+    `a manual run of ${object} is ${to === null ? 'no longer requested' : 'requested'}`,
+  runSince: (object) => `the run count of ${object} is reset`,
+  drained: (object, to) => `${object} is ${to === true ? '' : 'no longer '}drained`,
+  'drain/boot': (object, to) =>
+    to === null
+      ? `a reboot no longer ends the drain of ${object}`
+      : `${object} is drained until its next boot`,
+  'drain/now': (object, to) =>
+    to === null
+      ? `a drain of ${object} no longer skips the maintenance window`
+      : `${object} is drained without waiting for a maintenance window`,
+  'drain/sinceMs': (object, to) => `the drain of ${object} ${to === null ? 'ends' : 'starts'}`,
+  frozen: (object, to) => `${object} is ${to === true ? '' : 'no longer '}frozen`,
+  'lease/frozen': (object, to) =>
+    `the lease of ${object} is ${to === true ? '' : 'no longer '}frozen`,
+  source: (object, to) => (typeof to === 'string' ? `${object} belongs to ${to}` : null),
+  rolledBack: (object, to) =>
+    isList(to)
+      ? `${object} is rolled back to its previous version`
+      : `${object} matches its file again`,
+  begin: (object, to) =>
+    isList(to) ? `${object} is initialized from the files on ${to[0]}` : null,
+  origin: (object, to) => (isList(to) ? `${object} is applied from ${to[1]} on ${to[0]}` : null),
+};
+
+const settings: Readonly<Partial<Record<string, (to: LeafValue) => string | null>>> = {
+  // An environment without this setting is at feature level 1.
+  needs: (to) =>
+    `the environment is at feature level ${String(to ?? 1)}: hosts must run a release that supports it`,
+  frozen: (to) =>
+    `leases are ${to === true ? 'frozen: automatic failover is disabled' : 'no longer frozen'}`,
+  autoApply: (to) =>
+    to === 'off' ? 'all plans must be applied manually' : 'safe plans are applied automatically',
+  window: (to) =>
+    to === null
+      ? 'steps that cause downtime may run at any time'
+      : `steps that cause downtime wait for the maintenance window ${String(to)}`,
+  voters: (to) =>
+    to === null
+      ? 'voters are selected automatically'
+      : isList(to)
+        ? `voters are ${to.join(', ')}`
+        : null,
+};
+
+/** Looks up own properties only, because field names are untrusted input. */
+function known<T>(table: Readonly<Partial<Record<string, T>>>, name: string): T | undefined {
+  return Object.hasOwn(table, name) ? table[name] : undefined;
+}
+
+function isList(value: LeafValue): value is readonly string[] {
+  return Array.isArray(value) && value.length > 0;
+}
+
+/** Describes a change as a sentence, or returns null if it is an ordinary change of a field's value. */
+export function formatAction({ object, field, from, to, isHidden }: ValueChange): string | null {
+  if (field === 'kind' && from === null) return `${object} is created`;
+  if (isHidden === true) return null;
+  if (object === 'setting acks')
+    return `${formatAlertId(field)} is ${to === null ? 'no longer acknowledged' : 'acknowledged'}`;
+  if (object.startsWith('setting '))
+    return known(settings, object.slice('setting '.length))?.(to) ?? null;
+  if (field === 'content' && object.startsWith('image '))
+    return `${object} ${from === null ? 'is added' : 'is updated'}`;
+  const [, group, name] = /^(roles|dependsOn)\/([^/]+)$/.exec(field) ?? [];
+  if (group === 'roles') return `${object} ${to === true ? 'gets' : 'loses'} role ${name}`;
+  if (group === 'dependsOn')
+    return `${object} ${to === true ? 'depends' : 'no longer depends'} on ${name}`;
+  return known(actionFormatters, field)?.(object, to) ?? null;
+}
+
+/** Formats an alert ID: 'service-down:site' becomes 'site (service down)'. */
+function formatAlertId(id: string): string {
+  const [, kind = '', subject = ''] = /^([a-z-]+):(.+)$/s.exec(id) ?? [];
+  return subject === '' ? id : `${subject} (${kind.replaceAll('-', ' ')})`;
+}
+
+/** Maps stored field names to their names in files, with an optional value formatter. */
+const fileFieldNames: Readonly<
+  Partial<Record<string, readonly [string, ((value: number) => string)?]>>
+> = {
+  isExclusive: ['exclusive'],
+  isShared: ['shared'],
+  isDedicated: ['dedicated'],
+  isSticky: ['sticky'],
+  isPrefixStripped: ['stripPrefix'],
+  isRequired: ['required'],
+  isSecret: ['secret'],
+  own: ['value'],
+  blob: ['content'],
+  timeoutMs: ['timeout', formatDuration],
+  stopGraceMs: ['stopGrace', formatDuration],
+  intervalMs: ['interval', formatDuration],
+  shmSize: ['shmSize', formatSize],
+  logSize: ['logSize', formatSize],
+  'resources/memoryBytes': ['resources/memory', formatSize],
+  'health/intervalMs': ['health/interval', formatDuration],
+  'health/timeoutMs': ['health/timeout', formatDuration],
+  'health/startPeriodMs': ['health/startPeriod', formatDuration],
+  'lease/lockDelayMs': ['lease/lockDelay', formatDuration],
+  'lease/preemptAfterMs': ['lease/preempt', formatDuration],
+  'update/watchMs': ['update/watch', formatDuration],
+  'update/healthTimeoutMs': ['update/healthTimeout', formatDuration],
+  'update/drainMs': ['update/drain', formatDuration],
+};
+
+/** Converts a change to the field name and value format used in files. */
+export function inFileSyntax<Change extends ValueChange>(change: Change): Change {
+  const { field, from, to } = change;
+  const [name, format] = known(fileFieldNames, field) ?? [field];
+  const shown = (value: LeafValue): LeafValue =>
+    typeof value === 'number' && format !== undefined ? format(value) : value;
+  return { ...change, field: name, from: shown(from), to: shown(to) };
+}
+
+/** Converts a stored field name to its name in files: 'resources/memoryBytes' becomes 'resources/memory'. */
+export function fieldInFile(field: string): string {
+  return known(fileFieldNames, field)?.[0] ?? field;
+}
+
+export function fieldName({ object, field }: Pick<ValueChange, 'object' | 'field'>): string {
+  return field === '' ? object : `${object} ${fieldInFile(field)}`;
+}

@@ -1,0 +1,216 @@
+/**
+ * Lists the instances that remain on a drained host, each with the reason, for `trellis host drain` and `trellis
+ * status`.
+ */
+import { compareText } from '../../../crdt/codec.ts';
+import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
+import { andMore } from '../../../crdt/listed.ts';
+import type { HostView } from '../../../crdt/model.ts';
+import type { Plan, PlanInputs } from '../../../crdt/plan.ts';
+import type { NodeApi } from '../../node-api.ts';
+import { isImmediateDrain } from '../../plan/deferred-moves.ts';
+import { servicesNeedingWindow, freezeOf, subjectOf } from '../../plan/move-blockers.ts';
+import type { Move } from '../../plan/move-blockers.ts';
+import { formatNextWindow } from '../../plan/windows.ts';
+import type { WallTime } from '../../plan/windows.ts';
+import type { LeftWork } from './host-answers.ts';
+import { exclusiveServices, hostState, instancesOf } from './host-rows.ts';
+import { replacementAdvice, formatReplacementState } from './replacements.ts';
+
+/** After this long, `status` reminds the operator that the host is still drained. */
+const forgottenMs = 24 * 3_600_000;
+const namedMax = 3;
+
+const noOtherHost = 'no other host can take it';
+const noTargetReason = `stays: ${noOtherHost}`;
+const frozen = 'stays while';
+const windowSuffix = '(--now)';
+const finishing = 'runs until the job finishes (--now stops it)';
+const ending = 'is draining its connections';
+/** States in which a replacement instance can stay for minutes: pulling a large image, or starting slowly. */
+const slowStates = ['(pulling)', '(starting)'] as const;
+
+/** Whether the instance is expected to stop without help, even if its status does not change for a long time. */
+export function isProgressing({ reason }: LeftWork): boolean {
+  return (
+    reason === ending || reason === finishing || slowStates.some((words) => reason.endsWith(words))
+  );
+}
+
+/** Returns the instances on the host that have not exited, sorted by name. */
+export function remainingInstances(
+  node: NodeApi,
+  host: HostView,
+  time: WallTime,
+): readonly LeftWork[] {
+  const exclusive = exclusiveServices(node);
+  return instancesOf(node, host)
+    .instances.filter(({ state }) => state !== 'exited')
+    .map((fact): LeftWork => {
+      const held = exclusive.get(fact.service);
+      const isHeld = held !== undefined && held.holder?.host === host.id;
+      return { instance: fact.instance, ...reasonOf(node, host, { fact, isHeld, time }) };
+    })
+    .toSorted((a, b) => compareText(a.instance, b.instance));
+}
+
+function reasonOf(
+  node: NodeApi,
+  host: HostView,
+  {
+    fact,
+    isHeld,
+    time,
+  }: { readonly fact: InstanceFact; readonly isHeld: boolean; readonly time: WallTime },
+): Omit<LeftWork, 'instance'> {
+  const { plan, inputs } = node.committedPlan() ?? {};
+  const place = plan?.placements.find(
+    ({ serviceName, slot }) => serviceName === fact.service && slot === fact.slot,
+  );
+  const service = inputs?.services.find(({ name }) => name === fact.service);
+  const move =
+    service === undefined || inputs === undefined
+      ? null
+      : { service, from: host, inputs, view: node.envView() };
+  const title = (move === null ? null : subjectOf(move))?.title;
+  if (place?.host === host.id && title !== undefined && !isHeld && fact.state !== 'running')
+    return { stays: true, reason: 'stays as a standby' };
+  // The lease may be held by a different host than planned, and still have no other host to move to.
+  const why =
+    place?.host === host.id
+      ? whyItStays(plan, `${title ?? fact.service} stays on ${host.name}`)
+      : isHeld && whyItStays(plan, `${title} stays on`) === noOtherHost
+        ? noOtherHost
+        : null;
+  if (why === noOtherHost) {
+    const todo = `add another eligible host, or cancel the drain with \`trellis host undrain ${host.name}\``;
+    return { stays: true, reason: noTargetReason, todo };
+  }
+  if (place?.host === host.id)
+    return { stays: true, reason: `stays: ${why ?? unplanned(inputs, host)}` };
+  const hold = move !== null && (isHeld || title === undefined) ? holdOf(move, time) : null;
+  if (hold !== null && isHeld) return hold;
+  const isRunning = fact.run !== undefined && fact.state === 'running';
+  if (isHeld && isRunning && !isImmediateDrain(node.envView(), host.id))
+    return { stays: false, reason: finishing };
+  if (isHeld) return { stays: false, reason: 'is being handed over' };
+  if (fact.isLeaving === true || place === undefined) return { stays: false, reason: ending };
+  const target = node.hosts().find(({ id }) => id === place.host);
+  const next =
+    target === undefined
+      ? undefined
+      : instancesOf(node, target).instances.find(({ instance }) => instance === fact.instance);
+  const todo = replacementAdvice(next, host);
+  if (hold !== null && todo === null) return hold;
+  const reason = `keeps running until its replacement on ${target?.name ?? place.host} is ready${formatReplacementState(next)}`;
+  return { stays: false, reason, ...(todo === null ? {} : { todo }) };
+}
+
+/** Explains the freeze or maintenance window that blocks a move, or returns null if nothing blocks it. */
+function holdOf(move: Move, time: WallTime): Omit<LeftWork, 'instance'> | null {
+  const freeze = freezeOf(move);
+  if (freeze !== null)
+    return {
+      stays: true,
+      reason: `${frozen} ${freeze.why}`,
+      todo: `unfreeze it with \`${freeze.command}\``,
+    };
+  const [opens] = servicesNeedingWindow(move).flatMap(
+    (one) => formatNextWindow(one, move.view, time) ?? [],
+  );
+  return opens === undefined
+    ? null
+    : { stays: true, reason: `is waiting for ${opens} ${windowSuffix}` };
+}
+
+/**
+ * Extracts the reason from a plan warning of the form 'db stays on h1 ...: REASON'. Plans from older releases use the
+ * same form.
+ */
+function whyItStays(plan: Plan | undefined, begin: string): string | null {
+  const warning = plan?.warnings.find(
+    (text) => text.startsWith(`${begin}:`) || text.startsWith(`${begin} `),
+  );
+  return warning === undefined ? null : warning.slice(warning.indexOf(': ') + 2);
+}
+
+/** Explains why an instance stays when the plan has no warning about it. */
+function unplanned(inputs: PlanInputs | undefined, { id }: HostView): string {
+  return inputs?.hosts.find((host) => host.id === id)?.isDrained === true
+    ? 'it is tied to this host'
+    : 'the drain has not been planned yet, see `trellis plan`';
+}
+
+/** Whether the instance should move but no other host can run it. */
+export function hasNoTarget({ reason }: LeftWork): boolean {
+  return reason === noTargetReason;
+}
+
+/** Whether the instance's move is delayed by a maintenance window, a freeze or a running job. */
+export function isHeldUp(one: LeftWork): boolean {
+  return waitsForWindow(one) || one.reason === finishing || one.reason.startsWith(frozen);
+}
+
+export function waitsForWindow({ reason }: LeftWork): boolean {
+  return reason.endsWith(windowSuffix);
+}
+
+/** Returns the distinct next steps for the remaining instances. */
+export function todosOf(left: readonly LeftWork[]): readonly string[] {
+  return [...new Set(left.flatMap(({ todo }) => todo ?? []))].slice(0, namedMax);
+}
+
+/** Summarizes the first few remaining instances and their reasons in one line. */
+export function formatRemaining(left: readonly LeftWork[]): string {
+  const named = left.slice(0, namedMax).map(({ instance, reason }) => `${instance} ${reason}`);
+  return `${named.join(', ')}${andMore(left.length - namedMax)}`;
+}
+
+/** A reachable host that an operator has drained. */
+export interface DrainedHost {
+  readonly host: HostView;
+  /** Whether every instance that should move has left the host. */
+  readonly isDone: boolean;
+  /** When the drain began, or null if that was not recorded. */
+  readonly sinceMs: number | null;
+  /** Whether the drain ends automatically when the host reboots. */
+  readonly endsWithBoot: boolean;
+  readonly left: readonly LeftWork[];
+}
+
+export function drainedHosts(node: NodeApi, time: WallTime): readonly DrainedHost[] {
+  const settings = node.envView().hosts;
+  return node.hosts().flatMap((host) => {
+    const { isDrained = false, drain = {} } = settings.get(host.id) ?? {};
+    if (!isDrained || !host.isDrained || host.env !== node.env) return [];
+    const state = hostState(node, host);
+    if (state !== 'drained' && state !== 'draining') return [];
+    return {
+      host,
+      isDone: state === 'drained',
+      sinceMs: drain.sinceMs ?? null,
+      endsWithBoot: drain.boot !== undefined,
+      left: remainingInstances(node, host, time),
+    };
+  });
+}
+
+/** Returns a status line for each drained host that still runs instances or has been drained for a long time. */
+export function drainRemarks(drained: readonly DrainedHost[], wallMs: number): readonly string[] {
+  return drained.flatMap(({ host: { name }, isDone, sinceMs, left }) => {
+    const stays = left.filter((one) => one.stays);
+    const words = [formatRemaining(stays), ...todosOf(stays)].join('; ');
+    const lastsMs = wallMs - (sinceMs ?? wallMs);
+    const days = Math.floor(lastsMs / 86_400_000);
+    return [
+      ...(stays.length === 0
+        ? []
+        : [isDone ? `host ${name} is drained, but ${words}` : `remaining on ${name}: ${words}`]),
+      ...(lastsMs < forgottenMs
+        ? []
+        : [
+            `host ${name} has been drained for ${days === 1 ? 'a day' : `${days} days`}; run \`trellis host undrain ${name}\` to use it again`,
+          ]),
+    ];
+  });
+}

@@ -1,0 +1,66 @@
+/**
+ * Computes when each host became unreachable. The result stays stable between polls, although it is derived from an
+ * age.
+ */
+import { isoOf } from '../format-time.ts';
+import type { NodeApi } from '../../node-api.ts';
+import type { EventRow } from '../overview/overview-answers.ts';
+import type { HostRow } from './host-answers.ts';
+
+/** The alert kind for a host whose daemon is not responding while its guard process is. */
+export const daemonDownAlertKind = 'daemon-down';
+
+/**
+ * Two computed times within this tolerance describe the same outage. A larger difference means that the host was back
+ * in between.
+ */
+const sameMs = 2_000;
+
+const known = new WeakMap<NodeApi, Map<string, number>>();
+
+/**
+ * Returns the time (ISO 8601) at which each unreachable host was last seen, by host name. `events` are the events of
+ * all hosts, oldest first. `quiet` names hosts that are not responding but are not yet suspect or dead.
+ */
+export function silentSince(
+  node: NodeApi,
+  now: {
+    readonly hosts: readonly HostRow[];
+    readonly events: readonly EventRow[];
+    readonly quiet: ReadonlySet<string>;
+    readonly wallMs: number;
+  },
+): ReadonlyMap<string, string> {
+  const before = known.get(node) ?? new Map<string, number>();
+  const found = new Map<string, number>();
+  for (const { id, name, state, lastSeenMs } of now.hosts) {
+    if (state !== 'dead' && state !== 'suspect' && !now.quiet.has(name)) continue;
+    const was = before.get(id) ?? null;
+    // Fall back to the remembered time, because events expire.
+    const atMs =
+      lastSeenMs === null ? (declaredDeadAt(name, now.events) ?? was) : now.wallMs - lastSeenMs;
+    if (atMs === null) continue;
+    found.set(id, was !== null && Math.abs(was - atMs) < sameMs ? was : Math.round(atMs));
+  }
+  known.set(node, found);
+  return new Map(
+    now.hosts.flatMap(({ id, name }) => {
+      const atMs = found.get(id);
+      return atMs === undefined ? [] : [[name, isoOf(atMs)] as const];
+    }),
+  );
+}
+
+/**
+ * Finds the event in which the host was first declared dead. This is needed when the local daemon started after the
+ * outage began.
+ */
+function declaredDeadAt(name: string, events: readonly EventRow[]): number | null {
+  const last = events.findLastIndex(
+    ({ kind, text }) => kind === 'host.alive' && text === `host ${name} is alive`,
+  );
+  const dead = events.find(
+    ({ kind, text }, i) => i > last && kind === 'host.dead' && text === `host ${name} is dead`,
+  );
+  return dead === undefined ? null : Date.parse(dead.at);
+}

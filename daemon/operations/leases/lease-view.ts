@@ -1,0 +1,280 @@
+/**
+ * This host's view of the leases, built from its own guard process and from the status facts of all hosts: who holds
+ * each lease and who could. Status facts may be stale, so the highest epoch wins, and the local guard wins ties. This
+ * view is informational and never decides who gets a lease.
+ */
+import { compareText } from '../../../crdt/codec.ts';
+import type { HostId, ObjectId } from '../../../crdt/ids.ts';
+import type { LeaseFact } from '../../../crdt/facts/lease-fact.ts';
+import type { EnvView, HostView } from '../../../crdt/model.ts';
+import type { LeaseSettings } from '../../../crdt/objects.ts';
+import { hostNames } from '../../host-names.ts';
+import type { LeaseApi } from '../../exclusive/api.ts';
+import { filesNow } from '../../exclusive/files.ts';
+import type { GuardStatus, LeaseStatus } from '../../lease/guard-api.ts';
+import type { LeaseName } from '../../lease/model.ts';
+import type { NodeApi } from '../../node-api.ts';
+import { candidatesFor } from '../../plan/candidates.ts';
+import { emptyDynamics } from '../../plan/candidate-dynamics.ts';
+import type { Candidates, PassedOver } from '../../plan/candidates.ts';
+import { isHeld, isHolderCurrent } from '../../plan/holders.ts';
+import { leaseSubjects } from '../../plan/leases.ts';
+import { rememberedNumbers, storageFactsOf } from '../../exclusive/storage-facts.ts';
+import type { GuardedServices } from '../hosts/host-rows.ts';
+import { keptDataOf } from '../services/host-bound-services.ts';
+import { groupBy } from '../services/service-rows.ts';
+
+/** A lease together with its display name and the objects that it covers. */
+export interface LeaseSubject {
+  readonly name: LeaseName;
+  /** The display name, such as 'service db', 'storage dbdata', 'planner prod' or 'lock backup'. */
+  readonly title: string;
+  /** The role whose hosts are candidates. Null if every host is a candidate or the role is unknown. */
+  readonly role: string | null;
+  /** The storage that must be in sync on a candidate, or null if there is none. */
+  readonly storage: string | null;
+  /** The services that run under the lease. */
+  readonly services: readonly string[];
+  /**
+   * The configuration objects that contain the lease's settings, starting with the lease's own object. Empty if there
+   * are none.
+   */
+  readonly objects: readonly ObjectId[];
+  readonly settings: Pick<LeaseSettings, 'profile' | 'onLoss' | 'isFrozen'> | null;
+}
+
+export interface LeaseWorld {
+  readonly node: NodeApi;
+  readonly view: EnvView;
+  readonly status: GuardStatus | null;
+  readonly facts: readonly {
+    readonly host: HostView;
+    readonly ageMs: number;
+    readonly fact: LeaseFact;
+  }[];
+  readonly hosts: ReadonlyMap<HostId, HostView>;
+  readonly names: ReadonlyMap<string, string>;
+  readonly subjects: readonly LeaseSubject[];
+  /** The status that this host's guard reports, by lease name. */
+  readonly statuses: ReadonlyMap<LeaseName, LeaseStatus>;
+  /** The hosts that claim to hold each lease, by lease name. */
+  readonly claims: ReadonlyMap<LeaseName, readonly Claim[]>;
+}
+
+interface Claim {
+  readonly host: HostView;
+  readonly epoch: number;
+  readonly state: string;
+}
+
+export interface Holder {
+  readonly host: HostId;
+  readonly state: string;
+  readonly epoch: number;
+  readonly remainMs: number | null;
+}
+
+export function worldOf(node: NodeApi, leases: LeaseApi | null): LeaseWorld {
+  const byNode = new Map(node.hosts().map((host) => [host.node, host]));
+  const facts = (leases?.facts() ?? []).flatMap(({ owner, ageMs, fact }) => {
+    const host = byNode.get(owner);
+    // Ignore hosts in other environments, which have their own leases and voters.
+    return host?.env === node.env ? [{ host, ageMs, fact }] : [];
+  });
+  const view = node.envView();
+  const status = leases?.status() ?? null;
+  return {
+    node,
+    view,
+    status,
+    facts,
+    hosts: new Map(node.hosts().map((host) => [host.id, host])),
+    names: hostNames(node),
+    subjects: subjectsOf(view, status, facts),
+    statuses: new Map(status?.leases.map((lease) => [lease.name, lease])),
+    claims: claimsOf(facts),
+  };
+}
+
+export function statusOfLease(world: LeaseWorld, name: LeaseName): LeaseStatus | null {
+  return world.statuses.get(name) ?? null;
+}
+
+export function hostName(world: LeaseWorld, id: string): string {
+  return world.names.get(id) ?? id.slice(0, 12);
+}
+
+/**
+ * Returns a lease's holder, or null if none is known. A dead host's claim counts only if the lease is parked, because
+ * parked leases never expire.
+ */
+export function holderOf(world: LeaseWorld, name: LeaseName): Holder | null {
+  const claims: Holder[] = [];
+  const own = statusOfLease(world, name);
+  if (own !== null && isHeld(own)) {
+    const { epoch, state, remainMs } = own;
+    claims.push({ host: world.node.self.host, state, epoch, remainMs });
+  }
+  const heard = own?.holder ?? null;
+  const { node, status, hosts } = world;
+  const isDead = (host: HostId): boolean => hosts.get(host)?.liveness === 'dead';
+  if (heard !== null && isHolderCurrent(heard, { status, self: node.self.host, isDead })) {
+    const { host } = heard.owner;
+    const remainMs = heard.state === 'parked' || heard.remainMs <= 0 ? null : heard.remainMs;
+    // Prefer the epoch that the holder reports. The guard's epoch is the highest that any host has attempted.
+    const reported = claimOf(world, name, host);
+    const { epoch = own?.epoch ?? 0, state = heard.state } = reported ?? {};
+    // Trust the local voter about parking: it learns of a park immediately, whereas the holder's status fact arrives
+    // later or never.
+    claims.push({ host, state: heard.state === 'parked' ? 'parked' : state, epoch, remainMs });
+  }
+  for (const { host, epoch, state } of world.claims.get(name) ?? []) {
+    const isGone = host.liveness === 'dead' || host.liveness === 'left';
+    if (!isGone || state === 'parked') claims.push({ host: host.id, state, epoch, remainMs: null });
+  }
+  return claims.toSorted((a, b) => b.epoch - a.epoch)[0] ?? null;
+}
+
+/**
+ * Finds services that are still running although their host's daemon appears dead, because that host's guard process
+ * still holds their lease.
+ */
+export function guardedServices(world: LeaseWorld): GuardedServices {
+  return new Map(
+    world.subjects.flatMap(({ name, services }) => {
+      const holder = holderOf(world, name);
+      const isGuarded =
+        holder !== null &&
+        holder.state !== 'parked' &&
+        world.hosts.get(holder.host)?.liveness === 'dead';
+      return isGuarded ? services.map((service) => [service, holder] as const) : [];
+    }),
+  );
+}
+
+function claimOf(world: LeaseWorld, name: LeaseName, id: HostId): Claim | undefined {
+  return world.claims.get(name)?.find((one) => one.host.id === id);
+}
+
+function claimsOf(facts: LeaseWorld['facts']): ReadonlyMap<LeaseName, readonly Claim[]> {
+  const claims = facts.flatMap(({ host, fact }) =>
+    fact.held.map(({ name, epoch, state }) => ({ name, claim: { host, epoch, state } })),
+  );
+  const groups = groupBy(claims, ({ name }) => name);
+  return new Map([...groups].map(([name, group]) => [name, group.map(({ claim }) => claim)]));
+}
+
+/**
+ * Returns a lease's candidates in order of preference. It uses the list that the guards were given, otherwise the list
+ * that planning would give them, and otherwise all hosts with the right role.
+ */
+export function candidatesOfLease(world: LeaseWorld, subject: LeaseSubject): readonly HostId[] {
+  const known = statusOfLease(world, subject.name);
+  if (known !== null && known.candidates.length > 0) return known.candidates;
+  const computed = computedCandidates(world, subject);
+  if (computed !== null) return computed.hosts;
+  return [...world.hosts.values()]
+    .filter((host) => host.liveness !== 'left' && host.env === world.node.env)
+    .filter((host) => subject.role === null || host.roles.includes(subject.role))
+    .toSorted((a, b) => compareText(a.name, b.name))
+    .map((host) => host.id);
+}
+
+/** Returns the hosts that have the lease's role but are not candidates, with the reason for each. */
+export function passedOverOf(world: LeaseWorld, subject: LeaseSubject): readonly PassedOver[] {
+  const { role } = subject;
+  const computed = computedCandidates(world, subject);
+  const known = statusOfLease(world, subject.name)?.candidates ?? [];
+  // The guards' list also excludes hosts for temporary reasons, such as a stale replica or a drained or frozen host.
+  const dropped = (known.length === 0 ? [] : (computed?.hosts ?? []))
+    .filter((host) => !known.includes(host))
+    .map((host) => ({ host, name: hostName(world, host), reason: 'is not currently eligible' }));
+  return [...(computed?.passedOver ?? []), ...dropped].filter(
+    ({ host }) => role !== null && world.hosts.get(host)?.roles.includes(role) === true,
+  );
+}
+
+/** Caches the candidates for each LeaseWorld, which is immutable and is queried several times per lease. */
+const candidatesIn = new WeakMap<LeaseWorld, Map<LeaseName, Candidates | null>>();
+
+function computedCandidates(world: LeaseWorld, subject: LeaseSubject): Candidates | null {
+  const known = candidatesIn.get(world) ?? new Map<LeaseName, Candidates | null>();
+  candidatesIn.set(world, known);
+  const found = known.get(subject.name);
+  if (found !== undefined) return found;
+  const candidates = computeCandidates(world, subject);
+  known.set(subject.name, candidates);
+  return candidates;
+}
+
+function computeCandidates(world: LeaseWorld, subject: LeaseSubject): Candidates | null {
+  const inputs = world.node.leaseInputs();
+  const found = inputs === null ? undefined : leaseSubjects(inputs).get(subject.name);
+  if (inputs === null || found === undefined) return null;
+  const frozen = [...world.view.hosts].filter(([, host]) => host.isFrozen === true);
+  const lastHolder = holderOf(world, subject.name)?.host ?? null;
+  const known = {
+    storageFacts: storageFactsOf(world.node),
+    storageEpochs: rememberedNumbers(world.node, 'epochs'),
+    storageUses: rememberedNumbers(world.node, 'uses'),
+    kept: keptDataOf(world.node),
+  };
+  return candidatesFor(found, inputs, {
+    ...emptyDynamics,
+    files: filesNow(found, inputs, known, lastHolder),
+    lastHolder,
+    frozen: new Set(frozen.map(([id]) => id)),
+  });
+}
+
+function subjectsOf(
+  view: EnvView,
+  status: GuardStatus | null,
+  facts: LeaseWorld['facts'],
+): readonly LeaseSubject[] {
+  const found = new Map<LeaseName, LeaseSubject>();
+  for (const subject of desiredSubjects(view)) found.set(subject.name, subject);
+  const titles = new Map(status?.leases.map(({ name, title }) => [name, title]));
+  const others = [
+    `planner/${view.env}`,
+    ...titles.keys(),
+    ...facts.flatMap(({ fact }) => [...fact.held, ...fact.unfit].map(({ name }) => name)),
+  ];
+  for (const name of others) {
+    if (!found.has(name)) found.set(name, bareSubject(name, titles.get(name)));
+  }
+  return [...found.values()].toSorted((a, b) => compareText(a.title, b.title));
+}
+
+/**
+ * Returns the leases that the desired state requires: exclusive services, and exclusive storage with the services that
+ * follow it.
+ */
+function desiredSubjects(view: EnvView): LeaseSubject[] {
+  const { env, services, storage } = view;
+  const inputs = { env, services: [...services.values()], storage: [...storage.values()] };
+  return [...leaseSubjects(inputs).values()].map((subject): LeaseSubject => ({
+    name: subject.lease,
+    title: subject.title,
+    role: subject.role,
+    storage: subject.storage?.name ?? null,
+    services: subject.services.map(({ name }) => name),
+    objects: [...(subject.storage === null ? [] : [subject.storage]), ...subject.services].map(
+      ({ id }) => id,
+    ),
+    settings: subject.settings,
+  }));
+}
+
+function bareSubject(name: LeaseName, title: string | undefined): LeaseSubject {
+  const [kind = '', ...rest] = name.split('/');
+  return {
+    name,
+    title: title ?? `${kind} ${rest.at(-1) ?? ''}`.trim(),
+    role: null,
+    storage: null,
+    services: [],
+    objects: [],
+    settings: null,
+  };
+}

@@ -1,0 +1,51 @@
+/**
+ * Marks exclusive services as unknown while this host has no quorum. The other hosts may be down, or may be running the
+ * service without this host, so neither the known instances nor the plan show whether it is running.
+ */
+import type { ServiceRow } from '../services/service-answers.ts';
+import { exclusiveServices } from '../hosts/host-rows.ts';
+import type { QuorumAnswer } from './lease-answers.ts';
+import { guardedServices, holderOf } from './lease-view.ts';
+import type { LeaseWorld } from './lease-view.ts';
+import { quorumOf } from '../environments/quorum.ts';
+import { serviceStatuses } from '../services/service-rows.ts';
+import type { ServiceStatus } from '../services/service-status.ts';
+import { withFailoverBlockers } from './failover-blockers.ts';
+
+/** Returns the rows of all services as they are shown to users. */
+export function displayedServiceRows(world: LeaseWorld): readonly ServiceRow[] {
+  const standings = serviceStatuses(world.node, guardedServices(world));
+  return markUnknownWithoutQuorum(withFailoverBlockers(standings, world), world).map(
+    ({ row }) => row,
+  );
+}
+
+export function markUnknownWithoutQuorum(
+  standings: readonly ServiceStatus[],
+  world: LeaseWorld,
+  { mode, hasQuorum }: Pick<QuorumAnswer, 'mode' | 'hasQuorum'> = quorumOf(world),
+): readonly ServiceStatus[] {
+  if (mode === 'none' || hasQuorum) return standings;
+  const held = exclusiveServices(world.node);
+  // If the last known holder is unreachable, the lease may since have moved to any other host.
+  const isUnheld = (service: string): boolean => {
+    const own = held.get(service);
+    return own !== undefined && (own.holder === null || holderOf(world, own.lease) === null);
+  };
+  return standings.map((standing) => {
+    const { row, judged } = standing;
+    if (!inferredConditions.has(row.condition) || !isUnheld(row.name)) return standing;
+    const explanation = {
+      cause: `cannot determine whether ${row.name} is running: no quorum`,
+      todo: 'bring the offline hosts back online, or check the network',
+    };
+    return {
+      ...standing,
+      row: { ...row, condition: 'unknown', ...explanation },
+      judged: { ...judged, state: 'unknown', host: null, ...explanation },
+    };
+  });
+}
+
+/** Service conditions that are inferred from which hosts this host can reach. */
+const inferredConditions: ReadonlySet<string> = new Set(['starting', 'unknown', 'down']);

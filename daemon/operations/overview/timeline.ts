@@ -1,0 +1,179 @@
+/**
+ * `trellis events --around TIME`: lists the events, configuration changes and container exits around a point in time.
+ * Each host is asked for its exits; for an unreachable host, the last reported exits are used.
+ */
+import { z } from 'zod';
+import type { ContainerRuntime, InstanceRun } from '../../../plugins/api.ts';
+import { hostNames } from '../../host-names.ts';
+import type { NodeApi } from '../../node-api.ts';
+import type { MomentAnswer, MomentRow } from './overview-answers.ts';
+import { askHosts } from '../ask-hosts.ts';
+import { define, envParam, params } from '../define.ts';
+import { isoOf } from '../format-time.ts';
+import { memberOf, nodeOf } from '../member-access.ts';
+import { selfHost } from '../find-host.ts';
+import { eventRows } from './events.ts';
+import { instancesOf } from '../hosts/host-rows.ts';
+import { timeParam, parseTime } from '../time-param.ts';
+import type { Operation, OperationContext } from '../operation.ts';
+import { rowOf } from '../history/past-edits.ts';
+
+const spanMsMax = 400 * 86_400_000;
+const spanMsDefault = 60_000;
+const rowsMax = 1_000;
+/** How long to wait for other hosts before responding without their data. */
+const waitMs = 3_000;
+
+/** A range of wall-clock time. `untilMs` is exclusive. */
+interface Span {
+  readonly fromMs: number;
+  readonly untilMs: number;
+}
+
+export const momentOperations: readonly Operation[] = [
+  define({
+    group: 'cluster',
+    command: 'moment',
+    summary: 'List events, changes and container exits around a point in time, oldest first',
+    access: 'viewer',
+    privilege: 'none',
+    isMutation: false,
+    params: params({
+      ...envParam,
+      at: timeParam,
+      /** The length of the time range, centered on `at`. */
+      spanMs: z.int().min(1).max(spanMsMax).default(spanMsDefault),
+      /** End the range at `at` instead of centering it. To page backward, pass the time of the oldest row received. */
+      isBefore: z.boolean().optional(),
+      /** The maximum number of rows. Those closest to `at` are returned. */
+      max: z.int().min(1).max(rowsMax).default(rowsMax),
+    }),
+    run: momentOf,
+  }),
+  define({
+    group: 'instance',
+    command: 'ends',
+    summary: 'List the container exits on this host within a time range',
+    access: 'viewer',
+    privilege: 'none',
+    isMutation: false,
+    params: params({ fromMs: z.number(), untilMs: z.number() }),
+    run: (context, span): Promise<readonly MomentRow[]> =>
+      Promise.resolve(localExits(nodeOf(context), context.runtime, span)),
+  }),
+];
+
+async function momentOf(
+  context: OperationContext,
+  given: {
+    env?: string | undefined;
+    at: string;
+    spanMs: number;
+    isBefore?: boolean | undefined;
+    max: number;
+  },
+): Promise<MomentAnswer> {
+  const node = memberOf(context, given);
+  const atMs = Date.parse(parseTime(given.at, context.clock.wallMs()) ?? '');
+  const laterMs = given.isBefore === true ? 0 : given.spanMs / 2;
+  const span = { fromMs: Math.max(0, atMs + laterMs - given.spanMs), untilMs: atMs + laterMs };
+  const call = { group: 'instance', command: 'ends', params: span };
+  const others = node
+    .hosts()
+    .filter(({ id, liveness }) => id !== node.self.host && liveness !== 'left');
+  const { answers, unheard } = await askHosts(context, others, call, waitMs);
+  const silent = new Set(unheard.map(({ host }) => host));
+  const rows = [
+    ...eventsIn(node, span),
+    ...editsIn(node, span),
+    ...localExits(node, context.runtime, span),
+    ...(answers as readonly (readonly MomentRow[])[]).flat(),
+    ...lastReportedExits(node, silent, span),
+  ];
+  const near = rows
+    .toSorted((a, b) => Math.abs(Date.parse(a.at) - atMs) - Math.abs(Date.parse(b.at) - atMs))
+    .slice(0, given.max)
+    .toSorted((a, b) => Date.parse(a.at) - Date.parse(b.at));
+  return {
+    from: isoOf(span.fromMs),
+    until: isoOf(span.untilMs),
+    rows: near,
+    leftOut: rows.length - near.length,
+    unheard,
+  };
+}
+
+function isIn(at: number, { fromMs, untilMs }: Span): boolean {
+  return at >= fromMs && at < untilMs;
+}
+
+function eventsIn(node: NodeApi, span: Span): MomentRow[] {
+  return eventRows(node)
+    .filter(({ at }) => isIn(Date.parse(at), span))
+    .map(({ at, host, severity, text, kind }) => ({
+      at,
+      what: 'event',
+      host,
+      severity,
+      text,
+      kind,
+    }));
+}
+
+function editsIn(node: NodeApi, span: Span): MomentRow[] {
+  return node.past
+    .edits()
+    .filter(({ atWallMs }) => isIn(atWallMs, span))
+    .slice(0, rowsMax)
+    .map((edit) => {
+      const { at, operator, message: text, hash } = rowOf(node, edit);
+      return { at, what: 'edit', host: null, severity: 'info', text, operator, hash };
+    });
+}
+
+function localExits(node: NodeApi, runtime: ContainerRuntime | null, span: Span): MomentRow[] {
+  if (runtime === null) return [];
+  const self = selfHost(node);
+  return instancesOf(node, self).instances.flatMap(({ instance }) =>
+    runtime
+      .runs(instance)
+      .filter(({ endedAt }) => endedAt !== null && isIn(Date.parse(endedAt), span))
+      .map((run) => exitRow(self.name, instance, { ...run, atMs: Date.parse(run.endedAt ?? '') })),
+  );
+}
+
+/** Returns the last reported container exits of hosts that could not be queried. */
+function lastReportedExits(node: NodeApi, hosts: ReadonlySet<string>, span: Span): MomentRow[] {
+  const names = hostNames(node);
+  return node
+    .hosts()
+    .filter(({ id }) => hosts.has(names.get(id) ?? id))
+    .flatMap((host) =>
+      instancesOf(node, host).instances.flatMap(({ instance, lastEnd }) =>
+        lastEnd !== undefined && isIn(lastEnd.atMs, span)
+          ? [exitRow(host.name, instance, lastEnd)]
+          : [],
+      ),
+    );
+}
+
+function exitRow(
+  host: string,
+  instance: string,
+  {
+    atMs,
+    exitCode,
+    text,
+    isOwn,
+  }: Pick<InstanceRun, 'exitCode' | 'text' | 'isOwn'> & { atMs: number },
+): MomentRow {
+  return {
+    at: isoOf(atMs),
+    what: 'end',
+    host,
+    severity: exitCode === 0 || isOwn === true ? 'info' : 'warn',
+    text: `${instance} exited: ${text}`,
+    instance,
+    exitCode,
+  };
+}

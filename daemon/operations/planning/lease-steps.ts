@@ -1,0 +1,46 @@
+/**
+ * Adjusts a plan's steps for workloads that run under a lease. The plan decides what runs, but the voters decide where:
+ * on the host that holds the lease. The plan's placement is only the lease's preferred host.
+ */
+import type { PlanInputs, PlanStep } from '../../../crdt/plan.ts';
+import type { LeaseName } from '../../lease/model.ts';
+import { leaseSubjects } from '../../plan/leases.ts';
+import type { LeaseSubject } from '../../plan/leases.ts';
+
+export interface HeldInputs {
+  /** The inputs of the active plan, or null if there is none. */
+  readonly before: PlanInputs | null;
+  readonly after: PlanInputs;
+  /** Returns the name of the host that holds a lease, or null if no holder is known. */
+  holderOf(lease: LeaseName): string | null;
+}
+
+export function adjustStepsForLeases(
+  steps: readonly PlanStep[],
+  inputs: HeldInputs,
+): readonly PlanStep[] {
+  const { before, after } = inputs;
+  const now = subjectsOf(after);
+  const former = before === null ? now : subjectsOf(before);
+  return steps.flatMap((step) => {
+    const { object, service } = step;
+    const subjects = step.kind === 'stop' ? former : now;
+    const subject = subjects.get(object === 'storage' ? `storage ${service}` : service);
+    if (subject === undefined) return [step];
+    const holder = inputs.holderOf(subject.lease);
+    const { title: lease } = subject;
+    if (step.kind !== 'move') return [{ ...step, host: holder ?? '', lease }];
+    // Keep a move only if the workload runs on its previously planned host. Otherwise it stays where its lease is.
+    return holder !== null && holder === step.from ? [{ ...step, host: '', lease }] : [];
+  });
+}
+
+/** Indexes leases by service name, and by 'storage NAME' for storage. */
+function subjectsOf(inputs: PlanInputs): ReadonlyMap<string, LeaseSubject> {
+  const found = new Map<string, LeaseSubject>();
+  for (const subject of leaseSubjects(inputs).values()) {
+    for (const { name } of subject.services) found.set(name, subject);
+    if (subject.storage !== null) found.set(`storage ${subject.storage.name}`, subject);
+  }
+  return found;
+}

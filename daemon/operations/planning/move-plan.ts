@@ -1,0 +1,46 @@
+/**
+ * Shared code for commands that only move instances. The plan can be previewed first and is then committed exactly as
+ * shown.
+ */
+import { z } from 'zod';
+import { summaryOf } from '../../plan/plan-summary.ts';
+import { envParam, seenPlanParam } from '../define.ts';
+import type { PlanAnswer } from '../edit-answers.ts';
+import type { OperationContext } from '../operation.ts';
+import { commit, refuseOtherPlan } from './planning.ts';
+import type { Proposal } from './planning.ts';
+
+export const movePlanParams = {
+  ...envParam,
+  dryRun: z.boolean().default(false),
+  seenPlan: seenPlanParam,
+};
+
+/** Commits a proposal unless this is a dry run. Fails with STALE if it differs from the plan that the user saw. */
+export async function commitSeen(
+  context: OperationContext,
+  proposal: Proposal,
+  { dryRun, seenPlan }: { readonly dryRun: boolean; readonly seenPlan?: string | undefined },
+): Promise<PlanAnswer> {
+  if (dryRun) return proposal.answer;
+  refuseOtherPlan(seenPlan, proposal);
+  if (proposal.isNews) await commit(context, proposal);
+  return proposal.answer;
+}
+
+/**
+ * The response of a command that found nothing to move. It omits pending steps from other changes, which are not this
+ * command's.
+ */
+export function withoutMoves({ answer }: Proposal): PlanAnswer {
+  const { isQuiet: _, ...rest } = answer;
+  const unchanged = (answer.unchanged ?? 0) + (answer.services?.length ?? 0);
+  return {
+    ...rest,
+    steps: [],
+    services: [],
+    unchanged,
+    interrupts: [],
+    summary: summaryOf([], []),
+  };
+}

@@ -1,0 +1,493 @@
+/**
+ * Evaluates the condition of instances and services, and explains why they are not in their desired state. `apply
+ * --wait`, `status`, `ps`, alerts and `doctor` all use it, so they report the same thing in the same words.
+ */
+import { logLocation } from '../../alerts/log-location.ts';
+import type { InstanceRow, ServiceRow, WorkState } from './service-answers.ts';
+import type { AwaitedFiles } from './awaited-files.ts';
+
+export interface Evaluation {
+  readonly state: WorkState;
+  /** A sentence that explains the condition, without a final period, or null if there is nothing to explain. */
+  readonly cause: string | null;
+  /** The recommended next step, or null if no action is needed. */
+  readonly todo: string | null;
+  /** The host that the condition refers to, or null if there is none. */
+  readonly host: string | null;
+  /**
+   * Whether the condition persists until an operator acts. `perhaps` means that it does if the next retry also fails.
+   */
+  readonly isLasting: boolean | 'perhaps';
+  /** Whether the process exited and is being restarted, so that it may recover once its dependencies are up. */
+  readonly isTrying?: boolean;
+  /** Set when the process is running now but has previously exited after a similar uptime. */
+  readonly isUp?: true;
+  /** Set when the host could not create or start the container. */
+  readonly cannotStart?: true;
+  /** The part of `cause` that does not depend on the host, used to merge identical failures on several hosts. */
+  readonly why?: string;
+  /** Set when the failure is a past run of a scheduled job, which should not fail a new deployment. */
+  readonly isOfPast?: true;
+  /** The name of an unreachable host, if that is the only problem. */
+  readonly awaits?: string;
+}
+
+/** An instance as reported by its host, with the service settings needed to evaluate it. */
+export interface SeenInstance extends Pick<
+  InstanceRow,
+  | 'service'
+  | 'instance'
+  | 'host'
+  | 'state'
+  | 'health'
+  | 'reason'
+  | 'restarts'
+  | 'steadyMs'
+  | 'lastEnd'
+  | 'healthAnswer'
+  | 'isDue'
+  | 'closedPort'
+  | 'idlePort'
+> {
+  /** The desired image, which may differ from the one that is running. */
+  readonly image: string;
+  /** Whether an operator stopped the service. */
+  readonly isStopped: boolean;
+  /** Whether the process is never restarted after it exits. */
+  readonly isOnce?: boolean;
+  /** Whether the service is a job, for which a successful exit is the expected result. */
+  readonly isJob?: boolean;
+  /** Whether the instance runs the old version while a rollout replaces other instances first. */
+  readonly isWaiting?: boolean;
+  /** Whether the service comes from a Compose file, so that messages use Compose field names. */
+  readonly isOfCompose?: boolean;
+}
+
+/** Field names to use in messages, for Trellis files and for Compose files. */
+const trellisFieldNames = {
+  health: 'health',
+  memory: 'resources.memory',
+  mayEnd: 'restart: on-error',
+};
+const composeFieldNames = {
+  health: 'healthcheck',
+  memory: 'mem_limit',
+  mayEnd: 'restart: on-failure',
+};
+
+function fieldNamesFor({ isOfCompose }: SeenInstance): typeof trellisFieldNames {
+  return isOfCompose === true ? composeFieldNames : trellisFieldNames;
+}
+
+/** The minimum uptime before a process that has exited counts as stable again. */
+const steadyMsMin = 5_000;
+/** The uptime after which a process counts as stable, however often it exited before. */
+const steadyMsMax = 3_600_000;
+/** The maximum required uptime if the host does not report how long earlier runs lasted. */
+const steadyMsUnknownMax = 60_000;
+/** A crashing process counts as stable once its uptime is this multiple of its longest recent run. */
+const runsOutlived = 3;
+/** The number of exits that counts as a crash loop. */
+const endsOnceMore = 2;
+
+const running: Evaluation = {
+  state: 'running',
+  cause: null,
+  todo: null,
+  host: null,
+  isLasting: false,
+};
+
+export function evaluateInstance(seen: SeenInstance): Evaluation {
+  return { ...evaluate(seen), host: seen.host };
+}
+
+type Verdict = Omit<Evaluation, 'host'>;
+
+function evaluate(seen: SeenInstance): Verdict {
+  const name = `${seen.instance} on ${seen.host}`;
+  if (seen.isStopped)
+    return seen.state === 'running'
+      ? { ...running, state: 'stopping', cause: `${name} is stopping` }
+      : { ...running, state: 'stopped' };
+  if (seen.state === 'done') return { ...running, state: 'done' };
+  if (seen.state === 'standby') return { ...running, state: 'standby' };
+  if (seen.state === 'unknown') {
+    const cause = `the status of ${name} is unknown${seen.reason === null ? '' : `: ${plain(seen.reason)}`}`;
+    return {
+      state: 'unknown',
+      cause,
+      todo: `run \`trellis doctor --host ${seen.host}\``,
+      isLasting: 'perhaps',
+    };
+  }
+  if (seen.state === 'running') return evaluateRunning(seen, name);
+  const refusal = startFailureOf(seen.reason);
+  if (refusal !== null) {
+    const words = refusal.words.replace(`${seen.instance} did not start: `, '');
+    const cause = `${name} cannot start: ${words}`;
+    const { isLasting } = refusal;
+    const todo = refusal.todo(seen);
+    const shared = seen.reason?.startsWith('IMAGE_UNAVAILABLE') === true ? { why: words } : {};
+    const failure = { cause, todo, isLasting, isTrying: isTrying(seen), ...shared };
+    return { state: 'failing', cannotStart: true, ...failure };
+  }
+  // Ignore the exit status of a container that is about to be replaced.
+  if (seen.isDue) return evaluateOutdated(seen, name);
+  // An exit without a reason means that Trellis stopped the container, to recreate or move it.
+  const hasFailed = seen.state === 'failed' || (seen.state === 'exited' && seen.reason !== null);
+  if (seen.lastEnd !== null || hasFailed) return evaluateExited(seen, name);
+  const waits = seen.reason === null ? null : `${name} ${plain(seen.reason)}`;
+  const cause = seen.state === 'pulling' ? `${seen.host} is pulling image ${seen.image}` : waits;
+  return { state: 'starting', cause, todo: null, isLasting: false };
+}
+
+function evaluateRunning(seen: SeenInstance, name: string): Verdict {
+  if (seen.isDue) return evaluateOutdated(seen, name);
+  // A job's exit is reported slightly before its state changes from running.
+  const isDone = seen.isJob === true && seen.lastEnd?.exitCode === 0;
+  if (seen.steadyMs < stableAfterMs(seen) && !isDone)
+    return {
+      ...evaluateExited(seen, name),
+      ...(seen.steadyMs < steadyMsMin ? {} : { isUp: true }),
+    };
+  const answer = seen.healthAnswer === null ? '' : `: ${seen.healthAnswer}`;
+  const todo = `check \`trellis logs ${seen.service}\`, and \`${fieldNamesFor(seen).health}\` in its file`;
+  if (seen.health === 'unhealthy')
+    return {
+      state: 'unhealthy',
+      cause: `the health check of ${name} is failing${answer}`,
+      todo,
+      isLasting: true,
+    };
+  if (seen.closedPort !== null) {
+    const cause = `${name} is running, but ${seen.closedPort}`;
+    return { state: 'outdated', cause, todo: portTodo, isLasting: 'perhaps' };
+  }
+  if (seen.health !== 'starting')
+    return seen.idlePort === undefined ? running : evaluateIdle(seen, name);
+  const cause = `the health check of ${name} has not passed yet${answer}`;
+  return { state: 'starting', cause, todo: null, isLasting: false };
+}
+
+/**
+ * Adds a remark for an instance that is not listening on its ports. It still counts as running, because it may start
+ * listening later.
+ */
+function evaluateIdle({ idlePort }: SeenInstance, name: string): Verdict {
+  const todo = 'correct `ports` in its file, or the port that the application listens on';
+  return { ...running, cause: `${name} is running, but ${idlePort}`, todo };
+}
+
+/**
+ * Returns the uptime after which the instance counts as stable. It uses only reported data, so that all hosts reach the
+ * same result.
+ */
+function stableAfterMs({ lastEnd, restarts }: SeenInstance): number {
+  if (lastEnd === null) return 0;
+  if (restarts < endsOnceMore) return steadyMsMin;
+  const { runsMs = [] } = lastEnd;
+  const lastMs = runsMs.at(-1);
+  if (lastMs === undefined) return Math.min(steadyMsUnknownMax, restarts * steadyMsMin);
+  // An exit after such a long run is an isolated failure, not a crash loop.
+  if (lastMs >= steadyMsMax) return steadyMsMin;
+  const longestMs = Math.max(...runsMs.filter((ms) => ms < steadyMsMax));
+  return Math.min(steadyMsMax, Math.max(steadyMsMin, runsOutlived * longestMs));
+}
+
+function evaluateOutdated(seen: SeenInstance, name: string): Verdict {
+  const refusal = startFailureOf(seen.reason);
+  if (refusal === null)
+    return seen.isWaiting === true
+      ? {
+          ...running,
+          state: 'outdated',
+          cause: `${name} is running the old version and waiting for its rollout step`,
+        }
+      : { ...running, state: 'starting', cause: `${name} is being recreated` };
+  const cause = `${name} is still running the old version: ${refusal.words}`;
+  const back = `; or roll back with \`trellis service rollback ${seen.service}\``;
+  const todo = `${refusal.todo(seen)}${seen.reason?.startsWith('NOT_SERVING') === true ? '' : back}`;
+  return { state: 'outdated', cause, todo, isLasting: refusal.isLasting };
+}
+
+function evaluateExited(seen: SeenInstance, name: string): Verdict {
+  const { lastEnd } = seen;
+  const ends = Math.max(seen.restarts, 1);
+  const how = lastEnd?.text ?? plain(seen.reason ?? 'the process stopped');
+  const isAgain = ends >= endsOnceMore;
+  const cause = isAgain
+    ? `${name} has exited ${ends} times, most recently ${afterRun(lastEnd?.runsMs)}with ${how}`
+    : `${name} exited: ${how}`;
+  return {
+    state: 'failing',
+    cause,
+    todo: afterEnd(seen),
+    isLasting: isAgain || seen.isOnce === true,
+    isTrying: isTrying(seen),
+  };
+}
+
+/** Formats the duration of the last run, such as 'after 20 s, '. Empty if it is unknown. */
+function afterRun(runsMs: readonly number[] = []): string {
+  const lastMs = runsMs.at(-1);
+  if (lastMs === undefined) return '';
+  const seconds = Math.round(lastMs / 1_000);
+  if (seconds < 1) return 'right after starting, ';
+  return seconds < 120 ? `after ${seconds} s, ` : `after ${Math.round(seconds / 60)} min, `;
+}
+
+function isTrying({ lastEnd, isOnce }: SeenInstance): boolean {
+  const neverRan = ['no-program', 'not-executable', 'other-processor'];
+  return lastEnd !== null && !neverRan.includes(lastEnd.why ?? '') && isOnce !== true;
+}
+
+function afterEnd(seen: SeenInstance): string {
+  const { lastEnd, service, isJob } = seen;
+  const { memory, mayEnd } = fieldNamesFor(seen);
+  if (lastEnd?.why === 'memory') return `increase \`${memory}\``;
+  if (lastEnd?.why === 'no-program' || lastEnd?.why === 'not-executable')
+    return 'correct `command` in its file, or fix the image';
+  if (lastEnd?.why === 'other-processor')
+    return 'build the image for the CPU architecture of its hosts';
+  if (lastEnd?.exitCode === 0 && isJob !== true)
+    return `if it is meant to exit, set \`${mayEnd}\` in its file`;
+  return hasRun(seen)
+    ? `check \`trellis logs ${service}\``
+    : `check \`trellis service show ${service}\``;
+}
+
+/** Whether the process ever started. If not, it has no logs, and the engine's error explains the failure. */
+function hasRun({ lastEnd, state, reason }: SeenInstance): boolean {
+  if (lastEnd !== null) return lastEnd.exitCode !== null;
+  return state === 'exited' || / it ended /.test(reason ?? '');
+}
+
+interface StartFailure {
+  readonly words: string;
+  readonly isLasting: boolean | 'perhaps';
+  todo(seen: SeenInstance): string;
+}
+
+/** Classifies a start failure by the error code at the beginning of the reason. Returns null for other reasons. */
+function startFailureOf(reason: string | null): StartFailure | null {
+  const [, code = ''] = /^([A-Z][A-Z_]+): /.exec(reason ?? '') ?? [];
+  // A port conflict is not final, because the port may be free on the next host.
+  const isPort = code === 'START_FAILED' && /: port \S+ is in use by /.test(reason ?? '');
+  const isPart = missingHostResource(reason) !== null;
+  const known = startFailures[isPort ? 'PORT_TAKEN' : isPart ? 'PART_MISSING' : code];
+  return known === undefined ? null : { words: plain(reason ?? ''), ...known };
+}
+
+/** Extracts the missing host directory or device from a start failure, or returns null if that is not the cause. */
+export function missingHostResource(reason: string | null): string | null {
+  const [, path, graphics] =
+    /^CONFLICT: \S+ (?:has no (\/.*)|offers no (graphics processor) to containers)$/.exec(
+      reason ?? '',
+    ) ?? [];
+  return path ?? graphics ?? null;
+}
+
+/** Whether the host reported a known reason why the container could not start. */
+export function isRefused({ reason }: Pick<SeenInstance, 'reason'>): boolean {
+  return startFailureOf(reason) !== null;
+}
+
+const portTodo = "free the port, or choose a different one in the service's file";
+
+const startFailures: Readonly<Record<string, Omit<StartFailure, 'words'>>> = {
+  IMAGE_UNAVAILABLE: {
+    isLasting: 'perhaps',
+    todo: ({ host, image, reason }) => {
+      if (reason?.endsWith(' no space is left for it') === true)
+        return `free up space in the image directory of the container engine on ${host}; the pull is retried automatically`;
+      const isUnreached = reason?.endsWith(' cannot be reached') === true;
+      const mend = isUnreached
+        ? 'check the network connection to the registry'
+        : 'correct the image name or tag';
+      // Do not suggest a local build, because it cannot match a pinned digest.
+      if (image.includes('@sha256:'))
+        return isUnreached ? mend : 'correct the image name or digest';
+      return `${mend}, or build it on one host and run \`trellis image push ${image}\` there`;
+    },
+  },
+  // The host rechecks the port every second, so wait for that in case the operator has just freed it.
+  PORT_TAKEN: { isLasting: 'perhaps', todo: () => portTodo },
+  // The missing disk or device may still be attached.
+  PART_MISSING: {
+    isLasting: 'perhaps',
+    todo: () => 'provide it on an eligible host, or remove it from the file',
+  },
+  CONTAINER_FOREIGN: {
+    isLasting: true,
+    todo: ({ host }) => `rename or remove that container on ${host}`,
+  },
+  PROGRAM_FAULT: { isLasting: true, todo: () => 'correct `command` in its file, or fix the image' },
+  NOT_SERVING: {
+    isLasting: true,
+    todo: ({ service }) =>
+      `there is no working version to roll back to; apply one, or retry with \`trellis service restart ${service}\``,
+  },
+  START_FAILED: { isLasting: true, todo: afterEnd },
+  ENGINE_REFUSED: {
+    isLasting: 'perhaps',
+    todo: ({ host }) => `run \`trellis doctor --host ${host}\``,
+  },
+  GATE_FAULT: {
+    isLasting: 'perhaps',
+    todo: ({ host }) => `run \`trellis doctor --host ${host}\``,
+  },
+  INTERNAL: {
+    isLasting: 'perhaps',
+    todo: ({ host }) => `check the daemon log of ${host}: ${logLocation}`,
+  },
+};
+
+/** Removes the leading error code from a reason. */
+function plain(reason: string): string {
+  return reason.replace(/^[A-Z][A-Z_]+: /, '');
+}
+
+/** A planned slot of a service, with its observed instances. */
+export interface SeenSlot {
+  /** The instance name, in the form '<service>-<slot>'. */
+  readonly instance: string;
+  /** The planned host, or null if the slot could not be placed. */
+  readonly host: { readonly name: string; readonly isGone: boolean } | null;
+  /** Set when the host is unreachable and the instance may still be running there. */
+  readonly isUnheard?: true;
+  /** Why no host is eligible, if the slot could not be placed. */
+  readonly whyNowhere: string | null;
+  /** The instances on live hosts. For an exclusive service, only the one on the lease holder. */
+  readonly instances: readonly SeenInstance[];
+  /** The data on an unreachable host that the instance needs in order to start. */
+  readonly files?: AwaitedFiles;
+}
+
+/** Describes an instance whose data is on an unreachable host, which neither replanning nor retrying can fix. */
+export function evaluateWaiting(instance: string, files: AwaitedFiles): Evaluation {
+  const { host, path, next, storage, isCopied } = files;
+  const others =
+    next === null
+      ? 'no other host has a replica'
+      : `the most recent replica is on ${next.host}: ${next.words}`;
+  const force = `trellis lease force-active ${storage} --host`;
+  const instead =
+    storage === null
+      ? `abandon the data: \`trellis host remove ${host}\``
+      : !isCopied
+        ? `start over with the files on another host: \`trellis storage init ${storage} --on HOST\``
+        : next === null
+          ? `start with empty storage: \`${force} HOST --empty\``
+          : `continue from that replica: \`${force} ${next.host}\``;
+  return {
+    state: 'down',
+    cause: `${instance} is waiting for ${host}, which is unreachable and has its data (${path}); ${others}`,
+    todo: `bring ${host} back online, or ${instead}`,
+    host: null,
+    isLasting: 'perhaps',
+    awaits: host,
+  };
+}
+
+export function evaluateSlot(slot: SeenSlot): Evaluation {
+  if (slot.files !== undefined) {
+    const waiting = evaluateWaiting(slot.instance, slot.files);
+    return slot.isUnheard === true ? { ...waiting, state: 'unknown' } : waiting;
+  }
+  // Two hosts may run the slot while a failed host rejoins, so use the healthier instance.
+  const [best] = slot.instances.map(evaluateInstance).toSorted(byState);
+  if (best !== undefined) return best;
+  if (slot.host === null) {
+    const cause = `${slot.instance} cannot be placed on any host${slot.whyNowhere === null ? '' : `: ${slot.whyNowhere}`}`;
+    const [, role] = /^no host has the role (\S+)$/.exec(slot.whyNowhere ?? '') ?? [];
+    const todo =
+      role === undefined
+        ? 'run `trellis plan` to see why'
+        : `add the role to a host: \`trellis role add ${role} --host HOST\``;
+    return { state: 'down', cause, todo, host: null, isLasting: true };
+  }
+  if (slot.host.isGone) {
+    const { name: awaits } = slot.host;
+    const gone = { ...running, todo: `bring ${awaits} back online`, awaits };
+    const others = 'is unreachable, and no other host has taken over';
+    if (slot.isUnheard === true) {
+      const cause = `the status of ${slot.instance} is unknown: ${awaits} ${others}`;
+      return { ...gone, state: 'unknown', cause };
+    }
+    return { ...gone, state: 'down', cause: `${awaits}, which ran ${slot.instance}, ${others}` };
+  }
+  return { ...running, state: 'starting', host: slot.host.name };
+}
+
+/** Evaluates a service. Its condition is that of its worst slot. */
+export function evaluateService(slots: readonly SeenSlot[]): Evaluation {
+  const judged = slots.map(evaluateSlot).toSorted(byState);
+  const worst = judged.at(-1) ?? running;
+  if (worst.why === undefined) return worst;
+  const same = judged.filter(({ why }) => why === worst.why);
+  const hosts = [...new Set(same.flatMap(({ host }) => host ?? []))].toSorted();
+  const name = slots.flatMap(({ instances }) => instances)[0]?.service ?? '';
+  const places = hosts.length > hostsNamedMax ? `${hosts.length} hosts` : hosts.join(' and ');
+  return hosts.length < 2
+    ? worst
+    : { ...worst, cause: `${name} cannot start on ${places}: ${worst.why}` };
+}
+
+const hostsNamedMax = 3;
+
+const order: readonly WorkState[] = [
+  'done',
+  'running',
+  'stopped',
+  'standby',
+  'stopping',
+  'starting',
+  'outdated',
+  'unknown',
+  'unhealthy',
+  'down',
+  'failing',
+];
+
+/**
+ * Orders conditions from best to worst. Among equal conditions, one that is persistent or has a cause counts as worse.
+ */
+function byState(a: Evaluation, b: Evaluation): number {
+  return (
+    order.indexOf(a.state) - order.indexOf(b.state) ||
+    Number(a.isLasting === true) - Number(b.isLasting === true) ||
+    Number(a.cause !== null) - Number(b.cause !== null)
+  );
+}
+
+/** Whether the instance's process is running now, even if it has crashed before and may crash again. */
+export function isUpNow({
+  state,
+  condition,
+  steadyMs,
+}: Pick<InstanceRow, 'state' | 'condition' | 'steadyMs'>): boolean {
+  return state === 'running' && (condition !== 'failing' || steadyMs >= steadyMsMin);
+}
+
+/** Whether all slots are running now, even if some have crashed before and may crash again. */
+export function isAllUp(slots: readonly SeenSlot[]): boolean {
+  return slots.map(evaluateSlot).every(({ state, isUp }) => isUp === true || isFine(state));
+}
+
+function isFine(state: string): boolean {
+  return ['running', 'done', 'stopped'].includes(state);
+}
+
+/** Whether the service is in its desired state but has a warning to show. */
+export function hasWarning(
+  row: Pick<ServiceRow, 'condition' | 'desired' | 'running' | 'healthy' | 'cause'>,
+): boolean {
+  return row.condition === 'running' && row.cause !== null && isServiceHealthy(row);
+}
+
+export function isServiceHealthy(
+  row: Pick<ServiceRow, 'condition' | 'desired' | 'running' | 'healthy'>,
+): boolean {
+  return isFine(row.condition) && row.running === row.desired && row.healthy === row.running;
+}

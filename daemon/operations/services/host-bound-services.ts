@@ -1,0 +1,117 @@
+/**
+ * Finds services that cannot leave their host because it has the only copy of their data, so that a drain or move can
+ * be refused with a clear reason.
+ */
+import { compareText } from '../../../crdt/codec.ts';
+import type { HostId } from '../../../crdt/ids.ts';
+import type { EnvView } from '../../../crdt/model.ts';
+import type { Service, Storage } from '../../../crdt/objects.ts';
+import { ClusterError } from '../../errors.ts';
+import type { NodeApi } from '../../node-api.ts';
+import { VolumeData, mayKeepData } from '../../plan/volume-data.ts';
+import { reportedVolumes } from '../../plan/reported.ts';
+import { isHostLocal } from '../../plan/storage-files.ts';
+
+export interface BoundWork {
+  readonly role: string;
+  /** The storage that contains the data, or null if it is in an anonymous volume. */
+  readonly storage: Storage | null;
+  /** A description of where the data is stored. */
+  readonly place: string;
+  /** The names of the affected services, sorted. */
+  readonly services: readonly string[];
+}
+
+/** Returns the single-host storage that a service uses, or null if its storage does not tie it to a host. */
+export function boundStorage(view: Pick<EnvView, 'storage'>, service: Service): Storage | null {
+  const storage = service.follows === undefined ? undefined : view.storage.get(service.follows);
+  return storage !== undefined && isHostLocal(storage) ? storage : null;
+}
+
+/** Returns the services that are tied to this host by their data. Stopped services are left out. */
+export function boundWorkOn(node: NodeApi, host: HostId): readonly BoundWork[] {
+  const view = node.envView();
+  const here = new Set(
+    node.effectivePlacements().flatMap((one) => (one.host === host ? [one.service] : [])),
+  );
+  const found = new Map<string, Omit<BoundWork, 'services'> & { services: string[] }>();
+  const data = dataOn(node, host);
+  for (const service of view.services.values()) {
+    const storage = boundStorage(view, service);
+    const path = mayKeepData(service) ? data.get(service.name) : undefined;
+    // A per-host service has separate data on each host, so none of its instances needs to move.
+    const isOne = service.count.perRole !== undefined;
+    const isHere = service.isEnabled && isOne && here.has(service.id);
+    if (!isHere || (storage === null && path === undefined)) continue;
+    const { name, role } = service;
+    const key = storage === null ? `service ${name}` : storage.name;
+    const place = storage?.path ?? describeVolume(path ?? '');
+    const known = found.get(key);
+    if (known === undefined) found.set(key, { role, storage, place, services: [name] });
+    else known.services.push(name);
+  }
+  return [...found.values()].map((work) => ({
+    ...work,
+    services: work.services.toSorted(compareText),
+  }));
+}
+
+export function describeVolume(path: string): string {
+  return `the anonymous volume ${path}`;
+}
+
+/** Returns the container path of the anonymous volume in which each service has written data on this host. */
+function dataOn(node: NodeApi, host: HostId): ReadonlyMap<string, string> {
+  const owner = node.hosts().find(({ id }) => id === host)?.node;
+  const fact = owner === undefined ? null : node.fact('docker', owner);
+  const volumes = reportedVolumes(fact?.value);
+  return new Map(
+    volumes.flatMap(({ service, path, hasData }) => (hasData === true ? [[service, path]] : [])),
+  );
+}
+
+/** Collects the anonymous volumes that contain data, as currently reported by the hosts. */
+export function keptDataOf(node: Pick<NodeApi, 'env' | 'hosts' | 'facts'>): VolumeData {
+  const kept = new VolumeData();
+  const members = node
+    .hosts()
+    .filter(({ env, liveness }) => env === node.env && liveness !== 'left');
+  kept.look(members, node.facts('docker'));
+  return kept;
+}
+
+/** Returns the storage that a lease protects or that its services use, or null if there is none. */
+export function storageOfLease(
+  view: Pick<EnvView, 'storage' | 'services'>,
+  { storage, services }: { readonly storage: string | null; readonly services: readonly string[] },
+): Storage | null {
+  const followed = services.map((name) => view.services.get(name)?.follows).find(Boolean);
+  return view.storage.get(storage ?? followed ?? '') ?? null;
+}
+
+/** Explains how to make the data available on other hosts. `storage` is null for an anonymous volume. */
+export function replicationAdvice(storage: Pick<Storage, 'name'> | null): string {
+  if (storage === null)
+    return 'to make the data movable, put it in replicated storage with `follows` and `mounts`';
+  const { name } = storage;
+  return `to make the data movable, replicate ${name} with \`driver: sync\` and \`exclusive: true\`, or set \`shared: true\` if all hosts mount the same directory`;
+}
+
+/** Throws CONFLICT if a service cannot leave the host. `partly` is the flag that moves only the other services. */
+export function assertNothingBound(
+  node: NodeApi,
+  host: { readonly id: HostId; readonly name: string },
+  partly: string,
+): void {
+  const work = boundWorkOn(node, host.id);
+  const [first] = work;
+  if (first === undefined) return;
+  const stays = work.map(({ place, services }) => `${services.join(', ')} (${place})`);
+  const services = work.flatMap((one) => one.services);
+  const stop = services.map((name) => `\`trellis service stop ${name}\``).join(', ');
+  throw new ClusterError('CONFLICT', {
+    reason: `the data of ${stays.join(' and of ')} exists only on ${host.name}`,
+    todo: `stop it while ${host.name} is offline (${stop}), or leave it there with ${partly}; ${replicationAdvice(first.storage)}`,
+    services,
+  });
+}

@@ -1,0 +1,370 @@
+/**
+ * Computes the progress of rollouts for each instance, and why one is stalled or was rolled back. The inputs are the
+ * active plan and the status that hosts report. See `daemon/plan/rollout-steps.ts` for how rollout steps work.
+ */
+import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
+import type { TurnsFact } from '../../../crdt/facts/turns-fact.ts';
+import type { HostId, ObjectId } from '../../../crdt/ids.ts';
+import type { HostView } from '../../../crdt/model.ts';
+import type { Service } from '../../../crdt/objects.ts';
+import type { Placement, PlanInputs } from '../../../crdt/plan.ts';
+import { systemCrypto } from '../../crypto.ts';
+import { hostNames } from '../../host-names.ts';
+import type { NodeApi } from '../../node-api.ts';
+import { blockingDependency } from '../../plan/rollout-order.ts';
+import { imageOf } from '../../plan/rollout-records.ts';
+import { slotKey } from '../../plan/failover-input.ts';
+import { Goals } from '../../plan/rollout-goals.ts';
+import { hasRejectedTarget } from '../../plan/rollout-goals.ts';
+import type { Goal } from '../../plan/rollout-goals.ts';
+import { orderOf } from '../../plan/replacement.ts';
+import { reportedInstances } from '../../plan/reported.ts';
+import { revisionOf } from '../../plan/revisions.ts';
+import { isServing } from '../../plan/slot-states.ts';
+import { rolloutStepsTopic } from '../../plan/rollouts.ts';
+import {
+  previousVersionName,
+  newVersionName,
+  describeVersionChanges,
+} from '../../plan/version-diff.ts';
+import { isoOf } from '../format-time.ts';
+import type { ChangeAnswer, ChangedSlot } from './rollout-answers.ts';
+import { describeRollout } from './rollout-state.ts';
+
+/** The number of recent edits to search for the one that started a rollout. */
+const editsMax = 200;
+
+/** Returns the rollouts that are in progress or were rolled back, by service name. */
+export function activeRollouts(node: NodeApi): ReadonlyMap<string, ChangeAnswer> {
+  const shown = (node.committedPlan()?.inputs.changes ?? []).filter(
+    ({ isDone, isBack }) => isDone !== true || isBack === true,
+  );
+  return shown.length === 0
+    ? new Map()
+    : latestRollouts(node, new Set(shown.map((one) => one.service)));
+}
+
+/**
+ * Returns the latest rollout of each given service, even if it is complete. Services that were never updated are left
+ * out.
+ */
+export function latestRollouts(
+  node: NodeApi,
+  services: ReadonlySet<ObjectId>,
+): ReadonlyMap<string, ChangeAnswer> {
+  const inputs = node.committedPlan()?.inputs;
+  const found = new Map<string, ChangeAnswer>();
+  if (inputs?.changes === undefined) return found;
+  const goals = goalsOf(inputs);
+  const around = rolloutContext(node, inputs);
+  const places = Map.groupBy(node.effectivePlacements(), ({ service }) => service);
+  for (const id of services) {
+    const goal = goals.of(id);
+    const service = inputs.services.find((one) => one.id === id);
+    if (service?.isEnabled !== true || goal === null || goal.change === null) continue;
+    // Jobs have no rollout, because a change takes effect with the next run.
+    if (service.run !== undefined) continue;
+    found.set(service.name, answerOf(goal, service, places.get(id) ?? [], around));
+  }
+  return found;
+}
+
+const sha256 = (bytes: Uint8Array): Uint8Array => systemCrypto.sha256(bytes);
+
+/** Caches the rollout targets of each plan. Plan inputs are immutable. */
+const known = new WeakMap<PlanInputs, Goals>();
+
+function goalsOf(inputs: PlanInputs): Goals {
+  const goals = known.get(inputs) ?? new Goals(inputs, sha256);
+  known.set(inputs, goals);
+  return goals;
+}
+
+interface RolloutContext {
+  readonly node: NodeApi;
+  readonly inputs: PlanInputs;
+  readonly hosts: ReadonlyMap<HostId, HostView>;
+  readonly names: ReadonlyMap<string, string>;
+  /** The slots that are being replaced or are allowed to start their replacement. */
+  readonly turned: ReadonlySet<string>;
+  /** The name of the host that coordinates rollouts, or null if there is none. */
+  readonly giver: string | null;
+}
+
+function rolloutContext(node: NodeApi, inputs: PlanInputs): RolloutContext {
+  const hosts = new Map(node.hosts().map((host) => [host.id, host]));
+  const names = hostNames(node);
+  const facts = [...hosts.values()].flatMap((host) => {
+    const fact = node.fact(rolloutStepsTopic, host.node)?.value as TurnsFact | null | undefined;
+    return host.liveness === 'dead' || fact == null ? [] : [{ host: host.name, ...fact }];
+  });
+  const [newest] = facts
+    .flatMap(({ host, gives }) => (gives === undefined ? [] : [{ host, ...gives }]))
+    .toSorted((a, b) => b.term[0] - a.term[0] || b.term[1] - a.term[1]);
+  // A rollout step with an empty revision has been revoked.
+  const given = (newest?.turns ?? []).filter(([, revision]) => revision !== '');
+  const turned = new Set([...facts.flatMap(({ busy }) => busy), ...given].map(([key]) => key));
+  return { node, inputs, hosts, names, turned, giver: newest?.host ?? null };
+}
+
+/**
+ * Returns why the desired version failed in this instance's slot, but only if there is no previous version to roll back
+ * to.
+ */
+export function unrecoverableFailure(node: NodeApi, fact: InstanceFact): string | null {
+  const inputs = node.committedPlan()?.inputs;
+  if (inputs === undefined || fact.refused === undefined || fact.isDue !== true) return null;
+  const goal = goalsOf(inputs).of(fact.serviceId);
+  return goal?.other === null && hasRejectedTarget(fact, goal) ? fact.refused.reason : null;
+}
+
+/**
+ * Whether all failing instances of the service on this host run the previous version and have not been replaced yet.
+ */
+export function failsAsBefore(node: NodeApi, service: string, hostName: string): boolean {
+  const inputs = node.committedPlan()?.inputs;
+  const host = node.hosts().find(({ name }) => name === hostName);
+  if (inputs === undefined || host === undefined) return false;
+  const own = reportedInstances(node.fact('docker', host.node)?.value).filter(
+    (one) => one.service === service,
+  );
+  const isAsBefore = ({ serviceId, revision, isDue }: InstanceFact): boolean =>
+    revision !== undefined &&
+    isDue !== true &&
+    revision === goalsOf(inputs).of(serviceId)?.other?.revision;
+  return own.some(isAsBefore) && own.every((one) => isAsBefore(one) || isServing(one));
+}
+
+function answerOf(
+  goal: Goal,
+  service: Service,
+  places: readonly Placement[],
+  around: RolloutContext,
+): ChangeAnswer {
+  const { node, inputs, giver: coordinator } = around;
+  const { change, wanted } = goal;
+  const image = imageOf(service, inputs.images) ?? null;
+  const former = change?.former ?? service;
+  const [from, to] = [previousVersionName(former, service), newVersionName(former, service)];
+  const news = describeVersionChanges(
+    { service: former, image: change?.formerImage ?? null },
+    { service, image },
+  );
+  const sinceMs = changedAt(node, inputs, service.id);
+  const isBack = change?.isBack === true;
+  const seen = places.map((place) =>
+    slotOf(place, {
+      wanted: wanted.revision,
+      /** The version that the operator requested, even if it is being rolled back. */
+      tried: { revision: revisionOf(service, image, sha256), change },
+      versions: isBack ? { target: from, other: to } : { target: to, other: from },
+      around,
+    }),
+  );
+  const slots = seen.map(({ slot }) => slot);
+  const untouched = seen.flatMap(({ slot, startedMs }) =>
+    sinceMs !== null && startedMs !== null && startedMs < sinceMs ? [slot.host] : [],
+  );
+  const told = { service: service.name, what: news.join(', '), from, to, slots };
+  const words = describeRollout(told, {
+    isBack,
+    isOver: change?.isDone === true,
+    isWatched: coordinator !== null,
+    onFailure: service.update?.onFailure,
+    // With `--now`, every host starts the new version at the same time, so no host is untouched.
+    untouched: change?.isNow === true ? [] : [...new Set(untouched)],
+    rollbackFailedOn: [
+      ...new Set(seen.flatMap((one) => (one.hasRefusedWanted ? one.slot.host : []))),
+    ],
+    refusal: change?.refusal ?? null,
+    pauseReason: () => pauseReason(goal, slots, around),
+  });
+  const isOpen = words.state === 'going' || words.state === 'waiting';
+  return {
+    ...told,
+    ...words,
+    since: sinceMs === null ? null : isoOf(sinceMs),
+    turnsFrom: isOpen && change?.isNow !== true ? coordinator : null,
+    back: news.some((word) => word !== 'restart')
+      ? `trellis service rollback ${service.name}`
+      : null,
+  };
+}
+
+function slotOf(
+  { service, serviceName, slot, host: id }: Placement,
+  {
+    wanted,
+    tried,
+    versions,
+    around,
+  }: {
+    readonly wanted: string;
+    readonly tried: { readonly revision: string; readonly change: Goal['change'] };
+    readonly versions: { readonly target: string; readonly other: string };
+    readonly around: RolloutContext;
+  },
+): {
+  readonly slot: ChangedSlot;
+  readonly startedMs: number | null;
+  readonly hasRefusedWanted: boolean;
+} {
+  const host = around.hosts.get(id);
+  const isHeard = host !== undefined && host.liveness !== 'dead' && host.liveness !== 'left';
+  const fact = isHeard ? instanceOn(around.node, host, `${serviceName}-${slot}`) : undefined;
+  const runs = fact !== undefined && fact.state === 'running' && fact.containerId !== '';
+  // A host that reports no revision runs an older release, which replaces instances immediately.
+  const isOfWanted = runs && (fact.revision ?? wanted) === wanted;
+  const isThere = isOfWanted && fact.isDue !== true;
+  const hasRefused =
+    fact?.refused !== undefined && hasRejectedTarget(fact, { wanted: tried, change: tried.change });
+  const refusal = hasRefused ? (fact.refused?.reason ?? null) : null;
+  const isWell = fact?.health === 'none' || fact?.health === 'healthy';
+  // A slot stays in its rollout step while the new instance is monitored, because a crashing process can look healthy
+  // between exits.
+  const isTurned = around.turned.has(slotKey(service, slot));
+  const isOld = runs && !isThere && !(isOfWanted && fact.health === 'unhealthy');
+  const state =
+    refusal !== null && wanted === tried.revision
+      ? 'refused'
+      : (isThere && isWell && !isTurned) ||
+          (fact?.isDone === true && (fact.revision ?? wanted) === wanted)
+        ? 'there'
+        : isTurned || (isOld && tried.change?.isNow === true)
+          ? 'replacing'
+          : isOld
+            ? 'waiting'
+            : 'missing';
+  return {
+    slot: {
+      instance: `${serviceName}-${slot}`,
+      host: host?.name ?? around.names.get(id) ?? id.slice(0, 12),
+      state,
+      version: runs
+        ? isThere || fact.revision === wanted
+          ? versions.target
+          : versions.other
+        : null,
+      why:
+        refusal ??
+        (isOfWanted ? fact.healthAnswer : undefined) ??
+        (isThere ? null : fact?.reason) ??
+        null,
+    },
+    startedMs: isThere && refusal === null ? fact.sinceMs : null,
+    hasRefusedWanted:
+      fact !== undefined &&
+      hasRejectedTarget(fact, { wanted: { revision: wanted }, change: tried.change }),
+  };
+}
+
+function instanceOn(node: NodeApi, host: HostView, instance: string): InstanceFact | undefined {
+  const fact = node.fact('docker', host.node)?.value as
+    | { readonly instances?: readonly InstanceFact[] }
+    | null
+    | undefined;
+  return fact?.instances?.find((one) => one.instance === instance);
+}
+
+/** Explains why a rollout is not replacing any instance. `isMeant` is set if the pause is intentional. */
+function pauseReason(
+  goal: Goal,
+  slots: readonly ChangedSlot[],
+  { node, inputs, giver: coordinator, hosts }: RolloutContext,
+): { readonly why: string; readonly isMeant?: true } {
+  const { service } = goal.wanted;
+  const view = node.envView();
+  if (view.isFrozen)
+    return {
+      why: 'the environment is frozen; unfreeze it with `trellis env set frozen off`',
+      isMeant: true,
+    };
+  if (coordinator === null) {
+    const former = deadHost(node, ({ gives }) => gives !== undefined);
+    return {
+      why:
+        former === undefined
+          ? 'no quorum, so no host can coordinate it'
+          : `its coordinator ${former.name} is unreachable; another host takes over automatically if there is a quorum`,
+    };
+  }
+  const { window = view.window } = service;
+  if (window !== undefined && orderOf(service, inputs).order === 'stop-first') {
+    const now = `\`trellis service update ${service.name} --now\``;
+    return {
+      why: `it causes downtime, so it waits for the maintenance window ${window}; run ${now} to start now`,
+      isMeant: true,
+    };
+  }
+  const first = blockingDependency(goal, inputs);
+  if (first !== null)
+    return {
+      why: first.isBack
+        ? `its dependency ${first.name} was rolled back; fix that service, or roll back both with \`trellis service rollback\``
+        : `${first.name} is updated first`,
+    };
+  const missing = slots.find(({ state }) => state === 'missing');
+  const silent = missing === undefined ? deadReplacingHost(service.id, node) : undefined;
+  if (silent !== undefined)
+    return {
+      why: `${silent.name} became unreachable while replacing an instance, and has up to five minutes to return; run \`trellis service update ${service.name} --now\` to continue without it`,
+    };
+  const isDead = [...hosts.values()].some(
+    ({ name, liveness }) => name === missing?.host && liveness === 'dead',
+  );
+  const waysOut = `, and its host is unreachable; run \`trellis service update ${service.name} --now\` to continue without it`;
+  return {
+    why:
+      missing === undefined
+        ? 'the next step has not started yet'
+        : `${missing.instance} on ${missing.host} is not ready${isDead ? waysOut : ''}`,
+  };
+}
+
+/** Finds a dead host that was replacing an instance of the service in a slot that is no longer in the plan. */
+function deadReplacingHost(service: ObjectId, node: NodeApi): HostView | undefined {
+  const planned = new Set(node.effectivePlacements().map((one) => slotKey(one.service, one.slot)));
+  return deadHost(node, ({ busy }) =>
+    busy.some(([key]) => key.startsWith(slotKey(service, '')) && !planned.has(key)),
+  );
+}
+
+function deadHost(node: NodeApi, hasSaid: (last: TurnsFact) => boolean): HostView | undefined {
+  return node.hosts().find((host) => {
+    if (host.liveness !== 'dead') return false;
+    const fact = node.fact(rolloutStepsTopic, host.node)?.value as TurnsFact | null | undefined;
+    return fact != null && hasSaid(fact);
+  });
+}
+
+const moments = new WeakMap<PlanInputs, Map<ObjectId, number | null>>();
+
+/**
+ * Returns when an operator last changed the service, ignoring scaling, or null if that edit is no longer in the
+ * history.
+ */
+function changedAt(node: NodeApi, inputs: PlanInputs, service: ObjectId): number | null {
+  const found = moments.get(inputs) ?? new Map<ObjectId, number | null>();
+  moments.set(inputs, found);
+  const before = found.get(service);
+  if (before !== undefined) return before;
+  const { given } = inputs.services.find(({ id }) => id === service) ?? {};
+  const { values, configFiles } = node.envView();
+  // Changing a value or file that the service uses also counts as a change to the service.
+  const objects = new Set<string | undefined>([
+    service,
+    ...(given?.values ?? []).map(([name]) => values.get(name)?.id),
+    ...(given?.files ?? []).map(({ name }) => configFiles.get(name)?.id),
+  ]);
+  const edit = node.past
+    .edits()
+    .slice(0, editsMax)
+    .find((one) =>
+      node.past
+        .writes(one)
+        .some(({ object, pointer }) => objects.has(object) && !pointer.startsWith('/count')),
+    );
+  const atMs = edit?.atWallMs ?? null;
+  found.set(service, atMs);
+  return atMs;
+}

@@ -1,0 +1,101 @@
+/**
+ * Places new instances under the `pack` policy by filling one host at a time. The next instance is the one whose
+ * reservation best matches the host's free resources (the highest dot product). Placing by size alone would put
+ * memory-heavy and CPU-heavy services on separate hosts and need up to a third more hosts.
+ */
+import type { HostList } from './host-list.ts';
+import type { Load } from './load.ts';
+import type { LoadedHosts } from './loaded-hosts.ts';
+import { fitsIn } from './measure.ts';
+import type { Need } from './measure.ts';
+import type { OpenSlot } from './order.ts';
+
+/** The maximum number of distinct reservations compared for one placement, starting with the largest. */
+const comparedMax = 256;
+/** The maximum number of equally sized instances to try on a host when ports or files rule them out. */
+const triedMax = 8;
+
+/** A group of instances with the same reservation, in placement order. */
+interface Kind {
+  readonly need: Need;
+  readonly slots: OpenSlot[];
+}
+
+/** Packs the slots, which must be sorted largest first, onto hosts. Returns the slots that were placed. */
+export function packSlots(slots: readonly OpenSlot[], hosts: LoadedHosts): ReadonlySet<OpenSlot> {
+  const byList = new Map<HostList, Map<string, Kind>>();
+  for (const slot of slots) {
+    const list = hosts.sorted(slot.service);
+    const kinds = byList.get(list) ?? new Map<string, Kind>();
+    byList.set(list, kinds);
+    const need = hosts.needOf(slot.service);
+    const key = `${need.cpu} ${need.memory}`;
+    const kind = kinds.get(key) ?? { need, slots: [] };
+    kinds.set(key, kind);
+    kind.slots.push(slot);
+  }
+  const placed = new Set<OpenSlot>();
+  for (const [list, kinds] of byList) {
+    const left = [...kinds.values()];
+    for (const load of list.fullestFirst()) {
+      if (left.length === 0) break;
+      for (const slot of fill(load, left, hosts)) placed.add(slot);
+    }
+  }
+  return placed;
+}
+
+/** Fills one host and removes from `kinds` the groups that have been completely placed. */
+function fill(load: Load, kinds: Kind[], hosts: LoadedHosts): readonly OpenSlot[] {
+  const placed: OpenSlot[] = [];
+  const unfit = new Set<Kind>();
+  for (;;) {
+    const kind = bestOf(
+      load,
+      kinds,
+      (one) => !unfit.has(one) && fitsIn(one.need, load, hosts.measure),
+    );
+    if (kind === null) return placed;
+    const index = kind.slots
+      .slice(0, triedMax)
+      .findIndex(({ service }) => fitsWithoutConflict(service, load, hosts));
+    const [slot] = index === -1 ? [] : kind.slots.splice(index, 1);
+    if (slot === undefined) {
+      unfit.add(kind);
+      continue;
+    }
+    hosts.put(slot.service, slot.slot, load);
+    placed.push(slot);
+    if (kind.slots.length === 0) kinds.splice(kinds.indexOf(kind), 1);
+  }
+}
+
+function fitsWithoutConflict(
+  service: OpenSlot['service'],
+  load: Load,
+  hosts: LoadedHosts,
+): boolean {
+  return hosts.fitting(service)(load) && !hosts.ports.isCrowded(service, load.ports);
+}
+
+function bestOf(
+  { all, usable, cpu, memory }: Load,
+  kinds: readonly Kind[],
+  fits: (kind: Kind) => boolean,
+): Kind | null {
+  const free = {
+    cpu: (usable.cpu - cpu) / Math.max(1, all.cpu) ** 2,
+    memory: (usable.memory - memory) / Math.max(1, all.memory) ** 2,
+  };
+  let best: Kind | null = null;
+  let bestScore = Number.NEGATIVE_INFINITY;
+  let compared = 0;
+  for (const kind of kinds) {
+    if (compared === comparedMax) break;
+    if (!fits(kind)) continue;
+    compared++;
+    const score = (kind.need.cpu ?? 0) * free.cpu + (kind.need.memory ?? 0) * free.memory;
+    if (score > bestScore) [best, bestScore] = [kind, score];
+  }
+  return best;
+}

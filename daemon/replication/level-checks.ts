@@ -1,0 +1,73 @@
+/**
+ * Checks feature levels before a write to an environment's document. A write is rejected if the environment requires a
+ * newer release than this host runs, or if the edit requires a higher level than the environment has.
+ */
+import { firstLevel, levelOf, levelOfPuts, levelPointer } from '../../crdt/levels.ts';
+import type { LeafPut, LeafReader } from '../../crdt/document/leaves.ts';
+import { ClusterError } from '../errors.ts';
+import type { DocName } from '../node-api.ts';
+import type { Documents } from './documents.ts';
+
+export interface LevelContext {
+  /** The environment name, for error messages. */
+  readonly env: string;
+  /** The feature level that the environment requires. */
+  readonly needs: number;
+  /** This host's feature level. */
+  readonly knows: number;
+}
+
+/**
+ * Rejects writes from a host below the environment's feature level, because it would omit or remove settings that it
+ * does not understand.
+ */
+export function checkHostLevel({ env, needs, knows }: LevelContext): ClusterError | null {
+  return needs <= knows ? null : new ClusterError('RELEASE_TOO_OLD', { env, needs, knows });
+}
+
+export function levelOfEnv(documents: Documents, env: string): number {
+  return levelOf(documents.document(`env/${env}`).leaf('settings', levelPointer));
+}
+
+/**
+ * Returns the feature level error for an edit, or null if it is allowed. Documents that are not environments are always
+ * allowed.
+ */
+export function checkEditLevel(
+  documents: Documents,
+  doc: DocName,
+  puts: readonly LeafPut[],
+  knows: number,
+): ClusterError | null {
+  if (!doc.startsWith('env/')) return null;
+  const env = doc.slice('env/'.length);
+  return checkPutsLevel(puts, documents.document(doc), {
+    env,
+    needs: levelOfEnv(documents, env),
+    knows,
+  });
+}
+
+/** Checks a list of writes against the feature level, which the writes themselves may raise. */
+export function checkPutsLevel(
+  puts: readonly LeafPut[],
+  reader: LeafReader,
+  question: LevelContext,
+): ClusterError | null {
+  const tooOld = checkHostLevel(question);
+  if (tooOld !== null) return tooOld;
+  const needed = levelOfPuts(puts, reader);
+  if (needed === null) return null;
+  const raised = puts.findLast(
+    ({ object, pointer }) => object === 'settings' && pointer === levelPointer,
+  );
+  const level = Math.max(question.needs, levelOf(raised?.value ?? firstLevel));
+  if (needed.level <= level) return null;
+  const { env } = question;
+  return new ClusterError('LEVEL_TOO_LOW', {
+    field: needed.field,
+    needs: needed.level,
+    env,
+    level,
+  });
+}

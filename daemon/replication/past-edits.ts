@@ -1,0 +1,130 @@
+/**
+ * The edit history shown to users, in the same order on every host, with the value before and after each change.
+ *
+ * Each write names the writes that it replaced, so the previous value comes from the signed changes and is the one that
+ * the author saw, regardless of concurrent edits. Each query covers one edit and is fast; callers with many queries
+ * should yield between them.
+ */
+import { compareText } from '../../crdt/codec.ts';
+import { winningOp } from '../../crdt/document/document.ts';
+import type { DecodedChange, LeafRef } from '../../crdt/document/document.ts';
+import type { Hash } from '../../crdt/ids.ts';
+import type { LeafPut, LeafValue } from '../../crdt/document/leaves.ts';
+import type { DocName, EditHistoryReader, PastChange, PastEdit } from '../node-api.ts';
+import type { Entry } from './chain-entry.ts';
+import type { Documents } from './documents.ts';
+import { operatorOf } from './history.ts';
+import type { Replica } from './replica.ts';
+
+type Op = DecodedChange['ops'][number];
+
+type Known = Pick<Replica, 'documents' | 'roster'>;
+
+interface Written {
+  readonly ref: LeafRef;
+  /** The IDs of the writes from other edits that this write replaced. */
+  readonly over: string[];
+  to: LeafValue;
+}
+
+export class PastEdits implements EditHistoryReader {
+  readonly #replica: Known;
+  #sorted: { readonly of: string; readonly edits: readonly Entry[] } = { of: '', edits: [] };
+
+  constructor(replica: Known) {
+    this.#replica = replica;
+  }
+
+  edits(): readonly PastEdit[] {
+    const { documents } = this.#replica;
+    const all = documents.names().map((doc) => documents.entries(doc));
+    const of = all.map((entries) => `${entries.length} ${entries.at(-1)?.hash}`).join();
+    if (of !== this.#sorted.of) this.#sorted = { of, edits: newestFirst(all.flat()) };
+    return this.#sorted.edits;
+  }
+
+  edit(hash: Hash): PastEdit | null {
+    return this.#replica.documents.entryByHash(hash);
+  }
+
+  operatorOf({ session }: PastEdit): string {
+    return operatorOf(this.#replica, session);
+  }
+
+  writes(edit: PastEdit): readonly LeafPut[] {
+    return this.#written(edit).map(({ ref, to }) => putOf(ref, to));
+  }
+
+  changes(edit: PastEdit): readonly PastChange[] {
+    const { documents } = this.#replica;
+    const valueOf = valuesIn(documents, edit.doc);
+    return this.#written(edit).map(({ ref, over, to }): PastChange => {
+      const now = documents
+        .document(edit.doc)
+        .writesOf(ref)
+        .map((id) => documents.entryOfOp(edit.doc, id)?.hash);
+      const before = winningOp(over);
+      return {
+        ...putOf(ref, to),
+        before: before === null ? null : valueOf(before),
+        now: [...new Set(now.filter((hash) => hash !== undefined))],
+      };
+    });
+  }
+
+  /** Returns an edit's writes, one per field and in order. Empty if the edit has since been reverted. */
+  #written({ doc, hash }: PastEdit): readonly Written[] {
+    const { documents } = this.#replica;
+    const entry = documents.entryByHash(hash);
+    const ops = (entry === null ? null : documents.change(entry))?.ops ?? [];
+    const own = new Set(ops.map(({ id }) => id));
+    const leaves = new Map<string, Written>();
+    for (const op of ops) {
+      const ref = documents.leafOf(doc, op);
+      if (ref === null) continue;
+      const name = `${ref.container}${ref.pointer}`;
+      const leaf = leaves.get(name) ?? { ref, over: [], to: null };
+      leaf.over.push(...op.pred.filter((id) => !own.has(id)));
+      leaf.to = op.value;
+      leaves.set(name, leaf);
+    }
+    return [...leaves.values()];
+  }
+}
+
+/** Sorts edits newest first. An edit always counts as newer than its dependencies, even if the timestamps disagree. */
+function newestFirst(entries: readonly Entry[]): readonly Entry[] {
+  const times = new Map<Hash, number>();
+  // Entries are in acceptance order, so the times of their dependencies are already computed.
+  for (const { changeHash, deps, atWallMs } of entries)
+    times.set(changeHash, Math.max(atWallMs, ...deps.map((dep) => times.get(dep) ?? 0)));
+  const timed = entries.map((entry) => ({ entry, atMs: times.get(entry.changeHash) ?? 0 }));
+  // The entries are almost sorted already, so this is fast.
+  timed.sort(
+    (a, b) =>
+      a.atMs - b.atMs ||
+      a.entry.startOp - b.entry.startOp ||
+      compareText(b.entry.hash, a.entry.hash),
+  );
+  return timed.map(({ entry }) => entry).toReversed();
+}
+
+/**
+ * Returns a lookup of operation values, which yields undefined for unknown operations. Decoded edits are cached,
+ * because one edit often replaces many writes from a single other edit.
+ */
+function valuesIn(documents: Documents, doc: DocName): (id: string) => LeafValue | undefined {
+  const read = new Map<Entry, ReadonlyMap<string, Op>>();
+  return (id) => {
+    const entry = documents.entryOfOp(doc, id);
+    if (entry === null) return undefined;
+    const ops =
+      read.get(entry) ?? new Map((documents.change(entry)?.ops ?? []).map((op) => [op.id, op]));
+    read.set(entry, ops);
+    return ops.get(id)?.value;
+  };
+}
+
+function putOf({ container, pointer }: LeafRef, value: LeafValue): LeafPut {
+  return { object: container, pointer, value };
+}

@@ -1,0 +1,85 @@
+/**
+ * Adds a run timestamp to edits that change a job. The timestamp numbers the run and is part of the configuration, so
+ * all hosts agree on which run is meant even if a partition or lost message keeps them from communicating.
+ */
+import type { ObjectId } from '../../crdt/ids.ts';
+import type { Edit, LeafPut, LeafReader, LeafValue } from '../../crdt/document/leaves.ts';
+import { segmentsOf } from '../../crdt/document/pointer.ts';
+import type { LeafSource } from '../../crdt/document/leaf-source.ts';
+import type { Field } from '../../crdt/kinds/field.ts';
+import { runOnce } from '../../crdt/kinds/run.ts';
+import { serviceKind } from '../../crdt/kinds/service.ts';
+
+const since = '/runSince';
+const scheduleLeaves: readonly string[] = ['/run', '/timeZone', '/isEnabled'];
+
+interface Document extends LeafSource {
+  /** Returns the writes that would change a value. */
+  differing(puts: readonly LeafPut[]): readonly LeafPut[];
+}
+
+/**
+ * Adds a run timestamp for each job that the edit gives new work: any container change for a run-once job, or a new
+ * schedule or start for a scheduled job.
+ */
+export function withRunTimestamps(edit: Edit, document: Document, wallMs: number): Edit {
+  const after = new Map(edit.puts.map((put) => [`${put.object}${put.pointer}`, put.value]));
+  const leaf: LeafReader['leaf'] = (object, pointer) => {
+    const put = after.get(`${object}${pointer}`);
+    return put === undefined ? document.leaf(object, pointer) : put;
+  };
+  const concerned = new Set<ObjectId>();
+  for (const { object } of edit.puts)
+    if (object !== 'names' && object !== 'settings' && leaf(object, '/run') !== null)
+      concerned.add(object);
+  const images = imagesIn(edit);
+  if (images.size > 0)
+    for (const object of document.objectIds())
+      if (leaf(object, '/run') === runOnce && images.has(leaf(object, '/image')))
+        concerned.add(object);
+  if (concerned.size === 0) return edit;
+  const changed = document.differing(edit.puts);
+  const isNewImage = (object: ObjectId): boolean => {
+    const image = leaf(object, '/image');
+    return imagesIn({ puts: changed }).has(image);
+  };
+  const timestamps = [...concerned].flatMap((object): LeafPut[] => {
+    const isOnce = leaf(object, '/run') === runOnce;
+    const isNew = changed.some(
+      (put) => put.object === object && (isOnce ? isWork(put) : isSchedule(put)),
+    );
+    if (!isNew && !(isOnce && isNewImage(object))) return [];
+    const previous = document.leaf(object, since);
+    const next = typeof previous === 'number' ? previous + 1 : 0;
+    // Always increase the value, so that two changes within a second or a slow clock still produce separate runs.
+    return [{ object, pointer: since, value: Math.max(next, Math.floor(wallMs / 1_000)) }];
+  });
+  if (timestamps.length === 0) return edit;
+  const own = new Set(timestamps.map(({ object }) => object));
+  const others = edit.puts.filter(({ object, pointer }) => pointer !== since || !isIn(own, object));
+  return { ...edit, puts: [...others, ...timestamps] };
+}
+
+function isIn(objects: ReadonlySet<LeafPut['object']>, object: LeafPut['object']): boolean {
+  return objects.has(object);
+}
+
+/** Returns the references of the images whose content the edit sets. */
+function imagesIn({ puts }: Pick<Edit, 'puts'>): ReadonlySet<LeafValue> {
+  return new Set(
+    puts.flatMap(({ object, pointer }) => {
+      const [group, reference] = object === 'settings' ? segmentsOf(pointer) : [];
+      return group === 'images' && reference !== undefined ? [reference] : [];
+    }),
+  );
+}
+
+function isSchedule({ pointer }: LeafPut): boolean {
+  return scheduleLeaves.includes(pointer);
+}
+
+function isWork({ pointer }: LeafPut): boolean {
+  const [name = ''] = segmentsOf(pointer);
+  const fields: Readonly<Record<string, Field>> = serviceKind.fields;
+  return name === 'run' || (Object.hasOwn(fields, name) && fields[name]?.change === 'restart');
+}

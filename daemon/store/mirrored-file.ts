@@ -1,0 +1,58 @@
+/**
+ * Stores small, critical files twice, as `<name>` and `<name>.copy`, each with its own checksum. A damaged file is
+ * restored from the other copy, and its value is never guessed.
+ */
+import { readFileSync } from 'node:fs';
+import { basename } from 'node:path';
+import { isNotFound, writeFileDurablySync } from './durable.ts';
+
+export type Found<T> =
+  | { readonly kind: 'found'; readonly value: T }
+  /** Neither file exists. */
+  | { readonly kind: 'absent' }
+  /** At least one file exists, but neither is valid. */
+  | { readonly kind: 'damaged' };
+
+export function copyPathOf(path: string): string {
+  return `${path}.copy`;
+}
+
+/** Writes both copies. On failure, throws DISK_FULL, and one of the two may already have been replaced. */
+export function writeMirrored(path: string, bytes: Uint8Array): void {
+  writeFileDurablySync(path, bytes);
+  writeFileDurablySync(copyPathOf(path), bytes);
+}
+
+/**
+ * Reads a file and repairs it from its copy if necessary. `parse` must return null for corrupt content. A missing or
+ * outdated copy is silently rewritten; if the main file had to be restored, its name is added to `mended`.
+ */
+export function readMirrored<T>(
+  path: string,
+  parse: (bytes: Buffer) => T | null,
+  mended: string[],
+): Found<T> {
+  const own = read(path);
+  const copy = read(copyPathOf(path));
+  const value = own === null ? null : parse(own);
+  if (own !== null && value !== null) {
+    if (copy === null || !copy.equals(own)) writeFileDurablySync(copyPathOf(path), own);
+    return { kind: 'found', value };
+  }
+  const fromCopy = copy === null ? null : parse(copy);
+  if (copy !== null && fromCopy !== null) {
+    writeFileDurablySync(path, copy);
+    mended.push(basename(path));
+    return { kind: 'found', value: fromCopy };
+  }
+  return { kind: own === null && copy === null ? 'absent' : 'damaged' };
+}
+
+function read(path: string): Buffer | null {
+  try {
+    return readFileSync(path);
+  } catch (error) {
+    if (!isNotFound(error)) throw error;
+    return null;
+  }
+}

@@ -1,0 +1,75 @@
+/**
+ * Schedules timed work and change notifications for a node's components. A single timer fires at the earliest deadline
+ * of any component. Listeners are notified once per tick, however many changes occurred.
+ */
+import type { Clock, Timer } from './ports.ts';
+
+export interface TickSchedulerOptions {
+  readonly clock: Clock;
+  /** Runs the work that is due now. */
+  readonly run: (nowMs: number) => void;
+  readonly nextDeadlineMs: () => number;
+  /** Called after changes and before the listeners, so that the listeners also see the derived state. */
+  readonly settle: (nowMs: number) => void;
+}
+
+export class TickScheduler {
+  readonly #options: TickSchedulerOptions;
+  readonly #listeners = new Set<() => void>();
+  #timer: Timer | null = null;
+  #timerAtMs = Number.POSITIVE_INFINITY;
+  #notifyTimer: Timer | null = null;
+  #isStopped = false;
+
+  constructor(options: TickSchedulerOptions) {
+    this.#options = options;
+  }
+
+  get isStopped(): boolean {
+    return this.#isStopped;
+  }
+
+  /** Runs the work that is due, and schedules the timer for the next deadline. */
+  run(): void {
+    if (this.#isStopped) return;
+    this.#timerAtMs = Number.POSITIVE_INFINITY;
+    this.#options.run(this.#options.clock.monotonicMs());
+    this.reschedule();
+  }
+
+  /** Re-arms the timer. Call it after anything that may have moved a deadline earlier. */
+  reschedule(): void {
+    if (this.#isStopped) return;
+    const { clock, nextDeadlineMs } = this.#options;
+    const nowMs = clock.monotonicMs();
+    const dueMs = nextDeadlineMs();
+    if (this.#timer !== null && this.#timerAtMs <= dueMs) return;
+    this.#timer?.cancel();
+    this.#timerAtMs = dueMs;
+    this.#timer = clock.setTimer(Math.max(0, dueMs - nowMs), () => this.run());
+  }
+
+  /** Marks the state as changed. Listeners are notified at the end of the current tick. */
+  changed(): void {
+    if (this.#notifyTimer !== null || this.#isStopped) return;
+    const { clock, settle } = this.#options;
+    this.#notifyTimer = clock.setTimer(0, () => {
+      this.#notifyTimer = null;
+      settle(clock.monotonicMs());
+      for (const listener of this.#listeners) listener();
+      this.reschedule();
+    });
+  }
+
+  /** Registers a change listener and returns a function that unsubscribes it. */
+  onChange(handle: () => void): () => void {
+    this.#listeners.add(handle);
+    return () => this.#listeners.delete(handle);
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#timer?.cancel();
+    this.#notifyTimer?.cancel();
+  }
+}

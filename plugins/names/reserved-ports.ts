@@ -1,0 +1,220 @@
+/**
+ * Reserves forwarded ports by listening on them. Another program that tries to bind one gets "address in use", as with
+ * Docker's published ports, instead of waiting for connections that never arrive.
+ *
+ * Connections only reach these sockets over IPv6, or through 127.0.0.1 on a host where the service does not run. The
+ * rules can forward neither, so the daemon proxies them while it runs.
+ */
+import { createSocket } from 'node:dgram';
+import { connect, createServer, type Socket } from 'node:net';
+import type { Target } from './balance.ts';
+
+export interface PortBinding {
+  readonly protocol: 'tcp' | 'udp';
+  readonly port: number;
+  /** An address of this host, or '0.0.0.0' for all of them. */
+  readonly address: string;
+  /** Set if the port is reserved only on this address, alongside other addresses with the same port number. */
+  readonly isAlone?: true;
+  /** Set if another service uses this port on ::1. */
+  readonly isWithoutIpv6?: true;
+  /** Set if another service uses this port on a different IPv6 address, so that only ::1 is available. */
+  readonly isIpv6Shared?: true;
+}
+
+export interface ReservationRequest {
+  readonly place: PortBinding;
+  readonly ways: readonly Target[];
+}
+
+/**
+ * Drops reservations that would conflict, since a port reserved on all addresses covers each of them. ::1, which no
+ * rule forwards, is still reserved for the service that has the port on loopback.
+ */
+export function withoutConflicts(
+  all: readonly ReservationRequest[],
+): readonly ReservationRequest[] {
+  const placesOf = ({ protocol, port }: PortBinding): readonly PortBinding[] =>
+    all.flatMap(({ place }) => (place.protocol === protocol && place.port === port ? [place] : []));
+  return all.flatMap(({ place, ways }): readonly ReservationRequest[] => {
+    const others = placesOf(place);
+    if (place.isAlone !== true) {
+      if (others.some(({ address }) => address === loopback))
+        return [{ place: { ...place, isWithoutIpv6: true }, ways }];
+      const isShared = others.some(({ address }) => address.includes(':'));
+      return [{ place: isShared ? { ...place, isIpv6Shared: true } : place, ways }];
+    }
+    if (place.address.includes(':') || !others.some(isEverywhere)) return [{ place, ways }];
+    const isPassedOn = place.address === loopback && place.protocol === 'tcp';
+    return isPassedOn ? [{ place: { ...place, address: '::1' }, ways }] : [];
+  });
+}
+
+const loopback = '127.0.0.1';
+
+function isEverywhere({ address }: PortBinding): boolean {
+  return address === '0.0.0.0';
+}
+
+/** Returns the IPv6 address on which a port is also reserved, or null if there is none. */
+function ipv6Of(place: PortBinding): '::' | '::1' | null {
+  if (place.protocol !== 'tcp' || place.isWithoutIpv6 === true) return null;
+  if (isEverywhere(place)) return place.isIpv6Shared === true ? '::1' : '::';
+  return place.address === loopback ? '::1' : null;
+}
+
+type Close = () => void;
+
+interface Reservation {
+  readonly place: PortBinding;
+  readonly sockets: Close[];
+  ways: readonly Target[];
+}
+
+/** The maximum number of proxied connections across all ports. Further connections are reset. */
+const proxiedMax = 256;
+
+export class ReservedPorts {
+  /** The reserved ports by protocol and port number, and also by address for those on a specific address. */
+  readonly #held = new Map<string, Reservation>();
+  #proxied = 0;
+
+  has(place: PortBinding): boolean {
+    if (this.#held.has(keyOf(place))) return true;
+    const all = this.#held.get(keyOf({ ...place, isAlone: undefined }))?.place;
+    if (all === undefined || !isEverywhere(all)) return false;
+    return !place.address.includes(':') || ipv6Of(all) === '::';
+  }
+
+  /** Whether no other program uses the port. Trellis's own single-address sockets are closed briefly for the test. */
+  async isFree(place: PortBinding): Promise<boolean> {
+    if (this.has(place)) return true;
+    const own = [...this.#held.values()].filter(
+      (held) =>
+        isEverywhere(place) &&
+        held.place.protocol === place.protocol &&
+        held.place.port === place.port,
+    );
+    for (const held of own) this.#drop(held);
+    const isOpen = await isFree(place);
+    for (const held of own) await this.hold(held.place, held.ways);
+    return isOpen;
+  }
+
+  /**
+   * Reserves a port, and resolves to false if another program uses it. Release a reservation on another address first
+   * with `keepOnly`.
+   */
+  async hold(place: PortBinding, ways: readonly Target[]): Promise<boolean> {
+    const key = keyOf(place);
+    const known = this.#held.get(key);
+    if (known !== undefined) {
+      known.ways = ways;
+      return true;
+    }
+    const held: Reservation = { place, sockets: [], ways };
+    const pass = (client: Socket): void => this.#proxy(client, held.ways);
+    const address = ipv6Of(place);
+    const others = address === null ? [] : [{ ...place, address }];
+    for (const one of [place, ...others]) {
+      const first = await open(one, pass);
+      // Another program may use the port on one IPv6 address, which still leaves loopback free.
+      const isCrowded = first === 'EADDRINUSE' && one !== place && one.address === '::';
+      const opened = isCrowded ? await open({ ...one, address: '::1' }, pass) : first;
+      if (typeof opened === 'function') held.sockets.push(opened);
+      else if (one === place) return opened !== 'EADDRINUSE';
+    }
+    this.#held.set(key, held);
+    return true;
+  }
+
+  /** Releases all reservations except these. */
+  keepOnly(places: readonly PortBinding[]): void {
+    const wanted = new Map(places.map((place) => [keyOf(place), place]));
+    for (const held of this.#held.values()) {
+      const place = wanted.get(keyOf(held.place));
+      const isSame = place?.address === held.place.address && ipv6Of(place) === ipv6Of(held.place);
+      if (!isSame) this.#drop(held);
+    }
+  }
+
+  #drop({ place, sockets }: Reservation): void {
+    this.#held.delete(keyOf(place));
+    for (const close of sockets) close();
+  }
+
+  #proxy(client: Socket, [way]: readonly Target[]): void {
+    // Destroying the client also closes the upstream socket.
+    client.on('error', () => client.destroy());
+    if (way === undefined || this.#proxied >= proxiedMax) {
+      client.resetAndDestroy();
+      return;
+    }
+    this.#proxied++;
+    const [host = '', port = ''] = way.to.split(':');
+    const service = connect({ host, port: Number(port), allowHalfOpen: true });
+    service.on('error', () => client.resetAndDestroy());
+    service.on('close', () => client.destroy());
+    client.on('close', () => {
+      this.#proxied--;
+      service.destroy();
+    });
+    client.pipe(service).pipe(client);
+  }
+}
+
+/** Whether no other process listens on this port and address. */
+export async function isFree(place: PortBinding): Promise<boolean> {
+  const opened = await open(place, (client) => client.resetAndDestroy());
+  if (typeof opened === 'string') return opened !== 'EADDRINUSE';
+  opened();
+  return true;
+}
+
+/** Opens a socket. Returns a function that closes it, or the error code on failure. */
+async function open(
+  place: PortBinding,
+  onClient: (client: Socket) => void,
+): Promise<Close | string> {
+  const opened = await (place.protocol === 'tcp' ? openTcp(place, onClient) : openUdp(place));
+  // Behind 1:1 NAT the advertised address is not a local one, and traffic may arrive on any address.
+  const isElsewhere =
+    opened === 'EADDRNOTAVAIL' && !place.address.startsWith('::') && place.isAlone !== true;
+  return isElsewhere ? await open({ ...place, address: '0.0.0.0' }, onClient) : opened;
+}
+
+function openTcp(
+  { port, address }: PortBinding,
+  onClient: (client: Socket) => void,
+): Promise<Close | string> {
+  return new Promise((resolve) => {
+    const server = createServer(
+      { allowHalfOpen: true, keepAlive: true, keepAliveInitialDelay: 60_000 },
+      onClient,
+    );
+    server.unref();
+    server.on('error', (error: NodeJS.ErrnoException) => resolve(error.code ?? error.message));
+    // Closing the listener does not interrupt proxied connections.
+    server.listen({ port, host: address, exclusive: true, ipv6Only: address === '::' }, () =>
+      resolve(() => void server.close()),
+    );
+  });
+}
+
+function openUdp({ port, address }: PortBinding): Promise<Close | string> {
+  return new Promise((resolve) => {
+    const socket = createSocket('udp4');
+    socket.unref();
+    socket.on('error', (error: NodeJS.ErrnoException) => resolve(error.code ?? error.message));
+    socket.bind({ port, address, exclusive: true }, () => resolve(() => void socket.close()));
+  });
+}
+
+function keyOf({
+  protocol,
+  port,
+  address,
+  isAlone,
+}: Omit<PortBinding, 'isAlone'> & { readonly isAlone?: true | undefined }): string {
+  return `${protocol}/${port}${isAlone === true ? ` ${address}` : ''}`;
+}

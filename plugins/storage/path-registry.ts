@@ -1,0 +1,190 @@
+/**
+ * Records every path at which this host has had storage, including storage that was removed, even while the daemon was
+ * down. A leftover replica is deleted if another host has its data. A primary's data, quarantined data, and a replica
+ * that may be the last one are kept until an operator deletes them, because a role or cluster may be removed while the
+ * primary's host is gone.
+ */
+import { readFile } from 'node:fs/promises';
+import type { QuarantinedData } from './quarantine.ts';
+import type { Disk } from './disks.ts';
+import { writeFileAtomic } from './files.ts';
+import type { KnownPath } from './path-checks.ts';
+import { Layout } from './layout.ts';
+
+/** A path and the storage that owns it on this host. */
+interface Owned {
+  /** The path, with symbolic links resolved. */
+  readonly path: string;
+  /** The ID of the last storage at the path. Leftovers of other storage are cleaned up when it is opened. */
+  readonly id: string;
+}
+
+interface PathRecord extends Owned {
+  /** The wall-clock time at which a leftover replica is cleaned up, or null while the path is in use. */
+  readonly dueMs: number | null;
+  /** True if the primary was online when this host stopped needing its replica. */
+  readonly isSpare?: boolean;
+  /** The disk that the path was on when it was first checked, or when an operator accepted it. */
+  readonly disk?: Disk;
+  /**
+   * The path's use number (see `uses.ts`), regardless of the storage's name. Omitted if no service has used it on this
+   * host.
+   */
+  readonly use?: number;
+}
+
+/** Quarantined data next to the path of a current or removed storage. */
+export interface OwnedQuarantinedData extends QuarantinedData {
+  readonly of: Owned;
+}
+
+const dayMs = 86_400_000;
+/**
+ * How long a leftover replica is kept if its primary is online. That is enough time to restore a role that was removed
+ * by mistake or for lack of capacity.
+ */
+const spareMs = dayMs;
+const lastReplicaMs = 7 * dayMs;
+
+export class PathRegistry {
+  readonly #file: string;
+  #all: readonly PathRecord[];
+  /** The content that was last written to the file. */
+  #written: string;
+
+  private constructor(file: string, all: readonly PathRecord[]) {
+    this.#file = file;
+    this.#all = all;
+    this.#written = JSON.stringify(all);
+  }
+
+  static async open(file: string): Promise<PathRegistry> {
+    try {
+      return new PathRegistry(
+        file,
+        JSON.parse(await readFile(file, 'utf8')) as readonly PathRecord[],
+      );
+    } catch {
+      // The file is missing on first start, or damaged. The paths in use are recorded again.
+      return new PathRegistry(file, []);
+    }
+  }
+
+  get used(): readonly Owned[] {
+    return this.#all.filter(({ dueMs }) => dueMs === null);
+  }
+
+  /** Paths that this host no longer uses and has not cleaned up yet. */
+  get former(): readonly Owned[] {
+    return this.#all.filter(({ dueMs }) => dueMs !== null);
+  }
+
+  /**
+   * Returns what is known about a path from its last use. A removed storage's files may be deleted, so a new storage at
+   * the same path does not expect any.
+   */
+  ground(path: string, id: string): KnownPath {
+    const { disk, use = 0, id: before } = this.#at(path) ?? {};
+    return { ...(disk === undefined ? {} : { disk }), isUsed: use > 0 && before === id };
+  }
+
+  useOf(path: string): number {
+    return this.#at(path)?.use ?? 0;
+  }
+
+  async setUse(path: string, use: number): Promise<void> {
+    await this.#change(path, { use });
+  }
+
+  /** Records that an operator has accepted the path's current disk. */
+  async setDisk(path: string, disk: Disk): Promise<void> {
+    await this.#change(path, { disk });
+  }
+
+  /**
+   * Records the paths in use, before anything is created at a new one. `used` lists the storage that was found, and
+   * `lost` the storage that was not, whose records are kept. `isElsewhere` says whether an online primary has all the
+   * data at a path.
+   */
+  async use(
+    used: readonly (Owned & { readonly disk: Disk })[],
+    lost: ReadonlySet<string>,
+    nowMs: number,
+    isElsewhere: (place: Owned) => Promise<boolean>,
+  ): Promise<void> {
+    const paths = new Set(used.map(({ path }) => path));
+    const others: PathRecord[] = [];
+    for (const place of this.#all) {
+      if (paths.has(place.path)) continue;
+      const isLeftNow = place.dueMs === null && !lost.has(place.id);
+      others.push(isLeftNow ? markUnused(place, nowMs, await isElsewhere(place)) : place);
+    }
+    const now = used.map(({ path, id, disk }): PathRecord => {
+      const before = this.#at(path);
+      const use = before?.use === undefined ? {} : { use: before.use };
+      return { path, id, dueMs: null, disk: before?.disk ?? disk, ...use };
+    });
+    await this.#write([...now, ...others]);
+  }
+
+  /**
+   * Cleans up leftover replicas that are due: deletes those whose data other hosts have, and quarantines any that may
+   * be the last.
+   */
+  async clear(nowMs: number): Promise<void> {
+    for (const place of this.#all) {
+      if (place.dueMs === null || place.dueMs > nowMs) continue;
+      const layout = new Layout(place.path, place.id);
+      if (!(await layout.isSpare())) continue;
+      await layout.purge({ isSpare: place.isSpare === true });
+      // Keep the record for as long as there is quarantined data.
+      if ((await layout.asides.list()).length > 0) continue;
+      await this.#write(this.#all.filter((one) => one !== place));
+    }
+  }
+
+  /** Cleans up all paths when the host leaves the cluster. `isElsewhere` is as in `use`, for the paths still in use. */
+  async purge(isElsewhere: (id: string) => boolean): Promise<void> {
+    for (const { path, id, dueMs, isSpare } of this.#all)
+      await new Layout(path, id).purge({
+        isSpare: dueMs === null ? isElsewhere(id) : isSpare === true,
+      });
+    await this.#write([]);
+  }
+
+  /** Lists the quarantined data of all paths, newest first. */
+  async asides(): Promise<readonly OwnedQuarantinedData[]> {
+    const all = await Promise.all(
+      this.#all.map(async ({ path, id }) =>
+        (await new Layout(path, id).asides.list()).map((aside) => ({ ...aside, of: { path, id } })),
+      ),
+    );
+    return all.flat().toSorted((a, b) => b.atMs - a.atMs);
+  }
+
+  /** Deletes quarantined data. Returns false if there is none with this name. */
+  async removeAside(path: string, name: string): Promise<boolean> {
+    const place = this.#at(path);
+    return place !== undefined && (await new Layout(path, place.id).asides.remove(name));
+  }
+
+  #at(path: string): PathRecord | undefined {
+    return this.#all.find((place) => place.path === path);
+  }
+
+  async #change(path: string, changes: Partial<PathRecord>): Promise<void> {
+    await this.#write(this.#all.map((one) => (one.path === path ? { ...one, ...changes } : one)));
+  }
+
+  async #write(all: readonly PathRecord[]): Promise<void> {
+    this.#all = all;
+    const text = JSON.stringify(all);
+    if (text === this.#written) return;
+    await writeFileAtomic(this.#file, `${text}\n`);
+    this.#written = text;
+  }
+}
+
+function markUnused(place: PathRecord, nowMs: number, isSpare: boolean): PathRecord {
+  return { ...place, isSpare, dueMs: nowMs + (isSpare ? spareMs : lastReplicaMs) };
+}

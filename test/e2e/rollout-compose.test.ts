@@ -1,0 +1,153 @@
+/**
+ * Tests rollouts of services as users typically write them: Compose files without a restart policy, processes that
+ * start slowly, and migrations that fail at first.
+ */
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import type { ChangeAnswer } from '../../daemon/operations/services/rollout-answers.ts';
+import { eventually } from '../await.ts';
+import { TestCluster, type CliResult } from '../testbed/cluster.ts';
+import { makeImage } from '../testbed/image.ts';
+import { siteImage } from '../testbed/site-image.ts';
+import { underLoad } from '../testbed/under-load.ts';
+
+let cluster: TestCluster;
+
+beforeAll(async () => {
+  cluster = await TestCluster.create({ hosts: 3, roles: [['web'], ['web'], ['web']] });
+  await cluster.waitVoters(3);
+  const host = cluster.bed.host(0);
+  for (const version of ['1', '2', '3']) await siteImage(host, `demo/site:${version}`, { version });
+  await siteImage(host, 'demo/site:exits', { version: 'exits', conduct: 'exits' });
+  await makeImage(host, 'demo/site:done', { command: ['true'] });
+  await makeImage(host, 'demo/tools:1', { files: { '/www/index.html': 'well\n' } });
+}, 300_000);
+
+afterAll(() => cluster?.destroy());
+
+const said = ({ stdout, stderr }: CliResult): string => stdout + stderr;
+
+async function imagesOf(service: string): Promise<readonly string[]> {
+  const rows = await cluster.ps(0, service);
+  return rows.filter(({ state }) => state === 'running').map(({ image }) => image);
+}
+
+const until = (service: string, images: readonly string[]): Promise<unknown> =>
+  eventually(
+    async () => {
+      expect(await imagesOf(service)).toEqual(images);
+      return true;
+    },
+    { withinMs: 90_000, everyMs: 250, what: `${service} as ${images.join()}` },
+  );
+
+async function progressOf(service: string): Promise<ChangeAnswer | undefined> {
+  return (await cluster.ask<ChangeAnswer[]>(0, 'service/progress', { service }))[0];
+}
+
+describe('a Compose service without `restart`', { timeout: 300_000 }, () => {
+  function up(project: string, version: string, more: string): Promise<CliResult> {
+    const text = `services: { web: { image: "demo/site:${version}", stop_grace_period: 1s, ${more} } }`;
+    cluster.bed.host(0).writeFile(`/root/${project}/compose.yaml`, text);
+    return cluster.trellis(0, ['apply', '-f', `/root/${project}`, '--wait']);
+  }
+
+  it('updates replicas one at a time, and rolls back versions that exit without losing a request', async () => {
+    const more = 'ports: ["8097:80"], deploy: { replicas: 2 }';
+    expect((await up('pair', '1', more)).code).toBe(0);
+    const requests = { part: '-pair-web-', url: 'http://127.0.0.1:8097/', isSlowAsked: false };
+    const { load } = await underLoad(
+      cluster.bed.hosts,
+      { ...requests, newEveryMs: 50 },
+      async () => {
+        const good = await up('pair', '2', more);
+        expect(good.code, said(good)).toBe(0);
+        for (const version of ['exits', 'done']) {
+          const bad = await up('pair', version, more);
+          expect([bad.code, said(bad)]).toEqual([1, expect.stringMatching(/back (on|to) :2/)]);
+          await until('pair-web', ['demo/site:2', 'demo/site:2']);
+        }
+      },
+    );
+    expect(load.complaints).toEqual([]);
+    expect(load.ok).toBeGreaterThan(100);
+  });
+
+  it('rolls back a single instance after a bad version, and keeps the reason', async () => {
+    const more = 'ports: ["8098:80"]';
+    for (const version of ['1', '2']) expect((await up('one', version, more)).code).toBe(0);
+    const bad = await up('one', 'exits', more);
+    expect([bad.code, said(bad)]).toEqual([1, expect.stringMatching(/back (on|to) :2/)]);
+    await until('one-web', ['demo/site:2']);
+    expect((await progressOf('one-web'))?.cause).toMatch(/:exits did not serve on h\d \(exit code/);
+    const back = await cluster.trellis(0, ['service', 'rollback', 'one-web', '--wait']);
+    expect(back.code, said(back)).toBe(0);
+    expect(await imagesOf('one-web')).toEqual(['demo/site:2']);
+    const down = await cluster.trellis(0, ['down', 'one', '--yes']);
+    expect(down.code, said(down)).toBe(0);
+  });
+
+  it('keeps its last good version when a second bad version and a fix arrive during the rollback', async () => {
+    const more = 'ports: ["8099:80"]';
+    expect((await up('quick', '1', more)).code).toBe(0);
+    for (const version of ['exits', 'done', 'exits']) {
+      const bad = await up('quick', version, more);
+      expect([bad.code, said(bad)]).toEqual([1, expect.stringMatching(/back (on|to) :1/)]);
+    }
+    const good = await up('quick', '2', more);
+    expect(good.code, said(good)).toBe(0);
+    expect(await imagesOf('quick-web')).toEqual(['demo/site:2']);
+  });
+});
+
+describe('a rollout', { timeout: 300_000 }, () => {
+  it.each(['start-first', 'stop-first'])(
+    'succeeds if the process starts listening later than its health check allows (%s)',
+    async (order) => {
+      const apply = (seconds: number): Promise<CliResult> =>
+        cluster.apply(
+          0,
+          `apiVersion: trellis/v1
+services:
+  ${order}:
+    role: web
+    image: demo/tools:1
+    count: 2
+    stopGrace: 0s
+    command: [sh, -c, 'sleep ${seconds}; exec httpd -f -p 80 -h /www']
+    ports: [{ name: http, container: 80 }]
+    health: { http: /, interval: 3s, retries: 1 }
+    update: { order: ${order}, watch: 1s }
+`,
+        );
+      for (const seconds of [0, 5]) {
+        const applied = await apply(seconds);
+        expect(applied.code, said(applied)).toBe(0);
+      }
+    },
+  );
+
+  it('holds back dependent services when its migration fails, and continues once the migration is fixed', async () => {
+    const apply = (version: string, exit: number): Promise<CliResult> =>
+      cluster.apply(
+        0,
+        `apiVersion: trellis/v1
+services:
+  api: { role: web, image: demo/tools:1, env: { V: "${version}" }, update: { watch: 1s, before: [sh, -c, "exit ${exit}"] } }
+  front: { role: web, image: "demo/site:${version}", dependsOn: [api], update: { watch: 1s } }
+`,
+      );
+    expect((await apply('1', 0)).code).toBe(0);
+    expect((await apply('2', 7)).code).toBe(1);
+    await eventually(
+      async () => (await progressOf('front'))?.cause?.includes('api, which it needs, went back'),
+      {
+        withinMs: 30_000,
+        everyMs: 250,
+      },
+    );
+    expect(await imagesOf('front')).toEqual(['demo/site:1']);
+    const corrected = await apply('2', 0);
+    expect(corrected.code, said(corrected)).toBe(0);
+    expect(await imagesOf('front')).toEqual(['demo/site:2']);
+  });
+});

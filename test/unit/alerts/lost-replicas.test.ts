@@ -1,0 +1,39 @@
+import { expect, test } from 'vitest';
+import { missingDirectoryMessage } from '../../../crdt/storage-path.ts';
+import { hostFaults } from '../../../daemon/alerts/host-faults.ts';
+import { replicaProblems } from '../../../daemon/alerts/storage.ts';
+
+test("suggests `lease switch` for out-of-sync replicas only if the primary's data is lost", () => {
+  const copies = {
+    storage: 'shop',
+    active: 'h2',
+    hosts: [],
+    others: [{ name: 'h1', why: 'is 45 s behind' }],
+  };
+  expect(replicaProblems([{ ...copies, isLost: true }])).toMatchObject([
+    {
+      text: 'the original of shop on h2 is gone, and no copy is in sync: h1 is 45 s behind',
+      todo: 'go on with the newest copy: `trellis lease switch shop`',
+    },
+  ]);
+  const [slow] = replicaProblems([copies]);
+  expect(slow?.text).toBe('no host could take shop over from h2: h1 is 45 s behind');
+  expect(slow?.todo).not.toContain('switch');
+});
+
+test('reports a missing storage directory with only the steps to recover it', () => {
+  const failure = {
+    plugin: 'storage',
+    item: 'storage shop',
+    code: 'STORAGE_FAILED',
+    message: `path /srv/shop ${missingDirectoryMessage('/srv/shop', 'shop')}`,
+    isTransient: false,
+  };
+  expect(hostFaults({ failures: [failure], disabled: new Map() })).toEqual([
+    {
+      subject: 'storage shop',
+      text: 'path /srv/shop is gone',
+      todo: '`trellis lease switch shop` goes on with the newest copy; or put it back, or begin with nothing: `mkdir /srv/shop`',
+    },
+  ]);
+});

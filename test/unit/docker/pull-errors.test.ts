@@ -1,0 +1,55 @@
+/** Tests how the engine's image pull errors are translated into messages for users. */
+import { expect, test } from 'vitest';
+import { describePullError, withoutOwnPort } from '../../../plugins/docker/pull-errors.ts';
+
+const refused = 'engine refused to pull x:1: (HTTP code 500) server error - ';
+
+test.each([
+  [
+    `${refused}Get "https://registry-1.docker.io/v2/": dial tcp: lookup registry-1.docker.io on [::1]:53: read udp [::1]:49292->[::1]:53: read: connection refused`,
+    'registry registry-1.docker.io cannot be reached',
+  ],
+  [
+    'failed to resolve reference "r.test:5000/x:1": failed to do request: Head "https://r.test:5000/v2/x/manifests/1": dial tcp 10.0.0.9:5000: i/o timeout',
+    'registry r.test:5000 cannot be reached',
+  ],
+  [
+    'Get "https://registry-1.docker.io/v2/": net/http: request canceled while waiting for connection (Client.Timeout exceeded while awaiting headers)',
+    'registry registry-1.docker.io cannot be reached',
+  ],
+  [
+    'manifest for nginx:alpin not found: manifest unknown: manifest unknown',
+    'there is no such image',
+  ],
+  ['docker.io/library/nginx:alpin: not found', 'there is no such image'],
+  [
+    "pull access denied for nope, repository does not exist or may require 'docker login': denied: requested access to the resource is denied",
+    'there is no such image, or it is for those alone who log in with `docker login`',
+  ],
+  [
+    'Get "https://r.test/v2/x/manifests/1": unauthorized: authentication required',
+    'registry r.test wants a login: run `docker login` on its hosts',
+  ],
+  [
+    'no matching manifest for linux/arm64/v8 in the manifest list entries',
+    'it is made for other processors',
+  ],
+  [
+    'Get "https://r.test/v2/": x509: certificate signed by unknown authority',
+    'registry r.test has a certificate that is not trusted',
+  ],
+  [
+    'toomanyrequests: You have reached your pull rate limit.',
+    'its registry takes no more requests for now',
+  ],
+  ['write /var/lib/docker/tmp/x: no space left on device', 'no space is left for it'],
+  ['something that nobody has seen before', null],
+])('explains the pull error: %s', (engineMessage, explanation) => {
+  expect(describePullError(engineMessage)).toBe(explanation);
+});
+
+test('produces the same error text regardless of the local source port', () => {
+  const engineMessage = (port: number): string =>
+    `read udp [::1]:${port}->[::1]:53: read: connection refused`;
+  expect(withoutOwnPort(engineMessage(49_292))).toBe(withoutOwnPort(engineMessage(55_445)));
+});
