@@ -1,4 +1,4 @@
-/** Made from `daemon/api/openapi.json` by `node bootstrap/describe-api.ts`. Types only: they cost the page nothing. */
+/** Generated from `daemon/api/openapi.json` by `node bootstrap/describe-api.ts`. Contains only types, so it adds nothing to the bundle. */
 
 export interface ErrorBody {
   readonly error: Fault;
@@ -6,13 +6,13 @@ export interface ErrorBody {
 
 export interface Fault {
   readonly code: ErrorCode;
-  /** For people: what happened, and what to do. */
+  /** A human-readable description of what happened and what to do next. */
   readonly message: string;
-  /** What the message was made of, by name. */
+  /** The named values that the message was built from. */
   readonly details: Readonly<Record<string, unknown>>;
 }
 
-/** Branch on it. Releases add codes, and give none another meaning. */
+/** A stable error code for clients to branch on. New releases may add codes but never change their meaning. */
 export type ErrorCode =
   | 'INTERNAL'
   | 'USAGE'
@@ -93,6 +93,8 @@ export type ErrorCode =
 export interface ProgressLine {
   readonly type: 'progress';
   readonly text: string;
+  /** Set when waiting starts: `change-saved` or `no-change`. */
+  readonly code?: string;
 }
 
 export interface ErrorLine {
@@ -101,140 +103,140 @@ export interface ErrorLine {
 }
 
 export interface CertificateRow {
-  /** The domain of an ordered one, the name of an uploaded one. */
+  /** The domain of an ACME certificate, or the name of an uploaded one. */
   readonly name: string;
   readonly kind: 'acme' | 'uploaded';
-  /** `waiting`: there is none yet. `failing`: there is none, or it is not renewed, because orders are refused. */
+  /** The certificate's state. `waiting` means that it has not been issued yet, and `failing` that it cannot be issued or renewed because orders are rejected. */
   readonly state: 'valid' | 'waiting' | 'failing' | 'expired' | 'missing';
-  /** In the words of the authority, where it has spoken; null: all is well. */
+  /** What is wrong, in the certificate authority's own words if it gave a reason. Null if there is no problem. */
   readonly reason: string | null;
   readonly names: readonly string[];
   readonly sites: readonly string[];
   readonly issuer: string | null;
-  /** ISO 8601; null: there is none. */
+  /** Start of the validity period in ISO 8601, or null if there is no certificate. */
   readonly from: string | null;
   readonly until: string | null;
-  /** Of the next order or look; null: none is to come. */
+  /** Time of the next order or check, or null if none is scheduled. */
   readonly next: string | null;
-  /** Names of the hosts that have it. */
+  /** The names of the hosts that have the certificate. */
   readonly hosts: readonly string[];
 }
 
 export interface CertificatePutAnswer {
-  /** Null: nothing had to change. */
+  /** The hash of the edit, or null if nothing needed to change. */
   readonly hash: string | null;
   readonly changed: number;
-  /** With `wait`: names of live members that have it. */
+  /** With `wait`, the names of the online members that have received the change. */
   readonly seenBy?: readonly string[];
-  /** With `dryRun`: what it would do, one line each. */
+  /** With `dryRun`, one line for each action that would be taken. */
   readonly plan?: readonly string[];
   readonly warnings?: readonly string[];
-  /** Plan that comes of the edit, with `dryRun` the one that would; null: nothing was planned. */
+  /** The plan that results from the change or, with `dryRun`, would result from it. Null if no plan was created. */
   readonly planned?: PlanAnswer | null;
-  /** Nothing was written; `changed` counts what would be. Absent: it was no dry run. */
+  /** Set in a dry run: nothing was written, and `changed` counts the fields that would change. */
   readonly dryRun?: true;
   readonly certificate: CertificateRow;
 }
 
-/** The notes are those of the file that the plan was asked for. */
+/** A plan. If it was requested for a file, it also includes the notes about that file. */
 export interface PlanAnswer {
-  /** '<kind> <name>' of what this source made and the file has no longer; it stays without `prune`. */
+  /** Objects ('<kind> <name>') that were created from this source but are no longer in the file. They are kept unless `prune` is set. */
   readonly absent?: readonly string[];
-  /** Services of the file that somebody has stopped. */
+  /** Services in the file that an operator has stopped. */
   readonly stopped?: readonly string[];
   readonly unused?: readonly UnusedFiles[];
-  /** Services that share a network and may be on different hosts. Absent: none, or the daemon does not say. */
+  /** Services that share a network but may run on different hosts. Omitted if there are none or the daemon does not report them. */
   readonly apart?: readonly ApartServices[];
-  /** Storage that does not begin on the host that was named for it. Absent: none, or the daemon does not say. */
+  /** Storage that is not initialized on the requested host because it already exists. Omitted if there is none or the daemon does not report it. */
   readonly settled?: readonly SettledStorage[];
-  /** Fields that the file leaves out, and that stay all the same. Absent: none, or the daemon does not say. */
+  /** Fields that the file omits but that keep their values. Omitted if there are none or the daemon does not report them. */
   readonly foreign?: readonly ForeignFields[];
-  /** Of a plan or a dry run. Absent: none, it is being done, or the daemon does not say. */
+  /** Images that were not found in the cluster or on this host, for a plan or dry run. Omitted if there are none, in a real apply, or if the daemon does not report them. */
   readonly unseenImages?: readonly UnseenImage[];
-  /** One for each replicated storage. Absent: none, or the daemon does not say. */
+  /** One note for each replicated storage. Omitted if there are none or the daemon does not report them. */
   readonly replication?: readonly ReplicationNote[];
-  /** First 12 digits of the hash of the inputs: `plan apply` takes it. */
+  /** The plan ID to pass to `plan apply`: the first 12 digits of the hash of the plan's inputs. */
   readonly id: string;
   readonly inputHash: string;
   readonly steps: readonly PlanStep[];
-  /** The steps as people read them, one entry for each service. Absent: a daemon of an earlier release answers. */
+  /** The steps in readable form, with one entry per service. Omitted by daemons that run an older release. */
   readonly services?: readonly PlannedService[];
-  /** Number of services that stay as they are. Absent: as above. */
+  /** Number of services that the plan does not change. Omitted by daemons that run an older release. */
   readonly unchanged?: number;
-  /** Nothing runs differently, and yet the plan knows more than the one in force. Absent: it has steps, or nothing is new. */
+  /** Set if the plan has no steps but contains newer information than the active plan. */
   readonly isQuiet?: true;
   readonly warnings: readonly string[];
   readonly unplaceable: readonly Unplaceable[];
   readonly recommendations: readonly unknown[];
-  /** Power over hosts that containers have with it and had not before: 'hub uses the network of its host'. Absent: none. */
+  /** Host privileges that the plan newly grants to containers, such as access to the host's network. Omitted if there are none. */
   readonly powers?: readonly string[];
-  /** Services of which something stops while the plan is carried out, by name. */
+  /** The services that are interrupted while the plan is carried out, sorted by name. */
   readonly interrupts: readonly Interruption[];
-  /** For people: '2 instances are made anew, 1 is new; db stands still for at least 2 s, nothing else does'. */
+  /** A one-line summary for users: how many instances are created or recreated, and which services have downtime. */
   readonly summary: string;
 }
 
-/** Files that services wrote, and none uses any more. */
+/** Files that services wrote and that no service uses anymore. */
 export interface UnusedFiles {
-  /** On the hosts of the storage. */
+  /** The path of the files on the storage's hosts. */
   readonly path: string;
-  /** The service that has another directory in its place, and which. */
+  /** The service that now mounts a different directory instead. `instead` is that directory. */
   readonly service?: string;
   readonly instead?: string;
 }
 
 export interface ApartServices {
   readonly network: string;
-  /** In the file. */
+  /** The service in the applied file. */
   readonly service: string;
   readonly other: string;
 }
 
-/** There before somebody named a host on which it should begin. */
+/** Storage that already existed when a host was requested for its initialization. */
 export interface SettledStorage {
   readonly storage: string;
-  /** On which it is active, or its files are. */
+  /** The hosts on which the storage is active or has its files. */
   readonly hosts: readonly string[];
-  /** The host that was named. */
+  /** The host that was requested for initialization. */
   readonly beginOn: string;
-  /** Other hosts have its files too. */
+  /** Whether other hosts also have a replica of the files. */
   readonly isCopied: boolean;
 }
 
-/** An object of another file, as `apply`, `plan` and `diff` tell of it. */
+/** An object that belongs to another file, as reported by `apply`, `plan` and `diff`. */
 export interface ForeignFields {
-  /** 'service site'. */
+  /** The object's kind and name, such as 'service site'. */
   readonly object: string;
-  /** Source that it belongs to. */
+  /** The source (file or project) that the object belongs to. */
   readonly source: string;
-  /** 'resources/memoryBytes'. */
+  /** Field paths, such as 'resources/memoryBytes'. */
   readonly fields: readonly string[];
 }
 
-/** An image that services are to run, and that neither the cluster nor this host has. No registry was asked for it. */
+/** An image that services need and that is neither in the cluster nor on this host. Registries were not checked for it. */
 export interface UnseenImage {
   readonly image: string;
-  /** Services that are to run it. */
+  /** The services that use the image. */
   readonly services: readonly string[];
-  /** All that waits until these run, directly or not. */
+  /** All services that wait for these services to start, directly or indirectly. */
   readonly waiting: readonly WaitingService[];
-  /** False: this host's engine was not asked either. */
+  /** Whether this host's container engine was checked for the image. */
   readonly isLookedFor: boolean;
 }
 
 export interface WaitingService {
   readonly service: string;
-  /** One of those that its file names. */
+  /** One of the dependencies that the service's file lists. */
   readonly waitsFor: string;
 }
 
 export interface ReplicationNote {
   readonly storage: string;
-  /** 'snapshots' or 'rsync'. */
+  /** The replication method: 'snapshots' or 'rsync'. */
   readonly method: string;
   /** The storage has never been active, so `method` is a prediction. */
   readonly isNew: boolean;
-  /** Why it uses rsync, or another method than its file says; null: neither is the case. */
+  /** Why the storage uses rsync or a different method than its file specifies. Null if neither applies. */
   readonly reason: string | null;
   /** The storage's services also mount NFS or CIFS volumes, which are not replicated. */
   readonly hasNetworkVolumes?: boolean;
@@ -242,39 +244,39 @@ export interface ReplicationNote {
 
 export interface PlanStep {
   readonly kind: 'start' | 'stop' | 'move' | 'update';
-  /** As people notice it. Absent: a daemon of an earlier release answers. */
+  /** The step's effect as users see it. Omitted by daemons of older releases. */
   readonly effect?: StepEffect;
-  /** Absent: an instance. `storage`: `service` is its name, `slot` is '', `host` where it is preferred. */
+  /** Set to `storage` if the step concerns storage instead of an instance. `service` is then the storage name, `slot` is '', and `host` is the preferred host. */
   readonly object?: 'storage';
   readonly service: string;
   readonly slot: Slot;
-  /** '': it is not known yet, see `lease`. */
+  /** The target host, or '' if it is not known yet because a lease decides it. */
   readonly host: string;
   readonly from?: string;
-  /** Lease under which the step's work runs, as 'storage shop': `host` is who holds it now. Absent: the plan decides where. */
+  /** The lease that the workload runs under, such as 'storage shop'; `host` is then its current holder. Omitted if the plan decides the host. */
   readonly lease?: string;
   readonly reason: string;
 }
 
-/** `add` and `remove` are for good, `start` and `stop` of work that keeps its place. `anew`: it stops and begins again. `change`: nothing of it stops. */
+/** The effect of a plan step. `add` and `remove` are permanent, whereas `start` and `stop` keep the placement. `anew` recreates the instance, and `change` updates it without stopping it. */
 export type StepEffect = 'add' | 'remove' | 'start' | 'stop' | 'move' | 'anew' | 'change';
 
-/** One running thing of a service is an instance; its place is a slot. Example slots: '0', '3', 'a1b2c3-0'. */
+/** Identifies the position of one instance within its service, such as '0', '3' or 'a1b2c3-0'. */
 export type Slot = string;
 
 export interface PlannedService {
-  /** Of the service; of storage 'storage shop'. */
+  /** The service name. Storage is prefixed with its kind, as in 'storage shop'. */
   readonly name: string;
-  /** 'image demo/site:1 → :2', 'moves h1 → h3'. */
+  /** What changes, such as 'image demo/site:1 → :2' or 'moves h1 → h3'. */
   readonly what: string;
-  /** '3 instances, one at a time, new before old; back to :1 if the first does not serve'. */
+  /** How the change is applied, such as '3 instances, one at a time, start-first; rolls back to :1 if the first does not become ready'. */
   readonly how: string;
 }
 
 export interface Unplaceable {
   readonly service: string;
   readonly slot: Slot;
-  /** Why each host was passed over. */
+  /** Why each host was ineligible. */
   readonly perHost: readonly {
     readonly host: string;
     readonly reason: string;
@@ -283,50 +285,50 @@ export interface Unplaceable {
 
 export interface Interruption {
   readonly service: string;
-  /** Instances that stop at about the same time, and how many run now. */
+  /** The number of instances that stop at about the same time, out of `of` that are running now. */
   readonly stops: number;
   readonly of: number;
-  /** Nothing of the service runs meanwhile. */
+  /** Whether the service has no running instance during the interruption. */
   readonly standsStill: boolean;
-  /** False: the service does not begin again. */
+  /** Whether the service starts again afterward. */
   readonly comesBack: boolean;
-  /** Time from the start of the program until it was well, as its hosts saw it last. The time in which the old one ends is not known and comes on top. Null: no host has told. */
+  /** How long the process last took from starting to being healthy, or null if no host has reported it. The time to stop the old instance is unknown and not included. */
   readonly forMs: number | null;
   readonly why: string;
 }
 
-/** Every edit answers this. */
+/** The response of every operation that changes the configuration. */
 export interface EditAnswer {
-  /** Null: nothing had to change. */
+  /** The hash of the edit, or null if nothing needed to change. */
   readonly hash: string | null;
   readonly changed: number;
-  /** With `wait`: names of live members that have it. */
+  /** With `wait`, the names of the online members that have received the change. */
   readonly seenBy?: readonly string[];
-  /** With `dryRun`: what it would do, one line each. */
+  /** With `dryRun`, one line for each action that would be taken. */
   readonly plan?: readonly string[];
   readonly warnings?: readonly string[];
-  /** Plan that comes of the edit, with `dryRun` the one that would; null: nothing was planned. */
+  /** The plan that results from the change or, with `dryRun`, would result from it. Null if no plan was created. */
   readonly planned?: PlanAnswer | null;
-  /** Nothing was written; `changed` counts what would be. Absent: it was no dry run. */
+  /** Set in a dry run: nothing was written, and `changed` counts the fields that would change. */
   readonly dryRun?: true;
 }
 
-/** Of the one host that is asked. */
+/** The load balancer status of the queried host. */
 export interface BalancerLook {
   readonly host: string;
   readonly isInstalled: boolean;
-  /** Of the ports that were asked about. */
+  /** The requested ports that are in use by another program. */
   readonly taken: readonly {
     readonly port: number;
     readonly by: string;
   }[];
-  /** Commands of ufw or firewalld with which those ports would be opened. Absent: none is needed. */
+  /** The ufw or firewalld commands that would open the requested ports. Omitted if none are needed. */
   readonly openings?: readonly string[];
   readonly counts: readonly {
     readonly site: string;
-    /** At a TCP port: connections. */
+    /** Number of requests, or of connections for a TCP port. */
     readonly requests: number;
-    /** Answers from 500 on. */
+    /** Number of responses with status 500 or higher. */
     readonly errors: number;
     readonly open: number;
   }[];
@@ -335,71 +337,71 @@ export interface BalancerLook {
 export interface BalancerRow {
   readonly host: string;
   readonly address: string | null;
-  /** `unheard`: its daemon does not answer, and its haproxy may well go on. */
+  /** The load balancer's state. `unheard` means that its daemon is not responding, although its haproxy may still be running. */
   readonly state: 'running' | 'installing' | 'coming' | 'failed' | 'unheard';
   readonly reason: string | null;
-  /** Of haproxy. */
+  /** The haproxy version. */
   readonly version: string | null;
   readonly sites: readonly string[];
   readonly ports: readonly number[];
-  /** Path of the administrator's configuration that it carries too. */
+  /** The path of the administrator's haproxy configuration that this load balancer also serves, or null if there is none. */
   readonly adopted: string | null;
-  /** Ports that others have, sites that are left out, and hosts that fail its checks. */
+  /** Problems: ports in use by other programs, sites that are not served, and hosts that fail health checks. */
   readonly troubles: readonly string[];
 }
 
 export interface BalancerTrial {
-  /** False: the host has no haproxy to ask. */
+  /** Whether the configuration was validated. False if the host has no haproxy. */
   readonly isTried: boolean;
-  /** `site` null: it is about the administrator's file. */
+  /** The errors that haproxy reported. `site` is null for an error in the administrator's file. */
   readonly refusals: readonly {
     readonly site: string | null;
     readonly reason: string;
   }[];
-  /** Lines that are put into our copy of the administrator's file. */
+  /** The lines that Trellis adds to its copy of the administrator's file. */
   readonly insertions: readonly {
     readonly section: string;
     readonly lines: readonly string[];
   }[];
-  /** Of 80 and 443, those on which that file listens for IPv4 alone. Absent: the host does not say. */
+  /** Which of ports 80 and 443 the administrator's file listens on for IPv4 only. Omitted if the host does not report it. */
   readonly withoutIpv6?: readonly number[];
 }
 
 export interface SiteAddAnswer {
-  /** Null: nothing had to change. */
+  /** The hash of the edit, or null if nothing needed to change. */
   readonly hash: string | null;
   readonly changed: number;
-  /** With `wait`: names of live members that have it. */
+  /** With `wait`, the names of the online members that have received the change. */
   readonly seenBy?: readonly string[];
-  /** With `dryRun`: what it would do, one line each. */
+  /** With `dryRun`, one line for each action that would be taken. */
   readonly plan?: readonly string[];
   readonly warnings?: readonly string[];
-  /** Plan that comes of the edit, with `dryRun` the one that would; null: nothing was planned. */
+  /** The plan that results from the change or, with `dryRun`, would result from it. Null if no plan was created. */
   readonly planned?: PlanAnswer | null;
-  /** Nothing was written; `changed` counts what would be. Absent: it was no dry run. */
+  /** Set in a dry run: nothing was written, and `changed` counts the fields that would change. */
   readonly dryRun?: true;
-  /** One line for what the site is. */
+  /** A one-line summary of the site. */
   readonly headline: string;
-  /** The plan as people read it. */
+  /** The plan's steps in readable form. */
   readonly parts: readonly {
     readonly who: string;
     readonly what: string;
     readonly why: string;
   }[];
   readonly names: readonly NameInDns[];
-  /** As a file would say it. */
+  /** The equivalent desired state file. */
   readonly text: string;
-  /** Null: it was a dry run. */
+  /** The resulting site, or null in a dry run. */
   readonly site: SiteRow | null;
 }
 
 export interface NameInDns {
   readonly name: string;
-  /** As the name servers of the asked host say; null: none answers. */
+  /** The addresses that the name resolves to on the queried host, or null if no DNS server responded. */
   readonly leadsTo: readonly string[] | null;
-  /** True: each of those is an address of a balancer. */
+  /** Whether every resolved address belongs to one of the site's load balancers. */
   readonly isRight: boolean;
-  /** One for each balancer and kind of address. */
+  /** The DNS records to set: one for each load balancer and address family. */
   readonly records: readonly DnsRecordRow[];
 }
 
@@ -407,72 +409,72 @@ export interface DnsRecordRow {
   readonly type: 'A' | 'AAAA';
   readonly value: string;
   readonly host: string;
-  /** The internet does not reach this address: a public record needs that of the router or cloud in front of the host. */
+  /** Whether the address is unreachable from the internet. A public DNS record then needs the address of the router or cloud NAT in front of the host. */
   readonly isPrivate: boolean;
 }
 
 export interface SiteRow {
   readonly name: string;
   readonly service: string;
-  /** Inside the container; null: the site leads nowhere. */
+  /** The backend port inside the container, or null if the site has no backend. */
   readonly port: number | null;
-  /** Names of the hosts that carry it. */
+  /** The names of the load balancer hosts that serve the site. */
   readonly balancers: readonly string[];
-  /** `partly`: some of its balancers do not serve it. `coming`: none has taken it up yet. */
+  /** The site's state. `partly` means that some of its load balancers are not serving it, and `coming` that none has applied it yet. */
   readonly state: 'serving' | 'partly' | 'coming' | 'down';
-  /** Why it is not `serving`; null: it is. */
+  /** Why the site is not `serving`, or null if it is. */
   readonly reason: string | null;
-  /** Null: nothing has to be done. */
+  /** The suggested next step, or null if no action is needed. */
   readonly todo: string | null;
-  /** 'acme', 'off', or the name of an uploaded certificate. */
+  /** The TLS mode: 'acme', 'off', or the name of an uploaded certificate. */
   readonly tls: string;
-  /** Of its own domain; null: it has no HTTPS. */
+  /** The certificate for the site's main domain, or null if the site does not use HTTPS. */
   readonly certificate: CertificateRow | null;
-  /** Where visitors find it now; null: it is a TCP port or a wildcard. */
+  /** The site's current URL, or null for a TCP port or a wildcard domain. */
   readonly url: string | null;
 }
 
 export interface SiteDetails {
   readonly name: string;
   readonly service: string;
-  /** Inside the container; null: the site leads nowhere. */
+  /** The backend port inside the container, or null if the site has no backend. */
   readonly port: number | null;
-  /** Names of the hosts that carry it. */
+  /** The names of the load balancer hosts that serve the site. */
   readonly balancers: readonly string[];
-  /** `partly`: some of its balancers do not serve it. `coming`: none has taken it up yet. */
+  /** The site's state. `partly` means that some of its load balancers are not serving it, and `coming` that none has applied it yet. */
   readonly state: 'serving' | 'partly' | 'coming' | 'down';
-  /** Why it is not `serving`; null: it is. */
+  /** Why the site is not `serving`, or null if it is. */
   readonly reason: string | null;
-  /** Null: nothing has to be done. */
+  /** The suggested next step, or null if no action is needed. */
   readonly todo: string | null;
-  /** 'acme', 'off', or the name of an uploaded certificate. */
+  /** The TLS mode: 'acme', 'off', or the name of an uploaded certificate. */
   readonly tls: string;
-  /** Of its own domain; null: it has no HTTPS. */
+  /** The certificate for the site's main domain, or null if the site does not use HTTPS. */
   readonly certificate: CertificateRow | null;
-  /** Where visitors find it now; null: it is a TCP port or a wildcard. */
+  /** The site's current URL, or null for a TCP port or a wildcard domain. */
   readonly url: string | null;
-  /** The file that it belongs to, or 'command'. */
+  /** The file that defines the site, or 'command' if a command created it. */
   readonly source: string;
   readonly aliases: readonly string[];
-  /** Null: everybody. */
+  /** The networks that may access the site, or null if everyone may. */
   readonly allow: readonly string[] | null;
   readonly sticky: boolean;
   readonly timeoutMs: number;
-  /** Between balancer and service: 'http', 'https' or 'h2c'. Absent: the host does not say. */
+  /** The protocol between the load balancer and the service: 'http', 'https' or 'h2c'. Omitted if the host does not report it. */
   readonly protocol?: string;
-  /** Names of the users of its basic authentication. Absent: no password is required. */
+  /** The user names for basic authentication. Omitted if no password is required. */
   readonly users?: readonly string[];
   readonly stripPrefix?: boolean;
   readonly hosts: readonly SiteOnHost[];
-  /** Hosts that have an instance and fail a balancer's check. */
+  /** The hosts whose instances are failing a load balancer's health check. */
   readonly failing: readonly {
     readonly host: string;
     readonly answer: string;
   }[];
-  /** Of its domain and aliases. */
+  /** The certificates for the site's domain and aliases. */
   readonly certificates: readonly CertificateRow[];
   readonly names: readonly NameInDns[];
-  /** Balancers whose requests are not counted in. */
+  /** The load balancers that did not respond, whose requests are missing from the counts. */
   readonly unheard: readonly UnheardHost[];
 }
 
@@ -481,21 +483,21 @@ export interface SiteOnHost {
   readonly state: 'serving' | 'coming' | 'down';
   readonly reason: string | null;
   readonly todo: string | null;
-  /** Since its balancer was started; null: it was not asked, or did not answer. */
+  /** Request counts since the load balancer started. Null if it was not queried or did not respond. */
   readonly count: RequestCount | null;
 }
 
 export interface RequestCount {
-  /** At a TCP port: connections. */
+  /** Number of requests, or of connections for a TCP port. */
   readonly requests: number;
-  /** Answers from 500 on. */
+  /** Number of responses with status 500 or higher. */
   readonly errors: number;
   readonly open: number;
 }
 
 export interface UnheardHost {
   readonly host: string;
-  /** Follows the name in a sentence. */
+  /** Why the host returned no result, worded to follow the host's name in a sentence. */
   readonly reason: string;
 }
 
@@ -504,32 +506,32 @@ export interface FirewallKeptAnswer {
   readonly outcome: Kept;
 }
 
-/** `kept`: the rules that were on trial stay. `again`: they had been taken back, and are on trial once more. */
+/** The result of confirming the rules. `kept`: the rules on trial are now permanent. `again`: they had been reverted and are on trial again. */
 export type Kept = 'kept' | 'again' | 'nothing';
 
 export interface FirewallAnswer {
-  /** `none`: nothing has to be closed here. `trial`: rules of `closed` run out unless they are kept. `taken-back`: they have, and the former ones count. `failed`: the rules are not as they should be. `supposed`: this is how it would be. */
+  /** The firewall's state. `in-force`: the rules are active. `none`: no ports need to be closed. `trial`: new `closed` rules will be reverted unless confirmed. `taken-back`: they were reverted, and the previous rules apply. `failed`: the rules could not be applied. `supposed`: this is a preview. */
   readonly state: 'in-force' | 'none' | 'trial' | 'taken-back' | 'failed' | 'supposed';
-  /** For people: why it is so, and what to do. Absent: all is as it should be. */
+  /** An explanation of the state and what to do about it. Omitted if everything is in order. */
   readonly reason?: string;
-  /** Of a trial. */
+  /** The time remaining in the trial, in milliseconds. */
   readonly leftMs?: number;
   readonly rows: readonly FirewallRow[];
-  /** Containers that tried a service without declaring it. With `supposed`: connections of the last minutes that would be refused. */
+  /** Containers that tried to reach a service without declaring it. In a preview, the recent connections that would be blocked. */
   readonly refused: readonly RefusedRow[];
-  /** Chains of other firewalls that drop what they do not accept, as 'table inet filter, chain input'. */
+  /** Other firewalls' chains that drop traffic by default, in the form 'table inet filter, chain input'. */
   readonly others: readonly string[];
-  /** With `supposed`: the ports on which SSH listens, or will after its next start. */
+  /** In a preview, the ports that SSH listens on now or will after its next start. */
   readonly sshPorts?: readonly number[];
   readonly host: string;
-  /** Of the environment; with the state `supposed`, the one that was asked about. */
+  /** The environment's firewall policy or, when the state is `supposed`, the policy being previewed. */
   readonly policy: 'own' | 'declared' | 'closed' | 'off';
-  /** Hosts that count for a service: all that may run it, or those that do. */
+  /** Which hosts a service's firewall rules cover: all hosts that may run it (`potential`), or only those that do (`actual`). */
   readonly hosts: 'potential' | 'actual';
 }
 
 export interface FirewallRow {
-  /** `allowed`, `taken-over` and `closed` are ports of other programs under the policy `closed`, `foreign` under the others. */
+  /** The kind of port. Ports of other programs are `allowed`, `taken-over` or `closed` under the `closed` policy, and `foreign` under the other policies. */
   readonly kind:
     | 'never-closed'
     | 'site'
@@ -539,53 +541,53 @@ export interface FirewallRow {
     | 'taken-over'
     | 'closed'
     | 'foreign';
-  /** '443/tcp', '60000-61000/udp'. */
+  /** The port or port range, such as '443/tcp' or '60000-61000/udp'. */
   readonly port: string;
-  /** The only address of the host that the row is about. Absent: all. */
+  /** The host address that the row applies to. If omitted, it applies to all addresses. */
   readonly at?: string;
-  /** 'everybody', 'members', names of hosts, and networks. Empty: nobody. */
+  /** Who may connect: 'everybody', 'members', host names or networks. Empty if nobody may. */
   readonly from: readonly string[];
   readonly askedBy: string;
-  /** First packets of connections to this port since the table was made. Absent: they are not counted. */
+  /** The number of connection attempts accepted on this port since the table was created. Omitted if they are not counted. */
   readonly letIn?: number;
   readonly refused?: number;
-  /** Addresses, of the last day. Visitors are noted only at ports of other programs. */
+  /** The last blocked and the last accepted client address in the past day. Accepted clients are only recorded for ports of other programs. */
   readonly lastRefused?: string;
   readonly lastVisitor?: string;
 }
 
 export interface RefusedRow {
-  /** A service, a host, or an address. */
+  /** The source of the connection: a service, a host or an address. */
   readonly from: string;
-  /** 'db/sql', or a port as '8080/tcp'. */
+  /** The destination: a service port such as 'db/sql', or a port such as '8080/tcp'. */
   readonly to: string;
-  /** Absent: not counted. */
+  /** The number of blocked attempts. Omitted if they are not counted. */
   readonly tries?: number;
 }
 
 export interface ValueRow {
   readonly name: string;
-  /** Null: it is not set, and has no default. */
+  /** The current value, or null if it is not set and has no default. */
   readonly value: string | null;
-  /** `missing`: it is required. `unset`: it is optional. */
+  /** Where the value comes from. `missing` means that a required value is not set, and `unset` that an optional one is not set. */
   readonly from: 'environment' | 'default' | 'missing' | 'unset';
   readonly default: string | null;
   readonly description: string;
-  /** The edit that wrote the value. Null: there is no value, or this host knows the edit no more. */
+  /** The edit that set the value. Null if there is no value or this host no longer has that edit. */
   readonly setBy: {
     readonly operator: string;
     readonly at: string;
     readonly edit: string;
   } | null;
-  /** Services, and files on hosts as 'file NAME'. */
+  /** The services that use the value, and host files that use it, listed as 'file NAME'. */
   readonly usedBy: readonly string[];
-  /** The file that declares it. */
+  /** The file that declares the value. */
   readonly source: string;
 }
 
 export interface FileRow {
   readonly name: string;
-  /** Of its own text; null: it has only variants. */
+  /** The kind of the file's default content, or null if it has only variants. */
   readonly kind: 'template' | 'content' | null;
   readonly variants: number;
   readonly onChange: 'restart' | 'reload' | 'none';
@@ -596,7 +598,7 @@ export interface FileRow {
     readonly service: string;
     readonly mount: string;
   }[];
-  /** Null: it is only in containers. */
+  /** Where the file is written on hosts, or null if it is only mounted into containers. */
   readonly onHosts: {
     readonly path: string;
     readonly role: string;
@@ -606,7 +608,7 @@ export interface FileRow {
 
 export interface FileDetails {
   readonly name: string;
-  /** Of its own text; null: it has only variants. */
+  /** The kind of the file's default content, or null if it has only variants. */
   readonly kind: 'template' | 'content' | null;
   readonly variants: number;
   readonly onChange: 'restart' | 'reload' | 'none';
@@ -617,60 +619,60 @@ export interface FileDetails {
     readonly service: string;
     readonly mount: string;
   }[];
-  /** Null: it is only in containers. */
+  /** Where the file is written on hosts, or null if it is only mounted into containers. */
   readonly onHosts: {
     readonly path: string;
     readonly role: string;
   } | null;
   readonly source: string;
-  /** In the order in which they are tried; `when` is null for the file's own text. */
+  /** The file's variants, in the order in which they are matched. `when` is null for the default content. */
   readonly texts: readonly {
     readonly when: Readonly<Record<string, string>> | null;
     readonly kind: 'template' | 'content';
-    /** Null: it is large, or no text, and travels as a blob. */
+    /** The text, or null if the content is large or binary and is stored as a blob. */
     readonly text: string | null;
     readonly blob: string | null;
   }[];
-  /** As the host that was named gets it. Absent: none was named. */
+  /** The file as rendered for the requested host. Omitted if no host was requested. */
   readonly filled?: {
     readonly host: string;
-    /** Null: it is large, or no text, and travels as a blob. */
+    /** The text, or null if the content is large or binary and is stored as a blob. */
     readonly text: string | null;
     readonly blob: string | null;
   };
 }
 
 export interface AlertAckAnswer {
-  /** Null: nothing had to change. */
+  /** The hash of the edit, or null if nothing needed to change. */
   readonly hash: string | null;
   readonly changed: number;
-  /** With `wait`: names of live members that have it. */
+  /** With `wait`, the names of the online members that have received the change. */
   readonly seenBy?: readonly string[];
-  /** With `dryRun`: what it would do, one line each. */
+  /** With `dryRun`, one line for each action that would be taken. */
   readonly plan?: readonly string[];
   readonly warnings?: readonly string[];
-  /** Plan that comes of the edit, with `dryRun` the one that would; null: nothing was planned. */
+  /** The plan that results from the change or, with `dryRun`, would result from it. Null if no plan was created. */
   readonly planned?: PlanAnswer | null;
-  /** Nothing was written; `changed` counts what would be. Absent: it was no dry run. */
+  /** Set in a dry run: nothing was written, and `changed` counts the fields that would change. */
   readonly dryRun?: true;
-  /** Ids of the alerts. */
+  /** The IDs of the acknowledged alerts and findings. */
   readonly acknowledged: readonly string[];
 }
 
 export interface AlertRow {
-  /** '<kind>:<subject>'; what `alert ack` takes. */
+  /** The alert ID, in the form '<kind>:<subject>'. Pass it to `alert ack`. */
   readonly id: string;
   readonly kind: string;
   readonly severity: 'warn' | 'alarm';
   readonly subject: string;
   readonly text: string;
-  /** The next step for a person. */
+  /** The recommended next step for the operator. */
   readonly todo: string;
-  /** ISO 8601, of the earliest host that reported it. */
+  /** When the alert was first raised on any host (ISO 8601). */
   readonly since: string;
-  /** Hosts that report it. */
+  /** The hosts that report the alert. */
   readonly reportedBy: readonly string[];
-  /** Null: nobody has seen it yet. */
+  /** Who acknowledged the alert and when, or null if it is unacknowledged. */
   readonly acknowledged: {
     readonly at: string;
     readonly operator: string | null;
@@ -680,30 +682,30 @@ export interface AlertRow {
 export interface AuditRow {
   readonly at: string;
   readonly seq: number;
-  /** Null: nobody was logged in. */
+  /** The operator who made the call, or null if no operator was logged in. */
   readonly operator: string | null;
   readonly via: string;
   readonly group: string;
   readonly command: string;
-  /** Without secrets and long values. */
+  /** The call's parameters, without secrets and long values. */
   readonly params: Readonly<Record<string, unknown>>;
-  /** 'ok' or the code of an error. */
+  /** 'ok' or an error code. */
   readonly result: string;
 }
 
-/** Refusals of strangers, counted by the minute. */
+/** Rejected requests from unauthenticated clients, counted per minute. */
 export interface StrangerRow {
   readonly at: string;
   readonly asked: string;
   readonly address: string;
   readonly result: string;
-  /** Within the minute before `at`. */
+  /** Number of requests in the minute before `at`. */
   readonly count: number;
 }
 
 export interface SeenHead {
   readonly seq: number;
-  /** Hash of the newest line; '' when there is none. */
+  /** Hash of the newest line, or '' if the log is empty. */
   readonly hash: string;
   readonly atWallMs: number;
 }
@@ -718,28 +720,28 @@ export interface CheckRow {
   readonly name: string;
   readonly result: 'ok' | 'warn' | 'fail';
   readonly detail: string;
-  /** The next step for a person; '' when there is none. */
+  /** The suggested next step, or '' if there is none. */
   readonly todo: string;
 }
 
-/** A trouble that needs a person, by its cause: a dead host is one finding, not one for each of its services. */
+/** A problem that needs an operator, grouped by root cause. For example, a dead host is one finding, not one for each of its services. */
 export interface Finding {
-  /** The same for as long as it lasts. */
+  /** An ID that stays the same while the problem lasts. */
   readonly id: string;
   readonly kind: string;
   readonly severity: Severity;
-  /** Most urgent first; equal ones by `since`, newest first. */
+  /** The urgency; lower is more urgent. Findings of equal rank are sorted by `since`, newest first. */
   readonly rank: number;
-  /** 'mail', 'h4': what a row begins with. */
+  /** The name of the affected service, host or other object, such as 'mail' or 'h4'. */
   readonly subject: string;
   readonly objects: readonly {
     readonly kind: string;
     readonly name: string;
   }[];
-  /** One line: '1 of 2 run · exits with code 1'. */
+  /** A one-line description, such as '1 of 2 running · exited with code 1'. */
   readonly text: string;
   readonly todo: string;
-  /** ISO 8601; null: not known. */
+  /** When the problem began (ISO 8601), or null if unknown. */
   readonly since: string | null;
   readonly acknowledged: {
     readonly at: string;
@@ -749,13 +751,13 @@ export interface Finding {
 
 export type Severity = 'bad' | 'warn';
 
-/** Up to `socket` of every daemon; the rest is absent where it belongs to no cluster. */
+/** Information about this host. The fields up to `socket` are always present; the others are omitted if the host is not in a cluster. */
 export interface InfoAnswer {
   readonly isMember: boolean;
   readonly version: string;
   readonly stateDir: string;
   readonly socket: string;
-  /** Why this host is no member any more. */
+  /** Why this host is no longer a cluster member. */
   readonly trouble?: string;
   readonly clusterId?: string;
   readonly clusterName?: string;
@@ -767,11 +769,11 @@ export interface InfoAnswer {
   };
   readonly roles?: readonly string[];
   readonly addresses?: readonly string[];
-  /** Address that others are told. */
+  /** The address that this host advertises to other hosts. */
   readonly advertise?: string | null;
-  /** 'address:port' of this API. */
+  /** The 'address:port' of this host's API. */
   readonly api?: string | null;
-  /** Certificate of the cluster, PEM: every host proves itself by it. */
+  /** The cluster's CA certificate in PEM format, which is used to verify every host. */
   readonly caPem?: string;
   readonly peerPort?: number | null;
   readonly isReady?: boolean;
@@ -780,51 +782,51 @@ export interface InfoAnswer {
     readonly total: number;
     readonly alive: number;
   };
-  /** Under whom the call ran; null: nobody is logged in. */
+  /** The operator who made this call, or null if no operator is logged in. */
   readonly operator?: string | null;
 }
 
 export interface LeaveAnswer {
   readonly name: string;
-  /** Absent with `dryRun`, as is `toldPeers`. */
+  /** The cluster's ID. Omitted with `dryRun`, as is `toldPeers`. */
   readonly clusterId?: string;
-  /** Live members that know of it. */
+  /** Number of online members that were notified that this host left. */
   readonly toldPeers?: number;
-  /** Storage that only this host has, one line each. Absent: there is none. */
+  /** One line for each storage whose data exists only on this host. Omitted if there is none. */
   readonly files?: readonly string[];
-  /** With `dryRun`: the same lines. */
+  /** With `dryRun`, the lines that `files` would contain. */
   readonly plan?: readonly string[];
 }
 
 export interface MapAnswer {
   readonly cluster: string;
   readonly env: string;
-  /** Clock of the host that made the map, ISO 8601. */
+  /** When the map was generated, in ISO 8601 format, by the clock of the generating host. */
   readonly at: string;
   readonly seenBy: string;
-  /** '5 hosts: 4 ready, 1 dead'. */
+  /** A summary of the hosts, such as '5 hosts: 4 ready, 1 dead'. */
   readonly hosts: string;
-  /** '12 services: 11 right, 1 wrong'. */
+  /** A summary of the services, such as '12 services: 11 healthy, 1 failing'. */
   readonly services: string;
   readonly width: number;
   readonly height: number;
   readonly lanes: readonly MapLane[];
   readonly boxes: readonly MapBox[];
-  /** For the box that somebody selects. */
+  /** The links between boxes, which are drawn when a user selects a box. */
   readonly links: readonly MapLink[];
-  /** Links that are left out because there are too many. */
+  /** The number of links that were omitted because there are too many. */
   readonly moreLinks: number;
 }
 
-/** Hosts of one network or of one place, or services and storage of one role. */
+/** A group of boxes on the map: the hosts of one network or location, or the services and storage of one role. */
 export interface MapLane {
   readonly x: number;
   readonly y: number;
   readonly width: number;
   readonly height: number;
-  /** '10.0.1.0/24', 'dc east', 'role web': the parameter `lane` takes it. */
+  /** The lane's name, such as '10.0.1.0/24', 'dc=east' or 'role web'. It can be passed as the `lane` parameter. */
   readonly name: string;
-  /** As drawn, line by line. */
+  /** The lane's title, split into lines as drawn. */
   readonly title: readonly string[];
 }
 
@@ -833,42 +835,42 @@ export interface MapBox {
   readonly y: number;
   readonly width: number;
   readonly height: number;
-  /** 'host/web-1', 'service/site', 'storage/files'; 'lane/10.0.1.0/24' where one box stands for a whole lane. */
+  /** The box's ID, such as 'host/web-1', 'service/site' or 'storage/files'. A collapsed lane has an ID such as 'lane/10.0.1.0/24'. */
   readonly id: string;
   readonly kind: 'host' | 'service' | 'storage' | 'hosts' | 'services';
   readonly name: string;
-  /** Name of the lane that it stands in. */
+  /** The name of the lane that contains the box. */
   readonly lane: string;
-  /** 'ready', 'dead: not heard since 14:01 UTC', '1 of 2 run, failing', '12 ready, 1 dead'. */
+  /** The status text, such as 'ready', 'dead: last seen 14:01 UTC', '1 of 2 running, failing' or '12 ready, 1 dead'. */
   readonly state: string;
   readonly tone: MapTone;
-  /** Not heard: drawn dashed, where it always was. */
+  /** Whether the host is offline. Its box stays in its usual position and has a dashed border. */
   readonly isAbsent: boolean;
-  /** The whole name as drawn, line by line. */
+  /** The full name, split into lines as drawn. */
   readonly title: readonly string[];
-  /** Drawn below the state, one thing after the other, each line by line. */
+  /** The details drawn below the status. Each detail is a list of lines. */
   readonly facts: readonly (readonly string[])[];
-  /** Of a host. */
+  /** The host's address. Present only for hosts. */
   readonly address?: string | null;
   readonly roles?: readonly string[];
-  /** Hosts, or services and storage, that a whole lane has. */
+  /** For a collapsed lane, the number of hosts, or of services and storage, that it contains. */
   readonly count?: number;
 }
 
-/** How it is going, for colour and sign; the words are in `state`. `off`: nobody wants it to run. */
+/** The health category that determines a box's color and icon; the text is in `state`. `off` means intentionally not running. */
 export type MapTone = 'ok' | 'busy' | 'warn' | 'bad' | 'unknown' | 'off';
 
 export interface MapLink {
-  /** Ids of boxes: a service or storage, and what it is tied to. */
+  /** The ID of the service or storage box where the link starts. `to` is the ID of the related box. */
   readonly from: string;
   readonly to: string;
   readonly relation: MapRelation;
 }
 
-/** `runs`: a service has an instance on the host. `holds`: the host holds its lease. `next`: the host may take the lease over, best first. `files`: the host has files of the storage. `uses`: a service needs another one, or files of the storage. */
+/** The kind of link between two boxes. `runs`: the service has an instance on the host. `holds`: the host holds the lease. `next`: the host is a failover candidate for the lease (listed best first). `files`: the host has files of the storage. `uses`: the service depends on another service or on the storage. */
 export type MapRelation = 'runs' | 'holds' | 'next' | 'files' | 'uses';
 
-/** The picture as a file. */
+/** The map rendered as an SVG or PDF file. */
 export type MapFile =
   | {
       readonly format: 'svg';
@@ -883,35 +885,35 @@ export type MapFile =
 export interface MomentAnswer {
   readonly from: string;
   readonly until: string;
-  /** Oldest first. */
+  /** The timeline entries, oldest first. */
   readonly rows: readonly MomentRow[];
-  /** Rows that are missing, farther from the moment than those that are here. */
+  /** The number of entries omitted because of the row limit. */
   readonly leftOut: number;
-  /** Of these hosts only the last end of each instance is known. */
+  /** Hosts that did not respond. For these, only the last exit of each instance is included. */
   readonly unheard: readonly UnheardHost[];
 }
 
-/** Something that happened at a moment: `cluster/moment`. */
+/** One entry in the timeline that `cluster/moment` returns. */
 export interface MomentRow {
   readonly at: string;
-  /** An event of a host, an edit of an operator, or the end of an instance's program. */
+  /** The type of entry: a host event, a configuration change (`edit`) or a container exit (`end`). */
   readonly what: 'event' | 'edit' | 'end';
-  /** Null: it was changed for all. */
+  /** The host, or null for a configuration change, which applies to all hosts. */
   readonly host: string | null;
   readonly severity: 'info' | 'warn' | 'alarm';
   readonly text: string;
-  /** Of an event. */
+  /** The event kind. Present only for events. */
   readonly kind?: string;
-  /** Of an edit. */
+  /** The operator who made the change. Present only for configuration changes. */
   readonly operator?: string;
   readonly hash?: string;
-  /** Of an end. */
+  /** The instance that exited. Present only for container exits. */
   readonly instance?: string;
   readonly exitCode?: number | null;
 }
 
 export interface StatusAnswer {
-  /** Nothing differs. */
+  /** Whether the cluster matches its desired state. */
   readonly ok: boolean;
   readonly cluster: string;
   readonly env: string;
@@ -922,26 +924,26 @@ export interface StatusAnswer {
     readonly spare: boolean;
   }[];
   readonly conflicts: number;
-  /** Parts of the documents that cannot be used. */
+  /** Descriptions of invalid parts of the configuration, which are ignored. */
   readonly problems: readonly string[];
   readonly alarms: readonly EventRow[];
-  /** Alerts that are not over, acknowledged or not. */
+  /** All active alerts, including acknowledged ones. */
   readonly alerts: readonly AlertRow[];
-  /** Exclusive services that should run. */
+  /** The exclusive services that should be running. */
   readonly exclusive: readonly ExclusiveRow[];
   readonly quorum: QuorumAnswer;
   readonly unplaceable: readonly string[];
-  /** Inputs of the plan have changed since it was committed. */
+  /** Whether the configuration or the hosts have changed since the plan was committed. */
   readonly planIsStale: boolean;
-  /** One line for each difference. */
+  /** One line for each difference between the desired and the actual state. */
   readonly differences: readonly string[];
-  /** One line for each storage of which files were set aside, which is no difference. Absent: none, or an earlier release. */
+  /** One line for each storage that has quarantined data. This does not affect `ok`. Omitted if there is none, and by older releases. */
   readonly setAside?: readonly string[];
-  /** One line for each long copy in progress, and for each failover whose previous primary is away. Absent: none, or an earlier release. */
+  /** One line for each long copy in progress, and for each failover whose previous primary is still offline. Omitted if there is none, and by older releases. */
   readonly replication?: readonly string[];
-  /** One line for each drained host on which something stays, or that may have been forgotten. Absent: none, or an earlier release. */
+  /** One line for each drained host that still runs instances or has been drained for a long time. Omitted if there is none, and by older releases. */
   readonly drains?: readonly string[];
-  /** One line for each move that waits for a window, and for each overbooked host. Absent: none, or an earlier release. */
+  /** One line for each move that is waiting for a maintenance window, and for each overbooked host. Omitted if there is none, and by older releases. */
   readonly placing?: readonly string[];
 }
 
@@ -953,14 +955,14 @@ export interface ServiceRow {
   readonly desired: number;
   readonly running: number;
   readonly healthy: number;
-  /** The worst of its instances speaks for it. */
+  /** The condition of the service, which is that of its worst instance. */
   readonly condition: WorkState;
-  /** Why it is not as desired, and what to do; null: nothing to say. */
+  /** Why the service is not in its desired state, or null if there is nothing to report. */
   readonly cause: string | null;
   readonly todo: string | null;
 }
 
-/** `running`: as desired. `done`: a job that has ended well. `starting`: it is being made, or its check has not passed yet. `outdated`: it runs, but not as it is wanted now. `unhealthy`: its check fails. `failing`: its program ends, or cannot be started. `down`: no host runs it. `degraded`: some instances of a service are ready, and others are down. `stopped`, `stopping`: an operator wants it so. `standby`: made ready where its lease is not held. `unknown`: whoever could say does not answer. */
+/** The condition of an instance or service. - `running`: it is in the desired state. - `done`: a job completed successfully. - `starting`: it is being created, or has not passed its health check yet. - `outdated`: it is running with an old configuration. - `unhealthy`: its health check fails. - `failing`: its process exits or cannot start. - `down`: no host runs it. - `degraded`: some instances are ready and others are down. - `stopped`, `stopping`: an operator stopped it. - `standby`: it is prepared on a host that does not hold its lease. - `unknown`: its host or container engine is unreachable. */
 export type WorkState =
   | 'running'
   | 'done'
@@ -975,7 +977,7 @@ export type WorkState =
   | 'down'
   | 'failing';
 
-/** For people and JSON; SWIM's status is one of several inputs. */
+/** The state of a host as shown to users. It combines failure detection with the host's own status. */
 export type HostState = 'joining' | 'ready' | 'suspect' | 'dead' | 'draining' | 'drained' | 'left';
 
 export interface EventRow {
@@ -988,42 +990,42 @@ export interface EventRow {
   readonly details?: Readonly<Record<string, unknown>>;
 }
 
-/** Of `status`: one exclusive service. */
+/** One exclusive service in the output of `status`. */
 export interface ExclusiveRow {
   readonly service: string;
   readonly lease: string;
   readonly holder: string | null;
   readonly epoch: number;
   readonly state: string;
-  /** Further host losses that it survives by itself; 0: the next may stop it, -1: it is not running or nobody may take it. */
+  /** How many more host failures the service tolerates without intervention. 0 means that the next failure may stop it, and -1 that it is not running or no host can take it over. */
   readonly survives: number;
-  /** The reason why it survives no more losses. */
+  /** Why the service cannot tolerate more failures than `survives`. */
   readonly limit: string;
 }
 
 export interface QuorumAnswer {
-  /** Number of the configuration in the chain, and of its generation; null: none is known here. */
+  /** The sequence number of the voter configuration. This and `generation` are null if this host knows of no configuration. */
   readonly n: number | null;
   readonly generation: number | null;
   readonly mode: 'none' | 'single' | 'pair' | 'majority';
   readonly voters: readonly VoterRow[];
   readonly hasQuorum: boolean;
-  /** Voters that must answer for a lease to change hands. */
+  /** Number of voters that must respond for a lease to move to another host. */
   readonly needed: number;
-  /** Further voters that may be lost before no lease can change hands any more; -1: that is so now. */
+  /** How many more voters can fail before leases can no longer move between hosts. -1 if they already cannot. */
   readonly survives: number;
-  /** Consequences of the loss of one more voter, in words. */
+  /** A description of what happens if one more voter fails. */
   readonly ifOneMoreGoes: string;
-  /** Why this is not seen first-hand; '' when this host's guard answers. */
+  /** Explains why this information comes from other hosts. '' if this host's guard process is responding. */
   readonly note: string;
 }
 
 export interface VoterRow {
   readonly host: string;
   readonly isReachable: boolean;
-  /** The voter forgot its votes, and is silent until none can matter, or until the others have added it again. */
+  /** Whether the voter has lost its record of earlier votes. It does not vote until those votes have expired or the other voters have added it again. */
   readonly isSilent: boolean;
-  /** Null: never. */
+  /** Time since the voter was last heard from, or null if it never was. */
   readonly lastHeardMs: number | null;
 }
 
@@ -1043,69 +1045,69 @@ export interface ConflictRow {
   }[];
 }
 
-/** A value of one leaf. Lists are atomic: two concurrent lists are a conflict, never a merge. */
+/** The value of a leaf. Lists are atomic: two concurrent lists conflict and are never merged. */
 export type LeafValue = null | boolean | number | string | readonly unknown[];
 
-/** Of `display add`. */
+/** Response of `display add`. */
 export interface DisplayAnswer {
   readonly name: string;
-  /** Shows the cluster until the display is taken away. */
+  /** A URL that shows the cluster's status until the display is removed. */
   readonly url: string;
-  /** The same at every address of this host, best first. */
+  /** The same URL for each address of this host, preferred address first. */
   readonly urls: readonly string[];
-  /** SHA-256 of the certificate, of which browsers will warn. */
+  /** SHA-256 fingerprint of the TLS certificate, to compare when the browser shows a certificate warning. */
   readonly fingerprint: string;
 }
 
-/** Of `display ls`. */
+/** One row of `display ls`. */
 export interface DisplayRow {
   readonly name: string;
-  /** Added by him. */
+  /** The operator who added the display. */
   readonly operator: string;
   readonly since: string;
 }
 
 export interface ApplyAnswer {
-  /** '<kind> <name>' of what this source made and the file has no longer; it stays without `prune`. */
+  /** Objects ('<kind> <name>') that were created from this source but are no longer in the file. They are kept unless `prune` is set. */
   readonly absent: readonly string[];
-  /** Services of the file that somebody has stopped. */
+  /** Services in the file that an operator has stopped. */
   readonly stopped: readonly string[];
   readonly unused: readonly UnusedFiles[];
-  /** Services that share a network and may be on different hosts. Absent: none, or the daemon does not say. */
+  /** Services that share a network but may run on different hosts. Omitted if there are none or the daemon does not report them. */
   readonly apart?: readonly ApartServices[];
-  /** Storage that does not begin on the host that was named for it. Absent: none, or the daemon does not say. */
+  /** Storage that is not initialized on the requested host because it already exists. Omitted if there is none or the daemon does not report it. */
   readonly settled?: readonly SettledStorage[];
-  /** Fields that the file leaves out, and that stay all the same. */
+  /** Fields that the file omits but that keep their values. */
   readonly foreign: readonly ForeignFields[];
-  /** Of a plan or a dry run. Absent: none, it is being done, or the daemon does not say. */
+  /** Images that were not found in the cluster or on this host, for a plan or dry run. Omitted if there are none, in a real apply, or if the daemon does not report them. */
   readonly unseenImages?: readonly UnseenImage[];
-  /** One for each replicated storage. Absent: none, or the daemon does not say. */
+  /** One note for each replicated storage. Omitted if there are none or the daemon does not report them. */
   readonly replication?: readonly ReplicationNote[];
   readonly hash: string | null;
   readonly changed: number;
-  /** Made because there was none, and given to these hosts. Absent: it was not needed. */
+  /** The role that was created because none existed, and the hosts it was assigned to. Omitted if no role was created. */
   readonly madeRole?: {
     readonly name: string;
     readonly hosts: readonly string[];
   };
-  /** '<kind> <name>' of what `prune` deletes. */
+  /** The objects ('<kind> <name>') that `prune` deletes. */
   readonly pruned: readonly string[];
-  /** Fields that differ. With `dryRun` these would be written. */
+  /** The fields that differ. With `dryRun`, these are the fields that would be written. */
   readonly changes: readonly FieldChange[];
-  /** Changes that are left out of `changes`, because there are too many. */
+  /** Number of changes omitted from `changes` because the list is too long. */
   readonly more: number;
-  /** Images that were put into the cluster first. With `dryRun` those of this host that would be. */
+  /** Images that were pushed to the cluster first. With `dryRun`, the local images that would be pushed. */
   readonly pushed: readonly string[];
-  /** Null with `noPlan`. */
+  /** The resulting plan, or null with `noPlan`. */
   readonly plan: PlanAnswer | null;
   readonly dryRun: boolean;
   readonly seenBy?: readonly string[];
-  /** After waiting: services that run as before, because their change waits for a window or a freeze. Absent: none. */
+  /** After waiting, the services that still run their previous version because a maintenance window or a freeze delays their rollout. Omitted if there are none. */
   readonly held?: readonly string[];
 }
 
 export interface FieldChange {
-  /** 'services/site/image'. */
+  /** The field's path, such as 'services/site/image'. */
   readonly path: string;
   readonly from: LeafValue;
   readonly to: LeafValue;
@@ -1113,10 +1115,10 @@ export interface FieldChange {
 
 export interface DiffAnswer {
   readonly changes: readonly FieldChange[];
-  /** Changes that are left out, because there are too many. */
+  /** Number of changes omitted because the list is too long. */
   readonly more: number;
   readonly pruned: readonly string[];
-  /** Of this source and no longer in the file; without `prune` they stay. */
+  /** Objects from this source that are no longer in the file. They are kept unless `prune` is set. */
   readonly absent: readonly string[];
   readonly foreign: readonly ForeignFields[];
 }
@@ -1137,7 +1139,7 @@ export interface EnvRow {
   readonly name: string;
   readonly hosts: number;
   readonly live: number;
-  /** Empty where this host does not know: it is in another environment. */
+  /** The environment's voters. Empty for environments other than this host's, whose voters it does not know. */
   readonly voters: readonly string[];
   readonly hasQuorum: boolean | null;
   readonly frozen: boolean | null;
@@ -1148,39 +1150,39 @@ export interface EnvDetails {
   readonly name: string;
   readonly hosts: number;
   readonly live: number;
-  /** Empty where this host does not know: it is in another environment. */
+  /** The environment's voters. Empty for environments other than this host's, whose voters it does not know. */
   readonly voters: readonly string[];
   readonly hasQuorum: boolean | null;
   readonly frozen: boolean | null;
   readonly isOwn: boolean;
-  /** As operators have set it: 'auto' or the names of the voters wanted. */
+  /** The configured voters: 'auto' or a list of host names. */
   readonly votersWanted: 'auto' | readonly string[];
   readonly autoApply: string;
-  /** When steps that cost an outage may be taken, as `Sun 02:00-05:00 Europe/Berlin`. Absent: at any time. */
+  /** The maintenance window for steps that cause downtime, such as `Sun 02:00-05:00 Europe/Berlin`. If omitted, such steps may run at any time. */
   readonly window?: string;
-  /** Further settings by their keys, as `env set` takes them. Absent: none is set. */
+  /** Other settings by key, in the form that `env set` accepts. Omitted if none are set. */
   readonly settings?: Readonly<Record<string, string>>;
-  /** Level that a host must have to change anything in the environment. */
+  /** The feature level that a host must support to make changes in the environment. */
   readonly level: number;
-  /** Highest level that all hosts have: `env set level` may raise it that far. */
+  /** The highest feature level that all hosts support, and so the maximum for `env set level`. */
   readonly levelMax: number;
   readonly quorum: QuorumAnswer;
-  /** The host that plans automatically; null: none. */
+  /** The host that creates plans automatically, or null if there is none. */
   readonly planner: {
     readonly host: string;
     readonly epoch: number;
   } | null;
-  /** Lines for people about what each choice of voters loses; empty unless there are two hosts. */
+  /** The trade-offs of each possible voter configuration, as text for users. Empty unless the environment has two hosts. */
   readonly choices: readonly string[];
-  /** Command that makes others the voters when those that do not answer are gone for good. Absent: enough answer. */
+  /** The command that replaces the voters if the unreachable ones are permanently lost. Omitted while there is a quorum. */
   readonly remedy?: string;
 }
 
-/** Salt in the hashes that name a project's files, so that nobody can guess contents by a name. */
+/** The salt in the hashes of a project's files, which prevents guessing their contents from a hash. */
 export interface ProjectSalt {
-  /** Null: nothing that travels with the project has one. */
+  /** The salt, or null if none of the project's files has one. */
   readonly salt: string | null;
-  /** Names of all that travels with it. */
+  /** The hashes of all files that are distributed with the project. */
   readonly names: readonly string[];
 }
 
@@ -1191,75 +1193,75 @@ export interface HistoryRow {
   readonly session: string;
   readonly at: string;
   readonly message: string;
-  /** With `values`; of the object that was asked for, if one was. */
+  /** With `values`, the edit's changes, limited to the requested object if there is one. */
   readonly changes?: readonly HistoryChange[];
-  /** Changes of this edit that are left out of `changes`: of other objects, or too many. */
+  /** Number of this edit's changes omitted from `changes`, because they concern other objects or the list is too long. */
   readonly more?: number;
-  /** Fields that still have the value that this edit gave them. 0: there is nothing to undo. */
+  /** Number of fields that still have the value that this edit set. If it is 0, there is nothing to undo. */
   readonly standing?: number;
-  /** With `values`: `history undo` would change something now. Of a restart it would not: that is over. */
+  /** With `values`, whether `history undo` would currently change anything. A restart, for example, cannot be undone. */
   readonly isUndoable?: boolean;
 }
 
 export interface HistoryChange {
-  /** 'service mail', 'host h4', 'setting voters'. */
+  /** The changed object, such as 'service mail', 'host h4' or 'setting voters'. */
   readonly object: string;
-  /** 'image', 'ports/http/container'; '' of a setting. 'kind' from null: the object was made; 'deleted' to true: it was removed. */
+  /** The field's path, such as 'image' or 'ports/http/container', or '' for a setting. 'kind' changing from null means that the object was created, and 'deleted' changing to true that it was removed. */
   readonly field: string;
-  /** Null: not set. What is long is cut, and ends with '…'. */
+  /** The previous value, or null if it was not set. Long values are truncated and end with '…'. */
   readonly from: LeafValue;
   readonly to: LeafValue;
-  /** People may have written a password there: the values are not told, only whether there were any. */
+  /** Set if the field may contain a password. The values are then hidden, and only show whether they were set. */
   readonly isHidden?: true;
-  /** The value before is not known any more, and `from` is null. */
+  /** Set if the previous value is no longer known. `from` is then null. */
   readonly isFromLost?: true;
-  /** The field has this value now. */
+  /** Whether the field still has this value. */
   readonly stands: boolean;
 }
 
-/** Of `history undo`. */
+/** Response of `history undo`. */
 export interface UndoAnswer {
-  /** Null: nothing had to change. */
+  /** The hash of the edit, or null if nothing needed to change. */
   readonly hash: string | null;
   readonly changed: number;
-  /** With `wait`: names of live members that have it. */
+  /** With `wait`, the names of the online members that have received the change. */
   readonly seenBy?: readonly string[];
-  /** With `dryRun`: what it would do, one line each. */
+  /** With `dryRun`, one line for each action that would be taken. */
   readonly plan?: readonly string[];
   readonly warnings?: readonly string[];
-  /** Plan that comes of the undo, also with `dryRun`; null: nothing is taken back. */
+  /** The plan that results from the undo, also with `dryRun`. Null if nothing is reverted. */
   readonly planned: PlanAnswer | null;
-  /** Nothing was written; `changed` counts what would be. Absent: it was no dry run. */
+  /** Set in a dry run: nothing was written, and `changed` counts the fields that would change. */
   readonly dryRun?: true;
-  /** The edit that was meant. */
+  /** The edit being undone. */
   readonly of: HistoryRow;
-  /** From the value now to the one before that edit. */
+  /** The changes from the current values to the values before that edit. */
   readonly changes: readonly ValueChange[];
   readonly kept: readonly KeptField[];
-  /** Entries that are left out of `changes` and `kept`, because there are too many. */
+  /** Number of entries omitted from `changes` and `kept` because the lists are too long. */
   readonly more: number;
 }
 
 export interface ValueChange {
-  /** 'service mail', 'host h4', 'setting voters'. */
+  /** The changed object, such as 'service mail', 'host h4' or 'setting voters'. */
   readonly object: string;
-  /** 'image', 'ports/http/container'; '' of a setting. 'kind' from null: the object was made; 'deleted' to true: it was removed. */
+  /** The field's path, such as 'image' or 'ports/http/container', or '' for a setting. 'kind' changing from null means that the object was created, and 'deleted' changing to true that it was removed. */
   readonly field: string;
-  /** Null: not set. What is long is cut, and ends with '…'. */
+  /** The previous value, or null if it was not set. Long values are truncated and end with '…'. */
   readonly from: LeafValue;
   readonly to: LeafValue;
-  /** People may have written a password there: the values are not told, only whether there were any. */
+  /** Set if the field may contain a password. The values are then hidden, and only show whether they were set. */
   readonly isHidden?: true;
 }
 
-/** A field that an undo leaves as it is. */
+/** A field that an undo does not revert. */
 export interface KeptField {
   readonly object: string;
-  /** '': all of the object. */
+  /** The field's path, or '' for the entire object. */
   readonly field: string;
-  /** Follows the field in a sentence. */
+  /** Why the field is not reverted, worded to follow the field's name in a sentence. */
   readonly reason: string;
-  /** The edit that gave it the value that it has now, where that is the reason. */
+  /** The later edit that set the field's current value, if that is why it is not reverted. */
   readonly by: {
     readonly hash: string;
     readonly operator: string;
@@ -1268,51 +1270,51 @@ export interface KeptField {
 }
 
 export interface DrainAnswer {
-  /** Null: nothing had to change. */
+  /** The hash of the edit, or null if nothing needed to change. */
   readonly hash: string | null;
   readonly changed: number;
-  /** With `wait`: names of live members that have it. */
+  /** With `wait`, the names of the online members that have received the change. */
   readonly seenBy?: readonly string[];
-  /** With `dryRun`: what it would do, one line each. */
+  /** With `dryRun`, one line for each action that would be taken. */
   readonly plan?: readonly string[];
   readonly warnings?: readonly string[];
-  /** Plan that comes of the edit, with `dryRun` the one that would; null: nothing was planned. */
+  /** The plan that results from the change or, with `dryRun`, would result from it. Null if no plan was created. */
   readonly planned?: PlanAnswer | null;
-  /** Nothing was written; `changed` counts what would be. Absent: it was no dry run. */
+  /** Set in a dry run: nothing was written, and `changed` counts the fields that would change. */
   readonly dryRun?: true;
-  /** With `follow` or `wait`: what is there still. */
+  /** The instances that remain on the host. Present only with `follow` or `wait`. */
   readonly left?: readonly LeftWork[];
 }
 
-/** Work on a host that is being drained. */
+/** An instance that remains on a host that is being drained. */
 export interface LeftWork {
-  /** 'site-0'. */
+  /** The instance name, such as 'site-0'. */
   readonly instance: string;
-  /** Completes 'site-0 …': 'stays: no other host can take it'. */
+  /** Why the instance is still there, as a phrase that follows its name, such as 'stays: no other host can take it'. */
   readonly reason: string;
-  /** False: it is on its way. */
+  /** Whether the instance will remain on the host. False if it is being moved. */
   readonly stays: boolean;
-  /** Next step, where the instance should leave and will not without a person. Absent: nobody is needed, or an earlier release. */
+  /** What the operator must do for the instance to move. Omitted if no action is needed, and by older releases. */
   readonly todo?: string;
 }
 
 export interface LackingParts {
-  /** Absent: nobody can tell, as in a container, which does not see the files of its host. */
+  /** The directories and devices that are missing. Omitted if the daemon cannot see the host's files, as when it runs in a container. */
   readonly lacks?: readonly string[];
 }
 
 export interface HostLoadAnswer {
   readonly host: string;
-  /** Beginning of the first step by the clock of that host, ISO 8601. */
+  /** The start of the first time step (ISO 8601), according to the host's clock. */
   readonly start: string;
   readonly stepMs: number;
-  /** Processors in use, on average over the step: 1.5 is one and a half. */
+  /** Average CPU usage in each time step, in cores. For example, 1.5 means one and a half cores. */
   readonly cores: LoadSeries;
-  /** At the end of the step. */
+  /** Memory usage at the end of each time step. */
   readonly memoryBytes: LoadSeries;
-  /** Of the file system with the state directory. */
+  /** Disk usage of the file system that contains the state directory. */
   readonly diskBytes: LoadSeries;
-  /** All that the host has. */
+  /** The host's total capacity. */
   readonly total: {
     readonly cores: number;
     readonly memoryBytes: number;
@@ -1320,43 +1322,43 @@ export interface HostLoadAnswer {
   };
 }
 
-/** One value for each step, oldest first, for the last hour. Null: not measured, as before the start of the host's daemon. */
+/** One value for each time step of the last hour, oldest first. Null marks a missing sample, such as one from before the host's daemon started. */
 export type LoadSeries = readonly (number | null)[];
 
 export interface HostRow {
   readonly id: string;
   readonly name: string;
   readonly state: HostState;
-  /** A ready host without roles. */
+  /** Whether the host is ready but has no roles. */
   readonly spare: boolean;
   readonly env: string;
   readonly roles: readonly string[];
   readonly addresses: readonly string[];
   readonly version: string | null;
-  /** Milliseconds since it was last heard of here; 0 for this host; null: never in this run of the daemon. */
+  /** Milliseconds since the last message from the host: 0 for the local host, or null if none has arrived since the daemon started. */
   readonly lastSeenMs: number | null;
   readonly meta: Readonly<Record<string, string>>;
-  /** The host's own fact; null until it has arrived. */
+  /** The hardware and software inventory that the host reports, or null until it arrives. */
   readonly inventory: unknown;
   readonly isSelf: boolean;
-  /** 'absent', or 'hung': it does not answer. Absent: it does, or nobody knows. */
+  /** Set when the container engine is not available (`absent`) or not responding (`hung`). */
   readonly engineFault?: 'absent' | 'hung';
 }
 
 export interface HostRemovedAnswer {
-  /** Null: nothing had to change. */
+  /** The hash of the edit, or null if nothing needed to change. */
   readonly hash: string | null;
   readonly changed: number;
-  /** With `wait`: names of live members that have it. */
+  /** With `wait`, the names of the online members that have received the change. */
   readonly seenBy?: readonly string[];
-  /** With `dryRun`: what it would do, one line each. */
+  /** With `dryRun`, one line for each action that would be taken. */
   readonly plan?: readonly string[];
   readonly warnings?: readonly string[];
-  /** Plan that comes of the edit, with `dryRun` the one that would; null: nothing was planned. */
+  /** The plan that results from the change or, with `dryRun`, would result from it. Null if no plan was created. */
   readonly planned?: PlanAnswer | null;
-  /** Nothing was written; `changed` counts what would be. Absent: it was no dry run. */
+  /** Set in a dry run: nothing was written, and `changed` counts the fields that would change. */
   readonly dryRun?: true;
-  /** Name of the host that is no member any more, whether it had settings to change or not. Absent with `dryRun`. */
+  /** The name of the removed host. Omitted in a dry run. */
   readonly removed?: string;
 }
 
@@ -1364,7 +1366,7 @@ export interface ReconnectAnswer {
   readonly host: string;
   /** The member was already connected, so the address was not used. */
   readonly wasConnected: boolean;
-  /** With `dryRun`: what it would do. */
+  /** With `dryRun`, the steps that would be taken. */
   readonly plan?: readonly string[];
 }
 
@@ -1373,21 +1375,21 @@ export interface RescanAnswer {
   readonly inventory: InventoryFact;
 }
 
-/** Topic 'inventory': what a host is and has, by its own account. Taken at start, on an interval and on demand; lists are bounded by whoever takes it, so that the fact stays small. Sizes are bytes. */
+/** The 'inventory' status fact: a host's hardware and software. It is collected at startup, periodically and on demand, with bounded lists to keep it small. Sizes are in bytes. */
 export interface InventoryFact {
   readonly v: 1;
-  /** Wall clock of the owner, for people only. */
+  /** When the inventory was collected, by the host's wall clock. For display only. */
   readonly takenAtWallMs: number;
   readonly hostname: string;
   readonly cpu: {
-    /** Processors that the kernel uses. */
+    /** The number of logical CPUs that the kernel uses. */
     readonly count: number;
-    /** Null where the machine does not say. */
+    /** The number of physical cores, or null if the machine does not report it. */
     readonly physicalCores: number | null;
     readonly model: string;
-    /** As Node names it: 'x64', 'arm64'. */
+    /** The CPU architecture by its Node.js name, such as 'x64' or 'arm64'. */
     readonly architecture: string;
-    /** Other processors whose programs its kernel hands to an emulator, as engines name them. Absent: the host does not say. */
+    /** Other architectures that the host can run through an emulator, by Docker's names. Omitted if not reported. */
     readonly emulated?: readonly string[];
   };
   readonly memory: {
@@ -1395,7 +1397,7 @@ export interface InventoryFact {
     readonly availableBytes: number;
     readonly swapBytes: number;
   };
-  /** The file system of the state directory: where Trellis itself needs room. */
+  /** The file system that contains the Trellis state directory. */
   readonly stateDisk: {
     readonly mount: string;
     readonly totalBytes: number;
@@ -1408,7 +1410,7 @@ export interface InventoryFact {
     readonly totalBytes: number;
     readonly freeBytes: number;
   }[];
-  /** Whole disks. */
+  /** Physical disks, excluding partitions. */
   readonly disks: readonly {
     readonly name: string;
     readonly sizeBytes: number;
@@ -1419,15 +1421,15 @@ export interface InventoryFact {
     readonly release: string;
     readonly cgroup: 'v1' | 'v2' | 'none';
   };
-  /** From os-release: 'debian', '12', 'Debian GNU/Linux 12 (bookworm)'. */
+  /** The operating system from os-release, such as 'debian', '12' and 'Debian GNU/Linux 12 (bookworm)'. */
   readonly os: {
     readonly id: string;
     readonly version: string;
     readonly name: string;
   };
-  /** Changes with every boot of the kernel. */
+  /** An ID that changes on every boot. */
   readonly bootId: string;
-  /** Of the installation; null where there is none. */
+  /** The machine ID of the OS installation, or null if there is none. */
   readonly machineId: string | null;
   readonly engine: {
     readonly state: 'ok' | 'absent' | 'hung';
@@ -1435,17 +1437,17 @@ export interface InventoryFact {
     readonly version: string | null;
     readonly apiVersion: string | null;
   };
-  /** Version per tool, null when it is not there: docker, iptables, systemctl, curl, ... */
+  /** The version of each tool, such as docker, iptables, systemctl and curl, or null if it is not installed. */
   readonly tools: Readonly<Record<string, string | null>>;
   readonly privileges: {
     readonly uid: number;
     readonly isRoot: boolean;
-    /** May load packet filter rules and make network namespaces (CAP_NET_ADMIN). */
+    /** Whether the daemon can load packet filter rules and create network namespaces (CAP_NET_ADMIN). */
     readonly isNetAdmin: boolean;
-    /** Member of the group that may use the engine, or root. */
+    /** Whether the daemon runs as root or is in the group that may use the container engine. */
     readonly mayUseEngine: boolean;
   };
-  /** Interfaces other than containers' ends, by name. */
+  /** Network interfaces by name, excluding the veth interfaces of containers. */
   readonly interfaces: readonly {
     readonly name: string;
     readonly mac: string | null;
@@ -1457,9 +1459,9 @@ export interface InventoryFact {
       readonly scope: 'loopback' | 'link' | 'private' | 'public';
     }[];
   }[];
-  /** Runnable tasks, averaged over 1, 5 and 15 minutes. */
+  /** The load averages over 1, 5 and 15 minutes. */
   readonly load: readonly number[];
-  /** Parts that could not be read, and why; the rest is right. */
+  /** The parts of the inventory that could not be read, with reasons. All other parts are valid. */
   readonly gaps: readonly string[];
 }
 
@@ -1467,25 +1469,25 @@ export interface HostDetails {
   readonly id: string;
   readonly name: string;
   readonly state: HostState;
-  /** A ready host without roles. */
+  /** Whether the host is ready but has no roles. */
   readonly spare: boolean;
   readonly env: string;
   readonly roles: readonly string[];
   readonly addresses: readonly string[];
   readonly version: string | null;
-  /** Milliseconds since it was last heard of here; 0 for this host; null: never in this run of the daemon. */
+  /** Milliseconds since the last message from the host: 0 for the local host, or null if none has arrived since the daemon started. */
   readonly lastSeenMs: number | null;
   readonly meta: Readonly<Record<string, string>>;
-  /** The host's own fact; null until it has arrived. */
+  /** The hardware and software inventory that the host reports, or null until it arrives. */
   readonly inventory: unknown;
   readonly isSelf: boolean;
-  /** 'absent', or 'hung': it does not answer. Absent: it does, or nobody knows. */
+  /** Set when the container engine is not available (`absent`) or not responding (`hung`). */
   readonly engineFault?: 'absent' | 'hung';
   readonly node: string;
   readonly engine: string | null;
-  /** Metadata that the host gave when it joined, and that nobody has confirmed with `host set`. */
+  /** Metadata that the host supplied when it joined and that no operator has confirmed with `host set`. */
   readonly ownMeta: Readonly<Record<string, string>>;
-  /** Takes nothing exclusive by itself. */
+  /** Whether the host is frozen, so that it does not acquire leases automatically. */
   readonly frozen: boolean;
   readonly apiPort: number | null;
   readonly peerPort: number | null;
@@ -1496,62 +1498,62 @@ export interface InstanceRow {
   readonly service: string;
   readonly host: string;
   readonly instance: string;
-  /** As the engine says; 'missing': planned and not there; 'unknown': its host is dead; 'standby': made ready where its lease is not held. */
+  /** The container state from the engine, or one of 'missing' (planned but not created), 'unknown' (its host is dead) and 'standby' (prepared on a host that does not hold the lease). */
   readonly state: string;
   readonly health: string;
   readonly image: string;
-  /** Fencing epoch where its lease is held; null elsewhere, and for what needs no lease. */
+  /** The fencing epoch of the lease, or null if this host does not hold the lease or the service needs none. */
   readonly epoch: number | null;
   readonly ports: readonly {
     readonly name: string;
     readonly container: number;
     readonly host: number | null;
     readonly number: number | null;
-    /** Absent: tcp. */
+    /** The protocol. Omitted for TCP. */
     readonly protocol?: 'udp';
   }[];
-  /** Owner's wall clock, ISO 8601; null when it never ran. */
+  /** When the instance started (ISO 8601, by its host's clock), or null if it has never run. */
   readonly since: string | null;
   readonly restarts: number;
-  /** Why it does not run, or why that is not certain. */
+  /** Why the instance is not running, or why its state is uncertain. */
   readonly reason: string | null;
-  /** The engine's own words for `reason`, for whoever looks closer. Absent: there are no others. */
+  /** The container engine's original error message, if it differs from `reason`. */
   readonly engineSaid?: string;
-  /** Age of the report in milliseconds. */
+  /** The age of the host's report, in milliseconds. */
   readonly ageMs: number;
   readonly slot: string;
   readonly containerId: string;
-  /** How long the instance has run without an end and passed its check; 0 otherwise. */
+  /** How long the instance has been running and healthy without exiting, or 0 if it is not. */
   readonly steadyMs: number;
-  /** How its program ended last, also when it runs again since; null: it has not, or its host does not say. */
-  readonly lastEnd: InstanceEnd | null;
-  /** Last answer to its check, while that is not good: '404 for /missing'. */
+  /** How the process last exited, even if it has restarted since. Null if it has not exited or the host does not report it. */
+  readonly lastEnd: InstanceExit | null;
+  /** The result of the last failed health check, such as '404 for /missing'. */
   readonly healthAnswer: string | null;
-  /** All that its check has written last, where that is more. Absent: it is not. */
+  /** The full output of the last health check, if it is longer than `healthAnswer`. */
   readonly healthOutput?: string;
-  /** The container is to be made anew and still runs as it was. */
+  /** Whether the container still runs the old configuration and needs to be recreated. */
   readonly isDue: boolean;
-  /** The instance gets no new traffic, and ends with its last connection. Absent: it stays. */
+  /** Set while the instance is draining: it receives no new traffic and stops when its last connection closes. */
   readonly isLeaving?: true;
-  /** Why clients do not reach it at one of its ports there; null: they do, as far as its host says. */
+  /** Why clients cannot reach one of the instance's ports on this host, or null if no problem was reported. */
   readonly closedPort: string | null;
-  /** 'nothing listens on port 8081': its program runs, and nobody reaches it. Absent: somebody may, as far as its host says. */
+  /** Set when the process is running but not listening on any of its ports, for example 'nothing listens on port 8081'. */
   readonly idlePort?: string;
-  /** For people: what it is doing, and why it is not as desired, as `status`, `apply --wait` and alerts say it. */
+  /** The overall condition of the instance, as shown by `status`, `apply --wait` and alerts. */
   readonly condition: WorkState;
   readonly cause: string | null;
 }
 
-export interface InstanceEnd {
-  /** Wall clock of the owner, for people only. */
+export interface InstanceExit {
+  /** When the process exited, by the host's wall clock. For display only. */
   readonly atMs: number;
-  /** As the engine tells it, 128 + N after signal N. Null: not known, or it could not even begin. */
+  /** The exit code from the container engine, which is 128 + N after signal N. Null if it is unknown or the process never started. */
   readonly exitCode: number | null;
-  /** Killed for memory; or the program could not begin: it is not in the image, is no executable file, or is for another processor. Absent: it ended in another way. Later releases may know more words: take those for absent. */
+  /** Set if the process was killed for lack of memory, or could not start because its executable is missing, not executable or built for another architecture. Treat unknown values from later releases as omitted. */
   readonly why?: 'memory' | 'no-program' | 'not-executable' | 'other-processor';
-  /** How long the program ran each time, newest last, of at most three runs. Absent: not known, or its daemon does not say. */
+  /** The durations of up to three recent runs, newest last. Omitted if they are unknown or not reported. */
   readonly runsMs?: readonly number[];
-  /** For people, whole: 'exit code 7', 'killed for lack of memory (its limit is 64 MiB)', 'program not found: …'. */
+  /** A readable description of the exit, such as 'exit code 7' or 'program not found: …'. */
   readonly text: string;
 }
 
@@ -1563,21 +1565,21 @@ export interface WaitedAnswer {
 
 export interface ImageRow {
   readonly reference: string;
-  /** Of a push with `dryRun` '' and a size of 0, where the image is yet to be packed. */
+  /** The hash of the image's manifest. In a `dryRun` push of an image that is not stored yet, this is '' and the size is 0. */
   readonly manifest: string;
   readonly imageId: string;
   readonly sizeBytes: number;
-  /** System and processor that it is for, such as 'linux/arm64'. Absent: nobody has said. */
+  /** The image's OS and CPU architecture, such as 'linux/arm64'. Omitted if unknown. */
   readonly platform?: string;
-  /** Declared by the image, as '5432/tcp'. Absent: not looked at yet. */
+  /** The ports that the image exposes, such as '5432/tcp'. Omitted if the image has not been inspected yet. */
   readonly ports?: readonly string[];
 }
 
-/** `image find`: for those who build images here that are nowhere. */
+/** Response of `image find`, which clients use to decide which missing images to build on this host. */
 export interface ImagesFound {
-  /** Of this host's engine. Null: the daemon runs without one. */
+  /** The endpoint of this host's container engine, or null if the daemon runs without one. */
   readonly endpoint: string | null;
-  /** Images that can be fetched. */
+  /** The images that are available, and where each was found. */
   readonly found: readonly {
     readonly image: string;
     readonly at: 'host' | 'cluster' | 'registry';
@@ -1585,19 +1587,19 @@ export interface ImagesFound {
 }
 
 export interface ImagesRemovedAnswer {
-  /** Null: nothing had to change. */
+  /** The hash of the edit, or null if nothing needed to change. */
   readonly hash: string | null;
   readonly changed: number;
-  /** With `wait`: names of live members that have it. */
+  /** With `wait`, the names of the online members that have received the change. */
   readonly seenBy?: readonly string[];
-  /** With `dryRun`: what it would do, one line each. */
+  /** With `dryRun`, one line for each action that would be taken. */
   readonly plan?: readonly string[];
   readonly warnings?: readonly string[];
-  /** Plan that comes of the edit, with `dryRun` the one that would; null: nothing was planned. */
+  /** The plan that results from the change or, with `dryRun`, would result from it. Null if no plan was created. */
   readonly planned?: PlanAnswer | null;
-  /** Nothing was written; `changed` counts what would be. Absent: it was no dry run. */
+  /** Set in a dry run: nothing was written, and `changed` counts the fields that would change. */
   readonly dryRun?: true;
-  /** With `dryRun`: the images that would be removed. */
+  /** The images that were removed or, with `dryRun`, would be removed. */
   readonly removed: readonly string[];
 }
 
@@ -1609,7 +1611,7 @@ export interface ExecAnswer {
   readonly instance: string;
 }
 
-/** Of a caller inside the cluster that took no stream: the newest messages, and how many went before. Over HTTP both are absent. */
+/** The most recent messages of a stream and the number dropped, for internal callers that do not stream. Never sent over HTTP. */
 export interface Collected {
   readonly messages?: readonly unknown[];
   readonly dropped?: number;
@@ -1619,40 +1621,40 @@ export interface JobHistory {
   readonly name: string;
   readonly role: string;
   readonly enabled: boolean;
-  /** `once`, or its schedule. */
+  /** The job's schedule, or `once`. */
   readonly run: string;
   readonly timeZone: string;
-  /** Null: at no time that is known. */
+  /** The time of the next run, or null if none is scheduled. */
   readonly next: string | null;
-  /** Null: it has not run yet, as far as any host knows. */
+  /** The most recent run, or null if the job has never run. */
   readonly last: RunRow | null;
-  /** Newest first, ten at most. */
+  /** The last ten runs, newest first. */
   readonly runs: readonly RunRow[];
 }
 
-/** Shapes of the answers about jobs. A contract: add fields, never change or drop one. */
+/** Response types for jobs. These types are public API: add fields, but never change or remove one. */
 export interface RunRow {
-  /** Names the run for `job/wait`. */
+  /** The run number, which `job/wait` accepts. */
   readonly number: number;
-  /** For which it was due, or asked for: ISO 8601, as all times here. */
+  /** The time for which the run was scheduled or requested. All times are ISO 8601. */
   readonly due: string;
-  /** An operator asked for it. */
+  /** Whether an operator started the run manually. */
   readonly isAsked: boolean;
   readonly host: string;
-  /** `stopped`: an operator stopped the service, which is no failure. `lost`: nobody can say whether it has ended, or even begun. */
+  /** The state of the run. `stopped` means that an operator stopped the job, which is not a failure. `lost` means that the outcome is unknown. */
   readonly state: 'running' | 'done' | 'failed' | 'stopped' | 'lost';
   readonly started: string;
-  /** Null: it runs. */
+  /** When the run ended, or null while it is running. */
   readonly ended: string | null;
-  /** Null: it runs, or there is none. */
+  /** The exit code, or null if the run is still going or has no exit code. */
   readonly exitCode: number | null;
-  /** Milliseconds; so far, while it runs. */
+  /** The duration in milliseconds, or the elapsed time while the run is in progress. */
   readonly durationMs: number;
-  /** Why the run did not end well, for people. Null: it did, or it runs. */
+  /** Why the run failed, or null if it succeeded or is still running. */
   readonly why: string | null;
-  /** Last lines of the newest run that failed. Absent: none are kept. */
+  /** The last lines of output. Kept only for the most recent failed run. */
   readonly output?: readonly string[];
-  /** Scheduled runs that were skipped because this one was still running. Absent: none. */
+  /** The number of scheduled runs that were skipped because this one was still running. Omitted if none were. */
   readonly skipped?: number;
 }
 
@@ -1660,29 +1662,29 @@ export interface JobRow {
   readonly name: string;
   readonly role: string;
   readonly enabled: boolean;
-  /** `once`, or its schedule. */
+  /** The job's schedule, or `once`. */
   readonly run: string;
   readonly timeZone: string;
-  /** Null: at no time that is known. */
+  /** The time of the next run, or null if none is scheduled. */
   readonly next: string | null;
-  /** Null: it has not run yet, as far as any host knows. */
+  /** The most recent run, or null if the job has never run. */
   readonly last: RunRow | null;
 }
 
 export interface InviteAnswer {
   readonly id: string;
-  /** For a root shell on the new host, in the form that was asked for. */
+  /** The command to run as root on the new host, in the requested form. */
   readonly command: string;
   readonly expiresAt: string;
-  /** Secret: whoever has it may join. */
+  /** A secret code. Anyone who has it can join a host to the cluster. */
   readonly code: string;
   readonly caPem: string;
-  /** 'address:port' that the new host tries. */
+  /** The 'address:port' of each member that the new host tries to contact. */
   readonly peers: readonly string[];
   readonly env: string;
   readonly roles: readonly string[];
   readonly uses: number;
-  /** Absent: there is nothing to say. */
+  /** Notes for the user. Omitted if there are none. */
   readonly notes?: readonly string[];
 }
 
@@ -1698,23 +1700,23 @@ export interface InviteRow {
   readonly meta: Readonly<Record<string, string>>;
   readonly madeBy: string | null;
   readonly madeOn: string | null;
-  /** Hosts that came with it, newest first: at most 32, and those that are no members only for an hour. */
+  /** Up to 32 hosts that used this invitation, newest first. Hosts that are not members are listed for only one hour. */
   readonly progress: readonly InvitedHost[];
 }
 
 export type InviteState = 'open' | 'expired' | 'used-up' | 'revoked';
 
 export interface InvitedHost {
-  /** Null: it has not said. */
+  /** The host's name, or null if it has not reported one. */
   readonly host: string | null;
-  /** From which it was heard; '' when nobody knows. */
+  /** The address that the host connected from, or '' if it is unknown. */
   readonly address: string;
-  /** `asked`: for the installer; `checked`: its code is good, it installs; `refused`: see `reason`, it may try again; `joined`: a member that is not ready yet. */
+  /** The host's progress. `asked`: it requested the installer. `checked`: its code is valid and it is installing. `refused`: it was rejected (see `reason`) and may retry. `joined`: it is a member but is not ready yet. */
   readonly step: 'asked' | 'checked' | 'refused' | 'joined' | 'ready';
-  /** Only of `refused`. */
+  /** Why the host was rejected. Set only when `step` is `refused`. */
   readonly reason: string | null;
   readonly todo: string | null;
-  /** Of its last step; of a member, when it was admitted. */
+  /** Time of the host's last step or, for a member, the time when it joined. */
   readonly at: string;
 }
 
@@ -1723,115 +1725,115 @@ export interface InviteWatchAnswer {
   readonly progress: readonly InvitedHost[];
 }
 
-/** Of `lease switch` and the others that change a holder: what `lease ls` says of it afterwards, and how it came to that. */
+/** Response of `lease switch` and the other operations that change a lease's holder: the lease's resulting state and details of the move. */
 export interface MoveAnswer {
-  /** 'service/prod/0123456789abcdef'. */
+  /** The lease's full name, such as 'service/prod/0123456789abcdef'. */
   readonly name: string;
-  /** For people: 'service db'. */
+  /** The lease's display name, such as 'service db'. */
   readonly title: string;
-  /** Host; null: nobody that this host knows of. */
+  /** The host that holds the lease, or null if this host knows of none. */
   readonly holder: string | null;
-  /** Fencing epoch of the holder, or the newest that was heard of; 0: never held. */
+  /** The holder's fencing epoch, or the newest known epoch. 0 if the lease has never been held. */
   readonly epoch: number;
   readonly voters: readonly string[];
-  /** Of the holder's authority, as known here; renewed long before it ends. Null: not known, not held or parked. */
+  /** Time until the holder's lease expires, as known on this host. The holder renews it long before then. Null if the time is unknown, or the lease is not held or is parked. */
   readonly expiresInMs: number | null;
   readonly from: string | null;
   readonly to: string | null;
   readonly tookMs: number;
-  /** With `dryRun`: what it would do, one line each. */
+  /** With `dryRun`, one line for each action that would be taken. */
   readonly plan?: readonly string[];
 }
 
-/** Shapes of the answers about leases, voters and alerts that programs parse: types only, shared with the client's views. A contract: add fields, never change or drop one. Hosts are names; durations are milliseconds. */
+/** Response types for leases, voters and alerts, shared with the CLI's views. These are a stable API: add fields, but never change or remove one. Hosts are identified by name, and durations are in milliseconds. */
 export interface LeaseRow {
-  /** 'service/prod/0123456789abcdef'. */
+  /** The lease's full name, such as 'service/prod/0123456789abcdef'. */
   readonly name: string;
-  /** For people: 'service db'. */
+  /** The lease's display name, such as 'service db'. */
   readonly title: string;
-  /** Services that run under it. */
+  /** The services that run under the lease. */
   readonly services: readonly string[];
-  /** Host; null: nobody that this host knows of. */
+  /** The host that holds the lease, or null if this host knows of none. */
   readonly holder: string | null;
-  /** Fencing epoch of the holder, or the newest that was heard of; 0: never held. */
+  /** The holder's fencing epoch, or the newest known epoch. 0 if the lease has never been held. */
   readonly epoch: number;
-  /** 'opening', 'active', 'frozen', 'handing-over' or 'parked' of the holder; 'acquiring' or 'waiting' here; else 'free'. */
+  /** The holder's state: 'opening', 'active', 'frozen', 'handing-over' or 'parked'. Without a holder, 'acquiring' or 'waiting' if this host is trying to get the lease, and otherwise 'free'. */
   readonly state: string;
   readonly voters: readonly string[];
-  /** Of the holder's authority, as known here; renewed long before it ends. Null: not known, not held or parked. */
+  /** Time until the holder's lease expires, as known on this host. The holder renews it long before then. Null if the time is unknown, or the lease is not held or is parked. */
   readonly expiresInMs: number | null;
-  /** Best first. */
+  /** The hosts that may hold the lease, in order of preference. */
   readonly candidates: readonly string[];
   readonly profile: string | null;
   readonly onLoss: string | null;
-  /** No automatic takeover: of the lease itself or of the whole environment. */
+  /** Whether automatic failover is disabled, either for this lease or for the whole environment. */
   readonly frozen: boolean;
-  /** Troubles for a person, one line each; empty when all is well. */
+  /** Problems that need attention, one line each. Empty if the lease is healthy. */
   readonly trouble: readonly string[];
 }
 
 export interface ParkAnswer {
   readonly host: string;
-  /** Titles; empty: everything that the host holds. */
+  /** The display names of the affected leases. Empty means all leases that the host holds. */
   readonly leases: readonly string[];
   readonly parked: boolean;
 }
 
 export interface LeaseDetails {
-  /** 'service/prod/0123456789abcdef'. */
+  /** The lease's full name, such as 'service/prod/0123456789abcdef'. */
   readonly name: string;
-  /** For people: 'service db'. */
+  /** The lease's display name, such as 'service db'. */
   readonly title: string;
-  /** Services that run under it. */
+  /** The services that run under the lease. */
   readonly services: readonly string[];
-  /** Host; null: nobody that this host knows of. */
+  /** The host that holds the lease, or null if this host knows of none. */
   readonly holder: string | null;
-  /** Fencing epoch of the holder, or the newest that was heard of; 0: never held. */
+  /** The holder's fencing epoch, or the newest known epoch. 0 if the lease has never been held. */
   readonly epoch: number;
-  /** 'opening', 'active', 'frozen', 'handing-over' or 'parked' of the holder; 'acquiring' or 'waiting' here; else 'free'. */
+  /** The holder's state: 'opening', 'active', 'frozen', 'handing-over' or 'parked'. Without a holder, 'acquiring' or 'waiting' if this host is trying to get the lease, and otherwise 'free'. */
   readonly state: string;
   readonly voters: readonly string[];
-  /** Of the holder's authority, as known here; renewed long before it ends. Null: not known, not held or parked. */
+  /** Time until the holder's lease expires, as known on this host. The holder renews it long before then. Null if the time is unknown, or the lease is not held or is parked. */
   readonly expiresInMs: number | null;
   readonly profile: string | null;
   readonly onLoss: string | null;
-  /** No automatic takeover: of the lease itself or of the whole environment. */
+  /** Whether automatic failover is disabled, either for this lease or for the whole environment. */
   readonly frozen: boolean;
-  /** Troubles for a person, one line each; empty when all is well. */
+  /** Problems that need attention, one line each. Empty if the lease is healthy. */
   readonly trouble: readonly string[];
   readonly env: string;
-  /** When the holder took it, ISO 8601 by the holder's clock; null: not known here. */
+  /** When the holder acquired the lease, in ISO 8601 by the holder's clock. Null if this host does not know. */
   readonly since: string | null;
   readonly candidates: readonly CandidateRow[];
-  /** A handover on its way, as the holder says; `to` null: the best of those that get ready. Null: there is none. */
+  /** The handover in progress as reported by the holder, or null if there is none. If `to` is null, the lease goes to the best candidate that becomes ready. */
   readonly moving: {
     readonly to: string | null;
     readonly step: 'preparing' | 'stopping' | 'clearing' | 'settling';
   } | null;
-  /** Of the holder, as far as it could be asked. */
+  /** The state of the holder's cgroup gate, or null if the holder could not be queried. */
   readonly gate: {
     readonly host: string;
     readonly state: string;
     readonly fault: string | null;
   } | null;
   readonly timing: LeaseTiming | null;
-  /** Newest last. */
+  /** The lease's recent events, oldest first. */
   readonly history: readonly LeaseHistoryRow[];
   readonly quorum: QuorumAnswer;
-  /** Host losses, of any hosts, that it survives by itself; see `QuorumAnswer.survives`. */
+  /** How many more host failures, of any hosts, the lease tolerates without intervention. See `QuorumAnswer.survives`. */
   readonly survives: number;
-  /** Which host this was answered from: the holder's where it could be asked. */
+  /** The host that produced this response, which is the holder if it could be reached. */
   readonly seenFrom: string;
 }
 
 export interface CandidateRow {
   readonly host: string;
-  /** From 1; null: it is no candidate, although it carries the role. */
+  /** The host's rank among the candidates, starting at 1. Null if the host has the role but is not a candidate. */
   readonly place: number | null;
   readonly isHolder: boolean;
-  /** Would take the lease if the holder were gone now. */
+  /** Whether the host would acquire the lease if the holder failed now. */
   readonly mayTake: boolean;
-  /** Why not. */
+  /** The reasons why the host would not acquire the lease. */
   readonly reasons: readonly CandidateReason[];
 }
 
@@ -1851,7 +1853,7 @@ export interface CandidateReason {
   readonly text: string;
 }
 
-/** Of the profile. */
+/** The durations defined by the lease's timing profile. */
 export interface LeaseTiming {
   readonly exclusionMs: number;
   readonly authorityMs: number;
@@ -1865,51 +1867,51 @@ export interface LeaseHistoryRow {
   readonly host: string;
   readonly what: string;
   readonly why: string;
-  /** ISO 8601 by the clock of the host that noted it. */
+  /** When the event happened, in ISO 8601 by the clock of the host that recorded it. */
   readonly at: string;
 }
 
 export interface YieldAnswer {
   readonly host: string;
-  /** Titles of what it held. */
+  /** The display names of the leases that the host gave up. */
   readonly leases: readonly string[];
 }
 
 export interface NameRow {
   readonly service: string;
-  /** '<service>.<env>.internal', at `address`, where the port has `number`. */
+  /** The DNS name, in the form '<service>.<env>.internal'. It resolves to `address`, where the port is reached as `number`. */
   readonly name: string;
   readonly address: string;
-  /** At which the port has the number that it has inside: `container`. In containers the service's plain name leads there. Absent: not every host knows of such addresses. */
+  /** The service's own address, where the port keeps its container port number. Inside containers, the short service name resolves to it. Omitted if some hosts do not support such addresses. */
   readonly ownAddress?: string;
   readonly port: string;
   readonly protocol: string;
   readonly number: number | null;
   readonly container: number;
-  /** '<address>:<port>' that this host sends to. */
+  /** The '<address>:<port>' targets to which this host forwards the traffic. */
   readonly targets: readonly string[];
 }
 
 export interface OperatorCodeAnswer {
   readonly name: string;
   readonly right: string;
-  /** Null: in all environments. */
+  /** The environment in which the permission applies, or null for all environments. */
   readonly env: string | null;
-  /** Secret: whoever has it becomes this operator. */
+  /** A secret code. Anyone who has it can register as this operator. */
   readonly code: string;
   readonly expiresAt: string;
-  /** An earlier code for this name has ended. */
+  /** Whether this code replaced an earlier code for the same name. */
   readonly isReplaced: boolean;
 }
 
 export interface EnterAnswer {
   readonly operator: string;
-  /** Id of the login. */
+  /** The login's session ID. */
   readonly session: string;
   readonly expiresAt: string;
-  /** Over HTTPS only: for the header `authorization: Bearer TOKEN`, at this host alone, until `expiresAt`. */
+  /** A token for the `authorization: Bearer TOKEN` header, returned only over HTTPS. It is valid on this host only, until `expiresAt`. */
   readonly token?: string;
-  /** Made because none was given; shown once, kept nowhere. */
+  /** The generated passphrase, if none was provided. It is shown once and never stored. */
   readonly passphrase?: string;
 }
 
@@ -1921,116 +1923,116 @@ export interface OperatorRightsAnswer {
   }[];
 }
 
-/** Of `operator login`, `enter` and `redeem`. */
+/** Response of `operator login`, `operator enter` and `operator redeem`. */
 export interface LoginAnswer {
   readonly operator: string;
-  /** Id of the login. */
+  /** The login's session ID. */
   readonly session: string;
   readonly expiresAt: string;
-  /** Over HTTPS only: for the header `authorization: Bearer TOKEN`, at this host alone, until `expiresAt`. */
+  /** A token for the `authorization: Bearer TOKEN` header, returned only over HTTPS. It is valid on this host only, until `expiresAt`. */
   readonly token?: string;
 }
 
 export interface LoginsAnswer {
   readonly logins: readonly LoginRow[];
-  /** Logins there that have changed nothing are missing. */
+  /** The hosts that did not respond. Their logins are missing from the list unless they have changed something. */
   readonly unheard: readonly UnheardHost[];
 }
 
 export interface LoginRow {
-  /** The beginning of its session's id. */
+  /** A prefix of the login's session ID. */
   readonly id: string;
   readonly operator: string;
   readonly host: string;
   readonly until: string;
-  /** By its host. False: known from what was signed with it, and it may have ended since. */
+  /** Whether the login's host reported it. If false, the login is known only from records that it signed and may no longer be active. */
   readonly isHeard: boolean;
 }
 
-/** Of `logout --all` and `--login`. */
+/** Response of `logout --all` and `logout --login`. */
 export interface LogoutAnswer {
   readonly operators: readonly string[];
-  /** By the public key of the login. `session`: of a browser, which alone has ended; the login goes on. */
+  /** The revoked logins, identified by public key. If `session` is set, only that browser session was closed and the login remains valid. */
   readonly ended: readonly {
     readonly login: string;
     readonly operator: string;
     readonly session?: string;
   }[];
-  /** Logins that were meant, and that the caller may not end. */
+  /** Number of matching logins that the caller is not allowed to revoke. */
   readonly refused: number;
   readonly notReached: readonly UnheardHost[];
-  /** The operator whose login this host's socket uses from now on; null: none. */
+  /** The operator whose login this host's socket uses from now on, or null if there is none. */
   readonly next?: string | null;
 }
 
-/** Of a `logout` on this host, or of this token. */
+/** Result of logging out on this host, or of logging out the current token. */
 export interface OwnLogoutAnswer {
   readonly operators: readonly string[];
-  /** Operator under whose login the socket of this host acts from now on; null: nobody. Absent over HTTPS. */
+  /** The operator whose login this host's socket uses from now on, or null if there is none. Omitted over HTTPS. */
   readonly next?: string | null;
 }
 
 export interface OperatorRow {
   readonly name: string;
-  /** The beginning of his public key. */
+  /** A prefix of the operator's public key. */
   readonly key: string;
   readonly state: 'active' | 'invited';
-  /** `env` null: in all environments. */
+  /** The operator's permissions. `env` is null for a permission that applies in all environments. */
   readonly rights: readonly {
     readonly right: string;
     readonly env: string | null;
   }[];
-  /** Of the code, while he is invited. */
+  /** When the operator's invitation code expires. Null once the operator is active. */
   readonly expiresAt: string | null;
 }
 
 export interface PassphraseAnswer {
   readonly operator: string;
   readonly newKey: boolean;
-  /** Made because none was given; shown once, kept nowhere. */
+  /** The generated passphrase, if none was provided. It is shown once and never stored. */
   readonly passphrase?: string;
 }
 
 export interface RevertAnswer {
-  /** Null: nothing had to change. */
+  /** The hash of the edit, or null if nothing needed to change. */
   readonly hash: string | null;
   readonly changed: number;
-  /** With `wait`: names of live members that have it. */
+  /** With `wait`, the names of the online members that have received the change. */
   readonly seenBy?: readonly string[];
-  /** With `dryRun`: what it would do, one line each. */
+  /** With `dryRun`, one line for each action that would be taken. */
   readonly plan?: readonly string[];
   readonly warnings?: readonly string[];
-  /** Plan that comes of the edit, with `dryRun` the one that would; null: nothing was planned. */
+  /** The plan that results from the change or, with `dryRun`, would result from it. Null if no plan was created. */
   readonly planned?: PlanAnswer | null;
-  /** Nothing was written; `changed` counts what would be. Absent: it was no dry run. */
+  /** Set in a dry run: nothing was written, and `changed` counts the fields that would change. */
   readonly dryRun?: true;
   readonly changes: readonly ChangeRow[];
-  /** Values that stay, since others have worked on the same objects. */
+  /** Number of values that are not reverted because other operators have changed the same objects. */
   readonly kept: number;
 }
 
 export interface ChangeRow {
-  /** Name of the object and its field. */
+  /** The object's name followed by the field's path. */
   readonly field: string;
   readonly now: string | null;
   readonly before: string | null;
   readonly at: string;
-  /** Of the login that it was signed with. */
+  /** The host of the login that signed the change. */
   readonly host: string;
   readonly login: string;
 }
 
 export interface OperatorRemovedAnswer {
   readonly name: string;
-  /** There was only a code for him. */
+  /** Whether the operator had only been invited and had not yet used their code. */
   readonly wasInvited: boolean;
-  /** Values in force that he had set. */
+  /** Number of current configuration values that this operator had set. */
   readonly changes: number;
-  /** One line for each step that was taken, or with `dryRun` would be. */
+  /** One line for each step that was taken or, with `dryRun`, would be taken. */
   readonly plan: readonly string[];
 }
 
-/** All three null: nobody is logged in. */
+/** The current login. `operator`, `session` and `expiresAt` are null if no operator is logged in. */
 export interface WhoAnswer {
   readonly operator: string | null;
   readonly session: string | null;
@@ -2040,38 +2042,38 @@ export interface WhoAnswer {
 
 export interface AdviceAnswer {
   readonly recommendations: readonly Recommendation[];
-  /** Instances that fit on no host, as 'big-0'. Absent: none, or an earlier release. */
+  /** Instances that cannot be placed on any host, such as 'big-0'. Omitted if there are none, and by older releases. */
   readonly unplaceable?: readonly string[];
 }
 
 export interface Recommendation {
   readonly text: string;
-  /** Carries it out. */
+  /** The command that applies the recommendation. */
   readonly command: string;
 }
 
-/** Ground for a project of some name. */
+/** The cluster details that a client needs to turn a Compose project of a given name into desired state. */
 export interface ProjectGround {
-  /** Of the environment: hosts know fields up to this one. Absent: a host of an earlier release has answered. */
+  /** The environment's feature level, which determines the fields that hosts support. Omitted by older releases. */
   readonly level?: number;
-  /** As it is now; null: there is none of this name. */
+  /** The existing project with this name, or null if there is none. */
   readonly project: {
     readonly role: string;
     readonly mayMove: boolean;
     readonly source: string;
-    /** From where it was applied last. Absent: nobody knows. */
+    /** The host and directory from which the project was last applied. Omitted if unknown. */
     readonly origin?: {
       readonly host: string;
       readonly isSelf: boolean;
       readonly directory: string;
     };
-    /** Profiles whose services the project has, besides services without a profile. Absent: none. */
+    /** The enabled Compose profiles. Services without a profile are always included. Omitted if there are none. */
     readonly profiles?: readonly string[];
-    /** Images of its services, without tags, by their names in the file. Absent: a host of an earlier release has answered. */
+    /** The image of each service without its tag, keyed by the service's name in the file. Omitted by older releases. */
     readonly images?: Readonly<Record<string, string>>;
-    /** Packed files travel with it, see `file salt`. Absent: a host of an earlier release has answered. */
+    /** Whether the project includes packed files (see `file salt`). Omitted by older releases. */
     readonly hasFiles?: boolean;
-    /** Host that holds its lease. Absent: none does, or it has none. */
+    /** The host that holds the project's lease. Omitted if the project has no lease or no host holds it. */
     readonly runsOn?: string;
   } | null;
   readonly roles: readonly {
@@ -2083,52 +2085,52 @@ export interface ProjectGround {
     readonly roles: readonly string[];
     readonly isSelf: boolean;
     readonly isAlive: boolean;
-    /** Why it cannot hold leases; null: it can. */
+    /** Why the host cannot hold leases, or null if it can. */
     readonly leaseFault: string | null;
-    /** For a new project: the only voter of two hosts. Absent: no. */
+    /** Set, for a new project, if this host is the only voter of a two-host environment. */
     readonly isSoleVoter?: true;
-    /** Something lies where a new project would have its data. */
+    /** Whether the host already has files in the directory where a new project would store its data. */
     readonly hasFiles: boolean;
-    /** Of the directories and devices that were asked for. Absent: nobody asked, or the host does not say. */
+    /** The requested directories and devices that the host is missing. Omitted if none were requested or the host did not report them. */
     readonly lacks?: readonly string[];
-    /** Ports that services there have on that host alone: '8123/tcp'. Absent: a host of an earlier release has answered. */
+    /** Ports that services use on this host only, such as '8123/tcp'. Omitted by older releases. */
     readonly ports?: readonly string[];
   }[];
-  /** Ports of the images that were asked about, where they are known to declare any. */
+  /** The exposed ports of the requested images, for those that are known to expose any. */
   readonly declared?: Readonly<Record<string, readonly string[]>>;
-  /** Do the images that were asked about bring a health check? Without those that nobody here knows. */
+  /** Whether each requested image defines a health check. Images that are not available on this host are omitted. */
   readonly checks?: Readonly<Record<string, boolean>>;
-  /** Volumes with files that this host's engine has from elsewhere. Absent: the project is not new, or nobody knows. */
-  readonly volumes?: readonly OthersVolume[];
-  /** Other projects that were applied from this host last. Absent: the project is not new. */
+  /** Non-empty volumes in this host's container engine that Trellis does not manage. Omitted if the project already exists or the volumes are unknown. */
+  readonly volumes?: readonly UnmanagedVolume[];
+  /** Other projects that were last applied from this host. Omitted if the project already exists. */
   readonly others?: readonly FormerProject[];
-  /** Volumes of a new project for which this host has files already, by their directories. */
+  /** The directory names of a new project's volumes that already contain files on this host. */
   readonly begun?: readonly string[];
 }
 
-export interface OthersVolume {
+export interface UnmanagedVolume {
   readonly name: string;
-  /** In which its files are, as the engine sees its host. */
+  /** The directory that contains the volume's files, as a path in the engine's view of the host. */
   readonly directory: string;
-  /** Project of Docker Compose, and the volume's name in the file of that; null: made by something else. */
+  /** The Docker Compose project and the volume's name in its Compose file. Null if Compose did not create the volume. */
   readonly project: string | null;
   readonly volume: string | null;
 }
 
-/** A project that was applied from a directory of this host: a new one may be the same under another name. */
+/** A project that was previously applied from a directory on this host. Used to detect that a new project is the same one under a different name. */
 export interface FormerProject {
   readonly name: string;
   readonly directory: string;
-  /** Without the project's name in front. */
+  /** Service names without the project name prefix. */
   readonly services: readonly string[];
-  /** By these names, without tags and without the project's name in front. Absent: a host of an earlier release has answered. */
+  /** The image of each service, without its tag and without the project name prefix. Omitted by hosts that run an older release. */
   readonly images?: Readonly<Record<string, string>>;
 }
 
 export interface ProjectRow {
-  /** Name of a Compose project, or the path of another file: `project stop` takes both. */
+  /** The name of a Compose project, or the path of another file. `project stop` accepts both. */
   readonly name: string;
-  /** Where its storage is active, then all others on which something of it runs. */
+  /** The host where the project's storage is active, followed by all other hosts that run its instances. */
   readonly hosts: readonly string[];
   readonly services: readonly {
     readonly name: string;
@@ -2140,27 +2142,27 @@ export interface RoleRow {
   readonly name: string;
   readonly minHosts: number;
   readonly dedicated: boolean;
-  /** Names; live ones only in `live`. */
+  /** The names of all hosts with this role. `live` counts those that are online. */
   readonly hosts: readonly string[];
   readonly live: number;
   readonly services: readonly string[];
-  /** False: used or carried, but created by nobody. */
+  /** False if services or hosts refer to the role but it was never created. */
   readonly exists: boolean;
 }
 
 export interface ServiceLoadAnswer {
   readonly service: string;
   readonly instances: readonly InstanceLoad[];
-  /** Hosts that run it and told nothing. */
+  /** Hosts that run the service but did not respond. */
   readonly unheard: readonly UnheardHost[];
 }
 
 export interface InstanceLoad {
   readonly host: string;
-  /** Beginning of the first step by the clock of that host, ISO 8601. */
+  /** The start of the first time step (ISO 8601), according to the host's clock. */
   readonly start: string;
   readonly stepMs: number;
-  /** '<service>-<slot>'. */
+  /** The instance name, in the form '<service>-<slot>'. */
   readonly instance: string;
   readonly cores: LoadSeries;
   readonly memoryBytes: LoadSeries;
@@ -2169,7 +2171,7 @@ export interface InstanceLoad {
 export interface LogsAnswer {
   readonly messages?: readonly unknown[];
   readonly dropped?: number;
-  /** Instances whose output is missing or not whole. */
+  /** The instances whose logs are missing or incomplete. */
   readonly failed: readonly FailedLog[];
 }
 
@@ -2177,45 +2179,45 @@ export interface FailedLog {
   readonly instance: string;
   readonly host: string;
   readonly reason: string;
-  /** The output of a job's run cannot be had any more, and `reason` is a whole sentence. Absent: the host gave no answer. */
+  /** Set when the logs of a job run no longer exist; `reason` is then a complete sentence. Otherwise the host did not respond. */
   readonly isGone?: true;
 }
 
 export interface ChangeAnswer {
   readonly service: string;
-  /** 'image demo/site:1 → :2, env LOG_LEVEL'. */
+  /** A summary of what changes, such as 'image demo/site:1 → :2, env LOG_LEVEL'. */
   readonly what: string;
-  /** ':1', or 'the former version' where the image has the same name. */
+  /** The previous version: an image tag such as ':1', or a description if the image name is unchanged. */
   readonly from: string;
   readonly to: string;
-  /** `going`: instances are replaced. `waiting`: none is replaced now, though some are to be. `halted`: the new version did not serve, and the service is to stay as it is then. `back`: it did not serve, and all instances are as before. `done`: all are as wanted. */
+  /** The state of the rollout. - `going`: instances are being replaced. - `waiting`: it is paused. - `halted`: the new version failed, and the rollout stopped. - `back`: the new version failed and was rolled back. - `done`: it is complete. */
   readonly state: 'going' | 'waiting' | 'halted' | 'back' | 'done';
-  /** The change waits because operators want it so: for a window, or in a frozen environment. Absent: it does not. */
+  /** Set when the rollout is paused on purpose, by a maintenance window or a frozen environment. */
   readonly isHeld?: true;
-  /** When an operator made the change, ISO 8601; null: nobody knows any more. */
+  /** When an operator started the rollout (ISO 8601), or null if that is no longer known. */
   readonly since: string | null;
-  /** Host that says whose turn it is; null: none does, or no turn is needed. */
+  /** The host that coordinates the rollout, or null if there is none or none is needed. */
   readonly turnsFrom: string | null;
-  /** In the order of the plan. */
+  /** The state of each slot, in plan order. */
   readonly slots: readonly ChangedSlot[];
-  /** For people: how far it has come, and why it went no further; null: it is done. */
+  /** A description of the rollout's progress and of what is blocking it, or null if it is complete. */
   readonly cause: string | null;
-  /** Next step; null: it goes on by itself. */
+  /** The recommended next step, or null if no action is needed. */
   readonly todo: string | null;
-  /** The command that leads back to the version before; null: there is none. */
+  /** The command that rolls back to the previous version, or null if there is none. */
   readonly back: string | null;
 }
 
-/** One place of a service. */
+/** The rollout state of one slot of a service. */
 export interface ChangedSlot {
-  /** 'site-0'. */
+  /** The instance name, such as 'site-0'. */
   readonly instance: string;
   readonly host: string;
-  /** `there`: it is as it is to be. `replacing`: its host replaces it now. `waiting`: it runs as before, until its turn comes. `refused`: the new version did not serve there. `missing`: nothing serves there. */
+  /** The state of the slot. - `there`: it runs the target version. - `replacing`: its instance is being replaced. - `waiting`: it runs the old version and is waiting for its rollout step. - `refused`: the new version did not become ready. - `missing`: it has no ready instance. */
   readonly state: 'there' | 'replacing' | 'waiting' | 'refused' | 'missing';
-  /** As `from` and `to`; null: nothing runs. */
+  /** The running version, in the same form as `from` and `to`, or null if nothing is running. */
   readonly version: string | null;
-  /** Why the new version did not serve there, or why it cannot be tried now; null: nothing is known. */
+  /** Why the new version failed or cannot be started in this slot, or null if no problem is known. */
   readonly why: string | null;
 }
 
@@ -2227,14 +2229,14 @@ export interface ServiceDetails {
   readonly desired: number;
   readonly running: number;
   readonly healthy: number;
-  /** The worst of its instances speaks for it. */
+  /** The condition of the service, which is that of its worst instance. */
   readonly condition: WorkState;
-  /** Why it is not as desired, and what to do; null: nothing to say. */
+  /** Why the service is not in its desired state, or null if there is nothing to report. */
   readonly cause: string | null;
   readonly todo: string | null;
   readonly id: string;
   readonly source: string;
-  /** '<service>.<env>.internal'. */
+  /** The DNS name of the service, in the form '<service>.<env>.internal'. */
   readonly address: string;
   readonly ports: readonly {
     readonly name: string;
@@ -2244,116 +2246,116 @@ export interface ServiceDetails {
     readonly protocol: string;
     readonly expose: string;
   }[];
-  /** As desired. */
+  /** The desired configuration of the service. */
   readonly spec: unknown;
-  /** When it runs and how it went, of a job. Absent: it is none, or a daemon of an earlier release answers. */
+  /** The schedule and last result, if the service is a job. Older releases omit it. */
   readonly job?: JobRow;
   readonly placements: readonly {
     readonly slot: string;
     readonly host: string;
   }[];
   readonly instances: readonly InstanceRow[];
-  /** The last change of the service, and how far that has come. Absent: it has not changed since it was made, or a daemon of an earlier release answers. */
+  /** The latest rollout and its progress. Omitted if the service was never updated, and by older releases. */
   readonly change?: ChangeAnswer;
 }
 
 export interface ConvertAnswer {
   readonly name: string;
-  /** The primary. */
+  /** The storage's primary host. */
   readonly host: string;
-  /** 'snapshots' or 'rsync'. */
+  /** The target replication method: 'snapshots' or 'rsync'. */
   readonly method: string;
-  /** False in a dry run, and if the storage already uses the method. */
+  /** Whether the method was changed. False in a dry run, or if the storage already uses that method. */
   readonly isChanged: boolean;
-  /** Holds the previous files on `host`. Absent: there were none. */
+  /** The name of the quarantined data that contains the previous files on `host`. Omitted if there were no files. */
   readonly aside?: string;
-  /** With `dryRun`: what would be done, one line each. Absent: nothing. */
+  /** With `dryRun`, one line for each action that would be taken. Omitted if there is nothing to do. */
   readonly plan?: readonly string[];
 }
 
-/** Of `restore`, too. */
+/** Response of `storage discard` and `storage restore`. */
 export interface DiscardAnswer {
   readonly host: string;
   readonly name: string;
   readonly aside: string;
-  /** With `dryRun`: what would be done, one line each. */
+  /** With `dryRun`, one line for each action that would be taken. */
   readonly plan?: readonly string[];
 }
 
 export interface StorageRow {
-  /** Of storage that is wanted no more its path. */
+  /** The storage's name, or its path if the storage was removed. */
   readonly name: string;
-  /** '': it is wanted no more, and some of it was set aside, or stays where it was. */
+  /** The storage's ID, or '' if it was removed but some of its files remain or are quarantined. */
   readonly id: string;
   readonly driver: string;
   readonly role: string;
   readonly path: string;
-  /** All hosts see the same directory. */
+  /** Whether all hosts see the same directory. */
   readonly shared: boolean;
-  /** 'storage dbdata'; null: it is not exclusive. */
+  /** The display name of the storage's lease, such as 'storage dbdata'. Null if the storage is not exclusive. */
   readonly lease: string | null;
-  /** Host that holds it; null: nobody that this host knows of. */
+  /** The host that holds the storage's lease, or null if this host knows of none. */
   readonly active: string | null;
-  /** Of the holder; 0: never held. */
+  /** The holder's epoch, or 0 if the lease has never been held. */
   readonly epoch: number;
-  /** Names of the services that use it. */
+  /** The names of the services that use the storage. */
   readonly services: readonly string[];
-  /** Hosts of its role, by name. */
+  /** The storage's state on each host of its role, sorted by host name. */
   readonly hosts: readonly StorageCopyRow[];
-  /** 'snapshots' or 'rsync'. Absent: it is not replicated, or has never been active. */
+  /** The replication method: 'snapshots' or 'rsync'. Omitted if the storage is not replicated or has never been active. */
   readonly method?: string;
-  /** Absent: no host has writes that the last failover left behind. */
+  /** The writes that the last failover left behind. Omitted if no host has any. */
   readonly lostWrites?: LostWrites;
 }
 
 export interface StorageCopyRow {
   readonly host: string;
-  /** False: what is said here it said before it died. */
+  /** Whether the host is online. If false, the other fields are from its last report. */
   readonly isAlive: boolean;
-  /** 'active', 'replica', 'absent', 'failed'; 'unknown': it has said nothing. */
+  /** 'active', 'replica', 'absent' or 'failed', or 'unknown' if the host has not reported a state. */
   readonly state: string;
   readonly epoch: number;
   readonly version: number;
-  /** Age of the oldest write that the copy lacks, as its host last said; 0: nothing is known to be missing; null: not known. */
+  /** Age of the oldest write that the replica is missing, as last reported by its host. 0 if nothing is known to be missing, and null if the lag is unknown. */
   readonly lagMs: number | null;
-  /** This host may take over. */
+  /** Whether the replica is recent enough for this host to take over. */
   readonly isInSync: boolean;
   readonly bytes: number;
-  /** Since it said so; null: never. */
+  /** Age of the host's report, or null if it has never reported. */
   readonly ageMs: number | null;
-  /** Why it could not be copied; null: it could. */
+  /** Why replication to this host failed, or null if it did not. */
   readonly reason: string | null;
-  /** There is something under the path, or a whole copy beside it; null: it does not say. */
+  /** Whether the host has files at the path or a complete replica next to it. Null if the host does not report this. */
   readonly hasFiles: boolean | null;
-  /** Of all hosts the highest ran on it last; 0: never. */
+  /** A usage counter. The host with the highest value used the storage last, and 0 means that this host never did. */
   readonly use: number;
-  /** Files remain under the path of a storage that was removed. Absent: there are none, or the host does not say. */
+  /** Set if files remain at the path of a removed storage. Omitted if there are none or the host does not report them. */
   readonly isLeft?: true;
-  /** Describes a long copy that is in progress. Absent: there is none. */
+  /** The progress of a long-running copy. Omitted if none is running. */
   readonly progress?: string;
-  /** Newest first. */
+  /** The quarantined data on this host, newest first. */
   readonly asides: readonly AsideRow[];
 }
 
-/** Set aside beside a path, because it was in the way or because nobody else may have it. Stays until somebody discards it. */
+/** Data that was quarantined next to a storage's path, because it was in the way or may exist nowhere else. It is kept until an operator discards it. */
 export interface AsideRow {
   readonly name: string;
-  /** ISO 8601, by the clock of its host. */
+  /** When the data was quarantined, in ISO 8601 by its host's clock. */
   readonly at: string;
-  /** Null: not counted yet. */
+  /** The size in bytes, or null if it has not been measured yet. */
   readonly bytes: number | null;
 }
 
 export interface LostWrites {
   /** The previous primary, which has the writes. */
   readonly host: string;
-  /** Holds the data of that host; null until the host has returned. */
+  /** The name of the quarantined data that contains the writes. Null until the previous primary is back online. */
   readonly aside: string | null;
-  /** When the failover happened, ISO 8601. */
+  /** When the failover happened, in ISO 8601. */
   readonly at: string;
-  /** The storage continued with the data of this time; null: not known. */
+  /** The time of the data that the storage continued from, or null if unknown. */
   readonly dataAt: string | null;
-  /** An estimate of the period whose writes are missing; null: not known. */
+  /** The estimated length of the period whose writes are missing, or null if unknown. */
   readonly missingMs: number | null;
   readonly text: string;
   readonly todo: string;
@@ -2361,42 +2363,42 @@ export interface LostWrites {
 
 export interface RollbackAnswer {
   readonly name: string;
-  /** The primary. */
+  /** The storage's primary host. */
   readonly host: string;
   readonly snapshot: SnapshotRow;
-  /** ID of the snapshot that holds the replaced data. Absent in a dry run. */
+  /** The ID of the snapshot that contains the replaced data. Omitted in a dry run. */
   readonly undo?: string;
-  /** With `dryRun`: what would be done, one line each. */
+  /** With `dryRun`, one line for each action that would be taken. */
   readonly plan?: readonly string[];
 }
 
 export interface SnapshotRow {
-  /** The same on every host: '20261226T165820.123Z'. */
+  /** The snapshot's ID, which is the same on every host, such as '20261226T165820.123Z'. */
   readonly id: string;
-  /** '' if it has none. */
+  /** The snapshot's label, or '' if it has none. */
   readonly label: string;
-  /** ISO 8601, by the clock of the host that took it. */
+  /** When the snapshot was taken, in ISO 8601 by the clock of the host that took it. */
   readonly at: string;
-  /** Why it is kept: 'manual', 'before-update', 'before-rollback', 'hourly', 'daily', 'latest' or 'replication'. */
+  /** Why the snapshot is kept: 'manual', 'before-update', 'before-rollback', 'hourly', 'daily', 'latest' or 'replication'. */
   readonly reason: string;
   readonly hosts: readonly string[];
 }
 
 export interface SnapshotAnswer {
   readonly name: string;
-  /** With the hosts on which it was taken or deleted. Absent in the dry run of taking one. */
+  /** The snapshot, with the hosts on which it was taken or deleted. Omitted in a dry run of taking a snapshot. */
   readonly snapshot?: SnapshotRow;
-  /** After a deletion: hosts that may still have the snapshot. */
+  /** After a deletion, the hosts that may still have the snapshot. */
   readonly unreachable?: readonly UnheardHost[];
-  /** With `dryRun`: what would be done, one line each. */
+  /** With `dryRun`, one line for each action that would be taken. */
   readonly plan?: readonly string[];
 }
 
 export interface SnapshotsAnswer {
   readonly name: string;
-  /** Oldest first. */
+  /** The snapshots, oldest first. */
   readonly snapshots: readonly SnapshotRow[];
-  /** Hosts whose snapshots are not listed. */
+  /** The hosts that did not respond, whose snapshots are not listed. */
   readonly unreachable: readonly UnheardHost[];
 }
 
@@ -2405,26 +2407,26 @@ export interface VolumeRow {
   readonly host: string;
   readonly service: string;
   readonly instance: string;
-  /** Where it is inside. */
+  /** The volume's mount point inside the container. */
   readonly path: string;
-  /** A container has it, running or not. */
+  /** Whether a container, running or stopped, uses the volume. */
   readonly isUsed: boolean;
   readonly isHostAlive: boolean;
 }
 
 export interface VolumesRemovedAnswer {
   readonly removed: readonly string[];
-  /** One line for each that was deleted, or with `dryRun` would be. */
+  /** One line for each volume that was deleted or, with `dryRun`, would be deleted. */
   readonly plan: readonly string[];
 }
 
-/** One line of the stream. */
+/** One message of the live stream. */
 export interface LiveMessage {
-  /** Goes on from here when it is given back. */
+  /** A cursor. Pass it in a later call to resume the stream from this message. */
   readonly mark: string;
-  /** Forget every row that you know, these are all. Of `instances` this holds for the first message of each call instead. */
+  /** Whether this message is a full snapshot that replaces all earlier rows. For `instances`, the first message of every call is a full snapshot. */
   readonly isWhole: boolean;
-  /** Clock of the host that tells, ISO 8601. */
+  /** The time on the sending host (ISO 8601). */
   readonly at: string;
   readonly set: {
     readonly cluster?: RowsCluster;
@@ -2450,11 +2452,11 @@ export interface LiveMessage {
 
 export type RowsCluster = Readonly<Record<string, LiveCluster>>;
 
-/** One entry, 'cluster'. */
+/** A summary of the cluster. The topic has a single row with the ID 'cluster'. */
 export interface LiveCluster {
   readonly name: string;
   readonly env: string;
-  /** The host that tells this, its release, and whom it hears. */
+  /** The name of the host that sends this stream. */
   readonly host: string;
   readonly version: string;
   readonly hosts: number;
@@ -2462,22 +2464,22 @@ export interface LiveCluster {
   readonly quorum: {
     readonly mode: 'none' | 'single' | 'pair' | 'majority';
     readonly has: boolean;
-    /** Further voters that may go; -1: none, nothing exclusive changes hands now. */
+    /** How many more voters can fail without losing quorum, or -1 if quorum is already lost. */
     readonly survives: number;
     readonly ifOneMoreGoes: string;
   };
-  /** Where the same page is, best first: the hosts that are heard, by name, 'address:port'. */
+  /** Other reachable hosts that serve the web UI, best first. Addresses have the form 'address:port'. */
   readonly peers: readonly {
     readonly host: string;
     readonly address: string;
-    /** Environment of that host: the page that it serves shows this one. */
+    /** The host's environment, which is the one that its web UI shows. */
     readonly env?: string;
   }[];
-  /** Steps of the plan that nobody has applied. */
+  /** The number of plan steps that have not been applied yet. */
   readonly stepsWaiting: number;
-  /** Hash of the last edit that arrived here; null: there was none. */
+  /** The hash of the most recent configuration change on this host, or null if there is none. */
   readonly newestEdit: string | null;
-  /** Why this host is out of the cluster; null: it is a member. */
+  /** Why this host was removed from the cluster, or null if it is a member. */
   readonly removed: string | null;
 }
 
@@ -2493,22 +2495,22 @@ export interface LiveService {
   readonly desired: number;
   readonly running: number;
   readonly healthy: number;
-  /** The worst of its instances speaks for it. */
+  /** The condition of the service, which is that of its worst instance. */
   readonly condition: WorkState;
-  /** Why it is not as desired, and what to do; null: nothing to say. */
+  /** Why the service is not in its desired state, or null if there is nothing to report. */
   readonly cause: string | null;
   readonly todo: string | null;
-  /** The service's last change, while that is under way or went back by itself; at most 200 places. Absent: none, or an earlier release. */
+  /** The service's latest rollout, if it is in progress or was rolled back automatically. Lists at most 200 slots. Older releases omit it. */
   readonly change?: ChangeAnswer;
-  /** The service's last change, complete or not: `service/show` tells more of it. Absent: there was none, or an earlier release. */
+  /** The number and state of the service's latest rollout; `service/show` has the details. Omitted if there was none, and by older releases. */
   readonly lastChange?: {
     readonly number: number;
     readonly isDone: boolean;
   };
-  /** One for each wanted instance; at most 200, `desired` has the number. */
+  /** One entry for each desired instance, up to 200. `desired` has the full count. */
   readonly marks: readonly LiveMark[];
   readonly exclusive: boolean;
-  /** Compose project or file it came from. */
+  /** The Compose project or file that defines the service. */
   readonly source: string;
   readonly ports: readonly {
     readonly name: string;
@@ -2519,9 +2521,9 @@ export interface LiveService {
 
 export interface LiveMark {
   readonly slot: string;
-  /** Null: no host has it. */
+  /** The host of the instance, or null if it has not been placed. */
   readonly host: string | null;
-  /** As `InstanceRow.condition`. */
+  /** The condition of the instance, with the same values as `InstanceRow.condition`. */
   readonly condition: string;
 }
 
@@ -2537,26 +2539,26 @@ export interface LiveHost {
   readonly addresses: readonly string[];
   readonly version: string | null;
   readonly isSelf: boolean;
-  /** ISO 8601: since when it is not heard; null while it is. */
+  /** When the host became unreachable (ISO 8601), or null if it is reachable. */
   readonly silentSince: string | null;
   readonly instances: number;
   readonly cores: number | null;
   readonly memoryBytes: number | null;
   readonly system: string | null;
-  /** Notes of people, such as its site. */
+  /** Metadata set by operators, such as the host's location. */
   readonly meta: Readonly<Record<string, string>>;
-  /** As `HostRow.engineFault`. */
+  /** Set when the host's container engine is not available (`absent`) or not responding (`hung`). */
   readonly engineFault?: 'absent' | 'hung';
-  /** An operator has drained the host, and it answers. Absent: not so, or an earlier release. */
+  /** The state of the drain, if an operator has drained the host and it is reachable. Older releases omit it. */
   readonly drain?: LiveDrain;
 }
 
 export interface LiveDrain {
-  /** ISO 8601; null: not known. */
+  /** When the drain began (ISO 8601), or null if unknown. */
   readonly since: string | null;
-  /** The drain ends by itself when the host has started again. */
+  /** Whether the drain ends automatically when the host reboots. */
   readonly endsWithBoot: boolean;
-  /** Instances that are still there; at most 200. */
+  /** The instances that remain on the host, up to 200. */
   readonly left: readonly LeftWork[];
 }
 
@@ -2564,26 +2566,26 @@ export type RowsLeases = Readonly<
   Record<
     string,
     {
-      /** 'service/prod/0123456789abcdef'. */
+      /** The lease's full name, such as 'service/prod/0123456789abcdef'. */
       readonly name: string;
-      /** For people: 'service db'. */
+      /** The lease's display name, such as 'service db'. */
       readonly title: string;
-      /** Services that run under it. */
+      /** The services that run under the lease. */
       readonly services: readonly string[];
-      /** Host; null: nobody that this host knows of. */
+      /** The host that holds the lease, or null if this host knows of none. */
       readonly holder: string | null;
-      /** Fencing epoch of the holder, or the newest that was heard of; 0: never held. */
+      /** The holder's fencing epoch, or the newest known epoch. 0 if the lease has never been held. */
       readonly epoch: number;
-      /** 'opening', 'active', 'frozen', 'handing-over' or 'parked' of the holder; 'acquiring' or 'waiting' here; else 'free'. */
+      /** The holder's state: 'opening', 'active', 'frozen', 'handing-over' or 'parked'. Without a holder, 'acquiring' or 'waiting' if this host is trying to get the lease, and otherwise 'free'. */
       readonly state: string;
       readonly voters: readonly string[];
-      /** Best first. */
+      /** The hosts that may hold the lease, in order of preference. */
       readonly candidates: readonly string[];
       readonly profile: string | null;
       readonly onLoss: string | null;
-      /** No automatic takeover: of the lease itself or of the whole environment. */
+      /** Whether automatic failover is disabled, either for this lease or for the whole environment. */
       readonly frozen: boolean;
-      /** Troubles for a person, one line each; empty when all is well. */
+      /** Problems that need attention, one line each. Empty if the lease is healthy. */
       readonly trouble: readonly string[];
     }
   >
@@ -2595,42 +2597,42 @@ export type RowsEvents = Readonly<Record<string, EventRow>>;
 
 export type RowsInstances = Readonly<Record<string, InstanceRow>>;
 
-/** `data` of `service/logs` and of `service/exec`. */
+/** A chunk of output from `service/logs` or `service/exec`. */
 export interface OutputChunk {
   readonly host: string;
   readonly instance: string;
   readonly stream: 'stdout' | 'stderr';
-  /** Base64 of what the program wrote; it may end in the middle of a line or a letter. */
+  /** The output in base64. A chunk may end in the middle of a line or character. */
   readonly bytes: string;
 }
 
-/** Instead of it where `text` was asked for: one line. */
+/** One log line, sent instead of raw chunks when the `text` parameter is set. */
 export interface OutputText {
   readonly host: string;
   readonly instance: string;
   readonly stream: 'stdout' | 'stderr';
-  /** By the clock of its host, ISO 8601 with nine digits after the second; `before` takes it as it is. */
+  /** The timestamp from the instance's host, in ISO 8601 with nanoseconds. It can be passed unchanged as `before`. */
   readonly at: string;
-  /** Terminal escapes are as they came; what is no UTF-8 is replaced. */
+  /** The line, with terminal escape sequences preserved and invalid UTF-8 replaced. */
   readonly text: string;
-  /** The line was too long: the text ends with '…', and so much of it is missing. */
+  /** The number of bytes cut from a line that was too long. The text then ends with '…'. */
   readonly leftOutBytes?: number;
 }
 
-/** Where `ends` was asked for, between the output of two tries. */
+/** Marks a container exit between the logs of two runs. Sent only when the `ends` parameter is set. */
 export interface OutputEnd {
   readonly host: string;
   readonly instance: string;
   readonly at: string;
-  /** For people: 'exit code 1', 'stopped by Trellis'. */
+  /** A description of the exit, such as 'exit code 1' or 'stopped by Trellis'. */
   readonly ended: string;
-  /** Null: nobody knows. */
+  /** The exit code, or null if it is unknown. */
   readonly exitCode: number | null;
-  /** Trellis has ended it: that is no failure. */
+  /** Set when Trellis stopped the container, so the exit is not a failure. */
   readonly isOwn?: true;
 }
 
-/** Where one goes on after a break (`after` with `follow`), and more was said meanwhile than `tail`: before `at` there is more. */
+/** Marks skipped log lines before `at`. Sent when a followed log is resumed with `after` and more than `tail` lines were written in between. */
 export interface OutputGap {
   readonly host: string;
   readonly instance: string;
@@ -2638,7 +2640,7 @@ export interface OutputGap {
   readonly isGap: true;
 }
 
-/** First `data` of `service/logs`: whose output follows. */
+/** The first message of `service/logs`, which lists the instances whose logs follow. */
 export interface OutputOf {
   readonly instances: readonly string[];
 }
@@ -2646,7 +2648,7 @@ export interface OutputOf {
 export type ClientLine =
   | {
       readonly type: 'input';
-      /** Base64, for the command's standard input. */
+      /** Data for the command's standard input, in base64. */
       readonly bytes: string;
     }
   | {
@@ -2658,15 +2660,15 @@ export type ClientLine =
       readonly rows: number;
     };
 
-/** As `GET /api/v1/events` sends it: the entry as it is kept, and what `EventRow` has besides. */
+/** An event as streamed by `GET /api/v1/events`. */
 export interface FollowedEvent {
-  /** Id of the host. */
+  /** The ID of the host that emitted the event. */
   readonly host: string;
   readonly hostName: string;
   readonly seq: number;
-  /** Milliseconds since 1970, by the clock of that host. */
+  /** The Unix time in milliseconds, according to that host's clock. */
   readonly atWallMs: number;
-  /** The same as ISO 8601. */
+  /** The event time in ISO 8601 format. */
   readonly at: string;
   readonly kind: string;
   readonly severity: 'info' | 'warn' | 'alarm';
@@ -2674,113 +2676,113 @@ export interface FollowedEvent {
   readonly details?: Readonly<Record<string, unknown>>;
 }
 
-/** First line of a two-way call that takes its input by further requests. */
+/** The first response line of a two-way call whose input arrives in separate requests. */
 export interface CallLine {
   readonly type: 'call';
-  /** Goes into their path. */
+  /** The call ID, used in the path of the input requests. */
   readonly call: string;
 }
 
 export interface IntroduceAnswer {
-  /** Records that were new. */
+  /** The number of records that were new to the receiving member. */
   readonly added: number;
-  /** Base64 of the records that prove the removal of the host that asks. Absent: it was not removed. */
+  /** The Base64-encoded records that prove that the requesting host was removed. Omitted if it was not removed. */
   readonly removal?: readonly string[];
 }
 
-/** By group and command. */
+/** All API operations, keyed by '<group>/<command>'. */
 export interface Operations {
-  /** say that an alert or finding has been seen */
+  /** Acknowledge an alert or finding */
   'alert/ack': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly id?: string | undefined;
-      /** all that nobody has seen yet */
+      /** Acknowledge all open alerts and findings */
       readonly all?: boolean | undefined;
     };
     readonly answer: AlertAckAnswer;
     readonly message: never;
   };
-  /** alerts that are not over, and who has seen them */
+  /** List active alerts and who acknowledged them */
   'alert/ls': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
     };
     readonly answer: readonly AlertRow[];
     readonly message: never;
   };
-  /** who ran what on this host */
+  /** List who ran which operations on this host */
   'audit/ls': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** ask this host; default: this one */
+      /** Host to query (default: this host) */
       readonly host?: string | undefined;
-      /** entries; default 50 */
+      /** Maximum number of entries to show (default: 50) */
       readonly max?: number | undefined;
-      /** logins and joins over HTTPS that were refused, counted by the minute */
+      /** Show rejected HTTPS login and join attempts, counted per minute */
       readonly strangers?: boolean | undefined;
     };
     readonly answer: readonly AuditRow[] | readonly StrangerRow[];
     readonly message: never;
   };
-  /** what this host has noted of the audit log of another */
+  /** Show the audit log hashes that this host has recorded for another host */
   'audit/seen': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly node: string;
     };
     readonly answer: readonly SeenHead[];
     readonly message: never;
   };
-  /** list certificates: until when they hold, who has them, and why one is missing */
+  /** List certificates with their expiry, hosts and problems */
   'cert/ls': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
     };
     readonly answer: readonly CertificateRow[];
     readonly message: never;
   };
-  /** upload a certificate with its key, or replace one */
+  /** Upload or replace a certificate and its private key */
   'cert/put': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly name: string;
       readonly chain: string;
       readonly key?: string | undefined;
-      /** give up waiting after this long; default 120s */
+      /** Maximum time to wait (default: 120s) */
       readonly timeoutMs?: number | undefined;
     };
     readonly answer: CertificatePutAnswer;
     readonly message: never;
   };
-  /** order the certificate of a domain now */
+  /** Order a new certificate for a domain now */
   'cert/renew': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly name: string;
-      /** give up waiting after this long; default 120s */
+      /** Maximum time to wait (default: 120s) */
       readonly timeoutMs?: number | undefined;
     };
     readonly answer: CertificateRow;
     readonly message: never;
   };
-  /** remove an uploaded certificate that no site uses */
+  /** Remove an uploaded certificate that no site uses */
   'cert/rm': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** return only when all live members have it */
+      /** Wait until all online hosts have received the change */
       readonly wait?: boolean | undefined;
-      /** give up waiting after this long; default 120s */
+      /** Maximum time to wait (default: 120s) */
       readonly timeoutMs?: number | undefined;
-      /** say what would happen and touch nothing */
+      /** Show what would happen without changing anything */
       readonly dryRun?: boolean | undefined;
       readonly seenPlan?: string | undefined;
       readonly name: string;
@@ -2788,53 +2790,53 @@ export interface Operations {
     readonly answer: EditAnswer;
     readonly message: never;
   };
-  /** check what this host needs to work */
+  /** Check this host for configuration and health problems */
   'cluster/doctor': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** ask this host; default: this one */
+      /** Host to query (default: this host) */
       readonly host?: string | undefined;
     };
     readonly answer: DoctorAnswer;
     readonly message: never;
   };
-  /** what needs a person, by its cause */
+  /** List problems that need attention, grouped by cause */
   'cluster/findings': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
     };
     readonly answer: readonly Finding[];
     readonly message: never;
   };
-  /** this host: who it is, where, in which cluster */
+  /** Show this host's identity, addresses and cluster */
   'cluster/info': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
     };
     readonly answer: InfoAnswer;
     readonly message: never;
   };
-  /** leave the cluster politely and remove all it left on this host */
+  /** Leave the cluster gracefully and clean up this host */
   'cluster/leave': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** also when no member can be told */
+      /** Leave even if no other host can be notified */
       readonly force?: boolean | undefined;
       readonly dryRun?: boolean | undefined;
     };
     readonly answer: LeaveAnswer;
     readonly message: never;
   };
-  /** the cluster as it is, then every change of it */
+  /** Stream the state of the cluster and every change to it */
   'cluster/live': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** only these, of cluster, findings, services, hosts, leases, conflicts, events */
+      /** Stream only these topics: cluster, findings, services, hosts, leases, conflicts, events */
       readonly topics?:
         | readonly (
             | 'cluster'
@@ -2846,41 +2848,41 @@ export interface Operations {
             | 'events'
           )[]
         | undefined;
-      /** also the instances of this service */
+      /** Also stream the instances of this service */
       readonly service?: string | undefined;
-      /** also the instances on this host */
+      /** Also stream the instances on this host */
       readonly host?: string | undefined;
       readonly after?: string | undefined;
     };
     readonly answer: null;
     readonly message: LiveMessage;
   };
-  /** hosts, services and storage as one picture */
+  /** Draw a diagram of hosts, services and storage */
   'cluster/map': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly format?: 'json' | 'svg' | 'pdf' | undefined;
-      /** group hosts by this metadata, or by network; default: dc, site, zone or rack if most have it */
+      /** Group hosts by this metadata key or by network (default: dc, site, zone or rack, if most hosts have it) */
       readonly by?: string | undefined;
-      /** show this lane one by one */
+      /** Expand this lane (a group of hosts or services) to show each item */
       readonly lane?: string | undefined;
-      /** show all lanes one by one */
+      /** Expand all groups to show every host and service */
       readonly all?: boolean | undefined;
-      /** draw what this host, service or storage is tied to */
+      /** Highlight the connections of this host, service or storage */
       readonly select?: string | undefined;
-      /** of an SVG: light (default) or dark */
+      /** Color theme for SVG output: light (default) or dark */
       readonly theme?: 'light' | 'dark' | undefined;
-      /** of a PDF: a4 (default) or a3 */
+      /** Paper size for PDF output: a4 (default) or a3 */
       readonly paper?: 'a4' | 'a3' | undefined;
     };
     readonly answer: MapAnswer | MapFile;
     readonly message: never;
   };
-  /** all that happened around a moment, on all hosts, oldest first */
+  /** List events, changes and container exits around a point in time, oldest first */
   'cluster/moment': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly at: string;
       readonly spanMs?: number | undefined;
@@ -2890,104 +2892,104 @@ export interface Operations {
     readonly answer: MomentAnswer;
     readonly message: never;
   };
-  /** the cluster against its desired state */
+  /** Show the status of the cluster compared with its desired state */
   'cluster/status': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** also what is as it should be */
+      /** Also list healthy items */
       readonly all?: boolean | undefined;
-      /** how many more losses each exclusive service survives */
+      /** Show how many more host failures each exclusive service tolerates */
       readonly redundancy?: boolean | undefined;
     };
     readonly answer: StatusAnswer;
     readonly message: never;
   };
-  /** a value, whether it is the environment's or the default, and who set it */
+  /** Show a configuration value, whether it is the default, and who set it */
   'config/get': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly name: string;
     };
     readonly answer: ValueRow;
     readonly message: never;
   };
-  /** values, where each comes from, and what uses it */
+  /** List configuration values, their origin and what uses them */
   'config/ls': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
     };
     readonly answer: readonly ValueRow[];
     readonly message: never;
   };
-  /** give this environment its own value; services that use it follow */
+  /** Set a value for this environment and update the services that use it */
   'config/set': {
     readonly params: {
       readonly name: string;
       readonly text: string;
-      /** edit only; plan later with `trellis plan` */
+      /** Save the change without deploying it; deploy it later with `trellis plan` */
       readonly noPlan?: boolean | undefined;
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** return when all services that use it have followed, or will not */
+      /** Wait until all affected services have been updated or have failed */
       readonly wait?: boolean | undefined;
-      /** give up waiting after this long; default 120s */
+      /** Maximum time to wait (default: 120s) */
       readonly timeoutMs?: number | undefined;
-      /** say what would happen and touch nothing */
+      /** Show what would happen without changing anything */
       readonly dryRun?: boolean | undefined;
       readonly seenPlan?: string | undefined;
-      /** wait until all of it has run for so long without an end; default 5s */
+      /** Wait until all instances have run this long without exiting (default: 5s) */
       readonly watchMs?: number | undefined;
-      /** all instances follow at once, and not one after the other */
+      /** Update all instances at once instead of doing a rolling update */
       readonly now?: boolean | undefined;
     };
     readonly answer: EditAnswer;
     readonly message: never;
   };
-  /** go back to the default of a value */
+  /** Reset a value to its default */
   'config/unset': {
     readonly params: {
       readonly name: string;
-      /** edit only; plan later with `trellis plan` */
+      /** Save the change without deploying it; deploy it later with `trellis plan` */
       readonly noPlan?: boolean | undefined;
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** return when all services that use it have followed, or will not */
+      /** Wait until all affected services have been updated or have failed */
       readonly wait?: boolean | undefined;
-      /** give up waiting after this long; default 120s */
+      /** Maximum time to wait (default: 120s) */
       readonly timeoutMs?: number | undefined;
-      /** say what would happen and touch nothing */
+      /** Show what would happen without changing anything */
       readonly dryRun?: boolean | undefined;
       readonly seenPlan?: string | undefined;
-      /** wait until all of it has run for so long without an end; default 5s */
+      /** Wait until all instances have run this long without exiting (default: 5s) */
       readonly watchMs?: number | undefined;
-      /** all instances follow at once, and not one after the other */
+      /** Update all instances at once instead of doing a rolling update */
       readonly now?: boolean | undefined;
     };
     readonly answer: EditAnswer;
     readonly message: never;
   };
-  /** fields that were set differently at the same time */
+  /** List fields that were set to different values concurrently */
   'conflicts/ls': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
     };
     readonly answer: readonly ConflictRow[];
     readonly message: never;
   };
-  /** end a conflict */
+  /** Resolve a conflict by choosing one of its values */
   'conflicts/pick': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** return only when all live members have it */
+      /** Wait until all online hosts have received the change */
       readonly wait?: boolean | undefined;
-      /** give up waiting after this long; default 120s */
+      /** Maximum time to wait (default: 120s) */
       readonly timeoutMs?: number | undefined;
-      /** say what would happen and touch nothing */
+      /** Show what would happen without changing anything */
       readonly dryRun?: boolean | undefined;
       readonly seenPlan?: string | undefined;
       readonly id: string;
@@ -2996,14 +2998,14 @@ export interface Operations {
     readonly answer: EditAnswer;
     readonly message: never;
   };
-  /** make a file the desired state: edit, plan and commit in one step */
+  /** Apply a file: update the desired state, then create and commit a plan */
   'desired/apply': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly text: string;
       readonly fileName?: string | undefined;
-      /** name under which the file's objects are kept; default: on the command line the file's path, else `file` */
+      /** Name under which the file's objects are tracked (default: the file's path in the CLI, `file` in the API) */
       readonly source?: string | undefined;
       readonly sent?:
         | readonly {
@@ -3014,49 +3016,49 @@ export interface Operations {
           }[]
         | undefined;
       readonly was?: string | undefined;
-      /** this environment's own value for one that is declared under `config` */
+      /** Set a value declared under `config` for this environment */
       readonly set?: Readonly<Record<string, string>> | undefined;
-      /** say what would happen and touch nothing */
+      /** Show what would happen without changing anything */
       readonly dryRun?: boolean | undefined;
       readonly seenPlan?: string | undefined;
-      /** edit only; plan later with `trellis plan` */
+      /** Save the change without deploying it; deploy it later with `trellis plan` */
       readonly noPlan?: boolean | undefined;
-      /** refuse instead of pushing local images */
+      /** Fail instead of pushing local images to the cluster */
       readonly noPush?: boolean | undefined;
       readonly looks?:
         | Readonly<Record<string, 'always' | 'built' | 'later' | 'never' | number>>
         | undefined;
-      /** look all tags up at their registries again, also for new kinds of processors */
+      /** Resolve all image tags at their registries again, including for new CPU architectures */
       readonly pull?: boolean | undefined;
-      /** every host replaces its instances at once, and not one after the other */
+      /** Replace all instances at once instead of doing a rolling update */
       readonly now?: boolean | undefined;
-      /** delete objects of this source that are no longer in the file */
+      /** Delete objects that this file created earlier but no longer contains */
       readonly prune?: boolean | undefined;
-      /** also write fields that were changed elsewhere since the last apply */
+      /** Overwrite fields that were changed by other means since the last apply */
       readonly overwrite?: boolean | undefined;
       readonly firstRole?: string | undefined;
-      /** where new storage begins, with what that host has under its path */
+      /** Initialize new storage from the existing files on this host */
       readonly beginOn?: string | undefined;
       readonly directory?: string | undefined;
       readonly profiles?: readonly string[] | undefined;
-      /** return when all members have it and all of it runs healthily, or will not */
+      /** Wait until all hosts have the change and the services are healthy or have failed */
       readonly wait?: boolean | undefined;
-      /** give up waiting after this long; default 120s */
+      /** Maximum time to wait (default: 120s) */
       readonly timeoutMs?: number | undefined;
-      /** wait until all of it has run for so long without an end; default 5s */
+      /** Wait until all instances have run this long without exiting (default: 5s) */
       readonly watchMs?: number | undefined;
     };
     readonly answer: ApplyAnswer;
     readonly message: never;
   };
-  /** which fields a file would change */
+  /** Show which fields a file would change */
   'desired/diff': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly text: string;
       readonly fileName?: string | undefined;
-      /** name under which the file's objects are kept; default: on the command line the file's path, else `file` */
+      /** Name under which the file's objects are tracked (default: the file's path in the CLI, `file` in the API) */
       readonly source?: string | undefined;
       readonly sent?:
         | readonly {
@@ -3066,48 +3068,48 @@ export interface Operations {
             readonly blob?: string | undefined;
           }[]
         | undefined;
-      /** delete objects of this source that are no longer in the file */
+      /** Delete objects that this file created earlier but no longer contains */
       readonly prune?: boolean | undefined;
     };
     readonly answer: DiffAnswer;
     readonly message: never;
   };
-  /** the desired state as a file that apply takes */
+  /** Export the desired state as a file that can be applied */
   'desired/export': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** default: yaml; compose is a Compose file, of the project that --source names */
+      /** Output format (default: yaml); compose exports the project given by --source as a Compose file */
       readonly format?: 'yaml' | 'json' | 'compose' | undefined;
-      /** name under which the file's objects are kept; default: on the command line the file's path, else `file` */
+      /** Name under which the file's objects are tracked (default: the file's path in the CLI, `file` in the API) */
       readonly source?: string | undefined;
     };
     readonly answer: ExportedText | Readonly<Record<string, unknown>>;
     readonly message: never;
   };
-  /** an address that shows the cluster on a wall, without a login */
+  /** Create a read-only URL that shows the cluster on a wall display without a login */
   'display/add': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly name: string;
     };
     readonly answer: DisplayAnswer;
     readonly message: never;
   };
-  /** displays that this host shows the cluster on */
+  /** List the wall displays that this host serves */
   'display/ls': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
     };
     readonly answer: readonly DisplayRow[];
     readonly message: never;
   };
-  /** a display shows nothing any more */
+  /** Remove a wall display and revoke its URL */
   'display/rm': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly name: string;
     };
@@ -3116,42 +3118,42 @@ export interface Operations {
     };
     readonly message: never;
   };
-  /** majority lost: make the survivors the voters */
+  /** Recover from a lost quorum by making the surviving hosts the voters */
   'env/force-voters': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** survivors */
+      /** Surviving hosts that become the voters */
       readonly voters: readonly string[];
-      /** voters that are gone for good */
+      /** Voters that are permanently down */
       readonly dead?: readonly string[] | undefined;
-      /** second confirmation: the name of the environment once more */
+      /** Confirm a second time by repeating the environment name */
       readonly confirm?: string | undefined;
-      /** say what would happen and touch nothing */
+      /** Show what would happen without changing anything */
       readonly dryRun?: boolean | undefined;
     };
     readonly answer: ForceVotersAnswer;
     readonly message: never;
   };
-  /** environments of the cluster */
+  /** List the cluster's environments */
   'env/ls': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
     };
     readonly answer: readonly EnvRow[];
     readonly message: never;
   };
-  /** change a setting of the environment */
+  /** Change a setting of the environment */
   'env/set': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** return only when all live members have it */
+      /** Wait until all online hosts have received the change */
       readonly wait?: boolean | undefined;
-      /** give up waiting after this long; default 120s */
+      /** Maximum time to wait (default: 120s) */
       readonly timeoutMs?: number | undefined;
-      /** say what would happen and touch nothing */
+      /** Show what would happen without changing anything */
       readonly dryRun?: boolean | undefined;
       readonly seenPlan?: string | undefined;
       readonly key:
@@ -3171,46 +3173,46 @@ export interface Operations {
     readonly answer: EditAnswer;
     readonly message: never;
   };
-  /** voters of this environment, and what it survives */
+  /** Show an environment's voters, settings and fault tolerance */
   'env/show': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly name?: string | undefined;
     };
     readonly answer: EnvDetails;
     readonly message: never;
   };
-  /** what happened, oldest first */
+  /** List cluster events, oldest first */
   'events/ls': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** go on until interrupted */
+      /** Stream new events until interrupted */
       readonly follow?: boolean | undefined;
-      /** past events; default 50 */
+      /** Number of past events to show (default: 50) */
       readonly max?: number | undefined;
-      /** not before this, such as 14:02 or 5m */
+      /** Show only events at or after this time, such as 14:02 or 5m */
       readonly from?: string | undefined;
-      /** only before this */
+      /** Show only events before this time */
       readonly until?: string | undefined;
     };
     readonly answer: readonly EventRow[] | null;
     readonly message: EventRow;
   };
-  /** files, and the services and hosts that have them */
+  /** List configuration files and the services and hosts that use them */
   'file/ls': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
     };
     readonly answer: readonly FileRow[];
     readonly message: never;
   };
-  /** bring packed files into the cluster, for services to carry along */
+  /** Upload packed files to the cluster for services to use */
   'file/put': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly hash: string;
     };
@@ -3220,16 +3222,16 @@ export interface Operations {
     };
     readonly message: never;
   };
-  /** remove a file that a command has made */
+  /** Remove a file that was created by a command */
   'file/rm': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** return only when all live members have it */
+      /** Wait until all online hosts have received the change */
       readonly wait?: boolean | undefined;
-      /** give up waiting after this long; default 120s */
+      /** Maximum time to wait (default: 120s) */
       readonly timeoutMs?: number | undefined;
-      /** say what would happen and touch nothing */
+      /** Show what would happen without changing anything */
       readonly dryRun?: boolean | undefined;
       readonly seenPlan?: string | undefined;
       readonly name: string;
@@ -3237,150 +3239,150 @@ export interface Operations {
     readonly answer: EditAnswer;
     readonly message: never;
   };
-  /** with what packed files of a project are named, so that the same files keep their names */
+  /** Get the salt of a project's packed files, so that unchanged files keep their hashes */
   'file/salt': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly source: string;
     };
     readonly answer: ProjectSalt;
     readonly message: never;
   };
-  /** give a file new content, or make one; services that use it follow */
+  /** Create or update a file and update the services that use it */
   'file/set': {
     readonly params: {
       readonly name: string;
       readonly text?: string | undefined;
       readonly blob?: string | undefined;
-      /** template or content; default: as the file is, and content for a new one */
+      /** Store the file as a template or as literal content (default: unchanged, or content for a new file) */
       readonly as?: 'template' | 'content' | undefined;
-      /** edit only; plan later with `trellis plan` */
+      /** Save the change without deploying it; deploy it later with `trellis plan` */
       readonly noPlan?: boolean | undefined;
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** return when all services that use it have followed, or will not */
+      /** Wait until all affected services have been updated or have failed */
       readonly wait?: boolean | undefined;
-      /** give up waiting after this long; default 120s */
+      /** Maximum time to wait (default: 120s) */
       readonly timeoutMs?: number | undefined;
-      /** say what would happen and touch nothing */
+      /** Show what would happen without changing anything */
       readonly dryRun?: boolean | undefined;
       readonly seenPlan?: string | undefined;
-      /** wait until all of it has run for so long without an end; default 5s */
+      /** Wait until all instances have run this long without exiting (default: 5s) */
       readonly watchMs?: number | undefined;
-      /** all instances follow at once, and not one after the other */
+      /** Update all instances at once instead of doing a rolling update */
       readonly now?: boolean | undefined;
     };
     readonly answer: EditAnswer;
     readonly message: never;
   };
-  /** a file with its texts, and filled in as one host gets it */
+  /** Show a file's content, optionally rendered for one host */
   'file/show': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly name: string;
-      /** only the content, filled in for this host */
+      /** Print only the content, as rendered for this host */
       readonly host?: string | undefined;
     };
     readonly answer: FileDetails;
     readonly message: never;
   };
-  /** keep a port of another program open on closed hosts */
+  /** Open a port that Trellis does not manage on hosts with the closed policy */
   'firewall/allow': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** return only when all live members have it */
+      /** Wait until all online hosts have received the change */
       readonly wait?: boolean | undefined;
-      /** give up waiting after this long; default 120s */
+      /** Maximum time to wait (default: 120s) */
       readonly timeoutMs?: number | undefined;
-      /** say what would happen and touch nothing */
+      /** Show what would happen without changing anything */
       readonly dryRun?: boolean | undefined;
       readonly seenPlan?: string | undefined;
-      /** only on this host; default: on all */
+      /** Apply only to this host (default: all hosts) */
       readonly host?: string | undefined;
       readonly port: string;
-      /** only on hosts with this role */
+      /** Apply only to hosts with this role */
       readonly role?: string | undefined;
-      /** only for this network or address; default: everybody */
+      /** Allow only this network or address (default: any) */
       readonly from?: readonly string[] | undefined;
     };
     readonly answer: EditAnswer;
     readonly message: never;
   };
-  /** keep firewall rules that are on trial */
+  /** Confirm new firewall rules before they are reverted automatically */
   'firewall/keep': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** on this host; default: this one */
+      /** Host whose rules to confirm (default: this host) */
       readonly host?: string | undefined;
     };
     readonly answer: FirewallKeptAnswer;
     readonly message: never;
   };
-  /** ports of a host, who is let in, and who asked for that */
+  /** Show a host's ports, who can reach them, and why */
   'firewall/show': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** ask this host; default: this one */
+      /** Host to query (default: this host) */
       readonly host?: string | undefined;
-      /** how it would be under own, declared, closed or off */
+      /** Preview the rules under another policy: own, declared, closed or off */
       readonly as?: 'own' | 'declared' | 'closed' | 'off' | undefined;
     };
     readonly answer: FirewallAnswer;
     readonly message: never;
   };
-  /** close a port that was allowed or taken over */
+  /** Close a port that was allowed or automatically left open */
   'firewall/strike': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** return only when all live members have it */
+      /** Wait until all online hosts have received the change */
       readonly wait?: boolean | undefined;
-      /** give up waiting after this long; default 120s */
+      /** Maximum time to wait (default: 120s) */
       readonly timeoutMs?: number | undefined;
-      /** say what would happen and touch nothing */
+      /** Show what would happen without changing anything */
       readonly dryRun?: boolean | undefined;
       readonly seenPlan?: string | undefined;
-      /** only on this host; default: on all */
+      /** Apply only to this host (default: all hosts) */
       readonly host?: string | undefined;
       readonly port: string;
-      /** only on hosts with this role */
+      /** Apply only to hosts with this role */
       readonly role?: string | undefined;
     };
     readonly answer: EditAnswer;
     readonly message: never;
   };
-  /** who changed what, newest first */
+  /** List configuration changes and who made them, newest first */
   'history/ls': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly path?: string | undefined;
       readonly object?: string | undefined;
-      /** also each field that was changed, with the value before and after */
+      /** Also show each changed field with its old and new value */
       readonly values?: boolean | undefined;
-      /** only what came before this edit or time (2026-12-20T14:00Z) */
+      /** Show only changes before this change ID or time (such as 2026-12-20T14:00Z) */
       readonly before?: string | undefined;
-      /** entries; default 50 */
+      /** Maximum number of entries to show (default: 50) */
       readonly max?: number | undefined;
     };
     readonly answer: readonly HistoryRow[];
     readonly message: never;
   };
-  /** take back one edit, where nobody has changed it since */
+  /** Undo one edit, except for values that were changed again since */
   'history/undo': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** return only when all live members have it */
+      /** Wait until all online hosts have received the change */
       readonly wait?: boolean | undefined;
-      /** give up waiting after this long; default 120s */
+      /** Maximum time to wait (default: 120s) */
       readonly timeoutMs?: number | undefined;
-      /** say what would happen and touch nothing */
+      /** Show what would happen without changing anything */
       readonly dryRun?: boolean | undefined;
       readonly seenPlan?: string | undefined;
       readonly hash: string;
@@ -3388,31 +3390,31 @@ export interface Operations {
     readonly answer: UndoAnswer;
     readonly message: never;
   };
-  /** move away what may move, and give it nothing new */
+  /** Move services off a host and stop placing new ones on it */
   'host/drain': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** fail unless all that may move runs elsewhere in time */
+      /** Fail unless all movable instances are running elsewhere before the timeout */
       readonly wait?: boolean | undefined;
-      /** give up waiting after this long; default 120s */
+      /** Maximum time to wait (default: 120s) */
       readonly timeoutMs?: number | undefined;
-      /** say what would happen and touch nothing */
+      /** Show what would happen without changing anything */
       readonly dryRun?: boolean | undefined;
       readonly seenPlan?: string | undefined;
       readonly host: string;
-      /** leave there what cannot leave its files */
+      /** Leave services on the host if their data exists only there */
       readonly partly?: boolean | undefined;
-      /** end the drain when the host has started again */
+      /** End the drain automatically after the host reboots */
       readonly untilBoot?: boolean | undefined;
-      /** wait for no maintenance window, and end runs of jobs */
+      /** Ignore the maintenance window and stop running jobs */
       readonly now?: boolean | undefined;
       readonly follow?: boolean | undefined;
     };
     readonly answer: DrainAnswer;
     readonly message: never;
   };
-  /** which of these directories and devices are not on this host */
+  /** List which of the given directories and devices are missing on this host */
   'host/lacks': {
     readonly params: {
       readonly parts: readonly string[];
@@ -3420,31 +3422,31 @@ export interface Operations {
     readonly answer: LackingParts;
     readonly message: never;
   };
-  /** processor, memory and disk of a host in the last hour */
+  /** Show a host's CPU, memory and disk usage for the last hour */
   'host/load': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly host?: string | undefined;
     };
     readonly answer: HostLoadAnswer;
     readonly message: never;
   };
-  /** list hosts and their states */
+  /** List hosts and their status */
   'host/ls': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
     };
     readonly answer: readonly HostRow[];
     readonly message: never;
   };
-  /** connect to a member at its new address */
+  /** Connect to a cluster member at its new address */
   'host/reconnect': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** say what would happen and touch nothing */
+      /** Show what would happen without changing anything */
       readonly dryRun?: boolean | undefined;
       readonly host: string;
       readonly address: string;
@@ -3452,37 +3454,37 @@ export interface Operations {
     readonly answer: ReconnectAnswer;
     readonly message: never;
   };
-  /** take a dead host out of the cluster for good */
+  /** Permanently remove a dead host from the cluster */
   'host/remove': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** return only when all live members have it */
+      /** Wait until all online hosts have received the change */
       readonly wait?: boolean | undefined;
-      /** give up waiting after this long; default 120s */
+      /** Maximum time to wait (default: 120s) */
       readonly timeoutMs?: number | undefined;
-      /** say what would happen and touch nothing */
+      /** Show what would happen without changing anything */
       readonly dryRun?: boolean | undefined;
       readonly seenPlan?: string | undefined;
       readonly host: string;
-      /** also when it is alive */
+      /** Remove the host even if it is online */
       readonly force?: boolean | undefined;
-      /** also when no majority of voters is left */
+      /** Remove the host even if the remaining voters have no quorum */
       readonly loseMajority?: boolean | undefined;
     };
     readonly answer: HostRemovedAnswer;
     readonly message: never;
   };
-  /** give a host another name */
+  /** Rename a host */
   'host/rename': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** return only when all live members have it */
+      /** Wait until all online hosts have received the change */
       readonly wait?: boolean | undefined;
-      /** give up waiting after this long; default 120s */
+      /** Maximum time to wait (default: 120s) */
       readonly timeoutMs?: number | undefined;
-      /** say what would happen and touch nothing */
+      /** Show what would happen without changing anything */
       readonly dryRun?: boolean | undefined;
       readonly seenPlan?: string | undefined;
       readonly host: string;
@@ -3491,56 +3493,56 @@ export interface Operations {
     readonly answer: EditAnswer;
     readonly message: never;
   };
-  /** take the inventory of a host again */
+  /** Refresh the hardware and software inventory of a host */
   'host/rescan': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly host?: string | undefined;
     };
     readonly answer: RescanAnswer;
     readonly message: never;
   };
-  /** set metadata of a host, or freeze it */
+  /** Set the metadata of a host, or freeze it */
   'host/set': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** return only when all live members have it */
+      /** Wait until all online hosts have received the change */
       readonly wait?: boolean | undefined;
-      /** give up waiting after this long; default 120s */
+      /** Maximum time to wait (default: 120s) */
       readonly timeoutMs?: number | undefined;
-      /** say what would happen and touch nothing */
+      /** Show what would happen without changing anything */
       readonly dryRun?: boolean | undefined;
       readonly seenPlan?: string | undefined;
       readonly host: string;
       readonly pairs?: readonly string[] | undefined;
-      /** takes no lease by itself */
+      /** Prevent the host from acquiring leases automatically */
       readonly frozen?: 'on' | 'off' | undefined;
     };
     readonly answer: EditAnswer;
     readonly message: never;
   };
-  /** everything known about one host */
+  /** Show the details of a host */
   'host/show': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly host?: string | undefined;
     };
     readonly answer: HostDetails;
     readonly message: never;
   };
-  /** let a drained host take work again */
+  /** Allow a drained host to run services again */
   'host/undrain': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** return only when all live members have it */
+      /** Wait until all online hosts have received the change */
       readonly wait?: boolean | undefined;
-      /** give up waiting after this long; default 120s */
+      /** Maximum time to wait (default: 120s) */
       readonly timeoutMs?: number | undefined;
-      /** say what would happen and touch nothing */
+      /** Show what would happen without changing anything */
       readonly dryRun?: boolean | undefined;
       readonly seenPlan?: string | undefined;
       readonly host: string;
@@ -3548,13 +3550,13 @@ export interface Operations {
     readonly answer: EditAnswer;
     readonly message: never;
   };
-  /** wait until a host is in a state */
+  /** Wait until a host reaches a state */
   'host/wait': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly host: string;
-      /** default: ready */
+      /** State to wait for (default: ready) */
       readonly state?:
         | 'joining'
         | 'ready'
@@ -3564,13 +3566,13 @@ export interface Operations {
         | 'drained'
         | 'left'
         | undefined;
-      /** give up waiting after this long; default 120s */
+      /** Maximum time to wait (default: 120s) */
       readonly timeoutMs?: number | undefined;
     };
     readonly answer: WaitedAnswer;
     readonly message: never;
   };
-  /** fetch an image from its registry, so that the cluster can have it from this host */
+  /** Pull an image from its registry so that this host can provide it to the cluster */
   'image/fetch': {
     readonly params: {
       readonly image: string;
@@ -3578,17 +3580,17 @@ export interface Operations {
     readonly answer: ImageRow;
     readonly message: never;
   };
-  /** which images this host, the cluster or a registry has, before others are built */
+  /** Check which images are available on this host, in the cluster or in a registry */
   'image/find': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly images: readonly string[];
     };
     readonly answer: ImagesFound;
     readonly message: never;
   };
-  /** fetch images and files of services, so that another host has them too */
+  /** Download service images and files to this host as an additional copy */
   'image/keep': {
     readonly params: {
       readonly blobs: readonly string[];
@@ -3598,74 +3600,74 @@ export interface Operations {
     };
     readonly message: never;
   };
-  /** images that the cluster holds */
+  /** List the images stored in the cluster */
   'image/ls': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
     };
     readonly answer: readonly ImageRow[];
     readonly message: never;
   };
-  /** put an image of the local engine into the cluster */
+  /** Push an image from the local container engine to the cluster */
   'image/push': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** return only when all live members have it */
+      /** Wait until all online hosts have received the change */
       readonly wait?: boolean | undefined;
-      /** give up waiting after this long; default 120s */
+      /** Maximum time to wait (default: 120s) */
       readonly timeoutMs?: number | undefined;
-      /** say what would happen and touch nothing */
+      /** Show what would happen without changing anything */
       readonly dryRun?: boolean | undefined;
       readonly seenPlan?: string | undefined;
       readonly image: string;
     };
     readonly answer: {
-      /** Null: nothing had to change. */
+      /** The hash of the edit, or null if nothing needed to change. */
       readonly hash: string | null;
       readonly changed: number;
-      /** With `wait`: names of live members that have it. */
+      /** With `wait`, the names of the online members that have received the change. */
       readonly seenBy?: readonly string[];
-      /** With `dryRun`: what it would do, one line each. */
+      /** With `dryRun`, one line for each action that would be taken. */
       readonly plan?: readonly string[];
       readonly warnings?: readonly string[];
-      /** Plan that comes of the edit, with `dryRun` the one that would; null: nothing was planned. */
+      /** The plan that results from the change or, with `dryRun`, would result from it. Null if no plan was created. */
       readonly planned?: PlanAnswer | null;
-      /** Nothing was written; `changed` counts what would be. Absent: it was no dry run. */
+      /** Set in a dry run: nothing was written, and `changed` counts the fields that would change. */
       readonly dryRun?: true;
       readonly reference: string;
-      /** Of a push with `dryRun` '' and a size of 0, where the image is yet to be packed. */
+      /** The hash of the image's manifest. In a `dryRun` push of an image that is not stored yet, this is '' and the size is 0. */
       readonly manifest: string;
       readonly imageId: string;
       readonly sizeBytes: number;
-      /** System and processor that it is for, such as 'linux/arm64'. Absent: nobody has said. */
+      /** The image's OS and CPU architecture, such as 'linux/arm64'. Omitted if unknown. */
       readonly platform?: string;
-      /** Declared by the image, as '5432/tcp'. Absent: not looked at yet. */
+      /** The ports that the image exposes, such as '5432/tcp'. Omitted if the image has not been inspected yet. */
       readonly ports?: readonly string[];
     };
     readonly message: never;
   };
-  /** remove images that no service uses from the cluster */
+  /** Remove images that no service uses from the cluster */
   'image/rm': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** return only when all live members have it */
+      /** Wait until all online hosts have received the change */
       readonly wait?: boolean | undefined;
-      /** give up waiting after this long; default 120s */
+      /** Maximum time to wait (default: 120s) */
       readonly timeoutMs?: number | undefined;
-      /** say what would happen and touch nothing */
+      /** Show what would happen without changing anything */
       readonly dryRun?: boolean | undefined;
       readonly seenPlan?: string | undefined;
       readonly images?: readonly string[] | undefined;
-      /** remove all unused images */
+      /** Remove all unused images */
       readonly unused?: boolean | undefined;
     };
     readonly answer: ImagesRemovedAnswer;
     readonly message: never;
   };
-  /** when programs of this host have ended */
+  /** List the container exits on this host within a time range */
   'instance/ends': {
     readonly params: {
       readonly fromMs: number;
@@ -3674,7 +3676,7 @@ export interface Operations {
     readonly answer: readonly MomentRow[];
     readonly message: never;
   };
-  /** run a command in one instance of this host */
+  /** Run a command in an instance on this host */
   'instance/exec': {
     readonly params: {
       readonly instance: string;
@@ -3689,7 +3691,7 @@ export interface Operations {
     readonly answer: ExecAnswer;
     readonly message: OutputChunk;
   };
-  /** output of one instance of this host */
+  /** Show the logs of an instance on this host */
   'instance/logs': {
     readonly params: {
       readonly instance: string;
@@ -3706,44 +3708,44 @@ export interface Operations {
     readonly answer: Collected;
     readonly message: OutputChunk | OutputText | OutputEnd | OutputGap;
   };
-  /** one line that makes a new host a member */
+  /** Create a command that joins a new host to the cluster */
   'invite/create': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** role of the host; may be repeated */
+      /** Role to assign to the host (repeatable) */
       readonly roles?: readonly string[] | undefined;
-      /** hosts it may admit; default 1 */
+      /** Number of hosts that can join with this invitation (default: 1) */
       readonly uses?: number | undefined;
-      /** default 1h */
+      /** Time until the invitation expires (default: 1h) */
       readonly ttlMs?: number | undefined;
-      /** name of the new host */
+      /** Name of the new host */
       readonly hostName?: string | undefined;
-      /** curl (default), openssl (no curl there) or cloud-init (user data) */
+      /** Output format: curl (default), openssl (for hosts without curl) or cloud-init (user data) */
       readonly form?: 'curl' | 'openssl' | 'cloud-init' | undefined;
-      /** address of a peer */
+      /** Address of an existing host for the new host to connect to */
       readonly addrs?: readonly string[] | undefined;
-      /** metadata of the host, for `placement.where`; may be repeated */
+      /** Host metadata that `placement.where` can match (repeatable) */
       readonly meta?: Readonly<Record<string, string>> | undefined;
     };
     readonly answer: InviteAnswer;
     readonly message: never;
   };
-  /** list invitations */
+  /** List invitations */
   'invite/ls': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
     };
     readonly answer: readonly InviteRow[];
     readonly message: never;
   };
-  /** make an invitation worthless */
+  /** Revoke an invitation */
   'invite/revoke': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** the id or its beginning */
+      /** Invitation ID or a prefix of it */
       readonly id: string;
     };
     readonly answer: {
@@ -3751,54 +3753,54 @@ export interface Operations {
     };
     readonly message: never;
   };
-  /** follow the hosts of an invitation until they are ready */
+  /** Watch the hosts that use an invitation until they are ready */
   'invite/watch': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** the id or its beginning */
+      /** Invitation ID or a prefix of it */
       readonly id: string;
-      /** give up after this long; default 1h */
+      /** Maximum time to wait (default: 1h) */
       readonly timeoutMs?: number | undefined;
     };
     readonly answer: InviteWatchAnswer;
     readonly message: never;
   };
-  /** the last ten runs of a job */
+  /** Show the last ten runs of a job */
   'job/history': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly job: string;
     };
     readonly answer: JobHistory;
     readonly message: never;
   };
-  /** list jobs with their next run and the last result */
+  /** List jobs with their next run and last result */
   'job/ls': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
     };
     readonly answer: readonly JobRow[];
     readonly message: never;
   };
-  /** run a job now, beside its schedule */
+  /** Run a job now, outside its schedule */
   'job/run': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly job: string;
-      /** give up waiting after this time */
+      /** Maximum time to wait */
       readonly timeoutMs?: number | undefined;
     };
     readonly answer: RunRow;
     readonly message: never;
   };
-  /** wait until a run of a job has ended */
+  /** Wait until a job run finishes */
   'job/wait': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly job: string;
       readonly number: number;
@@ -3807,32 +3809,32 @@ export interface Operations {
     readonly answer: RunRow;
     readonly message: never;
   };
-  /** let a host's balancer carry the administrator's own configuration of haproxy too */
+  /** Make a host's load balancer also serve an existing haproxy configuration */
   'lb/adopt': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly wait?: boolean | undefined;
-      /** give up waiting after this long; default 120s */
+      /** Maximum time to wait (default: 120s) */
       readonly timeoutMs?: number | undefined;
-      /** say what would happen and touch nothing */
+      /** Show what would happen without changing anything */
       readonly dryRun?: boolean | undefined;
       readonly seenPlan?: string | undefined;
-      /** which host; default: this one */
+      /** Host to use (default: this host) */
       readonly host?: string | undefined;
       readonly file?: string | undefined;
-      /** end it */
+      /** Stop using the adopted configuration */
       readonly off?: boolean | undefined;
     };
     readonly answer: EditAnswer;
     readonly message: never;
   };
-  /** the configuration of haproxy on a host */
+  /** Show the haproxy configuration of a host */
   'lb/config': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** which host; default: this one */
+      /** Host to use (default: this host) */
       readonly host?: string | undefined;
     };
     readonly answer: {
@@ -3842,7 +3844,7 @@ export interface Operations {
     };
     readonly message: never;
   };
-  /** this host's haproxy: whether it is installed, who has these ports, and the requests of a site */
+  /** Show whether haproxy is installed on this host, what uses the given ports, and a site's request counts */
   'lb/look': {
     readonly params: {
       readonly ports?: readonly number[] | undefined;
@@ -3851,18 +3853,18 @@ export interface Operations {
     readonly answer: BalancerLook;
     readonly message: never;
   };
-  /** the balancers, what each carries, and what is wrong there */
+  /** Show the load balancers, their sites and any problems */
   'lb/show': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** only this one */
+      /** Show only the load balancer on this host */
       readonly host?: string | undefined;
     };
     readonly answer: readonly BalancerRow[];
     readonly message: never;
   };
-  /** ask this host's haproxy about lines of sites, or about an administrator's file */
+  /** Validate sites' included lines or an administrator's configuration file with this host's haproxy */
   'lb/try': {
     readonly params: {
       readonly sites?:
@@ -3876,36 +3878,36 @@ export interface Operations {
     readonly answer: BalancerTrial;
     readonly message: never;
   };
-  /** take a lease from a host that you declare dead */
+  /** Force a lease away from a host that you declare dead */
   'lease/force-active': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly name: string | readonly string[];
-      /** who takes it; default: this host, unless another has a newer copy of its storage */
+      /** Host that takes over (default: this host, unless another has a newer replica of the storage) */
       readonly host?: string | undefined;
       readonly of?: string | undefined;
-      /** second confirmation: NAME once more */
+      /** Confirm a second time by repeating NAME */
       readonly confirm?: string | undefined;
-      /** also where that host has nothing of its storage */
+      /** Take over even if the new holder has none of the storage data */
       readonly empty?: boolean | undefined;
       readonly here?: boolean | undefined;
-      /** say what would happen and touch nothing */
+      /** Show what would happen without changing anything */
       readonly dryRun?: boolean | undefined;
     };
     readonly answer: MoveAnswer;
     readonly message: never;
   };
-  /** no automatic takeover of a lease; fencing goes on */
+  /** Disable automatic failover for a lease; fencing stays active */
   'lease/freeze': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** return only when all live members have it */
+      /** Wait until all online hosts have received the change */
       readonly wait?: boolean | undefined;
-      /** give up waiting after this long; default 120s */
+      /** Maximum time to wait (default: 120s) */
       readonly timeoutMs?: number | undefined;
-      /** say what would happen and touch nothing */
+      /** Show what would happen without changing anything */
       readonly dryRun?: boolean | undefined;
       readonly seenPlan?: string | undefined;
       readonly name: string | readonly string[];
@@ -3913,45 +3915,45 @@ export interface Operations {
     readonly answer: EditAnswer;
     readonly message: never;
   };
-  /** leases and who holds them */
+  /** List leases and their holders */
   'lease/ls': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
     };
     readonly answer: readonly LeaseRow[];
     readonly message: never;
   };
-  /** keep what a host holds through a stop of everything */
+  /** Park a host's leases so that it keeps them through a complete shutdown */
   'lease/park': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly name?: string | readonly string[] | undefined;
-      /** everything of this host; default: the one it is run on */
+      /** Apply to all leases of this host (default: the local host) */
       readonly host?: string | undefined;
       readonly here?: boolean | undefined;
     };
     readonly answer: ParkAnswer;
     readonly message: never;
   };
-  /** stop what runs under a lease and give it up */
+  /** Stop a lease's services and release the lease */
   'lease/release': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly name: string | readonly string[];
       readonly here?: boolean | undefined;
-      /** say what would happen and touch nothing */
+      /** Show what would happen without changing anything */
       readonly dryRun?: boolean | undefined;
     };
     readonly answer: MoveAnswer;
     readonly message: never;
   };
-  /** everything about one lease */
+  /** Show the details of a lease */
   'lease/show': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly name: string | readonly string[];
       readonly here?: boolean | undefined;
@@ -3959,14 +3961,14 @@ export interface Operations {
     readonly answer: LeaseDetails;
     readonly message: never;
   };
-  /** let another host take over, in order */
+  /** Hand a lease over to another host gracefully */
   'lease/switch': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly name: string | readonly string[];
       readonly here?: boolean | undefined;
-      /** say what would happen and touch nothing */
+      /** Show what would happen without changing anything */
       readonly dryRun?: boolean | undefined;
       readonly to?: string | undefined;
       readonly lost?: string | undefined;
@@ -3974,16 +3976,16 @@ export interface Operations {
     readonly answer: MoveAnswer;
     readonly message: never;
   };
-  /** automatic takeover of a lease again */
+  /** Enable automatic failover for a lease again */
   'lease/unfreeze': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** return only when all live members have it */
+      /** Wait until all online hosts have received the change */
       readonly wait?: boolean | undefined;
-      /** give up waiting after this long; default 120s */
+      /** Maximum time to wait (default: 120s) */
       readonly timeoutMs?: number | undefined;
-      /** say what would happen and touch nothing */
+      /** Show what would happen without changing anything */
       readonly dryRun?: boolean | undefined;
       readonly seenPlan?: string | undefined;
       readonly name: string | readonly string[];
@@ -3991,59 +3993,59 @@ export interface Operations {
     readonly answer: EditAnswer;
     readonly message: never;
   };
-  /** end the parking of what a host holds */
+  /** Resume normal operation of a host's parked leases */
   'lease/unpark': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly name?: string | readonly string[] | undefined;
-      /** everything of this host; default: the one it is run on */
+      /** Apply to all leases of this host (default: the local host) */
       readonly host?: string | undefined;
       readonly here?: boolean | undefined;
     };
     readonly answer: ParkAnswer;
     readonly message: never;
   };
-  /** hand over all that this host holds, before it is switched off */
+  /** Hand over all of this host's leases before it shuts down */
   'lease/yield': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** what is parked stays so */
+      /** Keep parked leases on this host */
       readonly keepParked?: boolean | undefined;
     };
     readonly answer: YieldAnswer;
     readonly message: never;
   };
-  /** names and numbers of services */
+  /** List the DNS names and port numbers of services */
   'names/show': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** ask this host; default: this one */
+      /** Host to query (default: this host) */
       readonly host?: string | undefined;
     };
     readonly answer: readonly NameRow[];
     readonly message: never;
   };
-  /** make a code with which somebody becomes an operator */
+  /** Create an invitation code for a new operator */
   'operator/add': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly name: string;
-      /** viewer, operator (default) or admin; in --env, else in all environments */
+      /** Permission: viewer, operator (default) or admin; applies to --env if given, otherwise to all environments */
       readonly right?: 'viewer' | 'operator' | 'admin' | undefined;
-      /** default 1d */
+      /** Time until the code expires (default: 1d) */
       readonly ttlMs?: number | undefined;
     };
     readonly answer: OperatorCodeAnswer;
     readonly message: never;
   };
-  /** become an operator with the code of `operator add`, under a passphrase of your own */
+  /** Register as an operator with a code from `operator add` and your own passphrase */
   'operator/enter': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly code: string;
       readonly passphrase?: string | undefined;
@@ -4051,175 +4053,175 @@ export interface Operations {
     readonly answer: EnterAnswer;
     readonly message: never;
   };
-  /** give an operator one more right; to have fewer, he is removed and added again */
+  /** Grant an operator a permission; to reduce permissions, remove the operator and add them again */
   'operator/grant': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly name: string;
-      /** viewer, operator (default) or admin; in --env, else in all environments */
+      /** Permission: viewer, operator (default) or admin; applies to --env if given, otherwise to all environments */
       readonly right?: 'viewer' | 'operator' | 'admin' | undefined;
     };
     readonly answer: OperatorRightsAnswer;
     readonly message: never;
   };
-  /** unlock an operator’s key for at most 12 hours: on this host, or over HTTPS for a bearer token */
+  /** Log in for up to 12 hours, on this host or over HTTPS to get a bearer token */
   'operator/login': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** default: the only one there is */
+      /** Operator to log in as (optional if there is only one) */
       readonly operator?: string | undefined;
       readonly passphrase: string;
     };
     readonly answer: LoginAnswer;
     readonly message: never;
   };
-  /** who is logged in where, on all hosts */
+  /** List the active logins on all hosts */
   'operator/logins': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
     };
     readonly answer: LoginsAnswer;
     readonly message: never;
   };
-  /** end a login: on this host, of this bearer token, or all of yours everywhere */
+  /** Log out on this host, revoke the current bearer token, or revoke all of your logins */
   'operator/logout': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** default: all */
+      /** Operator to log out (default: all operators on this host) */
       readonly operator?: string | undefined;
-      /** end all your logins, on all hosts */
+      /** Revoke all of your logins on all hosts */
       readonly all?: boolean | undefined;
-      /** end this one of `operator logins` */
+      /** Revoke the login with this ID, as listed by `trellis operator logins` */
       readonly login?: string | undefined;
     };
     readonly answer: LogoutAnswer | OwnLogoutAnswer;
     readonly message: never;
   };
-  /** list operators, their rights, and codes that wait for one */
+  /** List operators, their permissions and pending invitations */
   'operator/ls': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
     };
     readonly answer: readonly OperatorRow[];
     readonly message: never;
   };
-  /** choose another passphrase; with newKey also another key, which ends all logins */
+  /** Change your passphrase; with newKey, also replace your key and revoke all of your logins */
   'operator/passwd': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly passphrase: string;
       readonly newPassphrase?: string | undefined;
-      /** also a new key; admins only */
+      /** Also generate a new key (admins only) */
       readonly newKey?: boolean | undefined;
     };
     readonly answer: PassphraseAnswer;
     readonly message: never;
   };
-  /** a bearer token for the code of a link to the web page */
+  /** Exchange the code of a web UI login link for a bearer token */
   'operator/redeem': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly code: string;
     };
     readonly answer: LoginAnswer;
     readonly message: never;
   };
-  /** take back what an operator had changed, where nobody has changed it since */
+  /** Revert an operator's changes, except for values that were changed again since */
   'operator/revert': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** return only when all live members have it */
+      /** Wait until all online hosts have received the change */
       readonly wait?: boolean | undefined;
-      /** give up waiting after this long; default 120s */
+      /** Maximum time to wait (default: 120s) */
       readonly timeoutMs?: number | undefined;
       readonly name: string;
-      /** only what he changed in this time; default: all */
+      /** Revert only changes made within this period (default: all) */
       readonly sinceMs?: number | undefined;
-      /** only with logins that were used on this host, also one that was removed */
+      /** Revert only changes from logins used on this host, even if it has been removed */
       readonly host?: string | undefined;
-      /** only with this login, as --dry-run lists it */
+      /** Revert only changes from this login, as listed by --dry-run */
       readonly login?: string | undefined;
-      /** only list it */
+      /** List the changes without reverting them */
       readonly dryRun?: boolean | undefined;
     };
     readonly answer: RevertAnswer;
     readonly message: never;
   };
-  /** remove an operator: his logins, codes and invitations end everywhere */
+  /** Remove an operator and revoke their logins, codes and invitations on all hosts */
   'operator/rm': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly name: string;
-      /** say what would happen and touch nothing */
+      /** Show what would happen without changing anything */
       readonly dryRun?: boolean | undefined;
     };
     readonly answer: OperatorRemovedAnswer;
     readonly message: never;
   };
-  /** who is logged in, and until when */
+  /** Show the logged-in operator and when the login expires */
   'operator/whoami': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
     };
     readonly answer: WhoAnswer;
     readonly message: never;
   };
-  /** hosts that are not needed, and what would give everything a place */
+  /** Suggest hosts that could be removed, or changes that would make all instances fit */
   'plan/advise': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
     };
     readonly answer: AdviceAnswer;
     readonly message: never;
   };
-  /** commit exactly the plan that was shown */
+  /** Commit exactly the plan that was shown */
   'plan/apply': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly id: string;
-      /** return when all of it runs healthily, or will not */
+      /** Wait until the services are healthy or have failed */
       readonly wait?: boolean | undefined;
-      /** give up waiting after this long; default 120s */
+      /** Maximum time to wait (default: 120s) */
       readonly timeoutMs?: number | undefined;
-      /** wait until all of it has run for so long without an end; default 5s */
+      /** Wait until all instances have run this long without exiting (default: 5s) */
       readonly watchMs?: number | undefined;
     };
     readonly answer: PlanAnswer;
     readonly message: never;
   };
-  /** move instances with care, to give others a place or end an overbooking */
+  /** Move instances safely to free up capacity for others or to relieve an overcommitted host */
   'plan/make-room': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** say what would happen and touch nothing */
+      /** Show what would happen without changing anything */
       readonly dryRun?: boolean | undefined;
-      /** refuse unless it is the plan that --dry-run has shown */
+      /** Proceed only if the plan still has this ID, as printed by --dry-run */
       readonly seenPlan?: string | undefined;
     };
     readonly answer: PlanAnswer;
     readonly message: never;
   };
-  /** what would change, and why */
+  /** Show what would change and why */
   'plan/show': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly text?: string | undefined;
       readonly fileName?: string | undefined;
-      /** name under which the file's objects are kept; default: on the command line the file's path, else `file` */
+      /** Name under which the file's objects are tracked (default: the file's path in the CLI, `file` in the API) */
       readonly source?: string | undefined;
       readonly sent?:
         | readonly {
@@ -4229,41 +4231,41 @@ export interface Operations {
             readonly blob?: string | undefined;
           }[]
         | undefined;
-      /** this environment's own value for one that is declared under `config` */
+      /** Set a value declared under `config` for this environment */
       readonly set?: Readonly<Record<string, string>> | undefined;
       readonly looks?:
         | Readonly<Record<string, 'always' | 'built' | 'later' | 'never' | number>>
         | undefined;
-      /** delete objects of this source that are no longer in the file */
+      /** Delete objects that this file created earlier but no longer contains */
       readonly prune?: boolean | undefined;
-      /** also write fields that were changed elsewhere since the last apply */
+      /** Overwrite fields that were changed by other means since the last apply */
       readonly overwrite?: boolean | undefined;
       readonly firstRole?: string | undefined;
-      /** where new storage begins, with what that host has under its path */
+      /** Initialize new storage from the existing files on this host */
       readonly beginOn?: string | undefined;
-      /** as if this host were removed; a drain moves less */
+      /** Plan as if this host were removed (this moves more than a drain would) */
       readonly without?: string | undefined;
     };
     readonly answer: PlanAnswer;
     readonly message: never;
   };
-  /** move instances to hosts that have fewer of their service */
+  /** Rebalance instances onto hosts that run fewer instances of their service */
   'plan/spread': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** say what would happen and touch nothing */
+      /** Show what would happen without changing anything */
       readonly dryRun?: boolean | undefined;
-      /** refuse unless it is the plan that --dry-run has shown */
+      /** Proceed only if the plan still has this ID, as printed by --dry-run */
       readonly seenPlan?: string | undefined;
     };
     readonly answer: PlanAnswer;
     readonly message: never;
   };
-  /** what a project of this name would stand on */
+  /** Show the roles, hosts and existing data that are available to a project */
   'project/ground': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly project: string;
       readonly uses?: readonly string[] | undefined;
@@ -4273,127 +4275,127 @@ export interface Operations {
     readonly answer: ProjectGround;
     readonly message: never;
   };
-  /** list projects with their hosts and services */
+  /** List projects with their hosts and services */
   'project/ls': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
     };
     readonly answer: readonly ProjectRow[];
     readonly message: never;
   };
-  /** make all that runs of a project anew */
+  /** Recreate all running instances of a project */
   'project/restart': {
     readonly params: {
       readonly project: string;
       readonly noPlan?: boolean | undefined;
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** return when it is done on all hosts */
+      /** Wait until the change is complete on all hosts */
       readonly wait?: boolean | undefined;
-      /** give up waiting after this long; default 120s */
+      /** Maximum time to wait (default: 120s) */
       readonly timeoutMs?: number | undefined;
-      /** say what would happen and touch nothing */
+      /** Show what would happen without changing anything */
       readonly dryRun?: boolean | undefined;
       readonly seenPlan?: string | undefined;
-      /** wait until all of it has run for so long without an end; default 5s */
+      /** Wait until all instances have run this long without exiting (default: 5s) */
       readonly watchMs?: number | undefined;
     };
     readonly answer: EditAnswer;
     readonly message: never;
   };
-  /** run the stopped services of a project again */
+  /** Start the stopped services of a project */
   'project/start': {
     readonly params: {
       readonly project: string;
       readonly noPlan?: boolean | undefined;
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** return when it is done on all hosts */
+      /** Wait until the change is complete on all hosts */
       readonly wait?: boolean | undefined;
-      /** give up waiting after this long; default 120s */
+      /** Maximum time to wait (default: 120s) */
       readonly timeoutMs?: number | undefined;
-      /** say what would happen and touch nothing */
+      /** Show what would happen without changing anything */
       readonly dryRun?: boolean | undefined;
       readonly seenPlan?: string | undefined;
-      /** wait until all of it has run for so long without an end; default 5s */
+      /** Wait until all instances have run this long without exiting (default: 5s) */
       readonly watchMs?: number | undefined;
     };
     readonly answer: EditAnswer;
     readonly message: never;
   };
-  /** stop all services of a project; their places are kept */
+  /** Stop all services of a project and keep their placements */
   'project/stop': {
     readonly params: {
       readonly project: string;
       readonly noPlan?: boolean | undefined;
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** return when it is done on all hosts */
+      /** Wait until the change is complete on all hosts */
       readonly wait?: boolean | undefined;
-      /** give up waiting after this long; default 120s */
+      /** Maximum time to wait (default: 120s) */
       readonly timeoutMs?: number | undefined;
-      /** say what would happen and touch nothing */
+      /** Show what would happen without changing anything */
       readonly dryRun?: boolean | undefined;
       readonly seenPlan?: string | undefined;
-      /** wait until all of it has run for so long without an end; default 5s */
+      /** Wait until all instances have run this long without exiting (default: 5s) */
       readonly watchMs?: number | undefined;
     };
     readonly answer: EditAnswer;
     readonly message: never;
   };
-  /** give roles to hosts */
+  /** Add roles to hosts */
   'role/add': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** return only when all live members have it */
+      /** Wait until all online hosts have received the change */
       readonly wait?: boolean | undefined;
-      /** give up waiting after this long; default 120s */
+      /** Maximum time to wait (default: 120s) */
       readonly timeoutMs?: number | undefined;
-      /** say what would happen and touch nothing */
+      /** Show what would happen without changing anything */
       readonly dryRun?: boolean | undefined;
       readonly seenPlan?: string | undefined;
       readonly roles?: readonly string[] | undefined;
-      /** every role except R; may be repeated */
+      /** Select every role except R (repeatable) */
       readonly allBut?: readonly string[] | undefined;
-      /** host; may be repeated; default: this one */
+      /** Host to change (repeatable; default: this host) */
       readonly hosts?: readonly string[] | undefined;
     };
     readonly answer: EditAnswer;
     readonly message: never;
   };
-  /** make a role */
+  /** Create a role */
   'role/create': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** return only when all live members have it */
+      /** Wait until all online hosts have received the change */
       readonly wait?: boolean | undefined;
-      /** give up waiting after this long; default 120s */
+      /** Maximum time to wait (default: 120s) */
       readonly timeoutMs?: number | undefined;
-      /** say what would happen and touch nothing */
+      /** Show what would happen without changing anything */
       readonly dryRun?: boolean | undefined;
       readonly seenPlan?: string | undefined;
       readonly role: string;
-      /** hosts it needs; default 0 */
+      /** Minimum number of hosts that the role needs (default: 0) */
       readonly minHosts?: number | undefined;
-      /** a host with it carries no other */
+      /** Do not allow hosts with this role to have any other role */
       readonly isDedicated?: boolean | undefined;
     };
     readonly answer: EditAnswer;
     readonly message: never;
   };
-  /** delete a role that no service uses */
+  /** Delete a role that no service uses */
   'role/delete': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** return only when all live members have it */
+      /** Wait until all online hosts have received the change */
       readonly wait?: boolean | undefined;
-      /** give up waiting after this long; default 120s */
+      /** Maximum time to wait (default: 120s) */
       readonly timeoutMs?: number | undefined;
-      /** say what would happen and touch nothing */
+      /** Show what would happen without changing anything */
       readonly dryRun?: boolean | undefined;
       readonly seenPlan?: string | undefined;
       readonly role: string;
@@ -4401,63 +4403,63 @@ export interface Operations {
     readonly answer: EditAnswer;
     readonly message: never;
   };
-  /** list roles, their hosts and services */
+  /** List roles with their hosts and services */
   'role/ls': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
     };
     readonly answer: readonly RoleRow[];
     readonly message: never;
   };
-  /** take roles from hosts */
+  /** Remove roles from hosts */
   'role/rm': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** return only when all live members have it */
+      /** Wait until all online hosts have received the change */
       readonly wait?: boolean | undefined;
-      /** give up waiting after this long; default 120s */
+      /** Maximum time to wait (default: 120s) */
       readonly timeoutMs?: number | undefined;
-      /** say what would happen and touch nothing */
+      /** Show what would happen without changing anything */
       readonly dryRun?: boolean | undefined;
       readonly seenPlan?: string | undefined;
       readonly roles?: readonly string[] | undefined;
-      /** every role except R; may be repeated */
+      /** Select every role except R (repeatable) */
       readonly allBut?: readonly string[] | undefined;
-      /** host; may be repeated; default: this one */
+      /** Host to change (repeatable; default: this host) */
       readonly hosts?: readonly string[] | undefined;
     };
     readonly answer: EditAnswer;
     readonly message: never;
   };
-  /** one role */
+  /** Show the details of a role */
   'role/show': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly role: string;
     };
     readonly answer: RoleRow;
     readonly message: never;
   };
-  /** run a command in an instance */
+  /** Run a command in an instance of a service */
   'service/exec': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly service: string;
-      /** only on this host */
+      /** Limit to this host */
       readonly host?: string | undefined;
-      /** only this instance, e.g. site-0 */
+      /** Limit to this instance, such as site-0 */
       readonly instance?: string | undefined;
       readonly cmd: readonly string[];
       readonly isTty?: boolean | undefined;
-      /** environment variable, also as `--env K=V`; K alone has its value here */
+      /** Set an environment variable (same as `--env K=V`); K without a value passes your local value */
       readonly environment?: Readonly<Record<string, string>> | undefined;
-      /** as this user of the image: a name or a number, also USER:GROUP */
+      /** Run as this user in the container (name or UID, optionally USER:GROUP) */
       readonly user?: string | undefined;
-      /** in this directory of the container */
+      /** Working directory inside the container */
       readonly workdir?: string | undefined;
       readonly columns?: number | undefined;
       readonly rows?: number | undefined;
@@ -4465,115 +4467,115 @@ export interface Operations {
     readonly answer: ExecAnswer;
     readonly message: OutputChunk;
   };
-  /** processor and memory of each instance in the last hour */
+  /** Show each instance's CPU and memory usage for the last hour */
   'service/load': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly service: string;
     };
     readonly answer: ServiceLoadAnswer;
     readonly message: never;
   };
-  /** output of the instances of a service */
+  /** Show the logs of a service's instances */
   'service/logs': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly service?: string | undefined;
-      /** only on this host */
+      /** Limit to this host */
       readonly host?: string | undefined;
-      /** only this instance, e.g. site-0 */
+      /** Limit to this instance, such as site-0 */
       readonly instance?: string | undefined;
-      /** go on until interrupted */
+      /** Stream new output until interrupted */
       readonly follow?: boolean | undefined;
-      /** only the last N lines of each */
+      /** Show only the last N lines of each instance */
       readonly tail?: number | undefined;
-      /** not older than this */
+      /** Show only output newer than this duration */
       readonly sinceMs?: number | undefined;
-      /** begin lines with their time */
+      /** Prefix each line with a timestamp */
       readonly timestamps?: boolean | undefined;
       readonly text?: boolean | undefined;
-      /** also say when and how a program has ended */
+      /** Also show when and how each process exited */
       readonly ends?: boolean | undefined;
-      /** only what was said before, such as 14:02:11 or 5m */
+      /** Show only output before this time, such as 14:02:11 or 5m */
       readonly before?: string | undefined;
       readonly after?: string | Readonly<Record<string, string>> | undefined;
-      /** one try alone: 0 is the last one, 1 the one before it */
+      /** Show only one run of the container: 0 is the latest, 1 the one before it */
       readonly attempt?: number | undefined;
-      /** in the place of SERVICE: all services of this project together */
+      /** Show the logs of all services in this project instead of one SERVICE */
       readonly project?: string | undefined;
     };
     readonly answer: LogsAnswer;
     readonly message: OutputOf | OutputChunk | OutputText | OutputEnd | OutputGap;
   };
-  /** list services with desired and running counts */
+  /** List services with their desired and running instance counts */
   'service/ls': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
     };
     readonly answer: readonly ServiceRow[];
     readonly message: never;
   };
-  /** how far changes of services have come, instance by instance */
+  /** Show the progress of rollouts for each instance */
   'service/progress': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly service?: string | undefined;
     };
     readonly answer: readonly ChangeAnswer[];
     readonly message: never;
   };
-  /** instances as they are */
+  /** List instances and their status */
   'service/ps': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly service?: string | undefined;
-      /** only services of this project */
+      /** Limit to the services of this project */
       readonly project?: string | undefined;
-      /** only on this host */
+      /** Limit to this host */
       readonly host?: string | undefined;
-      /** also those of dead hosts, as unknown */
+      /** Include instances on dead hosts, with status unknown */
       readonly all?: boolean | undefined;
     };
     readonly answer: readonly InstanceRow[];
     readonly message: never;
   };
-  /** make all instances anew */
+  /** Recreate all instances of a service */
   'service/restart': {
     readonly params: {
       readonly service: string;
       readonly noPlan?: boolean | undefined;
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** return when it is done on all hosts */
+      /** Wait until the change is complete on all hosts */
       readonly wait?: boolean | undefined;
-      /** give up waiting after this long; default 120s */
+      /** Maximum time to wait (default: 120s) */
       readonly timeoutMs?: number | undefined;
-      /** say what would happen and touch nothing */
+      /** Show what would happen without changing anything */
       readonly dryRun?: boolean | undefined;
       readonly seenPlan?: string | undefined;
-      /** wait until all of it has run for so long without an end; default 5s */
+      /** Wait until all instances have run this long without exiting (default: 5s) */
       readonly watchMs?: number | undefined;
-      /** every host replaces its instances at once, and not one after the other */
+      /** Replace all instances at once instead of doing a rolling update */
       readonly now?: boolean | undefined;
     };
     readonly answer: EditAnswer;
     readonly message: never;
   };
-  /** remove a service that a command has made */
+  /** Remove a service that was created by a command */
   'service/rm': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** return only when all live members have it */
+      /** Wait until all online hosts have received the change */
       readonly wait?: boolean | undefined;
-      /** give up waiting after this long; default 120s */
+      /** Maximum time to wait (default: 120s) */
       readonly timeoutMs?: number | undefined;
-      /** say what would happen and touch nothing */
+      /** Show what would happen without changing anything */
       readonly dryRun?: boolean | undefined;
       readonly seenPlan?: string | undefined;
       readonly service: string;
@@ -4581,184 +4583,184 @@ export interface Operations {
     readonly answer: EditAnswer;
     readonly message: never;
   };
-  /** make a service what it was before its last change */
+  /** Roll back a service to its previous version */
   'service/rollback': {
     readonly params: {
       readonly service?: string | undefined;
-      /** edit only */
+      /** Save the change without deploying it */
       readonly noPlan?: boolean | undefined;
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** return when it is done on all hosts */
+      /** Wait until the change is complete on all hosts */
       readonly wait?: boolean | undefined;
-      /** give up waiting after this long; default 120s */
+      /** Maximum time to wait (default: 120s) */
       readonly timeoutMs?: number | undefined;
-      /** say what would happen and touch nothing */
+      /** Show what would happen without changing anything */
       readonly dryRun?: boolean | undefined;
       readonly seenPlan?: string | undefined;
-      /** wait until all of it has run for so long without an end; default 5s */
+      /** Wait until all instances have run this long without exiting (default: 5s) */
       readonly watchMs?: number | undefined;
-      /** every host replaces its instances at once, and not one after the other */
+      /** Replace all instances at once instead of doing a rolling update */
       readonly now?: boolean | undefined;
     };
     readonly answer: EditAnswer;
     readonly message: never;
   };
-  /** set how many instances there are */
+  /** Set the number of instances of a service */
   'service/scale': {
     readonly params: {
       readonly service: string;
-      /** edit only */
+      /** Save the change without deploying it */
       readonly noPlan?: boolean | undefined;
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** return when it is done on all hosts */
+      /** Wait until the change is complete on all hosts */
       readonly wait?: boolean | undefined;
-      /** give up waiting after this long; default 120s */
+      /** Maximum time to wait (default: 120s) */
       readonly timeoutMs?: number | undefined;
-      /** say what would happen and touch nothing */
+      /** Show what would happen without changing anything */
       readonly dryRun?: boolean | undefined;
       readonly seenPlan?: string | undefined;
-      /** wait until all of it has run for so long without an end; default 5s */
+      /** Wait until all instances have run this long without exiting (default: 5s) */
       readonly watchMs?: number | undefined;
       readonly count: string | number;
-      /** COUNT is per host */
+      /** Treat COUNT as the number of instances per host */
       readonly perHost?: boolean | undefined;
     };
     readonly answer: EditAnswer;
     readonly message: never;
   };
-  /** one service */
+  /** Show the details of a service */
   'service/show': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly service: string;
     };
     readonly answer: ServiceDetails;
     readonly message: never;
   };
-  /** run a stopped service again */
+  /** Start a stopped service */
   'service/start': {
     readonly params: {
       readonly service: string;
       readonly noPlan?: boolean | undefined;
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** return when it is done on all hosts */
+      /** Wait until the change is complete on all hosts */
       readonly wait?: boolean | undefined;
-      /** give up waiting after this long; default 120s */
+      /** Maximum time to wait (default: 120s) */
       readonly timeoutMs?: number | undefined;
-      /** say what would happen and touch nothing */
+      /** Show what would happen without changing anything */
       readonly dryRun?: boolean | undefined;
       readonly seenPlan?: string | undefined;
-      /** wait until all of it has run for so long without an end; default 5s */
+      /** Wait until all instances have run this long without exiting (default: 5s) */
       readonly watchMs?: number | undefined;
     };
     readonly answer: EditAnswer;
     readonly message: never;
   };
-  /** stop all instances; their places are kept */
+  /** Stop all instances of a service, keeping their placement */
   'service/stop': {
     readonly params: {
       readonly service: string;
       readonly noPlan?: boolean | undefined;
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** return when it is done on all hosts */
+      /** Wait until the change is complete on all hosts */
       readonly wait?: boolean | undefined;
-      /** give up waiting after this long; default 120s */
+      /** Maximum time to wait (default: 120s) */
       readonly timeoutMs?: number | undefined;
-      /** say what would happen and touch nothing */
+      /** Show what would happen without changing anything */
       readonly dryRun?: boolean | undefined;
       readonly seenPlan?: string | undefined;
-      /** wait until all of it has run for so long without an end; default 5s */
+      /** Wait until all instances have run this long without exiting (default: 5s) */
       readonly watchMs?: number | undefined;
     };
     readonly answer: EditAnswer;
     readonly message: never;
   };
-  /** give a service another image or other variables */
+  /** Change the image or environment variables of a service */
   'service/update': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly service: string;
-      /** the new image; one that only this host has is put into the cluster */
+      /** New image; pushed to the cluster if it exists only on this host */
       readonly image?: string | undefined;
-      /** environment variable, also as `--env K=V`; K alone takes it away */
+      /** Set an environment variable (same as `--env K=V`); K without a value removes it */
       readonly variables?: Readonly<Record<string, string | null>> | undefined;
-      /** every host replaces its instances at once, and not one after the other */
+      /** Replace all instances at once instead of doing a rolling update */
       readonly now?: boolean | undefined;
-      /** say what would happen and touch nothing */
+      /** Show what would happen without changing anything */
       readonly dryRun?: boolean | undefined;
       readonly seenPlan?: string | undefined;
-      /** return when it is done on all hosts */
+      /** Wait until the change is complete on all hosts */
       readonly wait?: boolean | undefined;
-      /** give up waiting after this long; default 120s */
+      /** Maximum time to wait (default: 120s) */
       readonly timeoutMs?: number | undefined;
-      /** wait until all of it has run for so long without an end; default 5s */
+      /** Wait until all instances have run this long without exiting (default: 5s) */
       readonly watchMs?: number | undefined;
     };
     readonly answer: ApplyAnswer;
     readonly message: never;
   };
-  /** add a site, with its service if an image is given; or change one */
+  /** Add or update a site, and create its service if an image is given */
   'site/add': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly site?: string | undefined;
-      /** DOMAIN, DOMAIN/path, '*.DOMAIN', or :PORT for plain TCP */
+      /** Address of the site: DOMAIN, DOMAIN/path, '*.DOMAIN', or :PORT for plain TCP */
       readonly domain?: string | undefined;
-      /** the service that answers, or the name of the new one */
+      /** Service that handles the site's requests, or the name for the new service */
       readonly service?: string | undefined;
-      /** make a new service of this image */
+      /** Create a new service from this image */
       readonly image?: string | undefined;
-      /** on which the program listens; default: its only one */
+      /** Port that the service listens on (optional if it has only one) */
       readonly port?: string | number | undefined;
-      /** hosts that run the new service */
+      /** Run the new service on hosts with this role */
       readonly role?: string | undefined;
-      /** path at which the new service is checked */
+      /** HTTP path for the new service's health check */
       readonly health?: string | undefined;
-      /** instances of the new service; default: one on each host */
+      /** Number of instances of the new service (default: one per host) */
       readonly count?: number | undefined;
-      /** variable of the new service; may be repeated */
+      /** Set an environment variable for the new service (repeatable) */
       readonly environment?: Readonly<Record<string, string>> | undefined;
-      /** hosts that carry the site; default: role lb, else those of the service */
+      /** Role of the hosts that load balance the site (default: lb, or else the service's role) */
       readonly lb?: string | undefined;
-      /** acme (default), off, or an uploaded certificate */
+      /** TLS mode: acme (default), off, or the name of an uploaded certificate */
       readonly tls?: string | undefined;
-      /** redirected to the site; may be repeated; none: no longer any */
+      /** Additional domain that redirects to the site (repeatable; 'none' removes all) */
       readonly aliases?: readonly string[] | undefined;
-      /** let only these in; may be repeated; none: no longer a list */
+      /** Allow only clients from this network (repeatable; 'none' removes the allowlist) */
       readonly allow?: readonly string[] | undefined;
-      /** send a visitor to the same host again */
+      /** Enable sticky sessions, which keep each client on the same host */
       readonly sticky?: boolean | undefined;
-      /** how long the service may be silent; default 60s */
+      /** Maximum time to wait for the service to respond (default: 60s) */
       readonly requestTimeoutMs?: number | undefined;
-      /** protocol of the service: http (default), https, or h2c for gRPC */
+      /** Protocol that the service speaks: http (default), https, or h2c for gRPC */
       readonly protocol?: string | undefined;
-      /** require a password, see `site hash-password`; may be repeated; none: remove it */
+      /** Require a password hashed with `site hash-password` (repeatable; 'none' removes all) */
       readonly credentials?: readonly string[] | undefined;
-      /** remove the site's path from requests */
+      /** Remove the site's path prefix from requests */
       readonly stripPrefix?: boolean | undefined;
-      /** say what would happen and touch nothing */
+      /** Show what would happen without changing anything */
       readonly dryRun?: boolean | undefined;
-      /** refuse unless it is the plan that --dry-run has shown */
+      /** Proceed only if the plan still has this ID, as printed by --dry-run */
       readonly seenPlan?: string | undefined;
-      /** return before the site answers */
+      /** Do not wait for the site to respond */
       readonly noWait?: boolean | undefined;
-      /** give up waiting after this long; default 120s */
+      /** Maximum time to wait (default: 120s) */
       readonly timeoutMs?: number | undefined;
     };
     readonly answer: SiteAddAnswer;
     readonly message: never;
   };
-  /** hash a password for the basic authentication of a site */
+  /** Hash a password for a site's basic authentication */
   'site/hash-password': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly user: string;
       readonly password: string;
@@ -4768,25 +4770,25 @@ export interface Operations {
     };
     readonly message: never;
   };
-  /** list sites with their balancers and certificates */
+  /** List sites with their load balancers and certificates */
   'site/ls': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
     };
     readonly answer: readonly SiteRow[];
     readonly message: never;
   };
-  /** remove a site; its service goes on */
+  /** Remove a site and leave its service running */
   'site/rm': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** return only when all live members have it */
+      /** Wait until all online hosts have received the change */
       readonly wait?: boolean | undefined;
-      /** give up waiting after this long; default 120s */
+      /** Maximum time to wait (default: 120s) */
       readonly timeoutMs?: number | undefined;
-      /** say what would happen and touch nothing */
+      /** Show what would happen without changing anything */
       readonly dryRun?: boolean | undefined;
       readonly seenPlan?: string | undefined;
       readonly site: string;
@@ -4794,71 +4796,71 @@ export interface Operations {
     readonly answer: EditAnswer;
     readonly message: never;
   };
-  /** one site: balancers, requests, checks, certificates and DNS records */
+  /** Show a site's load balancers, requests, health checks, certificates and DNS records */
   'site/show': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly site: string;
     };
     readonly answer: SiteDetails;
     readonly message: never;
   };
-  /** say on which host a storage begins, with what that has under its path now */
+  /** Initialize storage from the files on one host */
   'storage/begin': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** return only when all live members have it */
+      /** Wait until all online hosts have received the change */
       readonly wait?: boolean | undefined;
-      /** give up waiting after this long; default 120s */
+      /** Maximum time to wait (default: 120s) */
       readonly timeoutMs?: number | undefined;
-      /** say what would happen and touch nothing */
+      /** Show what would happen without changing anything */
       readonly dryRun?: boolean | undefined;
       readonly seenPlan?: string | undefined;
       readonly name: string;
-      /** whose files count */
+      /** Host whose files become the storage's data */
       readonly on: string;
       readonly here?: boolean | undefined;
     };
     readonly answer: EditAnswer;
     readonly message: never;
   };
-  /** change the replication method of a storage */
+  /** Change the replication method of a storage */
   'storage/convert': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly name: string;
-      /** snapshots (default) or rsync */
+      /** Replication method: snapshots (default) or rsync */
       readonly to?: 'snapshots' | 'rsync' | undefined;
       readonly here?: boolean | undefined;
-      /** say what would happen and touch nothing */
+      /** Show what would happen without changing anything */
       readonly dryRun?: boolean | undefined;
     };
     readonly answer: ConvertAnswer;
     readonly message: never;
   };
-  /** delete what was set aside beside a storage, for good */
+  /** Permanently delete a storage's quarantined data */
   'storage/discard': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly name: string;
       readonly aside: string;
-      /** which one, where several have it */
+      /** Host to use if several hosts have quarantined data with this name */
       readonly host?: string | undefined;
       readonly here?: boolean | undefined;
-      /** say what would happen and touch nothing */
+      /** Show what would happen without changing anything */
       readonly dryRun?: boolean | undefined;
     };
     readonly answer: DiscardAnswer;
     readonly message: never;
   };
-  /** what lies under a path of this host */
+  /** Check whether this host has files at a path */
   'storage/look': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly path: string;
     };
@@ -4868,95 +4870,95 @@ export interface Operations {
     };
     readonly message: never;
   };
-  /** storage, where it is active, and how far the copies are */
+  /** List storage, where it is active, and its replication status */
   'storage/ls': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
     };
     readonly answer: readonly StorageRow[];
     readonly message: never;
   };
-  /** go on with what was set aside; what is there now is set aside for it */
+  /** Restore quarantined data and quarantine the current data in its place */
   'storage/restore': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly name: string;
       readonly aside: string;
-      /** which one, where several have it */
+      /** Host to use if several hosts have quarantined data with this name */
       readonly host?: string | undefined;
       readonly here?: boolean | undefined;
-      /** say what would happen and touch nothing */
+      /** Show what would happen without changing anything */
       readonly dryRun?: boolean | undefined;
     };
     readonly answer: DiscardAnswer;
     readonly message: never;
   };
-  /** replace the data of a storage with a snapshot */
+  /** Roll back a storage's data to a snapshot */
   'storage/rollback': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly name: string;
       readonly here?: boolean | undefined;
-      /** ID or label of a snapshot, or a time */
+      /** Snapshot to restore, given as an ID, a label or a time */
       readonly to: string;
-      /** say what would happen and touch nothing */
+      /** Show what would happen without changing anything */
       readonly dryRun?: boolean | undefined;
     };
     readonly answer: RollbackAnswer;
     readonly message: never;
   };
-  /** take a snapshot of a storage, or delete one */
+  /** Take or delete a snapshot of a storage */
   'storage/snapshot': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly name: string;
       readonly here?: boolean | undefined;
       readonly label?: string | undefined;
-      /** delete the snapshot with this ID or label */
+      /** Delete the snapshot with this ID or label */
       readonly rm?: string | undefined;
-      /** say what would happen and touch nothing */
+      /** Show what would happen without changing anything */
       readonly dryRun?: boolean | undefined;
     };
     readonly answer: SnapshotAnswer;
     readonly message: never;
   };
-  /** list the snapshots of a storage */
+  /** List the snapshots of a storage */
   'storage/snapshots': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly name: string;
       readonly here?: boolean | undefined;
-      /** include snapshots kept only for replication */
+      /** Include snapshots that are kept only for replication */
       readonly all?: boolean | undefined;
     };
     readonly answer: SnapshotsAnswer;
     readonly message: never;
   };
-  /** data of images that hosts keep, also of services that are gone */
+  /** List the volumes on each host, including those of removed services */
   'volume/ls': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
-      /** only on this host */
+      /** Limit to this host */
       readonly host?: string | undefined;
     };
     readonly answer: readonly VolumeRow[];
     readonly message: never;
   };
-  /** delete volumes with all that is in them */
+  /** Delete volumes and all of their data */
   'volume/rm': {
     readonly params: {
-      /** environment; default: that of this host */
+      /** Environment to use (default: this host's environment) */
       readonly env?: string | undefined;
       readonly names: readonly string[];
-      /** only on this host */
+      /** Limit to this host */
       readonly host?: string | undefined;
-      /** say what would happen and touch nothing */
+      /** Show what would happen without changing anything */
       readonly dryRun?: boolean | undefined;
     };
     readonly answer: VolumesRemovedAnswer;
