@@ -1,6 +1,6 @@
 /** Opens the web UI of a simulated cluster in Chromium, with an operator logged in. */
 import { chromium } from 'playwright-core';
-import type { Browser, BrowserContextOptions } from 'playwright-core';
+import type { Browser, BrowserContextOptions, Locator, Page } from 'playwright-core';
 import { chromiumPath, openPage, chromiumFlags } from '../testbed/browser.ts';
 import type { WatchedPage } from '../testbed/browser.ts';
 import type { Actor, PageWorld } from './world.ts';
