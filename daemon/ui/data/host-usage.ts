@@ -7,7 +7,7 @@ import { Silence } from './silence.ts';
 import { Table } from './table.ts';
 
 const refreshMs = 30_000;
-const timeoutMs = 3_000;
+const timeoutMs = 5_000;
 
 /** The most recent usage by host name. A host has no row if its last request failed. */
 export const hostUsage = new Table<HostLoadAnswer>();

@@ -144,7 +144,7 @@ function Drained({ name, drain: { since, endsWithBoot, left } }: DrainedProps) {
               key={instance}
               cells={[
                 <b>{instance}</b>,
-                <Badge tone={stays ? 'warn' : 'busy'} label={stays ? 'Staying' : 'Leaving'} />,
+                <Badge tone={stays ? 'warn' : 'busy'} label={stays ? 'Not moving' : 'Draining'} />,
                 <Reason text={reason.endsWith(hurry) ? reason.slice(0, -hurry.length) : reason} />,
               ]}
             />

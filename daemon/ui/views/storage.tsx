@@ -89,7 +89,7 @@ function Card({ row, refresh }: { readonly row: StorageRow; readonly refresh: st
         <span class="muted">
           {isWanted ? (
             <>
-              <code>{path}</code> · Role {role}
+              <code>{path}</code> · Role: {role}
               {method !== undefined && ` · Replicated with ${method}`}
             </>
           ) : (
@@ -142,7 +142,7 @@ function Deeds({ row }: { readonly row: StorageRow }) {
       {not === undefined && hosts.length > 0 ? (
         <Menu
           label={`Initialize on a host: ${name}`}
-          word="Initialize on"
+          word="Initialize on…"
           entries={hosts.map(({ name: on }) => ({
             word: on,
             act: () =>
@@ -157,7 +157,7 @@ function Deeds({ row }: { readonly row: StorageRow }) {
         />
       ) : (
         <button type="button" disabled title={not ?? `No host has the role ${role}`}>
-          Initialize on
+          Initialize on…
         </button>
       )}
     </div>
