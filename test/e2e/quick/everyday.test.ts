@@ -130,7 +130,7 @@ it('a service can be scaled, stopped, started and restarted, and moves off a dra
       const hosts = (await running()).map(({ host }) => host);
       return hosts.length === 3 && !hosts.includes('h3');
     },
-    { withinMs: 20_000, everyMs: 100, what: 'h3 has nothing of it' },
+    { withinMs: 20_000, everyMs: 100, what: 'no instance is left on h3' },
   );
   await cluster.json(1, ['host', 'undrain', 'h3']);
   await cluster.waitAsDesired(1);

@@ -57,7 +57,7 @@ beforeAll(async () => {
   await applyAndWait(cluster, 0, objects);
   await cluster.waitVoters(3);
   const held = async () => (await cluster.holders('storage numbers'))[0];
-  victim = (await eventually(held, { withinMs: 30_000, everyMs: 100, what: 'it is held' })).index;
+  victim = (await eventually(held, { withinMs: 30_000, everyMs: 100, what: 'a lease holder' })).index;
   observer = (victim + 1) % 3;
 });
 afterAll(() => console.log('a host dies, ms:', timings));
@@ -72,7 +72,7 @@ it('the services of a dead host fail over, and the exclusive one continues from 
     if (areReplicasCurrent(row, { count: 2, writtenMs: countedMs, askedMs })) return true;
     throw new Error(JSON.stringify(row));
   };
-  await eventually(haveIt, { withinMs: 60_000, everyMs: 200, what: 'two copies of what it wrote' });
+  await eventually(haveIt, { withinMs: 60_000, everyMs: 200, what: 'two up-to-date replicas' });
 
   const loop = await requestLoop(cluster.bed.host(observer), { url: await urlOf('site') });
   const cutMs = performance.now();
@@ -83,10 +83,10 @@ it('the services of a dead host fail over, and the exclusive one continues from 
     {
       withinMs: 30_000,
       everyMs: 50,
-      what: 'it counts elsewhere',
+      what: 'the counter runs on another host',
     },
   );
-  timings['exclusive program'] = Math.round(performance.now() - cutMs);
+  timings['exclusive service'] = Math.round(performance.now() - cutMs);
   expect(next.host).not.toBe(before?.host);
   expect(next.from).toBeGreaterThan(counted);
   tenures.expectNoOverlap();
@@ -97,9 +97,9 @@ it('the services of a dead host fail over, and the exclusive one continues from 
       const hosts = await runningOn('site');
       return hosts.length === 3 && !hosts.includes(dead);
     },
-    { withinMs: 60_000, everyMs: 200, what: 'three again' },
+    { withinMs: 60_000, everyMs: 200, what: 'three instances run again' },
   );
-  timings['what may run anywhere'] = Math.round(performance.now() - cutMs);
+  timings['regular service'] = Math.round(performance.now() - cutMs);
   const answered = loop.peek().ok;
   await eventually(() => loop.peek().ok > answered + 20, { withinMs: 20_000 });
   await loop.stop();

@@ -54,7 +54,7 @@ it('a machine joins the cluster with a single command', async () => {
   const started = performance.now();
   const { code, stderr } = await host.exec(['sh', '-c', command], { timeoutMs: 180_000 });
   expect({ code, stderr }).toMatchObject({ code: 0 });
-  console.log(`from the line to a member: ${Math.round(performance.now() - started)} ms`);
+  console.log(`time to join: ${Math.round(performance.now() - started)} ms`);
   await cluster.waitReady(4, [0, 1, 2]);
 });
 
@@ -69,7 +69,7 @@ it('the next release takes over a running service without a restart and under th
   const daemon = contentOf('/run/trellis/daemon.pid');
   await host.mustExec(`ln -sfn ${home}/bin/trellis /usr/local/bin/trellis && kill ${daemon}`);
   const isGone = async (): Promise<boolean> => (await host.exec(`kill -0 ${daemon}`)).code !== 0;
-  await eventually(isGone, { withinMs: 20_000, what: 'the old daemon ends' });
+  await eventually(isGone, { withinMs: 20_000, what: 'the old daemon exits' });
   await cluster.startDaemon(host.index);
   expect(await cluster.json(host.index, ['info'])).toMatchObject({ version: next });
   const guard = contentOf('/run/trellis/guard/guard.pid');
@@ -80,7 +80,7 @@ it('the next release takes over a running service without a restart and under th
       expect([await program(), await cluster.holders('service counter')]).toEqual(before);
       return true;
     },
-    { withinMs: 30_000, everyMs: 100, what: 'the new guard holds what the old one held' },
+    { withinMs: 30_000, everyMs: 100, what: 'the new guard has taken over the lease' },
   );
 });
 

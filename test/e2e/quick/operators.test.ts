@@ -54,7 +54,7 @@ it('an operator who is removed on one host loses access on all, their streams cl
   await eventually(async () => !(await knowsBen()), {
     withinMs: 20_000,
     everyMs: 100,
-    what: 'ben is out on h2',
+    what: 'ben is removed on h2',
   });
   await follow.exited;
   expect(await who()).toBe('admin');

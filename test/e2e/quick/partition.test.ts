@@ -52,7 +52,7 @@ it('both sides accept edits, and the exclusive service stops on one side before 
   await cluster.json(other, ['host', 'set', 'h1', 'right=1', 'shelf=high']);
   const next = await eventually(
     () => tenures.look().find(({ epoch }) => epoch > (before?.epoch ?? Infinity)),
-    { withinMs: 30_000, everyMs: 50, what: 'it counts on the other side' },
+    { withinMs: 30_000, everyMs: 50, what: 'the counter runs on the other side' },
   );
   expect(next.host).not.toBe(before?.host);
   tenures.expectNoOverlap();

@@ -23,7 +23,7 @@ async function startDaemon(): Promise<HostProcess> {
     label: 'npm-start',
   });
   const isUp = () => ask('cluster/info');
-  await eventually(isUp, { withinMs: 60_000, everyMs: 200, what: 'the daemon answers' });
+  await eventually(isUp, { withinMs: 60_000, everyMs: 200, what: 'the daemon responds' });
   return daemon;
 }
 
@@ -52,8 +52,8 @@ test(
     const daemon = await startDaemon();
     // New users rely on this hint.
     const isInvited = (): boolean =>
-      daemon.log().includes('In another terminal:  npx trellis status');
-    await eventually(isInvited, { withinMs: 60_000, what: 'it says what to type' });
+      daemon.log().includes('In another terminal, try:  npx trellis status');
+    await eventually(isInvited, { withinMs: 60_000, what: 'the hint about the next command' });
     const keys = await bed.host(0).mustExec('stat -c %a /var/lib/trellis/first-keys.txt');
     expect(keys.trim()).toBe('600');
     const secret = bed.host(0).readFile('/var/lib/trellis/first-keys.txt');
@@ -85,7 +85,7 @@ test(
     await daemon.exited;
     const isGone = async (): Promise<boolean> =>
       (await bed.host(0).exec('pgrep -f "[d]aemon/main.ts"')).code === 1;
-    await eventually(isGone, { withinMs: 30_000, what: 'the daemon ends with npm' });
+    await eventually(isGone, { withinMs: 30_000, what: 'the daemon exits with npm' });
     expect((await typed('curl -fsS http://127.0.0.1:8080/')).stdout).toBe(
       'Welcome from Trellis, visitor 3\n',
     );
@@ -93,7 +93,7 @@ test(
     await startDaemon();
     const isDesired = async (): Promise<boolean> =>
       ((await ask('cluster/status')) as StatusAnswer).ok;
-    await eventually(isDesired, { withinMs: 60_000, everyMs: 200, what: 'all is as desired' });
+    await eventually(isDesired, { withinMs: 60_000, everyMs: 200, what: 'the desired state' });
     expect(await startedAt('site')).toBe(before);
   },
 );
