@@ -496,7 +496,7 @@ describe('HTTPS', () => {
     const answer = await fetch(`http://127.0.0.1:${world.port}/ui/`);
     expect([answer.status, await answer.text()]).toEqual([
       400,
-      'This address is served over HTTPS only: put https:// in front of it.\n',
+      'This server requires HTTPS: add https:// to the start of the address.\n',
     ]);
     await eventually(() => world.api.counters().httpsConnections === 0, { withinMs: 5_000 });
   });

@@ -134,7 +134,7 @@ test('rejects a body with a wrong or missing content type with 415 and names the
     {
       code: 'WRONG_TYPE',
       message:
-        'a body of type application/x-www-form-urlencoded is not read; send JSON, with the header `content-type: application/json`',
+        'content type application/x-www-form-urlencoded is not supported; send JSON with the header `content-type: application/json`',
     },
   ]);
   const bare = await new Promise((resolve, reject) => {

@@ -75,7 +75,7 @@ test("a display can stream the cluster's status until it is revoked, and can acc
     expect([path, refused.status, refused.text]).toEqual([
       path,
       401,
-      expect.stringContaining('this token is of the display hall'),
+      expect.stringContaining('this token is for the wall display hall'),
     ]);
   }
   followed = Promise.withResolvers();

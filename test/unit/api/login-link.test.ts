@@ -66,7 +66,7 @@ test('a login link works once, for the operator who created it, and requires a l
   await here('operator/logout');
   expect((await here('operator/link')).json()).toMatchObject({ error: { code: 'LOGIN_REQUIRED' } });
   expect((await page('operator/redeem', { code: late })).json()).toMatchObject({
-    error: { details: { reason: 'the login that made it has ended' } },
+    error: { details: { reason: 'the login that created it is no longer valid' } },
   });
 });
 

@@ -132,7 +132,7 @@ describe.each([
     const line = render(target(['fe80::1%eth0:8443', '$(reboot):1', '[fd00::2]:8443']));
     expect(line).toContain('[fd00::2]:8443');
     expect(line).not.toMatch(/eth0|reboot/);
-    expect(() => render(target(['fe80::1%eth0:8443']))).toThrow('is not ADDRESS:PORT');
+    expect(() => render(target(['fe80::1%eth0:8443']))).toThrow('is not in the form ADDRESS:PORT');
   });
 
   test('runs nothing from a server outside the cluster', async () => {
@@ -140,7 +140,9 @@ describe.each([
     const { out, exit, err } = await sh(render(target([foreign.peer])));
     expect(out).toBe('');
     // A wrong clock also makes certificate verification fail, so the error mentions the time.
-    expect(err).toMatch(/the clock of this host says \d{4}-\d\d-\d\d .*; if that is wrong, set it/);
+    expect(err).toMatch(
+      /the clock on this host shows \d{4}-\d\d-\d\d .*; if that is wrong, correct it/,
+    );
     expect(exit).not.toBe(0);
     expect(foreign.seen).toHaveLength(before);
   });
@@ -165,7 +167,7 @@ describe.each([
     const other = render({ ...target([good.peer]), pins: { script: 'ef'.repeat(32) } });
     const { out, err, exit } = await sh(other);
     expect([out, exit]).toEqual(['', 1]);
-    expect(err).toContain('no member answered with the script');
+    expect(err).toContain('no cluster host served the installer');
   });
 
   test('does not leave the invitation code in a shell variable', async () => {
@@ -233,7 +235,7 @@ describe('the join script', () => {
     expect([installed.exit, installed.err]).toEqual([
       3,
       expect.stringMatching(
-        /installed here already: save this line .*: trellis join --code-file FILE/,
+        /already installed on this host: save the join command .*: trellis join --code-file FILE/,
       ),
     ]);
     expect([member.exit, member.err]).toEqual([3, expect.stringContaining('belongs to a cluster')]);
@@ -278,7 +280,7 @@ describe('the join script', () => {
 
   test('exits with 3 and a clear message if the code is rejected, and installs nothing', async () => {
     const message =
-      'the invitation code was refused: it has expired; ask for a new one with `trellis invite`';
+      'the invitation code was rejected: it has expired; create a new one with `trellis invite` on a cluster host';
     answer = { status: 403, body: JSON.stringify({ error: { code: 'INVITE_REFUSED', message } }) };
     const { err, exit } = await check({ peers: [good.peer] });
     expect(err).toContain(`${message}. Nothing was installed`);
@@ -296,7 +298,7 @@ describe('the join script', () => {
     // The failure is also reported to the cluster, because the inviting operator may not see this host's terminal.
     const { trouble } = JSON.parse(good.seen.at(-1)?.body ?? '') as { trouble: string };
     expect(trouble).toMatch(
-      /^this host is below the minimum; nothing was installed: cpu: have \d+, need at least 9999; memory: /,
+      /^this host does not meet the minimum requirements; nothing was installed: cpu: have \d+, need at least 9999; memory: /,
     );
     answer = { status: 403, body: '{}' };
     good.seen.length = 0;
@@ -468,8 +470,8 @@ test.each([
   [{ peers: ['10.0.0.1;reboot:1'] }, 'ADDRESS:PORT'],
   [{ clusterName: 'a b' }, 'DNS label'],
   [{ caPem: "'; reboot" }, 'PEM'],
-  [{ code: '$(reboot)' }, 'malformed code'],
-  [{ options: ['--name', '`x`'] }, 'cannot stand'],
+  [{ code: '$(reboot)' }, 'the invitation code is malformed'],
+  [{ options: ['--name', '`x`'] }, 'not allowed in a join command'],
 ])('rejects values that could inject shell code into the join command: %j', (change, reason) => {
   expect(() => renderJoinCommand({ ...target(['10.0.0.1:8443']), ...change })).toThrow(reason);
 });

@@ -91,34 +91,34 @@ describe('argument parsing', () => {
     ['status --al', 'did you mean --all?'],
     ['status extra', 'does not take "extra"'],
     ['host show h1 h2', 'does not take "h2"'],
-    ['apply --file', '--file needs a value (FILE)'],
-    ['apply --role a --role b', '--role is given twice'],
-    ['logs site --tail x', 'a whole number is expected'],
+    ['apply --file', '--file requires a value (FILE)'],
+    ['apply --role a --role b', '--role can be given only once'],
+    ['logs site --tail x', 'expected an integer'],
     ['apply -f a --timeout soon', 'a duration such as'],
-    ['init --meta east', 'NAME=VALUE is expected'],
-    ['status --all=3', '--all takes no value'],
+    ['init --meta east', 'expected NAME=VALUE'],
+    ['status --all=3', '--all does not take a value'],
     ['-x status', 'unknown flag -x'],
-    ['-f shop apply', '-f stands behind the command: `trellis apply -f …`'],
+    ['-f shop apply', '-f must come after the command: `trellis apply -f …`'],
     ['--verison', 'did you mean --version?'],
     ['-v', 'did you mean --version?'],
-    ['apply shop/compose.yaml', 'stands behind -f: `trellis apply -f shop/compose.yaml`'],
-    ['plan site.yaml', 'stands behind -f: `trellis plan -f site.yaml`'],
+    ['apply shop/compose.yaml', 'to pass a file, use -f: `trellis apply -f shop/compose.yaml`'],
+    ['plan site.yaml', 'to pass a file, use -f: `trellis plan -f site.yaml`'],
     ['invite h2', '`trellis invite` does not take "h2"'],
     ['log web', 'did you mean `trellis logs`?'],
-    ['hosts', 'here that is `trellis host ls`'],
+    ['hosts', '; use `trellis host ls`'],
     ['host list', 'did you mean `trellis host ls`?'],
     ['service describe x', 'did you mean `trellis service show`?'],
-    ['service logs web', 'here that is `trellis logs`'],
+    ['service logs web', '; use `trellis logs`'],
     ['service remove web', 'did you mean `trellis service rm`?'],
-    ['config set app.level -1', 'goes after `--`'],
-    ['get pods', 'here that is `trellis ps`'],
+    ['config set app.level -1', 'put `--` before an argument that starts with a dash'],
+    ['get pods', '; use `trellis ps`'],
   ])('rejects %s with a helpful message', (line, words) => {
     expect(errorText(() => parse(line))).toContain(words);
   });
 
   test('suggests a valid Trellis command for each Docker Compose command', () => {
     expect(errorText(() => parse('up -d'))).toBe(
-      'USAGE unknown command `trellis up`: here that is `trellis apply --wait`; see `trellis help`',
+      'USAGE unknown command `trellis up`; use `trellis apply --wait`; see `trellis help`',
     );
     expect(dockerCommands).toEqual(
       expect.arrayContaining(['up', 'restart', 'stop', 'pull', 'rm', 'build']),

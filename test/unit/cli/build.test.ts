@@ -104,9 +104,9 @@ test('a plan or dry run builds nothing and reports what would be built', async (
     });
     expect([code, calls]).toEqual([0, '']);
     expect(out).toContain('shop-web: would be built from ./web\n');
-    expect(out).toContain('shop-api: demo/api:1 would be fetched, or built from this directory');
+    expect(out).toContain('shop-api: demo/api:1 would be pulled, or built from this directory');
     expect(out).not.toContain('shop-db');
-    expect(out).not.toContain('no registry was asked');
+    expect(out).not.toContain('registries were not checked');
   }
 });
 
@@ -126,7 +126,9 @@ test('builds an image that exists or can be pulled only with --build', async () 
   const there = { 'image/find': () => ({ endpoint: 'tcp://engine.test:1', found }) };
   const taken = await run(['apply'], there);
   expect([taken.code, taken.calls]).toEqual([0, '']);
-  expect(taken.err).toContain('demo/web:1 is not built here; `trellis apply --build`');
+  expect(taken.err).toContain(
+    'demo/web:1 is already available and not rebuilt; run `trellis apply --build`',
+  );
   expect((await run(['apply', '--build'], there)).calls).toContain('--tag demo/web:1 ./web');
   expect((await run(['apply'])).calls).toContain('--tag demo/web:1 ./web');
 });
@@ -144,11 +146,9 @@ test('a failed build reports its last output lines and changes nothing', async (
     details: { output: expect.arrayContaining(['no such file: app.js']) },
   });
   command('echo "the --mount option requires BuildKit." >&2; exit 1');
-  expect((await run(['apply'])).err).toContain(
-    'install BuildKit, which is docker-buildx of Debian',
-  );
+  expect((await run(['apply'])).err).toContain('install BuildKit (docker-buildx on Debian');
   command('echo "Cannot connect to the Docker daemon at tcp://x" >&2; exit 1');
-  expect((await run(['apply'])).err).toContain('start the engine of this host, or apply on a host');
+  expect((await run(['apply'])).err).toContain('start Docker on this host, or apply from a host');
 });
 
 test('rejects an invalid project before building anything', async () => {
@@ -167,7 +167,7 @@ test('reports a missing build context or a missing Docker CLI with the next step
     const missing = await run(argv, { 'plan/show': () => ({ steps: [] }) });
     expect([missing.code, missing.calls]).toEqual([2, '']);
     expect(missing.err).toContain(
-      'line 3: shop-a is built from ./none, which is no directory here',
+      'line 3: shop-a is built from ./none, which is not a directory on this host',
     );
     expect(missing.err).toContain('line 5: shop-b is built from this directory, which has no own');
   }

@@ -88,7 +88,10 @@ describe('multiple Compose files', () => {
     expect(wrong.said).toContain('more.yaml, line 2: services.db.tty must be true or false');
     write('site.yaml', 'apiVersion: trellis/v1');
     const other = await apply(['-f', 'site.yaml', '-f', 'more.yaml']);
-    expect([other.code, other.said]).toEqual([2, expect.stringContaining('site.yaml is none')]);
+    expect([other.code, other.said]).toEqual([
+      2,
+      expect.stringContaining('site.yaml is not a Compose file'),
+    ]);
   });
 
   test.each([
@@ -102,7 +105,7 @@ describe('multiple Compose files', () => {
     write('deploy/data/rows', '1');
     const { services, said } = await apply([], { COMPOSE_FILE, ...more });
     expect(services[name]).toMatchObject({ image: expect.stringMatching(/:1$/), tty: true });
-    expect(said).toContain('deploy/b.yaml is taken too');
+    expect(said).toContain('also using deploy/b.yaml');
     write('.env', `TAG=1\nCOMPOSE_FILE='${COMPOSE_FILE}'`);
     expect((await apply([], more)).services[name]).toMatchObject({ tty: true });
   });
@@ -126,7 +129,7 @@ test('ignores a directory named .env', async () => {
   write('compose.yaml', 'services: { db: { image: db } }');
   expect((await apply([])).services['shop-db']?.image).toBe('db');
   rmSync(path.join(dir, 'compose.yaml'));
-  expect((await apply([])).said).toContain('no Compose file is here');
+  expect((await apply([])).said).toContain('no Compose file found');
 });
 
 describe('profiles', () => {
@@ -149,14 +152,14 @@ describe('profiles', () => {
     const again = await apply([], {}, known(['tools']));
     expect(Object.keys(again.services)).toEqual(['shop-db', 'shop-admin']);
     expect(again.params).not.toHaveProperty('profiles');
-    expect(again.said).toContain("`--profile ''` leaves it out");
+    expect(again.said).toContain("pass `--profile ''` to disable it");
     const none = await apply(['--profile', ''], {}, known(['tools']));
     expect([Object.keys(none.services), none.params['profiles']]).toEqual([['shop-db'], []]);
   });
 
   test('are suggested if the project has no services without them', async () => {
     write('compose.yaml', 'services: { admin: { image: admin, profiles: [tools] } }');
-    expect((await apply([])).said).toContain('choose with --profile tools');
+    expect((await apply([])).said).toContain('enable one with --profile tools');
     expect(Object.keys((await apply([], {}, known(['tools']))).services)).toEqual(['shop-admin']);
   });
 });
@@ -170,7 +173,9 @@ test('--strict turns a warning into an error with its line number', async () => 
   write('compose.yaml', 'services: { db: { image: db } }');
   expect((await apply(['--strict'])).code).toBe(0);
   write('site.yaml', 'apiVersion: trellis/v1');
-  expect((await apply(['-f', 'site.yaml', '--strict'])).said).toContain('is for Compose files');
+  expect((await apply(['-f', 'site.yaml', '--strict'])).said).toContain(
+    'applies only to Compose files',
+  );
 });
 
 test('places a new project that needs a host port on a host where that port is free', async () => {
@@ -204,7 +209,7 @@ test('pins a project that mounts a host directory to this host, or to the reques
   expect(made.said).toContain(`shop stays on h1, whose ${before} it mounts`);
   const missing = path.join(path.dirname(dir), 'data/rows');
   write('compose.yaml', `services: { db: { image: db, volumes: ["${missing}:/x"] } }`);
-  expect((await apply(['--dry-run'])).said).toContain(`\`apply\` makes ${missing} on h1`);
+  expect((await apply(['--dry-run'])).said).toContain(`\`apply\` creates ${missing} on h1`);
   expect(existsSync(missing)).toBe(false);
   await apply([]);
   expect(existsSync(missing)).toBe(true);
@@ -227,7 +232,7 @@ test('rejects --begin-on for a project that runs elsewhere, with the reason or t
   expect((await apply([], {}, there)).code).toBe(0);
   write('compose.yaml', 'services: { db: { image: db } }');
   expect((await apply(['--begin-on', 'h2'], {}, there)).said).toContain(
-    'shop is there already and stays on h1: `trellis project move shop h2` moves it',
+    'shop already exists and stays on h1: run `trellis project move shop h2` to move it',
   );
 });
 

@@ -78,7 +78,7 @@ test('plan, diff and a dry run warn about the existing volume', async () => {
   for (const [command, ...flags] of [['plan'], ['diff'], ['apply', '--dry-run']] as const) {
     const { said, calls } = await run(ground(), command, ...flags);
     expect(calls, command).toHaveLength(1);
-    expect(said, command).toContain('note: apply would be refused: project my-notes is new');
+    expect(said, command).toContain('note: apply would fail: project my-notes is new');
   }
 });
 
@@ -118,7 +118,7 @@ test('starts a project from its existing storage if the data was copied or is ne
 
 test('suggests this host if the project would otherwise start on another one', async () => {
   expect((await run(ground(), 'apply', '--begin-on', 'h2')).said).toContain(
-    'apply again with --begin-on h1;',
+    'apply again with --init-on h1;',
   );
   const hosts = [host('h1'), host('h2', { roles: ['web'] })];
   const roles = [{ name: 'web', hosts: ['h2'] }];

@@ -96,7 +96,9 @@ test("uses the only role, requires a choice between several, and keeps a project
 test('keeps the data on one host and prints a note if no host can hold leases', async () => {
   const made = await diff({ ...bare, hosts: [{ ...host, leaseFault: 'no cgroups' }] });
   expect(made.sent.storage.shop).toEqual({ role: 'main', path: '/srv/trellis/shop' });
-  expect(made.said).toContain('does not move: no host can hold leases (h1: no cgroups)');
+  expect(made.said).toContain(
+    'cannot fail over to another host: no host can hold leases (h1: no cgroups)',
+  );
 });
 
 test('starts a new project on this host, or on the host that has data from an earlier project of that name', async () => {
@@ -106,8 +108,10 @@ test('starts a new project on this host, or on the host that has data from an ea
   expect((await plan()).params).toMatchObject({ beginOn: 'h1' });
   const found = await plan(h2!);
   expect(found.params).toMatchObject({ beginOn: 'h2' });
-  expect(found.said).toContain('it begins with what h2 has in /srv/trellis/shop');
-  expect((await plan(h2!, h3!)).said).toContain('h2 and h3 have files of an earlier project');
+  expect(found.said).toContain(
+    'the project starts with the existing files on h2 in /srv/trellis/shop',
+  );
+  expect((await plan(h2!, h3!)).said).toContain('h2 and h3 have files from an earlier project');
   // An offline host cannot be checked for existing data.
   const off = { ...h2!, isAlive: false, hasFiles: false };
   expect((await plan(off)).params).not.toHaveProperty('beginOn');
@@ -141,7 +145,7 @@ test('does not report a health check as missing if the image defines one', async
     expect(asked[0]).toMatchObject({ checks: ['demo/db:1'] });
     return made.said;
   };
-  expect(await said()).toContain('no health check, unless its image has one');
+  expect(await said()).toContain('no health check (unless its image defines one)');
   expect(await said({ 'demo/db:1': false })).toContain('which has no health check: it counts');
   expect(await said({ 'demo/db:1': true })).not.toContain('health check');
 });
@@ -151,7 +155,7 @@ test('reports errors in .env and in the Compose file together', async () => {
   write('docker-compose.yml', 'services: { db: { image: "demo/db:$TAG", tyt: true } }');
   const both = await diff(bare);
   expect(both.said).toContain('2 places');
-  expect(both.said).toContain('.env, line 1: TAG: "b" stands behind the closing quote');
+  expect(both.said).toContain('.env, line 1: TAG: unexpected "b" after the closing quote');
   expect(both.said).toContain('line 1: unknown field services.db.tyt; did you mean tty?');
   write('docker-compose.yml', 'services: { db: { image: "demo/db:$TAG" } }');
   expect((await diff(bare)).said).toContain('.env is not valid: line 1: TAG: "b" stands behind');
@@ -163,7 +167,7 @@ test("shows the Compose file's directory as `.` in messages, as the user wrote i
     'services: { db: { image: x, volumes: [".:/app", "./data:/data"] } }',
   );
   const { said } = await diff(bare);
-  expect(said).toContain('what containers write to ., ./data is in /srv/trellis/shop/files/here, ');
+  expect(said).toContain('container writes to ., ./data go to /srv/trellis/shop/files/here, ');
 });
 
 test("reports a secret that the service's user cannot read", async () => {
@@ -177,7 +181,7 @@ test("reports a secret that the service's user cannot read", async () => {
     return (await diff(bare)).said;
   };
   expect(await of(0o600, '"61005"')).toContain(
-    'line 1: services.db.secrets names key, which user 61005 cannot read: ./key has mode 600 and another owner; `chmod o+r` it',
+    'line 1: services.db.secrets refers to key, which user 61005 cannot read: ./key has mode 600 and a different owner; run `chmod o+r` on it',
   );
   for (const readable of [
     await of(0o644, '"61005"'),
@@ -200,12 +204,14 @@ test('merges an override file as Compose would, and prints a note', async () => 
   write('compose.override.yaml', 'services: { db: { image: "demo/db:2" } }');
   const made = await diff(bare);
   expect(made.sent.services['shop-db']?.image).toBe('demo/db:2');
-  expect(made.said).toContain('compose.override.yaml is taken too');
+  expect(made.said).toContain('also using compose.override.yaml');
   write('more.yml', 'services: { db: { image: "demo/db:3" } }');
   write('.env', 'TAG=1\nCOMPOSE_FILE=docker-compose.yml:more.yml');
   expect((await diff(bare)).sent.services['shop-db']?.image).toBe('demo/db:3');
   write('.env', 'TAG=1\nCOMPOSE_FILE=other.yml');
-  expect((await diff(bare)).said).toContain('COMPOSE_FILE names other.yml, which is not there');
+  expect((await diff(bare)).said).toContain(
+    'COMPOSE_FILE refers to other.yml, which does not exist',
+  );
 });
 
 test("plan suggests `site add` for another reverse proxy's virtual host until the site exists", async () => {
@@ -226,7 +232,7 @@ test("maps the daemon's validation errors to lines of the Compose file", async (
     'services:\n  db:\n    image: x\n  hc_g:\n    image: x\n    ports: ["8443:443"]\n',
   );
   const refuse = (path: string) => () => {
-    const message = `${path}: port 8443 belongs to Trellis itself on h1; choose another one`;
+    const message = `${path}: port 8443 belongs to Trellis itself on h1; choose a different port`;
     const errors = [{ file: 'docker-compose.yml', line: 67, column: 3, path, message }];
     throw new ClusterError('FILE_INVALID', {
       file: 'docker-compose.yml',
@@ -244,7 +250,7 @@ test("maps the daemon's validation errors to lines of the Compose file", async (
     const said = await of('services.shop-hc-g.ports[0].host');
     expect(said).toContain('line 6: services.hc_g.ports[0].host: port 8443 belongs to Trellis');
     expect(await of('storage.shop')).toContain(
-      'is not applied, because a port is taken: storage.shop: port 8443',
+      'was not applied because a port is already in use: storage.shop: port 8443',
     );
   }
 });
@@ -326,7 +332,7 @@ test("reports changes to files that only seeded the project's storage, without t
   write('html/index.html', 'two');
   const after = await again(begun);
   expect(after.sent.services['shop-web']?.mounts).toEqual(begun);
-  expect(after.said).toContain('./html has changed here');
+  expect(after.said).toContain('./html has changed locally');
   expect(after.said).toContain('`:ro`');
   // Mounting a different directory at the same path is an ordinary change.
   expect(
@@ -359,10 +365,10 @@ test('reports removed services, unused data and stopped services with the comman
   expect(await runCli(['apply', '-f', dir], terminal, () => client)).toBe(0);
   const said = terminal.stdout();
   expect(said).toContain(`still there: \`trellis apply -f ${dir} --prune\` takes it away`);
-  expect(said).toContain(`without the files of ${path}`);
+  expect(said).toContain(`the files in ${path} are neither copied nor deleted`);
   expect(said).toContain('`trellis service start shop-db`');
-  expect(said).toContain('once, shop-db and shop-web share network back, and may run on different');
-  expect(said).toContain('once and shop-web share network front, and may run on different hosts');
+  expect(said).toContain('once, shop-db and shop-web share network back but may run on different');
+  expect(said).toContain('once and shop-web share network front but may run on different hosts');
   expect(said.split('on different hosts')).toHaveLength(3);
   expect(said).toContain('all of it that is not stopped runs');
 });
@@ -389,7 +395,9 @@ test('down deletes what the file created, after confirmation', async () => {
   // or busy hosts.
   expect(awaited?.params).toMatchObject({ source: 'shop', prune: false, wait: true, watchMs: 0 });
   expect(awaited?.params['text']).not.toContain('services');
-  expect(terminal.stderr()).toContain('h2 keeps the files in /srv/trellis/shop: `trellis apply`');
+  expect(terminal.stderr()).toContain(
+    'the data in /srv/trellis/shop is kept on h2: `trellis apply`',
+  );
   expect(
     await runCli(['down', '--project', 'blog', '--yes', '--json'], terminal, () => client),
   ).toBe(0);
@@ -517,7 +525,9 @@ describe('a second directory with the same name', () => {
       storage,
     });
     expect(terminal.stderr()).toContain(`last applied from ${path.dirname(dir)} on h1`);
-    expect(terminal.stderr()).toContain('shop-blog is not in this file and stays: `trellis down');
+    expect(terminal.stderr()).toContain(
+      'keeping shop-blog, which this file does not define: `trellis down',
+    );
   });
 });
 
@@ -538,10 +548,12 @@ describe('a renamed directory', () => {
   test('does not become a second, empty project unless --project requests that', async () => {
     write('docker-compose.yml', two);
     const refused = await applied(`${dir}-before`, whole);
-    expect(refused).toContain(`apply would be refused: project old has the same services`);
-    expect(refused).toContain(`${dir}-before, which is gone; as shop this would be a second one`);
-    expect(refused).toContain('if it is the same, go on with it by --project old');
-    expect(refused).toContain('if not, make a new one by --project shop');
+    expect(refused).toContain('apply would fail: project old has the same services');
+    expect(refused).toContain(
+      `${dir}-before, which no longer exists; applying it as shop would create a second project`,
+    );
+    expect(refused).toContain('if it is the same project, use --project old');
+    expect(refused).toContain('otherwise create a new one with --project shop');
     expect(await applied(`${dir}-before`, whole, '--project', 'shop')).not.toContain('old');
     // The project was applied from here with --project, which the user has now omitted, and its services have changed
     // since.
@@ -564,7 +576,7 @@ describe('a renamed directory', () => {
     write('docker-compose.yml', 'services: { db: { image: "redis:7" } }');
     const one = await applied(`${dir}-before`, { db: 'redis' });
     expect(one).toContain('shop is a new project; old, whose directory');
-    expect(one).toContain('`--project old` goes on with its data');
+    expect(one).toContain('use `--project old` to keep its data');
     expect(one).not.toContain('refused');
     write('docker-compose.yml', two);
     const most = await applied(`${dir}-before`, { ...whole, cache: 'redis' });
@@ -581,7 +593,7 @@ describe('a renamed directory', () => {
       'desired/apply': () => ({ pruned: [] }),
     });
     expect(await runCli(['down', '-f', dir], terminal, () => client)).toBe(3);
-    expect(terminal.stderr()).toContain('if it is that one, `trellis down old` takes that away');
+    expect(terminal.stderr()).toContain('if you meant that project, run `trellis down old`');
   });
 });
 
@@ -602,8 +614,10 @@ test('without --file, diff uses the Compose file in this or a parent directory, 
     expect(client.asked.at(-1)?.params).toMatchObject({ source: 'shop' });
     expect(await run('plan')).toBe(0);
     expect(client.asked.at(-1)?.params).toEqual({});
-    expect(terminal.stderr()).toContain('`trellis plan -f ..` shows what the Compose file here');
-    expect(terminal.stdout()).toContain('Commit it with `trellis plan apply a1`.');
+    expect(terminal.stderr()).toContain(
+      'run `trellis plan -f ..` to see what the local Compose file',
+    );
+    expect(terminal.stdout()).toContain('Run `trellis plan apply a1` to apply this plan.');
   } finally {
     process.chdir(before);
   }
@@ -619,8 +633,8 @@ test('reports a field that is invalid because of an unset variable, naming the v
   rmSync(path.join(dir, '.env'));
   const { code, said, params } = await diff(bare);
   expect([code, params]).toEqual([2, {}]);
-  expect(said).toContain('line 3: services.db.image must be the name of an image');
-  expect(said).toContain('line 3: variable TAG is not set and is empty here');
+  expect(said).toContain('line 3: services.db.image must be a valid image name');
+  expect(said).toContain('line 3: variable TAG is not set and defaults to an empty string');
   expect(said).toContain(`there is no .env in ${dir}`);
   write('.env', 'TAG=$VERSION');
   const half = (await diff(bare)).said;
@@ -635,8 +649,8 @@ test('rejects a directory that is too large to upload and suggests a working alt
   const { code, said } = await diff(bare);
   const fill = 'trellis exec -T shop-db -- tar -C /data -x';
   expect(code).toBe(2);
-  expect(said).toContain('./data is too large to travel');
-  expect(said).toContain('make it a volume, `data:/data`');
+  expect(said).toContain('./data is too large to distribute');
+  expect(said).toContain('use a volume, `data:/data`');
   expect(said).toContain(`\`tar -C ./data -c . | ${fill}\``);
   const { command, params } = parseArgs(commands, fill.split(' ').slice(1));
   expect([command.words, params['cmd']]).toEqual([['exec'], ['tar', '-C', '/data', '-x']]);
@@ -664,7 +678,7 @@ test('uploads a writable mounted file again only if it has changed locally', asy
     });
   const first = await again({});
   expect(first.said).toContain(
-    'what containers write to ./app.conf is in /srv/trellis/shop/single on the host',
+    'container writes to ./app.conf go to /srv/trellis/shop/single on the host',
   );
   const { services } = first.sent;
   expect(services['shop-db']).toMatchObject({ keeps: { '/app.conf': 'single/app.conf' } });

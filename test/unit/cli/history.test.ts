@@ -55,15 +55,15 @@ test('shows changed values below their entry, marking overwritten and unknown va
   expect(out.split('\n')).toEqual([
     '2026-12-20 13:58:00Z  anna  3f2a91b0c4d2  apply site.yaml',
     '    ~ service mail image: mail:3.1 -> mail:3.2',
-    '    + service mail role: web  (not any more)',
-    '    ~ service mail count: (not known any more) -> 2',
+    '    + service mail role: web  (changed since)',
+    '    ~ service mail count: (unknown) -> 2',
     '    + role web',
     '    - service old',
     '    ~ service mail command: changed',
-    '    ~ the environment is at level 3: hosts need a release that knows it',
+    '    ~ the environment is at feature level 3: hosts must run a release that supports it',
     '    ~ service mail is stopped',
     '    ~ service mail stopGrace: 10s -> 5s',
-    '    3 more fields of this edit',
+    '    3 more fields in this change',
     '',
   ]);
 });
@@ -77,7 +77,7 @@ const undone: UndoAnswer = {
     {
       object: 'service mail',
       field: 'role',
-      reason: 'was changed since',
+      reason: 'was changed later',
       by: { hash, operator: 'ben', at: '2026-12-20T14:10:00.000Z' },
     },
   ],
@@ -90,7 +90,7 @@ const undone: UndoAnswer = {
     unplaceable: [],
     recommendations: [],
     interrupts: [],
-    summary: '1 is made anew',
+    summary: '1 is recreated',
   },
 };
 
@@ -100,9 +100,9 @@ test('undo previews the reverted fields, the kept fields and the plan, and does 
   expect(refused.asked).toEqual([{ hash: '3f2a91b0', dryRun: true }]);
   for (const text of [
     '~ service mail image: mail:3.2 -> mail:3.1',
-    'service mail role was changed since by ben, 2026-12-20 14:10Z',
+    'service mail role was changed later by ben, 2026-12-20 14:10Z',
     '~ update mail-0 on h1',
-    '1 is made anew',
+    '1 is recreated',
   ])
     expect(refused.err).toContain(text);
   const done = await typed(['history', 'undo', '3f2a91b0', '--yes'], undone);
@@ -116,8 +116,8 @@ test('undo previews the reverted fields, the kept fields and the plan, and does 
 test('explains why nothing can be reverted, without prompting', async () => {
   const nothing = { ...undone, hash: null, changed: 0, changes: [], planned: null };
   const dry = await typed(['history', 'undo', '3f2a91b0', '--dry-run'], nothing);
-  expect(dry.out).toContain('was changed since by ben');
-  expect(dry.out).toContain('nothing of it can be taken back');
+  expect(dry.out).toContain('was changed later by ben');
+  expect(dry.out).toContain('no part of this change can be reverted');
   // The CLI still sends the real request, which the daemon rejects with the same explanation.
   const { asked } = await typed(['history', 'undo', '3f2a91b0'], nothing);
   expect(asked).toEqual([{ hash: '3f2a91b0', dryRun: true }, { hash: '3f2a91b0' }]);

@@ -115,9 +115,9 @@ test('storage ls prints a line for each host', async () => {
   const { stdout } = await cli(['storage', 'ls'], { 'storage/ls': () => rows });
   expect(stdout).toMatch(/dbdata +h1 +active +3 +2\.1 MB/);
   expect(stdout).toMatch(/\n +h2 +replica +3 +1\.5 s/);
-  expect(stdout).toMatch(/h3 +failed +3 +not known, may not take over +2\.1 MB +no rsync/);
+  expect(stdout).toMatch(/h3 +failed +3 +unknown, not eligible for failover +2\.1 MB +no rsync/);
   expect((await cli(['storage', 'ls'], { 'storage/ls': () => [] })).stdout).toBe(
-    'no storage is wanted, and no host says that it has files of any\n',
+    'no storage is configured, and no host reports any storage data\n',
   );
 });
 
@@ -128,7 +128,7 @@ test('lease show prints the holder, timing, candidates with reasons, voters and 
   expect(asked[0]?.params).toEqual({ name: ['service', 'db'] });
   for (const text of [
     'h1, active, epoch 7 since 2026-11-20 08:00:00Z',
-    'renewed every 400 ms, lost after 1500 ms (frozen 300 ms before, killed 150 ms before)',
+    'renewed every 400 ms, expires after 1500 ms (workload is frozen 300 ms and killed 150 ms before expiry)',
     'it is drained',
     'may take over',
     'does not answer',
@@ -144,7 +144,7 @@ test('switch and release show their plan and ask for confirmation, unless --yes 
   const answers: Record<string, Answer> = {
     'lease/switch': (params) =>
       params['dryRun'] === true
-        ? { plan: ['stop db on h1 in order, and start on h2'] }
+        ? { plan: ['gracefully stop db on h1 and start it on h2'] }
         : { title: 'service db', from: 'h1', to: 'h2', epoch: 8, tookMs: 312 },
     'lease/release': (params) =>
       params['dryRun'] === true
@@ -157,7 +157,7 @@ test('switch and release show their plan and ask for confirmation, unless --yes 
   const asked = await cli(['lease', 'switch', 'db', '--to', 'h2'], answers, { answers: ['y'] });
   expect(asked.stdout).toBe('service db is held by h2, epoch 8 (0.3 s)\n');
   const sure = await cli(['lease', 'release', 'db', '--yes'], answers);
-  expect(sure.stdout).toBe('service db was given up by h1 (0.1 s)\n');
+  expect(sure.stdout).toBe('service db was released by h1 (0.1 s)\n');
   expect(sure.asked).toEqual([{ call: 'lease/release', params: { name: ['db'] } }]);
 });
 
@@ -242,9 +242,9 @@ test('env show and env ls print environments', async () => {
   expect(shown.stdout).toMatch(/planner +h1, epoch 3/);
   const none = { ...data, quorum: { ...quorum, survives: -1 }, planner: null, choices: [] };
   const trouble = await cli(['env', 'show'], { 'env/show': () => none });
-  expect(trouble.stdout).toContain('no lease can change hands now');
+  expect(trouble.stdout).toContain('no quorum: leases cannot move to another host');
   const listed = await cli(['env', 'ls'], { 'env/ls': () => [{ ...data, hasQuorum: false }] });
-  expect(listed.stdout).toMatch(/prod +2\/2 +h1 +no majority, frozen/);
+  expect(listed.stdout).toMatch(/prod +2\/2 +h1 +no quorum, frozen/);
 });
 
 test('env set passes a multi-word value to the daemon', async () => {
@@ -272,9 +272,7 @@ test('alert ls lists alerts and alert ack acknowledges them', async () => {
   const listed = await cli(['alert', 'ls'], { 'alert/ls': () => [alert] });
   expect(listed.stdout).toContain('daemon-down:h2  since 2026-11-20 08:00:00Z, reported by h1, h3');
   expect(listed.stdout).toContain('seen by ada at 2026-11-20 08:01:00Z');
-  expect((await cli(['alert', 'ls'], { 'alert/ls': () => [] })).stdout).toBe(
-    'nothing needs a person\n',
-  );
+  expect((await cli(['alert', 'ls'], { 'alert/ls': () => [] })).stdout).toBe('no active alerts\n');
   const seen = { hash: 'a'.repeat(64), changed: 1, acknowledged: ['daemon-down:h2'] };
   const acked = await cli(['alert', 'ack', 'daemon-down:h2'], { 'alert/ack': () => seen });
   expect(acked.stdout).toContain('acknowledged: daemon-down:h2');
@@ -284,11 +282,13 @@ test('park explains how to unpark, and unpark confirms the result', async () => 
   const parked = await cli(['lease', 'park'], {
     'lease/park': () => ({ host: 'h1', leases: [], parked: true }),
   });
-  expect(parked.stdout).toContain('nobody takes it over until `trellis lease unpark` on h1');
+  expect(parked.stdout).toContain(
+    'failover is disabled until you run `trellis lease unpark` on h1',
+  );
   const unparked = await cli(['lease', 'unpark', 'db'], {
     'lease/unpark': () => ({ host: 'h1', leases: ['service db'], parked: false }),
   });
-  expect(unparked.stdout).toBe('service db is no longer parked\n');
+  expect(unparked.stdout).toBe('unparked service db\n');
 });
 
 test('status --redundancy shows how many failures each exclusive service tolerates', async () => {

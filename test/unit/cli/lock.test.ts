@@ -195,7 +195,7 @@ test('retries while another command on this host holds the lock', async () => {
 });
 
 test('retries a guard that has just started, even with --wait 0', async () => {
-  const reason = 'it has not heard from a daemon yet';
+  const reason = 'it has not received its configuration from the daemon yet';
   guard.answer = (_, nth) =>
     nth < 3 ? { isOk: false, code: 'GUARD_UNREACHABLE', details: { reason } } : granted();
   expect((await lock(['x', '--wait', '0', '--', 'true'])).exit).toBe(0);
@@ -208,7 +208,9 @@ test("preserves the guard's error code", async () => {
   expect(stderr).toContain('error GATE_FAULT');
   expect(stderr).toContain('no freezer');
   guard.answer = () => ({ isOk: true, epoch: 1 });
-  expect((await lock(['x', '--', 'true'])).stderr).toContain('the guard named no gate');
+  expect((await lock(['x', '--', 'true'])).stderr).toContain(
+    'the guard process did not provide a cgroup gate',
+  );
 });
 
 test('does not run a command that cannot join the cgroup gate', async () => {
@@ -256,7 +258,7 @@ test('kills everything in the cgroup gate if the guard dies', async () => {
   guard.die();
   const { exit, stderr } = await running;
   expect(exit).toBe(1);
-  expect(stderr).toContain('the guard has ended');
+  expect(stderr).toContain('the guard process exited');
 });
 
 test('does not run the command if the gate already belongs to a later epoch', async () => {
@@ -264,7 +266,7 @@ test('does not run the command if the gate already belongs to a later epoch', as
   const { exit, stderr } = await lock(['x', ...sh(`touch ${out()}`)]);
   expect([exit, existsSync(out())]).toEqual([1, false]);
   expect(stderr).toContain('error LEASE_LOST');
-  expect(stderr).toContain('before the command began');
+  expect(stderr).toContain('before the command started');
 });
 
 test('does not kill processes that are in the gate under a later epoch', async () => {

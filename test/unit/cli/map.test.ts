@@ -22,9 +22,9 @@ async function cli(argv: readonly string[], answer: unknown) {
 test('without -o, prints the hosts, their services and the dependencies as text', async () => {
   const { stdout, asked } = await cli([], layoutMap(clusterOf(12)));
   expect(asked[0]?.params).toEqual({ format: 'json' });
-  expect(stdout).toContain('shop / prod as h1 saw it at 2026-12-20 14:02:03Z');
+  expect(stdout).toContain('shop / prod as reported by h1 at 2026-12-20 14:02:03Z');
   expect(stdout).toMatch(/10\.0\.1\.0\/24 +database-1 +ready +10\.0\.1\.12 +database +db\n/);
-  expect(stdout).toMatch(/\n +mail-2 +dead: not heard since 14:01 UTC +10\.0\.1\.16 +mail\n/);
+  expect(stdout).toMatch(/\n +mail-2 +dead: last seen 14:01 UTC +10\.0\.1\.16 +mail\n/);
   expect(stdout).toMatch(
     /role database +db +1 of 1 run +database-1 +database-2 database-4 +dbdata\n/,
   );
@@ -49,10 +49,10 @@ test('with -o, writes a diagram in the format given by the file extension', asyn
 });
 
 test.each([
-  [['-o', 'map.png'], 'does not end in .svg or .pdf'],
-  [['--theme', 'dark'], '--theme needs -o FILE.svg'],
-  [['-o', 'map.svg', '--paper', 'a3'], '--paper needs -o FILE.pdf'],
-  [['--select', 'db'], '--select needs -o FILE.svg, or --json'],
+  [['-o', 'map.png'], 'must end in .svg or .pdf'],
+  [['--theme', 'dark'], '--theme requires -o FILE.svg'],
+  [['-o', 'map.svg', '--paper', 'a3'], '--paper requires -o FILE.pdf'],
+  [['--select', 'db'], '--select requires -o FILE.svg or --json'],
 ])('rejects %j before contacting the daemon', async (argv, words) => {
   const { exit, stderr, asked } = await cli(argv, null);
   expect([exit, asked]).toEqual([2, []]);
@@ -68,7 +68,7 @@ test('explains that an older daemon does not support maps', async () => {
     },
   });
   expect(await runCli(['map'], terminal, () => client)).toBe(4);
-  expect(terminal.stderr()).toContain('is of an earlier release, which draws no maps');
+  expect(terminal.stderr()).toContain('runs an older release that does not support maps');
 });
 
 test('reports an output file that cannot be written', async () => {

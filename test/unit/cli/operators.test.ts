@@ -21,7 +21,7 @@ test.each(['\u0003', '\u0004'])(
   async (key) => {
     for (const ask of [askLine, readSecret]) {
       const { input, output } = keyboard();
-      const answer = ask('Go on? [y/N] ', input as never, output);
+      const answer = ask('Continue? [y/N] ', input as never, output);
       input.write(key);
       await expect(answer).rejects.toBeInstanceOf(Interrupted);
     }
@@ -33,9 +33,9 @@ test('an interrupted command prints nothing and exits with 130', async () => {
     ...fakeTerminal({ answers: [] }),
     ask: () => Promise.reject(new Interrupted()),
   };
-  const client = fakeClient({ 'operator/rm': () => ({ plan: ['end all logins'] }) });
+  const client = fakeClient({ 'operator/rm': () => ({ plan: ['revoke all logins'] }) });
   expect(await runCli(['operator', 'rm', 'ben'], terminal, () => client)).toBe(130);
-  expect(terminal.stderr()).toBe('  end all logins\n');
+  expect(terminal.stderr()).toBe('  revoke all logins\n');
 });
 
 test('login reports that there are several operators before prompting for a passphrase', async () => {
@@ -43,7 +43,9 @@ test('login reports that there are several operators before prompting for a pass
   const rows = ['ada', 'ben'].map((name) => ({ name, state: 'active' }));
   const client = fakeClient({ 'operator/ls': () => rows });
   expect(await runCli(['login'], terminal, () => client)).toBe(2);
-  expect(terminal.stderr()).toContain('several operators (ada, ben): name yours with --operator');
+  expect(terminal.stderr()).toContain(
+    'several operators (ada, ben); specify your name with --operator',
+  );
   expect(terminal.stderr()).not.toContain('Passphrase');
 });
 
@@ -60,11 +62,11 @@ test('reads a code after blank lines, and names a file that contains none', asyn
   expect(await enter()).toBe('');
   expect(client.asked.at(-1)?.params).toEqual({ code: 'ABCD-EFGH' });
   writeFileSync(file, '\n');
-  expect(await enter()).toContain(`${file} holds no code`);
+  expect(await enter()).toContain(`${file} does not contain an enrollment code`);
 });
 
 test('prints a message if there are no operators', async () => {
   const terminal = fakeTerminal({});
   await runCli(['operator', 'ls'], terminal, () => fakeClient({ 'operator/ls': () => [] }));
-  expect(terminal.stdout()).toContain('there is no operator');
+  expect(terminal.stdout()).toContain('no operators; create one');
 });

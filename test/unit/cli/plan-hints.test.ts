@@ -28,10 +28,10 @@ test.each(['spread', 'make-room'])(
   async (word) => {
     const answers = { [`plan/${word}`]: () => plan };
     const { text } = await cli(['plan', word, '--dry-run'], answers);
-    const [, command = ''] = /Do it with `trellis (.*)`\.\n$/.exec(text) ?? [];
+    const [, command = ''] = /Run `trellis (.*)` to apply this plan\.\n$/.exec(text) ?? [];
     const done = await cli(command.split(' '), answers);
     expect(JSON.stringify(done.asked)).toContain(`"seenPlan":"${plan.id}"`);
-    expect(done.text).toContain('is committed');
+    expect(done.text).toContain('applied plan');
   },
 );
 
@@ -39,7 +39,7 @@ test('make-room does not claim to have applied a plan if nothing can move', asyn
   const { text } = await cli(['plan', 'make-room'], {
     'plan/make-room': () => ({ ...plan, steps: [] }),
   });
-  expect(text).toMatch(/^nothing moves/);
+  expect(text).toMatch(/^no service will move/);
 });
 
 test('a plan with unplaceable instances suggests `plan advise`', async () => {
@@ -62,5 +62,5 @@ test('the help for env set explains freezing and automatic planning', async () =
 test('plan advise names the unplaceable instances if it has no recommendation', async () => {
   const answer = { recommendations: [], unplaceable: ['big-0'] };
   const { text } = await cli(['plan', 'advise'], { 'plan/advise': () => answer });
-  expect(text).toContain('no move, role or host was found that gives big-0 a place');
+  expect(text).toContain('no move, role change or additional host would make big-0 fit');
 });

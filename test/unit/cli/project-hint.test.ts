@@ -31,7 +31,7 @@ async function said(line: string, env = {}): Promise<string> {
 test("suggests the command for the current directory's project when a Compose command is typed", async () => {
   write('services: { db: { image: x } }');
   expect(await said('restart')).toContain(
-    'for project my-shop, which stands here, that is `trellis project restart my-shop`',
+    'for project my-shop in this directory, use `trellis project restart my-shop`',
   );
   expect(await said('stop')).toContain('`trellis project stop my-shop`');
   expect(await said('start')).toContain('`trellis project start my-shop`');
@@ -51,5 +51,5 @@ test('outside a project, suggests both the project command and the service comma
     expect(words).toContain(`\`trellis project ${word} PROJECT\``);
     expect(words).toContain(`\`trellis service ${word} SERVICE\``);
   }
-  expect(await said('logs')).toContain('SERVICE is missing, or --project PROJECT');
+  expect(await said('logs')).toContain('specify a SERVICE, or use --project PROJECT');
 });

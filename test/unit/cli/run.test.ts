@@ -115,25 +115,25 @@ test('findings shows each problem with its age and fix, and exits with 1 until a
     rank: 1,
     subject: 'shop',
     objects: [],
-    text: 'nobody runs it',
-    todo: 'look at `trellis lease show shop`',
+    text: 'is down',
+    todo: 'run `trellis lease show shop`',
     since: new Date(Date.now() - 120_000).toISOString(),
     acknowledged: null,
   };
   const run = (...found: object[]) => cli(['findings'], { 'cluster/findings': () => found });
   const bad = await run(finding);
   expect(bad.exit).toBe(1);
-  expect(bad.stdout).toMatch(/shop +nobody runs it +2 min ago +look at `trellis lease show shop`/);
+  expect(bad.stdout).toMatch(/shop +is down +2 min ago +run `trellis lease show shop`/);
   expect(bad.stdout).toContain("`trellis alert ack 'all-failed:storage shop'`");
   const seen = await run({ ...finding, acknowledged: { at: finding.since, operator: 'ada' } });
   expect([seen.exit, seen.stdout]).toEqual([0, expect.stringContaining('seen by ada')]);
-  expect(await run()).toMatchObject({ exit: 0, stdout: 'nothing needs you\n' });
+  expect(await run()).toMatchObject({ exit: 0, stdout: 'nothing needs attention\n' });
 });
 
 test('a plan reports service downtime, unless it comes from an older daemon', async () => {
   const step = { kind: 'update', service: 'db', slot: '0', host: 'h1', reason: 'changed: image' };
   const answer = { id: 'abc', steps: [step], warnings: [], unplaceable: [] };
-  const summary = '1 is made anew; db stands still for at least 2 s, nothing else does';
+  const summary = '1 is recreated; db is down for at least 2 s, no other downtime';
   const told = { ...answer, summary, interrupts: [] };
   expect((await cli(['plan'], { 'plan/show': () => told })).stdout).toContain(summary);
   expect((await cli(['plan'], { 'plan/show': () => answer })).stdout).toContain('plan apply abc');
@@ -161,7 +161,7 @@ test('suggests a similar name for a missing file', async () => {
     `there is no file ${join(dir, 'compose-naer.yaml')}; did you mean ${near}?`,
   );
   expect(await apply('/nowhere/at/all.yaml')).toContain('there is no file /nowhere/at/all.yaml;');
-  expect(await apply(dir)).toContain('is a directory without a Compose file (compose.yaml)');
+  expect(await apply(dir)).toContain('contains no Compose file (compose.yaml)');
 });
 
 test('doctor reports an unreachable daemon and checks its prerequisites', async () => {
@@ -225,7 +225,9 @@ test('applies a confirmed change exactly as it was shown, or not at all', async 
   const stale = new ClusterError('STALE', { what: 'x', since, look: 'y', override: 'z' });
   const late = await remove(stale);
   expect([late.exit, late.asked.length]).toEqual([3, 2]);
-  expect(late.stderr).toContain('the cluster changed since this was shown, and nothing was done');
+  expect(late.stderr).toContain(
+    'the cluster changed since the plan was shown, so nothing was applied',
+  );
   // An older daemon rejects the `seenPlan` parameter.
   const unknown = new ClusterError('USAGE', { reason: 'x', command: 'y', fields: ['seenPlan'] });
   const old = await remove(unknown);
@@ -264,7 +266,7 @@ test('a removed host can leave, and the prompt lists what will be deleted', asyn
   };
   const refused = await cli(['leave'], answers);
   expect(refused.stderr).toContain('REFUSED_UNCONFIRMED');
-  expect(refused.stderr).toContain('wipe keys and cluster state of this host');
+  expect(refused.stderr).toContain('delete the keys and cluster state of this host');
   expect((await cli(['leave'], answers, { answers: ['y'] })).exit).toBe(0);
 });
 
@@ -305,7 +307,7 @@ test('rejects --prune for piped input, whose default source name is shared', asy
   expect(plain.asked[0]?.params).toMatchObject({ source: 'stdin' });
   const prune = await cli(['apply', '-f', '-', '--prune', '--yes'], answers, { input: 'a: 1\n' });
   expect([prune.exit, prune.asked]).toEqual([2, []]);
-  expect(prune.stderr).toContain('--prune needs --source NAME');
+  expect(prune.stderr).toContain('--prune requires --source NAME');
   // This is the kind of path that shell process substitution (`<(…)`) produces.
   const file = join(dir, 'piped');
   writeFileSync(file, 'a: 1\n');
@@ -319,7 +321,7 @@ test('apply and diff report objects that belong to another file, and how many ch
   const foreign = [{ object: 'service site', source: '/srv/a.yaml', fields: ['resources/cpu'] }];
   const file = join(dir, 'two words.yaml');
   writeFileSync(file, 'apiVersion: trellis/v1\n');
-  const words = 'service site belongs to /srv/a.yaml: resources/cpu stays as that file has it';
+  const words = 'service site belongs to /srv/a.yaml: resources/cpu is kept as defined there';
   const apply = await cli(['apply', '-f', file], {
     'desired/apply': () => ({ ...applied, foreign }),
   });
@@ -336,7 +338,7 @@ test('apply and diff report objects that belong to another file, and how many ch
   const step = { kind: 'start', service: 's', slot: '0', host: 'h1', reason: 'new' };
   const answer = { id: 'abc', steps: [step], warnings: [], unplaceable: [] };
   const plan = await cli(['plan', '-f', file, '--prune'], { 'plan/show': () => answer });
-  expect(plan.stdout).toContain(`Do it with \`trellis apply -f '${file}' --prune\`.`);
+  expect(plan.stdout).toContain(`Run \`trellis apply -f '${file}' --prune\` to apply this plan.`);
   expect((await cli(['plan'], { 'plan/show': () => answer })).stdout).toContain('plan apply abc');
 });
 
@@ -345,8 +347,8 @@ test('drain reports that instances are still moving, unless --wait was given', a
     const answer = { hash: 'a'.repeat(64), changed: 1 };
     return (await cli(['host', 'drain', 'h2', ...flags], { 'host/drain': () => answer })).stdout;
   };
-  expect(await drain()).toContain('its work leaves it now');
-  expect(await drain('--wait')).toContain('all that may move has left h2');
+  expect(await drain()).toContain('the host is draining');
+  expect(await drain('--wait')).toContain('all movable instances have left h2');
 });
 
 test('decodes UTF-8 and UTF-16 files, and rejects other encodings with the line number', async () => {
@@ -361,9 +363,9 @@ test('decodes UTF-8 and UTF-16 files, and rejects other encodings with the line 
     expect((await sent(Buffer.from(bytes as string))).asked[0]?.params).toMatchObject({ text });
   const legacy = await sent(Buffer.from(text, 'latin1'));
   expect([legacy.exit, legacy.asked]).toEqual([2, []]);
-  expect(legacy.stderr).toContain('line 2 is not UTF-8 (in Windows-1252 it says Müller)');
+  expect(legacy.stderr).toContain('line 2 is not valid UTF-8 (in Windows-1252 it reads Müller)');
   const piped = await cli(['plan', '-f', '-'], {}, { input: Buffer.from(text, 'utf16le') });
-  expect(piped.stderr).toContain('line 1 looks like UTF-16 without its mark');
+  expect(piped.stderr).toContain('line 1 looks like UTF-16 without a byte order mark');
 });
 
 test("apply --wait warns on Ctrl-C that the change is already applied, and shows a failed process's last output", async () => {
@@ -375,7 +377,7 @@ test("apply --wait warns on Ctrl-C that the change is already applied, and shows
       hooks.onProgress?.('change saved', [], 'change-saved');
       throw new ClusterError('SERVICE_FAILED', {
         reason: 'crash-0 on h1 has ended: exit code 1',
-        todo: 'look at `trellis logs crash`',
+        todo: 'check `trellis logs crash`',
         output: ['no rights for /srv/pg\u001b[2J'],
       });
     },
@@ -383,7 +385,7 @@ test("apply --wait warns on Ctrl-C that the change is already applied, and shows
   expect(await runCli(['apply', '-f', file, '--wait'], terminal, () => client)).toBe(1);
   expect(terminal.onInterrupt()).toContain('the change is made');
   expect(terminal.stderr()).toContain(
-    'the change is made, but crash-0 on h1 has ended: exit code 1; look at `trellis logs crash`\n' +
+    'the change was applied, but crash-0 on h1 has ended: exit code 1; check `trellis logs crash`\n' +
       'its last output:\n  no rights for /srv/pg?[2J\n',
   );
 });
@@ -478,7 +480,7 @@ test('logs --attempt shows how the run exited, and events --around shows who cha
     { at, what: 'edit', host: null, severity: 'info', text: 'site: image', operator: 'ada' },
     { at, what: 'end', host: 'h1', severity: 'warn', text: 'site-0 ended: exit code 1' },
   ];
-  const unheard = [{ host: 'h2', reason: 'does not answer' }];
+  const unheard = [{ host: 'h2', reason: 'is unreachable' }];
   const moment = { 'cluster/moment': () => ({ rows, leftOut: 3, unheard }) };
   const shown = await cli(['events', '--around', '14:02:11'], moment);
   expect(shown.asked[0]?.params).toEqual({ at: '14:02:11' });
@@ -487,7 +489,7 @@ test('logs --attempt shows how the run exited, and events --around shows who cha
       '2026-12-20 14:02:11Z  h1  warn  end  site-0 ended: exit code 1\n',
   );
   expect(shown.stderr).toBe(
-    '3 rows more, farther from that moment\nh2 does not answer: of its programs only the last ends are here\n',
+    '3 more entries are not shown\nh2 is unreachable: only its most recent process exits are shown\n',
   );
   expect((await cli(['events', '--around', '5m', '-f'], moment)).exit).toBe(2);
 });
@@ -509,14 +511,14 @@ test("live timestamps changes with the host's time and events with their own", a
 test('reports incomplete logs and exits with 1', async () => {
   const failed = [{ instance: 'site-1', host: 'h2', reason: 'its host is dead' }];
   const { exit, stderr } = await cli(['logs', 'site'], { 'service/logs': () => ({ failed }) });
-  expect([exit, stderr]).toEqual([1, expect.stringContaining('site-1 on h2 did not answer')]);
+  expect([exit, stderr]).toEqual([1, expect.stringContaining('site-1 on h2 did not respond')]);
 });
 
 test("prints an invitation's notes as comments, and lists who created it on which host", async () => {
   const expiresAt = '2026-01-01T00:00:00.000Z';
-  const made = { id: 'i1', command: '(c=x)', expiresAt, notes: ['there is no role wbe yet'] };
+  const made = { id: 'i1', command: '(c=x)', expiresAt, notes: ['role wbe does not exist yet'] };
   const shown = await cli(['invite', '--role', 'wbe'], { 'invite/create': () => made });
-  expect(shown.stdout).toContain('\n# note: there is no role wbe yet\n');
+  expect(shown.stdout).toContain('\n# note: role wbe does not exist yet\n');
   const row = { id: 'i1', env: 'prod', roles: [], uses: 1, expiresAt, madeBy: 'ada', madeOn: 'h3' };
   const listed = await cli(['invite', 'ls'], { 'invite/ls': () => [row] });
   expect(listed.stdout).toMatch(/MADE BY +ON[^]*ada +h3/);

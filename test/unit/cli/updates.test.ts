@@ -22,25 +22,25 @@ const plan = {
   steps: [{ kind: 'update', effect: 'anew', service: 'site', slot: '0', host: 'h1', reason: 'r' }],
   services: [
     { name: 'cache', what: 'moves h1 → h3', how: 'h1 is drained' },
-    { name: 'site', what: 'image demo/site:1 → :2', how: '1 instance, new before old' },
+    { name: 'site', what: 'image demo/site:1 → :2', how: '1 instance, start-first' },
   ],
   unchanged: 27,
   warnings: [],
   unplaceable: [],
   recommendations: [],
   interrupts: [],
-  summary: '1 instance is made anew; nothing stands still',
+  summary: '1 instance is recreated; no downtime',
 };
 
 test('a plan has one line per service and ends with the command that applies it', async () => {
   const { stdout } = await cli(['plan'], { 'plan/show': () => plan });
   expect(stdout.trimEnd().split('\n')).toEqual([
     'cache  moves h1 → h3           h1 is drained',
-    'site   image demo/site:1 → :2  1 instance, new before old',
-    '27 services stay as they are',
-    '1 instance is made anew; nothing stands still',
+    'site   image demo/site:1 → :2  1 instance, start-first',
+    '27 services are unchanged',
+    '1 instance is recreated; no downtime',
     '',
-    'Commit it with `trellis plan apply 3c0ffee12345`.',
+    'Run `trellis plan apply 3c0ffee12345` to apply this plan.',
   ]);
 });
 
@@ -93,5 +93,5 @@ test('shows a rollout with one line per instance, what it is waiting for, and th
   expect(stdout).toMatch(/^site-1 +h1 +:1 +waiting$/m);
   expect(stdout).toContain('1 of 2 is done');
   const none = await cli(['service', 'progress'], { 'service/progress': () => [] });
-  expect(none.stdout).toBe('nothing is being replaced\n');
+  expect(none.stdout).toBe('no rollouts in progress\n');
 });

@@ -128,13 +128,15 @@ test('rejects unsupported build settings with their line and warns about ignored
     expect.stringContaining('8: services.a.build.shm_size must be a size'),
   ]);
   const both = service('build: { dockerfile: a, dockerfile_inline: FROM b }');
-  expect(both.errors).toEqual([expect.stringContaining('exclude each other')]);
+  expect(both.errors).toEqual([expect.stringContaining('mutually exclusive')]);
   const warned = service(
     'build:\n  platforms: [linux/amd64, linux/arm64]\n  cache_to: [type=inline]',
   );
   expect(warned.warnings).toEqual([
     expect.stringContaining('6: services.a.build.cache_to is not used'),
-    expect.stringContaining('5: services.a.build.platforms are not all built'),
+    expect.stringContaining(
+      '5: services.a.build.platforms lists several platforms, but the image is only built for this host',
+    ),
   ]);
 });
 

@@ -51,10 +51,13 @@ volumes: { v: }`,
   test.each([
     [
       'volumes: ["v:/v"]\nscale: 2\nports: ["80:80"]',
-      /where one alone can publish a port: it has data/,
+      /only one replica can publish a port, and all must run on one host: it mounts project data/,
     ],
-    ['volumes: ["v:/v"]\ndeploy: { mode: global }', /cannot be on every host: it has data/],
-    ['volumes: ["v:/v"]\nx-trellis: { spread: true }', /it has data of the project/],
+    [
+      'volumes: ["v:/v"]\ndeploy: { mode: global }',
+      /cannot run on every host: it mounts project data/,
+    ],
+    ['volumes: ["v:/v"]\nx-trellis: { spread: true }', /it mounts project data/],
     ['volumes: ["/mnt/x:/x"]\ndeploy: { mode: global }', /it uses \/mnt\/x, which belongs to one/],
     ['volumes: ["v:/v"]\nscale: 99', /must be at most 32/],
     ['deploy: { replicas: many }', /must be a whole number/],
@@ -66,13 +69,15 @@ volumes: { v: }`,
   test("is rejected if a replica's name collides with another service", () => {
     const text =
       'services: { a: { image: x, scale: 2, volumes: ["v:/v"] }, a-2: { image: x } }\nvolumes: { v: }';
-    expect(read(text).errors[0]).toContain('a and a-2 are both my-shop1-a-2 on the cluster');
+    expect(read(text).errors[0]).toContain(
+      'a and a-2 would both be named my-shop1-a-2 in the cluster',
+    );
   });
 
   test('cannot run on several hosts if its only network is `internal`', () => {
     const text =
       'services: { a: { image: x, networks: [n], deploy: { mode: global } } }\nnetworks: { n: { internal: true } }';
-    expect(read(text).errors[0]).toContain('`internal`, which one host alone can keep');
+    expect(read(text).errors[0]).toContain('`internal` networks, which cannot span hosts');
   });
 });
 

@@ -125,7 +125,7 @@ describe('services that did not come from a Compose file', () => {
 
   test('are exported as far as Compose can express them', () => {
     const file = written({ count: { perRole: 2 }, env: { A: '1' } });
-    expect(file).toContain('makes a project site of its own, without their data');
+    expect(file).toContain('creates a separate project site, without their data');
     expect(file).toContain('  web:\n    image: demo/web:1\n    environment:\n      A: "1"');
     expect(file).toContain('replicas: 2');
   });

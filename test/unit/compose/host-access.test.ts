@@ -63,10 +63,10 @@ describe('network_mode', () => {
 
   test('rejects a container that is not in the file', () => {
     expect(beside('container:other').errors).toEqual([
-      '3: services.client.network_mode names container:other, which is not in this file; there are my-vpn',
+      '3: services.client.network_mode refers to container:other, which is not defined in this file; there are my-vpn',
     ]);
     expect(beside('some_network').errors[0]).toContain('write host or none');
-    expect(beside('host', ', networks: [default]').errors[0]).toContain('exclude each other');
+    expect(beside('host', ', networks: [default]').errors[0]).toContain('mutually exclusive');
   });
 
   test("host keeps the container's port numbers", () => {
@@ -76,7 +76,7 @@ describe('network_mode', () => {
       { name: 'p8123', container: 8123, host: 8123 },
       { name: 'p8080', container: 8080, host: 8080 },
     ]);
-    expect(warnings).toEqual([expect.stringContaining('port 80 is not opened')]);
+    expect(warnings).toEqual([expect.stringContaining('does not publish port 80:')]);
   });
 });
 
@@ -214,5 +214,5 @@ test('accepts all kinds of resource limits', () => {
   expect(
     of('deploy: { resources: { limits: { pids: 7, cpus: "1.5", memory: 64M } } }'),
   ).toMatchObject({ pidsMax: 7, resources: { cpu: 1.5, memory: '64Mi' } });
-  expect(service('mem_reservation: 1g').warnings[0]).toContain('nothing is kept free');
+  expect(service('mem_reservation: 1g').warnings[0]).toContain('does not reserve resources');
 });

@@ -31,7 +31,7 @@ test('ignores Ofelia labels and suggests an alternative', () => {
   const { a, warnings } = service(`labels: { ${label}, ofelia.job-exec.rotate.command: rotate }`);
   expect(a).not.toHaveProperty('run');
   expect(JSON.stringify(warnings)).toContain(
-    "make it a service of its own, with the image and volumes of this one, its command, and `x-trellis: { run: '0 1 * * *' }`",
+    "define it as a separate service with this service's image and volumes, its command, and `x-trellis: { run: '0 1 * * *' }`",
   );
 });
 

@@ -25,7 +25,7 @@ test('warns about network settings that have no effect', () => {
   expect(of('{ ipam: { config: [{ subnet: 10.9.0.0/24, gateway: 10.9.0.254 }] } }')).toEqual([
     '3: networks.n.ipam: gateway is not used',
   ]);
-  expect(of('{ driver_opts: { a: b } }')[0]).toContain('driver_opts is not used');
+  expect(of('{ driver_opts: { a: b } }')[0]).toContain('driver_opts is ignored');
 });
 
 test('isolates a service that is only in internal networks', () => {
@@ -70,7 +70,7 @@ test('makes a link alias available on the whole network unless another service h
     networks: { 'my-shop1.default': ['db', 'database'] },
   });
   expect(of('db:other').errors).toEqual([
-    '2: services.a.links other for db: another service has that name',
+    '2: services.a.links cannot use alias other for db: another service already has that name',
   ]);
   expect(of('db:taken').errors).toHaveLength(1);
 });
@@ -95,6 +95,6 @@ test('appends domainname to the hostname', () => {
   expect([a['hostname'], warnings]).toEqual(['mail.example.com', []]);
   expect(a['networks']).toEqual({ 'my-shop1.default': ['a', 'mail', 'mail.example.com'] });
   expect(service('hostname: a.b.c\ndomainname: b.c').a['hostname']).toBe('a.b.c');
-  expect(service('domainname: b.c').warnings[0]).toContain('is not used without `hostname`');
+  expect(service('domainname: b.c').warnings[0]).toContain('is ignored without `hostname`');
   expect(service('mac_address: "02:42:ac:11:00:02"').warnings[0]).toContain('is not used');
 });

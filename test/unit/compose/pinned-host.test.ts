@@ -58,12 +58,12 @@ describe('a running project with host mounts', () => {
     expect(() =>
       choosePinnedHost(ground('h2', { h1: lacks, h2: mounted, h3: lacks }), toH3),
     ).toThrow(
-      'h3 has no /mnt/photos, which project shop uses; without `--begin-on` it stays on h2',
+      'h3 does not have /mnt/photos, which project shop uses; omit `--init-on` so that it stays on h2',
     );
     expect(choosePinnedHost(ground('h2', { h3: mounted }), toH3)?.host).toBe('h3');
     const { hosts: all, project } = ground('h2', {});
     const off = all.map((one) => ({ ...one, isAlive: one.name !== 'h3' }));
-    expect(() => choosePinnedHost({ hosts: off, project }, toH3)).toThrow('h3 does not answer');
+    expect(() => choosePinnedHost({ hosts: off, project }, toH3)).toThrow('h3 is unreachable');
   });
 
   test('stays on its current host if the pinned host lacks the mounted paths', () => {
@@ -78,7 +78,7 @@ describe('a running project with host mounts', () => {
     expect(choosePinnedHost(ground('h3', { h1: mounted, h3: lacks }), stranded)).toMatchObject({
       host: 'h3',
       notes: [
-        'h3 has no /mnt/photos, and shop waits for it there; `trellis apply --begin-on h1` has it on h1, where that is',
+        'h3 does not have /mnt/photos, so shop cannot start there yet; run `trellis apply --init-on h1` to use h1, which has all required paths',
       ],
     });
   });
@@ -99,11 +99,13 @@ test('creates a missing directory on the first apply, but never recreates one th
   const missing = ['/mnt/photos'];
   const first = choosePinnedHost({ hosts }, { ...shop, missing });
   expect(first?.toMake).toEqual(missing);
-  expect(first?.notes).toContain('`apply` makes /mnt/photos on h1, where nothing is yet');
+  expect(first?.notes).toContain('`apply` creates /mnt/photos on h1 (currently missing)');
   const services = { 'shop-a': { hostPaths: { '/x': '/mnt/photos:ro' } } };
   const later = choosePinnedHost({ hosts }, { ...shop, missing, applied: { services } });
   expect(later?.toMake).toEqual([]);
-  expect(later?.notes).toContain('/mnt/photos is not on h1 any more: is its disk mounted?');
+  expect(later?.notes).toContain(
+    '/mnt/photos no longer exists on h1: check that its disk is mounted',
+  );
   expect(choosePinnedHost({ hosts }, { ...shop, missing, said: 'h2' })?.toMake).toEqual([]);
 });
 

@@ -86,14 +86,14 @@ describe('a project', () => {
     expect(read(`name: MyApp\n${plain}`)).toMatchObject({ errors: [], name: 'myapp' });
     // The error is reported once, not for every service.
     expect(read(plain, { projectName: 'MyApp' }).errors).toEqual([
-      expect.stringContaining('"MyApp" must be 1 to 63 lower-case letters'),
+      expect.stringContaining('"MyApp" must be 1 to 63 lowercase letters'),
     ]);
     expect(read(`name: ${'a'.repeat(60)}\n${plain}`).errors).toEqual([
       expect.stringContaining('has more than 40 characters'),
     ]);
-    const todo = 'choose a name with --project NAME, or for good with `name: NAME` in the file';
+    const todo = 'choose a name with --project NAME, or set `name: NAME` in the file';
     expect(read(plain, { directory: 'приложение' }).errors).toEqual([
-      `0: the project would be called like its directory "приложение", which has none of the letters a to z and no digit; ${todo}`,
+      `0: cannot derive a project name from the directory "приложение", which contains no letters a to z and no digits; ${todo}`,
     ]);
     expect(read(plain, { directory: '' }).errors).toEqual([`0: the project has no name; ${todo}`]);
   });
@@ -104,13 +104,15 @@ test('rejects all unsupported fields by name and line, and suggests corrections 
     'volumes_from: [b]\nsecrets: [a]\nexternal_links: [c]\nimagee: b\nx-trellis: { spred: true }\npost_start: []',
   );
   expect(made.errors).toEqual([
-    '4: services.a.volumes_from is not supported yet; write the `volumes` of that service here as well',
-    '5: services.a.secrets names a, which is not declared under `secrets` at the top',
-    expect.stringMatching(/^6: services\.a\.external_links is not supported yet; join the network/),
+    '4: services.a.volumes_from is not supported yet; copy the `volumes` of that service into this one',
+    '5: services.a.secrets refers to a, which is not declared in the top-level `secrets` section',
+    expect.stringMatching(
+      /^6: services\.a\.external_links is not supported yet; join the other project's network/,
+    ),
     '7: unknown field services.a.imagee; did you mean image?',
     '8: unknown field services.a.x-trellis.spred; did you mean spread?',
     expect.stringMatching(
-      /^9: services\.a\.post_start is not supported yet; put it into the command/,
+      /^9: services\.a\.post_start is not supported yet; move it into the command/,
     ),
   ]);
 });
@@ -139,7 +141,7 @@ test('warns about ignored settings and treats a link as a start dependency', () 
     'services:\n  a: { image: demo/a:1, oom_score_adj: 9, network_mode: bridge, links: [b] }\n  b: { image: demo/b:1 }',
   );
   expect(made.warnings).toEqual([
-    '2: services.a.oom_score_adj is not used: the service runs without',
+    '2: services.a.oom_score_adj is ignored: the service runs without this setting',
   ]);
   expect(made.services['my-shop1-a']).toMatchObject({ waitFor: { 'my-shop1-b': 'started' } });
 });
@@ -296,7 +298,7 @@ test('converts an external volume to a project volume and shortens a long servic
   );
   expect([made.errors, made.warnings]).toEqual([
     [],
-    [expect.stringContaining('2: volumes.v.external: the project has a volume of its own')],
+    [expect.stringContaining('2: volumes.v.external: the project gets its own private volume')],
   ]);
   expect(Object.keys(made.services)[0]).toMatch(/^my-shop1-a{45}-[0-9a-f]{8}$/);
 });
@@ -328,11 +330,11 @@ test('warns once for each place where an unset variable truncates a password', (
       more: [{ fileName: 'more.yaml', text: 'services:\n  b: { environment: { P: "x$y" } }' }],
     },
   );
-  const todo = 'write $$ if a $ is meant';
+  const todo = 'write $$ for a literal $';
   expect(made.warnedAt).toEqual([
-    `compose.yaml:2 variable y is not set and is empty here; ${todo}`,
-    `more.yaml:2 variable y is not set and is empty here; ${todo}`,
-    'a.env:5 X: variable cd is not set and is empty here; put the value in single quotes if a $ is meant',
+    `compose.yaml:2 variable y is not set and defaults to an empty string; ${todo}`,
+    `more.yaml:2 variable y is not set and defaults to an empty string; ${todo}`,
+    'a.env:5 X: variable cd is not set and defaults to an empty string; put the value in single quotes to keep a literal $',
   ]);
 });
 
@@ -428,15 +430,15 @@ test('warns with a line number about a setting that behaves differently than wri
       'services:\n  a: { image: demo/a:1, environment: { X: $NO }, networks: [back] }\nnetworks:\n  back: { driver: macvlan }',
     ).warnings,
   ).toEqual([
-    '2: variable NO is not set and is empty here; write $$ if a $ is meant',
-    '4: networks.back.driver is not used: its services are on a bridge of their host',
+    '2: variable NO is not set and defaults to an empty string; write $$ for a literal $',
+    '4: networks.back.driver is ignored: the services use a bridge network on their host',
   ]);
 });
 
 test.each([
   [
     'healthcheck: { test: "true", start_interval: 1s }',
-    /healthcheck\.start_interval is not used: it is checked every 30s from the start/,
+    /healthcheck\.start_interval is ignored: the health check runs every 30s from the start/,
   ],
   ['deploy: { resources: { reservations: { memory: 1g } } }', /reservations is not used/],
 ])('warns about the ignored fields in `%s`', (field, words) => {
@@ -446,7 +448,9 @@ test.each([
 test('warns that a service is not restarted along with its dependencies', () => {
   const text =
     'services:\n  a: { image: x, depends_on: { b: { restart: true } } }\n  b: { image: x }';
-  expect(read(text).warnings).toEqual([expect.stringMatching(/depends_on\.b does not restart it/)]);
+  expect(read(text).warnings).toEqual([
+    expect.stringMatching(/depends_on\.b does not restart this service/),
+  ]);
 });
 
 test('publishes a `mode: host` port on one host only, without a warning', () => {
@@ -459,7 +463,7 @@ test('publishes a `mode: host` port on one host only, without a warning', () => 
 
 test('rejects a dependency cycle and lists its services in order', () => {
   const errors = (text: string) => read(`services:\n${text}`).errors;
-  const end = ': a circle, of which none can start first';
+  const end = ': this dependency cycle prevents any of them from starting';
   expect(
     errors(
       '  c: { image: x, depends_on: [a] }\n  a: { image: x, depends_on: { b: { condition: service_healthy } } }\n' +
@@ -513,41 +517,41 @@ test('reports errors in the generated file together with all other errors', () =
 test.each([
   [
     'services:\n  web:\n    image: x\n    environment:\n    A: 1\n    user: y',
-    [
-      '5: unknown field services.web.A; if it belongs to `environment` above, which is empty, indent it',
-    ],
+    ['5: unknown field services.web.A; if it belongs to the empty `environment` above, indent it'],
   ],
   [
     'services:\nweb:\n  image: x',
     [
       '1: `services` must be a map of names',
-      '2: unknown field web; if it belongs to `services` above, which is empty, indent it',
+      '2: unknown field web; if it belongs to the empty `services` above, indent it',
     ],
   ],
   [
     'services:\n  web:\n  image: x\n  ports: ["80:80"]',
     [
       '2: services.web is empty; indent its fields, such as `image`, below it',
-      '3: services.image is no service; if it belongs to `web`, indent it',
-      '4: services.ports is no service; if it belongs to `web`, indent it',
+      '3: services.image is not a service; if it belongs to `web`, indent it',
+      '4: services.ports is not a service; if it belongs to `web`, indent it',
     ],
   ],
   [
     'services:\n  web:\n    image: x\n  volumes:\n    data:',
-    ['4: services.volumes is no service; write `volumes` as far left as `services`'],
+    [
+      '4: services.volumes is not a service; put `volumes` at the same indentation level as `services`',
+    ],
   ],
   [
     'services:\n  web:\n    image: x\n    healthcheck:\n      test: "true"\n      restart: always\n    interval: 5s',
     [
-      '6: unknown field services.web.healthcheck.restart; it belongs one level higher: indent it less',
-      '7: unknown field services.web.interval; it belongs to `healthcheck`: indent it below that',
+      '6: unknown field services.web.healthcheck.restart; it belongs one level up: reduce its indentation',
+      '7: unknown field services.web.interval; it belongs to `healthcheck`: indent it under that',
     ],
   ],
   [
     'services:\n  web:\n    image: x\n    environment:\n      A: 1\n      ports: ["80:80"]\nrestart: always',
     [
-      '6: services.web.environment.ports must be a text; if it is `ports` of the service, indent it less',
-      '7: unknown field restart; it belongs to a service: indent it below that',
+      "6: services.web.environment.ports must be a string; if you meant the service's `ports` field, reduce its indentation",
+      '7: unknown field restart; it belongs to a service: indent it under that',
     ],
   ],
 ])('identifies an indentation mistake: %#', (text, errors) => {
@@ -558,7 +562,7 @@ test('uses a bridge network for other drivers and warns about it', () => {
   const warned = (driver: string) =>
     read(`services: { a: { image: x } }\nnetworks: { n: { driver: ${driver} } }`).warnings;
   expect(warned('bridge')).toEqual([]);
-  expect(warned('macvlan')).toEqual([expect.stringContaining('2: networks.n.driver is not used')]);
+  expect(warned('macvlan')).toEqual([expect.stringContaining('2: networks.n.driver is ignored')]);
 });
 
 test('warns about waiting for a healthy service that has no health check', () => {
@@ -567,11 +571,12 @@ test('warns about waiting for a healthy service that has no health check', () =>
       `services:\n  a:\n    image: x\n    depends_on:\n      db: { condition: service_healthy }\n  db: { image: y${db} }`,
       { imageChecks: new Map(isChecked === undefined ? [] : [['y', isChecked]]) },
     ).warnings;
-  const words = '5: services.a.depends_on waits for db to be healthy, which has no health check';
-  const end = ': it counts as healthy as soon as it runs';
-  expect(warned('')).toEqual([`${words}, unless its image has one${end}`]);
+  const words =
+    '5: services.a.depends_on waits for db to be healthy, but that service has no health check';
+  const end = ': it counts as healthy as soon as it is running';
+  expect(warned('')).toEqual([`${words} (unless its image defines one)${end}`]);
   expect(warned(', healthcheck: { interval: 5s }')).toContain(
-    `${words}, unless its image has one${end}`,
+    `${words} (unless its image defines one)${end}`,
   );
   expect(warned(', healthcheck: { disable: true }')).toEqual([words + end]);
   expect(warned(', healthcheck: { test: [NONE] }')).toEqual([words + end]);
@@ -582,12 +587,12 @@ test('warns about waiting for a healthy service that has no health check', () =>
 });
 
 test.each([
-  ['ports: ["99999:80"]', '"99999:80": 99999 is no port'],
-  ['ports: ["8010-8000:80"]', '"8010-8000:80": 8010-8000 is no port'],
-  ['ports: ["80:70000"]', '"80:70000": 70000 is no port'],
-  ['ports: [{ target: 80, published: "99999" }]', '"99999" is no port'],
-  ['expose: [99999]', '"99999" is no port'],
-  ['ports: ["8000-8001:80-82"]', 'both ranges must be equally long'],
+  ['ports: ["99999:80"]', '"99999:80": 99999 is not a valid port'],
+  ['ports: ["8010-8000:80"]', '"8010-8000:80": 8010-8000 is not a valid port'],
+  ['ports: ["80:70000"]', '"80:70000": 70000 is not a valid port'],
+  ['ports: [{ target: 80, published: "99999" }]', '"99999" is not a valid port'],
+  ['expose: [99999]', '"99999" is not a valid port'],
+  ['ports: ["8000-8001:80-82"]', 'the host and container port ranges must be the same size'],
 ])('rejects %s with the reason', (fields, words) => {
   expect(service(fields).errors).toEqual([expect.stringContaining(words)]);
 });
@@ -605,10 +610,10 @@ test('warns about Docker Swarm templates only in fields where Swarm would expand
   const { a, errors, warnedAt } = service(fields, { beside: { 'app.env': 'A={{.Task.ID}}' } });
   expect(errors).toEqual([]);
   expect(warnedAt.filter((one) => one.includes('Swarm'))).toEqual([
-    'compose.yaml:6 services.a.environment: {{ .Node.Hostname }} stays as it is: only Docker Swarm fills it in',
-    'compose.yaml:8 services.a.volumes: {{.Service.Name}} stays as it is: only Docker Swarm fills it in',
-    'app.env:1 A: {{.Task.ID}} stays as it is: only Docker Swarm fills it in',
-    'compose.yaml:4 services.a.hostname is not used: only Docker Swarm fills {{.Task.Slot}} in',
+    'compose.yaml:6 services.a.environment: {{ .Node.Hostname }} stays as it is: only Docker Swarm expands this template',
+    'compose.yaml:8 services.a.volumes: {{.Service.Name}} stays as it is: only Docker Swarm expands this template',
+    'app.env:1 A: {{.Task.ID}} stays as it is: only Docker Swarm expands this template',
+    'compose.yaml:4 services.a.hostname is ignored: only Docker Swarm expands {{.Task.Slot}}',
   ]);
   expect(a).not.toHaveProperty('hostname');
 });
