@@ -105,7 +105,7 @@ async function readBundle(): Promise<Uint8Array> {
 
 /** Reads the passphrase from the file that the installer writes when it runs without a terminal. */
 function passphraseIn(host: LocalHost): string {
-  const found = /shown only now:\s+(\S+)/.exec(host.readFile(keysFile))?.[1];
+  const found = /Passphrase \(shown only once\):\s+(\S+)/.exec(host.readFile(keysFile))?.[1];
   if (found === undefined) throw new Error(`no passphrase in ${keysFile}`);
   return found;
 }

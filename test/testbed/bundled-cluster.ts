@@ -58,5 +58,5 @@ async function run(command: string, args: readonly string[], cwd: string): Promi
   let stderr = '';
   child.stderr.on('data', (chunk: Buffer) => (stderr += chunk.toString()));
   const [code] = (await once(child, 'close')) as [number | null];
-  if (code !== 0) throw new Error(`${command} ended with ${code}: ${stderr.slice(-2_000)}`);
+  if (code !== 0) throw new Error(`${command} exited with code ${code}: ${stderr.slice(-2_000)}`);
 }

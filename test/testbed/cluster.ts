@@ -104,7 +104,7 @@ export class TestCluster {
     // The deadline is long enough for three daemons to start at once on a busy machine.
     await eventually(() => this.ask(index, 'cluster/info'), {
       withinMs: 120_000,
-      what: `the daemon of ${host.name} answers`,
+      what: `the daemon of ${host.name} responds`,
     });
     return daemon;
   }
@@ -319,7 +319,7 @@ function askGuard(socketPath: string): Promise<GuardStatus> {
     const socket = connect(socketPath);
     const write = (line: ToGuard): void => void socket.write(`${JSON.stringify(line)}\n`);
     let text = '';
-    socket.setTimeout(guardAnswerMs, () => socket.destroy(new Error('the guard says nothing')));
+    socket.setTimeout(guardAnswerMs, () => socket.destroy(new Error('the guard did not respond')));
     socket.on('connect', () => {
       write({ kind: 'hello', v: 1, version: 'test' });
       write({ kind: 'status', id: 1 });

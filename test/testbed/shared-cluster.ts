@@ -29,7 +29,7 @@ export async function sharedCluster(): Promise<TestCluster> {
       await resetCluster(before);
       return (shared = before);
     } catch (error) {
-      console.log(`the shared cluster is made again: ${(error as Error).message}`);
+      console.log(`recreating the shared cluster: ${(error as Error).message}`);
       await before.destroy();
     }
   }

@@ -130,7 +130,8 @@ export class SystemdCluster extends TestCluster {
 
   async #joinOthers(): Promise<void> {
     const keys = this.host(0).readFile('/var/lib/trellis/first-keys.txt');
-    const passphrase = /shown only now:\s+(\S+)/.exec(keys)?.[1];
+    // Older releases use the first wording.
+    const passphrase = /Passphrase.*shown only (?:now|once\)):\s+(\S+)/.exec(keys)?.[1];
     if (passphrase === undefined) throw new Error('the installer saved no passphrase');
     this.passphrase = passphrase;
     const others = this.bed.hosts.slice(1);

@@ -87,7 +87,7 @@ async function writeArchive(file: string, images: readonly string[]): Promise<vo
 
 function kindOf(image: string): [string, Kind] {
   const found = Object.entries(kinds).find(([, { images }]) => images.includes(image));
-  if (found === undefined) throw new Error(`no stand-in is called ${image}`);
+  if (found === undefined) throw new Error(`unknown mock image ${image}`);
   return found;
 }
 
