@@ -40,7 +40,7 @@ test('kills a process and its children on timeout, cancellation or too much outp
   };
   const stuck = ['-c', `sleep ${mark} & wait`];
   const late = await launch('sh', stuck, { ...limits, timeoutMs: 300 });
-  expect(late).toMatchObject({ code: null, stderr: 'not done within 300 ms' });
+  expect(late).toMatchObject({ code: null, stderr: 'timed out after 300 ms' });
   await eventually(async () => !(await isRunning()), { withinMs: 10_000 });
   const giveUp = new AbortController();
   const given = launch('sh', stuck, { ...limits, signal: giveUp.signal });

@@ -70,7 +70,7 @@ test.each([
     {
       code: 'PORT_TAKEN',
       message: expect.stringMatching(
-        /^port tcp\/\d+ is in use by .+: web\/http is not reached there$/,
+        /^port tcp\/\d+ is in use by .+: web\/http is not reachable on it$/,
       ),
     },
   ],
@@ -79,7 +79,7 @@ test.each([
     {
       code: 'CONFLICT',
       message: expect.stringMatching(
-        /in use by .+: web\/http is reached at other hosts, not at this one; end that program/,
+        /in use by .+: web\/http is reachable on other hosts but not on this one; stop that program/,
       ),
     },
   ],

@@ -62,9 +62,9 @@ services:
   test.each([
     ['x', '2: services.a.extends: there is no service x'],
     ['{ service: x, file: none.yaml }', '2: services.a.extends: none.yaml: no such file'],
-    ['b', '3: services.b.extends: a, b extend each other in a circle'],
+    ['b', '3: services.b.extends: a, b extend each other in a cycle'],
     ['{ file: none.yaml }', '2: services.a.extends: none.yaml: no such file'],
-    ['{}', '2: services.a.extends must name a service'],
+    ['{}', '2: services.a.extends must specify a service'],
   ])('rejects %s', (extended, words) => {
     const { errors } = read(
       `services:\n  a: { image: x, extends: ${extended} }\n  b: { image: x, extends: a }`,
@@ -131,7 +131,9 @@ describe('include', () => {
     expect(both('x').errors).toEqual([]);
     const other = both('y');
     expect(other.places).toEqual(['compose.yaml:3']);
-    expect(other.errors[0]).toContain('services.b is also in a.yaml, line 2');
+    expect(other.errors[0]).toContain(
+      'services.b is defined differently in the included file a.yaml, line 2',
+    );
   });
 
   test('rejects cycles, missing files and remote files', () => {
@@ -178,7 +180,7 @@ describe('several files', () => {
 test('rejects a dependency on a disabled service and names its profile', () => {
   const text = 'services:\n  a: { image: x, depends_on: [b] }\n  b: { image: x, profiles: [more] }';
   expect(read(text).errors).toEqual([
-    '2: services.a.depends_on names b, which is left out without `--profile more`',
+    '2: services.a.depends_on refers to b, which is only enabled with `--profile more`',
   ]);
   expect(read(text, { profiles: ['*'] }).errors).toEqual([]);
 });

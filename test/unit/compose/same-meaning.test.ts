@@ -94,9 +94,9 @@ test('keeps an inherited dependency on a service in another file of the project'
 test.each([
   ['command: migrate && serve', { command: ['migrate'] }, 'ends before `&`'],
   [String.raw`command: printf "a\n"`, { command: ['printf', 'a\n'] }, 'Docker Compose 2'],
-  ['command: a\u00A0b', { command: ['a\u00A0b'] }, 'no-break space'],
+  ['command: a\u00A0b', { command: ['a\u00A0b'] }, 'non-breaking space'],
   ['environment: { V: 1.10 }', { env: { V: '1.10' } }, 'put the value in quotes'],
-  ['ports: ["127.0.0.2:80:80"]', { ports: [{ reach: 'loopback' }] }, 'opened at 127.0.0.1'],
+  ['ports: ["127.0.0.2:80:80"]', { ports: [{ reach: 'loopback' }] }, 'published on 127.0.0.1'],
 ])('warns about %s with its line', (fields, a, words) => {
   const made = service(fields);
   expect(made.a).toMatchObject(a);
@@ -127,7 +127,7 @@ test.each([
     /start_period must be between.*; use/,
   ],
   ['a grace period', 'stop_grace_period: 2h', /must be between.*; use 1h/],
-  ['restarts', 'restart: on-failure:99999', /at most 9999 retries; write/],
+  ['restarts', 'restart: on-failure:99999', /at most 9999 retries; use on-failure/],
   ['a ulimit', 'ulimits: { memlock: 9223372036854775807 }', /write -1 for unlimited/],
   [
     'an alias',

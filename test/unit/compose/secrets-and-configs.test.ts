@@ -31,12 +31,12 @@ configs: { conf: { content: "port=$PORT" } }`,
 test.each([
   [
     '{ external: true }',
-    /^6: secrets\.s\.external is not supported yet; write it to a file beside/,
+    /^6: secrets\.s\.external is not supported yet; save it to a file next to/,
   ],
   ['{ environment: NONE }', /^6: secrets\.s: variable NONE is not set; set it in \.env/],
   ['{ file: ./none }', /^6: \.\/none: no such file/],
   ['{ file: ./x, template_driver: golang }', /^6: secrets\.s\.template_driver is not supported/],
-  ['{}', /^6: secrets\.s needs `file`, `environment` or `content`/],
+  ['{}', /^6: secrets\.s requires `file`, `environment` or `content`/],
 ])('reports the unavailable secret %s only if a service uses it', (declared, words) => {
   const of = (service: string) => read(file(service, `secrets:\n  s: ${declared}`)).errors;
   expect(of('secrets: [s]')).toEqual([expect.stringMatching(words)]);

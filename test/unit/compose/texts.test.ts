@@ -41,7 +41,7 @@ describe('variables', () => {
     });
     expect(replaced('${KEY:?choose a key}${EMPTY:?}').errors).toEqual([
       'KEY: choose a key',
-      'EMPTY: it must be set',
+      'EMPTY: this variable must be set',
     ]);
     expect(replaced('${A').errors).toEqual(['${ is not closed with }; write $$ for one $']);
     expect(replaced('${2x}').errors).toHaveLength(1);
@@ -144,7 +144,7 @@ describe('.env', () => {
       file: '.env',
       line: 3,
       message:
-        'B: variable cd is not set and is empty here; put the value in single quotes if a $ is meant',
+        'B: variable cd is not set and defaults to an empty string; put the value in single quotes to keep a literal $',
     });
     expect(others).toHaveLength(2);
   });

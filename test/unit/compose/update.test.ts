@@ -16,11 +16,11 @@ test.each([
 });
 
 test.each([
-  ['delay: 10s', /update_config\.delay is not used: the next instance .* `monitor`/],
+  ['delay: 10s', /update_config\.delay is ignored: each instance is replaced .* `monitor`/],
   ['max_failure_ratio: 0.3', /max_failure_ratio is not used/],
   ['failure_action: continue', /failure_action cannot be `continue`/],
-  ['order: sideways', /order means nothing here and is not used: sideways/],
-  ['speed: 7', /speed means nothing here/],
+  ['order: sideways', /order has no effect in Trellis and is ignored: sideways/],
+  ['speed: 7', /speed has no effect in Trellis/],
 ])('warns that update_config: { %s } is ignored, without an error', (fields, words) => {
   const { a, errors, warnings } = config(fields);
   expect([errors, a?.['update']]).toEqual([[], undefined]);
@@ -44,5 +44,5 @@ test("drops the update policy with a note if the environment's feature level is 
 
 test('warns about `order: start-first` on a single-instance service and suggests spread', () => {
   const { warnings } = service('deploy: { update_config: { order: start-first } }');
-  expect(JSON.stringify(warnings)).toMatch(/order cannot be kept: .*spread: true/);
+  expect(JSON.stringify(warnings)).toMatch(/order cannot be honored: .*spread: true/);
 });

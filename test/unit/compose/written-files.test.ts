@@ -57,6 +57,8 @@ test('makes a file read-only for a service on several hosts and warns with its l
   expect(keeps['web']).toBeUndefined();
   expect(Object.keys(carries['web'] as object)).toEqual(['/full', '/acme.json']);
   expect(warnings).toEqual([
-    expect.stringMatching(/^7: services\.web\.volumes \/acme\.json cannot be written inside/),
+    expect.stringMatching(
+      /^7: services\.web\.volumes \/acme\.json is not writable in the container/,
+    ),
   ]);
 });

@@ -105,7 +105,9 @@ describe('on hosts', () => {
     expect(await reconcile(file)).toEqual([`wrote ${path}`]);
     expect(await reconcile(file)).toEqual([]);
     fs.writeFileSync(path, 'hallo');
-    expect(await reconcile(file)).toEqual([`restored file one at ${path}: it had other content`]);
+    expect(await reconcile(file)).toEqual([
+      `restored file one at ${path}: it had different content`,
+    ]);
     expect(await reconcile({ name: 'one', path, fault: 'no value' })).toEqual([
       `${path} stays as it is: no value`,
     ]);
@@ -118,7 +120,7 @@ describe('on hosts', () => {
     const path = join(directory, 'motd');
     fs.writeFileSync(path, 'theirs');
     expect(await reconcile({ ...fileOf('ours'), path })).toEqual([
-      expect.stringContaining('is there already, and not from Trellis'),
+      expect.stringContaining('already exists and is not managed by Trellis'),
     ]);
     await reconcile();
     expect(read(path)).toBe('theirs');
@@ -132,7 +134,9 @@ describe('on hosts', () => {
     fs.mkdirSync(join(directory, 'system'));
     fs.writeFileSync(join(directory, 'system/motd'), 'theirs');
     fs.symlinkSync(join(directory, 'system'), dirname(path));
-    expect(await reconcile(file)).toEqual([expect.stringContaining('which is not from Trellis')]);
+    expect(await reconcile(file)).toEqual([
+      expect.stringContaining('which is not managed by Trellis'),
+    ]);
     await reconcile();
     expect(read(path)).toBe('theirs');
   });

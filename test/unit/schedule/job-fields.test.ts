@@ -34,8 +34,8 @@ test.each([
   [`run: '0 3 * *'`, 'has 4 fields'],
   [`run: '30 0 3 * * *'`, 'the first for seconds'],
   [`run: '@daily', timeZone: +2`, 'must be a time zone such as Europe/Berlin'],
-  [`run: once, restart: on-error`, 'is not for a job'],
-  [`run: 'TZ=UTC 0 3 * * *', timeZone: UTC`, 'leave one out'],
+  [`run: once, restart: on-error`, 'cannot be used for a job'],
+  [`run: 'TZ=UTC 0 3 * * *', timeZone: UTC`, 'remove one of them'],
   [`run: once, count: 3`, 'one instance'],
 ])('rejects %s', (fields, words) => {
   expect(faultOf(fields)).toContain(words);

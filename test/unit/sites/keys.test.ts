@@ -46,10 +46,10 @@ test.each([
 });
 
 test.each([
-  [certPem, 'there is no key with it'],
-  [keyPem, 'there is no certificate in it'],
+  [certPem, 'it contains no private key'],
+  [keyPem, 'it contains no certificate'],
   [certPem + other.keyPem, 'the key belongs to another certificate'],
-  [certPem + keyPem.replaceAll('PRIVATE KEY', 'ENCRYPTED PRIVATE KEY'), 'its key has a passphrase'],
+  [certPem + keyPem.replaceAll('PRIVATE KEY', 'ENCRYPTED PRIVATE KEY'), 'its key is encrypted'],
   [certPem.replace(/\n.{20}/, '\n') + keyPem, 'is damaged'],
 ])('rejects an unusable certificate file and gives the reason (%#)', (text, words) => {
   expect(readCertificate(text)).toEqual({ fault: expect.stringContaining(words) });

@@ -65,16 +65,16 @@ test('lists a site in the plan when it is added, changed, moved or removed, but 
   });
   const changed = await apply('a.test: { service: shop, tls: off, allow: 10.0.0.0/8 }');
   expect([lines(changed), changed.plan?.summary]).toEqual([
-    ['site a.test: lets in everybody → 10.0.0.0/8 | without a stop'],
-    'site a.test changes; nothing stands still',
+    ['site a.test: lets in everybody → 10.0.0.0/8 | without a restart'],
+    'site a.test changes; no downtime',
   ]);
   expect(node.committed?.inputs.sites?.[0]?.allow).toEqual(['10.0.0.0/8']);
   node.host('h3').roles = ['lb'];
   expect(lines(await apply('a.test: { service: shop, tls: off, allow: 10.0.0.0/8 }'))).toEqual([
-    'site a.test: balancers h1 and h2 → h3 | visitors whom DNS still sends to h1 and h2 get no answer',
+    'site a.test: balancers h1 and h2 → h3 | clients that DNS still sends to h1 and h2 will get no response',
   ]);
   expect(lines(await apply('', { prune: true }))).toEqual([
-    'site a.test: is removed | its service goes on',
+    'site a.test: is removed | its service keeps running',
   ]);
 });
 
@@ -121,7 +121,7 @@ test('reports a site as serving only when its load balancers have the plan, thei
   setBalancerFact('h2', { taken: [{ port: 80, by: 'nginx (process 7)' }] });
   expect(await row()).toMatchObject({
     state: 'partly',
-    reason: 'h2: port 80 is in use by nginx (process 7), so no site is served there',
+    reason: 'h2: port 80 is in use by nginx (process 7), so sites cannot be served on it',
   });
   setBalancerFact('h2');
   expect(await row()).toMatchObject({ state: 'serving', reason: null });
@@ -133,7 +133,7 @@ test('reports a site as serving only when its load balancers have the plan, thei
     });
   expect(await row()).toMatchObject({
     state: 'down',
-    reason: 'no instance of shop answers on port 8080 (h1: status 500)',
+    reason: 'no instance of shop is responding on port 8080 (h1: status 500)',
   });
   expect(siteProblems(node, 0)).toMatchObject([{ subject: 'site a.test' }]);
   // An unrelated plan change does not clear the alert.
@@ -145,13 +145,13 @@ test('reports a site as serving only when its load balancers have the plan, thei
   expect(await row()).toMatchObject({ state: 'down' });
   setBalancerFact('h1');
   node.host('h2').liveness = 'dead';
-  expect(await row()).toMatchObject({ state: 'partly', reason: 'h2 does not answer' });
+  expect(await row()).toMatchObject({ state: 'partly', reason: 'h2 is unreachable' });
 });
 
 test('warns about a site without a load balancer, and fails instead of waiting for it', async () => {
   const site = 'a.test: { service: shop, lb: edge }';
   expect((await apply(site)).plan?.warnings).toContain(
-    'site a.test is served nowhere, because no host has role edge',
+    'site a.test is not served because no host has the role edge',
   );
   node.runEverything();
   await expect(apply(site, { wait: true, watchMs: 0 })).rejects.toThrow(
@@ -163,26 +163,26 @@ test.each([
   [
     { ports: ['8080/tcp'] },
     {},
-    'port 8080 (the only one that the image names)',
-    'one on each, role web',
+    'port 8080 (the only one that the image exposes)',
+    'one per host, role web',
   ],
   [
     { ports: ['80/tcp', '443/tcp'] },
     { count: 3 },
-    'port 80 (of 80, 443, which the image names)',
-    '3 in all, role web',
+    'port 80 (the image exposes 80, 443)',
+    '3 in total, role web',
   ],
   [
     { ports: ['1/tcp'], labels: { 'trellis.port': '2' } },
     {},
-    'port 2 (as a label of the image says)',
-    'one on each, role web',
+    'port 2 (from an image label)',
+    'one per host, role web',
   ],
   [
     { volumes: ['/data'], labels: { 'trellis.port': '2' } },
     { port: 3 },
     'port 3',
-    '1 in all, since the image keeps data in /data, role web',
+    '1 in total, because the image stores data in /data, role web',
   ],
 ])(
   'derives the defaults of `site add` from the image metadata %j',
@@ -240,11 +240,11 @@ test('warns when adding or removing a path bypasses an allowlist', async () => {
     `a.test: ${closed}, a.test/x/y: ${open}, b.test: ${open}, b.test/admin: ${closed}`,
   );
   expect(come.plan?.warnings).toEqual([
-    'site a.test/x/y lets everybody in: the allow list of a.test does not hold for it',
+    'site a.test/x/y is open to everyone: the allow list of a.test does not apply to it',
   ]);
   const gone = await run<SiteAddAnswer>('site/rm', { site: 'b.test/admin', dryRun: true });
   expect(gone.warnings).toContain(
-    'b.test/admin is then answered by site b.test, which lets everybody in',
+    'b.test/admin will be served by site b.test, which is open to everyone',
   );
 });
 
@@ -258,14 +258,14 @@ test.each([true, false])(
       dryRun,
     });
     expect(warnings).toEqual([
-      'site a.test is no longer answered by h1 and h2: DNS must lead to h3, of role lb',
+      'site a.test is no longer served by h1 and h2: DNS must point to h3 (role lb)',
     ]);
   },
 );
 
 test('lets `service rm` remove only unused services that were created by a command', async () => {
   await apply('');
-  await expect(run('service/rm', { service: 'shop' })).rejects.toThrow('take it out of the file');
+  await expect(run('service/rm', { service: 'shop' })).rejects.toThrow('remove it from the file');
   const remote = async () => ({ host: 'h1', isInstalled: true, taken: [], counts: [] });
   const text =
     'apiVersion: trellis/v1\nservices: { ws: { role: web, image: "ws:1", ports: [80] } }';
@@ -289,7 +289,9 @@ test('warns that `site add` flags for a new service have no effect on an existin
   const remote = async () => ({ host: 'h1', isInstalled: true, taken: [], counts: [] });
   const given = { site: ':5000', image: 'shop:1', environment: { A: 'b' }, noWait: true };
   const { warnings } = await run<SiteAddAnswer>('site/add', given, { remote });
-  expect(warnings?.join()).toContain('--set-env is for a new service, and shop exists');
+  expect(warnings?.join()).toContain(
+    '--set-env applies only to a new service, but shop already exists',
+  );
 });
 
 test('lists the command that opens a port in another firewall in the plan of `site add`', async () => {

@@ -157,7 +157,7 @@ test('honors Retry-After across restarts and manual renewals, and raises an aler
   expect(await after(0)).toBe(1);
   expect(alerts()).toEqual([
     expect.stringMatching(
-      /has no certificate: the authority says: too many certificates; wait: .* allows the next try at/,
+      /has no certificate: the certificate authority reported: too many certificates; wait until .*, when the certificate authority allows the next attempt/,
     ),
   ]);
   authority.refuse = () => null;
@@ -181,7 +181,9 @@ test('retries a failed renewal after 15 minutes, one hour, six hours and then da
   expect(alerts()).toEqual([]);
   expect([await tried(dayMs - 1_000), await tried(1_000)]).toEqual([false, true]);
   expect(alerts()).toEqual([
-    expect.stringMatching(/runs out at .* and is not renewed: the authority says: CAA forbids it/),
+    expect.stringMatching(
+      /expires on .* and could not be renewed: the certificate authority reported: CAA forbids it/,
+    ),
   ]);
 });
 
@@ -189,7 +191,7 @@ test('orders no certificate without a quorum', async () => {
   hasMajority = false;
   expect(await after(0)).toBe(0);
   expect(await after(dayMs)).toBe(0);
-  expect(alerts()).toEqual([expect.stringContaining('no majority of voters')]);
+  expect(alerts()).toEqual([expect.stringContaining('a quorum of voters is not reachable')]);
   hasMajority = true;
   expect(await after(minuteMs)).toBe(1);
 });
@@ -197,5 +199,5 @@ test('orders no certificate without a quorum', async () => {
 test('reports an unreachable certificate authority with the cause', async () => {
   authority.stop();
   await after(0);
-  expect(alerts().join()).toMatch(/127\.0\.0\.1:\d+ does not answer: .*ECONNREFUSED/);
+  expect(alerts().join()).toMatch(/127\.0\.0\.1:\d+ is unreachable: .*ECONNREFUSED/);
 });
