@@ -132,7 +132,7 @@ function output(
     child.on('close', (status) => {
       clearTimeout(timer);
       if (isLate) reject(new Error(`${command} took longer than ${limitMs} ms:\n${text}`));
-      else if (status !== 0) reject(new Error(`${command} ended with ${status}:\n${text}`));
+      else if (status !== 0) reject(new Error(`${command} exited with code ${status}:\n${text}`));
       else resolve(text);
     });
   });

@@ -155,7 +155,7 @@ class Cluster {
       await yieldToEventLoop();
       this.world.run({ forMs: 1 });
     }
-    throw new Error(`${name} does not answer`);
+    throw new Error(`${name} did not respond`);
   }
 
   /** Returns all state that an operation could change. */

@@ -21,7 +21,7 @@ const saying = fc.constantFrom(
   { state: 'running', health: 'unhealthy', healthAnswer: '500 for /' } as const,
   { state: 'running', health: 'starting' } as const,
   { state: 'running', isDue: true, reason: 'PORT_TAKEN: port 80 is in use by nginx' } as const,
-  { state: 'failed', reason: 'IMAGE_UNAVAILABLE: image x is not to be had' } as const,
+  { state: 'failed', reason: 'IMAGE_UNAVAILABLE: image x is unavailable' } as const,
   { state: 'unknown', reason: 'no answer within 10 s' } as const,
   { state: 'pulling' } as const,
   { state: 'created' } as const,

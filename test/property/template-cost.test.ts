@@ -59,7 +59,7 @@ test.each(Object.entries(expensive))(
 
 test.each([
   ['a range beyond 2^53', '{{ (9007199254740992..9007199254740994) | size }}', /^\d$/],
-  ['a range in where', '{{ "a" | where: "a[(1..8000000)]" }}', /needs a property name/],
+  ['a range in where', '{{ "a" | where: "a[(1..8000000)]" }}', /requires a property name/],
   [
     'splitting on spaces',
     `${blanks}{{ blanks | prepend: "a" | append: "b" | split: " " | join: "," }}`,
@@ -94,7 +94,7 @@ test('rejects a plan whose templates are too expensive in total', () => {
     return withinBudget(`${services} services`, () => fileErrors(inputs));
   };
   expect(faults(1, 100)).toEqual([]);
-  expect(faults(100, 1)).toEqual([expect.stringContaining('exceed the work limit')]);
+  expect(faults(100, 1)).toEqual([expect.stringContaining('exceed the total rendering limit')]);
 });
 
 const operand = fc.constantFrom(

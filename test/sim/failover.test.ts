@@ -40,7 +40,7 @@ function running(seed: number, nodeCount: number, count: number): TrellisWorld {
 
 function owner(world: TrellisWorld, instance: string): number {
   const [index] = world.hostsRunning(instance);
-  if (index === undefined) throw new Error(`${instance} runs nowhere`);
+  if (index === undefined) throw new Error(`${instance} is not running on any host`);
   return index;
 }
 

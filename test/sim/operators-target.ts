@@ -124,7 +124,8 @@ class Workload {
     if (difference !== null) throw new Error(difference);
     const [first, ...others] = nodes.map(({ node }) => this.#answers(node));
     for (const other of others)
-      if (other !== first) throw new Error(`hosts disagree on who counts: ${first}, ${other}`);
+      if (other !== first)
+        throw new Error(`hosts disagree on whose changes are valid: ${first}, ${other}`);
     const node = nodes[0]?.node;
     if (node === undefined) return;
     const isOut = (name: string): boolean =>

@@ -454,5 +454,5 @@ function isRunning(place: Slot | undefined): boolean {
 }
 
 function rejectRevision({ of: { revision = '' } }: Container): RejectedRevision {
-  return { revision, reason: 'it does not serve' };
+  return { revision, reason: 'it did not become ready' };
 }

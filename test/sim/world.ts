@@ -264,7 +264,8 @@ export class World<N extends SimNode> {
       let [atMs, events] = [this.nowMs, 0];
       while (this.scheduler.step(untilMs)) {
         if (this.nowMs > atMs + 1) [atMs, events] = [this.nowMs, 0];
-        else if (++events > eventsPerMsMax) throw new Error('livelock: time stands still');
+        else if (++events > eventsPerMsMax)
+          throw new Error('livelock: the simulated clock is not advancing');
       }
     });
   }

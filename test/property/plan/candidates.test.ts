@@ -142,7 +142,7 @@ describe('lease candidates', () => {
           for (const id of hosts) {
             if (id === dynamic.lastHolder) continue;
             const host = inputs.hosts.find((one) => one.id === id);
-            if (host === undefined) throw new Error('a candidate that is no host');
+            if (host === undefined) throw new Error('a candidate is not a known host');
             const { storage, services } = subject;
             for (const member of [...services, ...(storage === null ? [] : [storage])])
               expect(mayCarry(member, host)).toBe(true);
@@ -307,7 +307,7 @@ describe('placement policies', () => {
     });
     expect(found.hosts).toEqual([2, 1, 0].map(hostId));
     expect(found.passedOver.map(({ name, reason }) => `${name} ${reason}`)).toEqual([
-      'h3 has too little memory for it',
+      'h3 does not have enough memory',
       'h4 is drained',
       'h5 has no role web',
       'h6 has a dedicated role',
@@ -372,7 +372,7 @@ describe('placement policies', () => {
     const inputs = inputsOf([service], six, { previous: [home] });
     const { hosts, passedOver } = candidatesOf(service, inputs, emptyDynamics);
     expect(hosts).toEqual([hostId(2)]);
-    expect(passedOver[0]?.reason).toContain('is not h2, which it may not leave');
+    expect(passedOver[0]?.reason).toContain('is not h2, to which the service is tied');
     expect(candidatesOf(service, inputsOf([service], six), emptyDynamics).hosts).toHaveLength(6);
   });
 });

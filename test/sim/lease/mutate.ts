@@ -99,7 +99,7 @@ function hunt(directory: string, mutant: Mutant): Hunted {
     const ms = performance.now() - startedMs;
     const line = child.stdout.trim().split('\n').at(-1) ?? '';
     if (child.status !== 0 || !line.startsWith('{')) {
-      const detail = child.stderr.slice(-600) || 'the hunt took too long';
+      const detail = child.stderr.slice(-600) || 'the search timed out';
       return { name: mutant.name, isCaught: false, law: '', how: '', steps: 0, ms, detail };
     }
     return { ...(JSON.parse(line) as Hunted), ms };

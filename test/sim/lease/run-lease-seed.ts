@@ -168,7 +168,7 @@ export function describePending(world: LeaseWorld): string | null {
   }
   for (const guard of world.guards)
     if (guard.core?.status(guard.now()).hasQuorum !== true)
-      return `h${guard.machine.index} takes the quorum for lost`;
+      return `h${guard.machine.index} reports that the quorum is lost`;
   for (const { spec, candidates } of world.truth.leases) {
     if (candidates.length === 0) continue;
     const holders: number[] = [];

@@ -63,7 +63,7 @@ export class SimDaemon {
 
   #giveUp(name: string): void {
     if (!this.#taken.delete(name)) return;
-    const reason = 'whoever took it is gone';
+    const reason = 'the client that held it disconnected';
     this.#world.command(this.#machine.index, { kind: 'release', name, reason });
   }
 

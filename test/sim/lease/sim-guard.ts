@@ -87,7 +87,11 @@ export class SimGuard {
     const { agents } = (this.core?.volatileState() ?? { agents: [] }) as Pick<CoreMemory, 'agents'>;
     for (const { name, isByCommand } of agents) {
       if (!isByCommand) continue;
-      const command = { kind: 'release', name, reason: 'whoever took it is gone' } as const;
+      const command = {
+        kind: 'release',
+        name,
+        reason: 'the client that held it disconnected',
+      } as const;
       this.turn({ kind: 'command', id: -1_000_000, command });
     }
   }

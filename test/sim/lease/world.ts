@@ -143,7 +143,7 @@ export class LeaseWorld {
     let lastMs = -1;
     while (scheduler.step(untilMs)) {
       if (scheduler.nowMs === lastMs) {
-        if (++stuck > 100_000) throw new Error('time stands still');
+        if (++stuck > 100_000) throw new Error('the simulated clock is not advancing');
       } else {
         stuck = 0;
         lastMs = scheduler.nowMs;

@@ -137,7 +137,7 @@ export class StorageHost {
    */
   activate(epoch: number, nowMs: number): number {
     const { standing, disk } = this;
-    if (standing === null) throw new Error('nothing is started without a daemon');
+    if (standing === null) throw new Error('cannot start a workload without a daemon');
     this.copying = null;
     if (standing.state.role === 'copy') disk.original = disk.copy;
     this.#keep({ ...promoted(standing.state, epoch), role: 'active', boot: null });

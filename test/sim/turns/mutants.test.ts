@@ -57,6 +57,6 @@ test('reports a violation when an unproven version runs in two slots before it h
   checker.check(0, [[instance('0')], [instance('1')]]);
   checker.check(2_000, [[instance('0')], [instance('1', tries)]]);
   const both = [[instance('0', tries)], [instance('1', tries)]];
-  expect(() => checker.check(2_500, both)).toThrow('T2: nobody knows site new');
+  expect(() => checker.check(2_500, both)).toThrow('T2: unproven revision site new');
   expect(() => checker.check(3_500, both)).not.toThrow();
 });

@@ -109,7 +109,7 @@ export class ReplacementChecker {
     for (const [revision, where] of tried)
       if (where.size > 1)
         throw new Error(
-          `T2: nobody knows ${law.name} ${revision}, and it runs as ${[...where].join(', ')}`,
+          `T2: unproven revision ${law.name} ${revision} is running as ${[...where].join(', ')}`,
         );
   }
 

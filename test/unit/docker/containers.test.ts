@@ -223,7 +223,7 @@ test('blames the new revision for a missing executable, but not for a port confl
     return refused;
   };
   expect(await after('exec: "serve": executable file not found in $PATH')).toEqual([
-    'program not found: there is no serve in the image',
+    'executable not found: the image does not contain serve',
   ]);
   expect(await after('driver failed: port is already allocated')).toEqual([]);
 });
@@ -365,7 +365,9 @@ test.each([
           );
     const { failures, changes } = await reconcile();
     expect([made, failures, containers.situations.of('db-0')]).toEqual([['new'], [], null]);
-    expect(changes).toEqual([expect.stringContaining('its engine was killed')]);
+    expect(changes).toEqual([
+      expect.stringContaining('the engine could not start it after being killed'),
+    ]);
   },
 );
 

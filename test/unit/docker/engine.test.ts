@@ -120,9 +120,9 @@ test.each([
   ['Engine', '29.1.0', undefined, ''],
   ['Engine', '29.1.0', 'nftables', 'nftables'],
   ['Engine', '29.1.0', 'nftables+firewalld', 'nftables'],
-  ['Engine', '25.0.0', undefined, '25.0.0 refuses the addresses'],
+  ['Engine', '25.0.0', undefined, '25.0.0 rejects the static addresses'],
   ['Engine', '25.0.1', undefined, ''],
-  ['Podman Engine', '3.4.4', undefined, 'Podman 3.4.4 refuses the addresses'],
+  ['Podman Engine', '3.4.4', undefined, 'Podman 3.4.4 rejects the static addresses'],
   ['Podman Engine', '5.2.5', undefined, ''],
 ])(
   'checks the compatibility of %s %s with the firewall backend %s',

@@ -244,7 +244,7 @@ describe("a service that cannot start under its project's lease", () => {
         waitsFor: ({ instance }: DesiredInstance) => (waits.includes(instance) ? 'app' : null),
       },
     } as unknown as ConstructorParameters<typeof Exclusive>[0]);
-    await expect(exclusive.start(own, 'id')).rejects.toThrow('no such gate');
+    await expect(exclusive.start(own, 'id')).rejects.toThrow('no cgroup gate exists there');
     const instances = db_ === null ? [own] : [{ ...db, ...db_ }, own];
     rmSync(leaseDir, { recursive: true });
     return exclusive.failures({ instances } as unknown as DesiredView, []);
@@ -300,11 +300,11 @@ test("does not let a stopped service block the lease's other services from being
   const reasonFor = (instances: readonly DesiredInstance[]): string | null =>
     unpreparedReason(lease, { instances });
   expect(reasonFor([db, side])).toBeNull();
-  expect(reasonFor([db, { ...side, isEnabled: true }])).toBe('side is not made yet');
-  expect(reasonFor([])).toMatch(/not been told/);
+  expect(reasonFor([db, { ...side, isEnabled: true }])).toBe('side has not been created yet');
+  expect(reasonFor([])).toMatch(/not been assigned as a standby/);
   const instances = [db, { ...side, isEnabled: true }];
-  expect(unpreparedReason(lease, { instances }, 'image side:l is not to be had')).toBe(
-    'side-0 cannot be made: image side:l is not to be had',
+  expect(unpreparedReason(lease, { instances }, 'image side:l is unavailable')).toBe(
+    'cannot create side-0: image side:l is unavailable',
   );
 });
 
@@ -332,7 +332,7 @@ test('may postpone creating standby containers, but not those that this host mus
   control.askLater(() => new Map());
   expect([dueFor('closed'), control.unpreparedReason(lease)]).toEqual([
     1,
-    `${db.containerName} is not made yet`,
+    `${db.containerName} has not been created yet`,
   ]);
 });
 
@@ -387,7 +387,9 @@ test('treats storage without services as ready as soon as it is known', () => {
   const storage = [{ lease: 'storage/prod/00000000000000bb' }] as DesiredView['storage'] & object;
   const view = { instances: [db], storage };
   expect(unpreparedReason('storage/prod/00000000000000bb', view)).toBeNull();
-  expect(unpreparedReason('storage/prod/00000000000000cc', view)).toMatch(/not been told/);
+  expect(unpreparedReason('storage/prod/00000000000000cc', view)).toMatch(
+    /not been assigned as a standby/,
+  );
 });
 
 test("treats a gate as closed until its state is known, and prefers the guard's state over the desired view", () => {

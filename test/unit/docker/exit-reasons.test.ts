@@ -21,16 +21,16 @@ import { eventually } from '../../await.ts';
 const runc = (what: string): string =>
   `failed to create shim task: OCI runtime create failed: runc create failed: unable to start container process: ${what}: unknown`;
 const missing = (name: string): string =>
-  `program not found: ${name}, or the interpreter that it names, is not in the image`;
+  `executable not found: the image does not contain ${name} or its interpreter`;
 
 test.each([
   [
     runc('exec: "/no/such": stat /no/such: no such file or directory'),
-    'program not found: there is no /no/such in the image',
+    'executable not found: the image does not contain /no/such',
   ],
   [
     runc('exec: "httpdd": executable file not found in $PATH'),
-    'program not found: there is no httpdd in the image',
+    'executable not found: the image does not contain httpdd',
   ],
   [
     runc('exec: "/plain": permission denied'),
@@ -38,23 +38,23 @@ test.each([
   ],
   [
     'exec /arm: exec format error\n',
-    'exec format error: /arm is for another processor, or is no program',
+    'exec format error: /arm was built for a different CPU architecture or is not an executable',
   ],
   [
     'standard_init_linux.go:228: exec user process caused: exec format error\n',
-    'exec format error: its program is for another processor, or is no program',
+    'exec format error: its program was built for a different CPU architecture or is not an executable',
   ],
   [
     '/arm: line 1: \u007FELF\u0002\u0001\u0001: not found\n',
-    'exec format error: /arm is for another processor, or is no program',
+    'exec format error: /arm was built for a different CPU architecture or is not an executable',
   ],
   [
     '/bin/app: line 1: hello,: not found\n',
-    'exec format error: /bin/app is for another processor, or is no program',
+    'exec format error: /bin/app was built for a different CPU architecture or is not an executable',
   ],
   [
     '/bin/app: line 4: syntax error: unexpected word (expecting ")")\n',
-    'a shell could not read /bin/app: it is for another processor, or its script has a fault',
+    'the shell could not parse /bin/app: it was built for a different CPU architecture, or the script has a syntax error',
   ],
   ['exec /script: no such file or directory\n', missing('/script')],
   ['[FATAL tini (7)] exec httpdd failed: No such file or directory\n', missing('httpdd')],
@@ -64,11 +64,11 @@ test.each([
   ],
   [
     'starting\n/run.sh: line 3: psql: command not found\n',
-    'program not found: a script calls psql, which is not in the image',
+    'executable not found: a script calls psql, which is not in the image',
   ],
   [
     'sh: nothere: not found\n',
-    'program not found: a script calls nothere, which is not in the image',
+    'executable not found: a script calls nothere, which is not in the image',
   ],
 ])('finds the reason for a failed start in the output: %s', (output, text) => {
   expect(parseStartFailure(output)?.text).toBe(text);
@@ -86,7 +86,7 @@ test('reports an exit code with its signal, and an out-of-memory kill with the l
   const killed = { ...end, exitCode: 137, isOutOfMemory: true, memoryBytes: 64 << 20 };
   expect(describeExit(killed)).toMatchObject({
     why: 'memory',
-    text: 'killed for lack of memory (its limit is 64 MiB)',
+    text: 'out of memory (limit 64 MiB)',
   });
 });
 

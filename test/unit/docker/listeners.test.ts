@@ -113,7 +113,7 @@ test('expects a job to listen only on its published ports, and never checks UDP 
 test('reports a process that listens only on loopback as unreachable', async () => {
   writeProcFiles(local8081);
   watch();
-  expect(await faultAfter(60_000)).toMatch(/^listens on port 8081 only at 127\.0\.0\.1/);
+  expect(await faultAfter(60_000)).toMatch(/^port 8081 is bound only to 127\.0\.0\.1/);
   const mapped = row('0000000000000000FFFF00000100007F:0050');
   const own = row('00000000000000000000000001000000:0051');
   expect(listenersIn(head + mapped + own + row('0100007F:0052', '01'))).toEqual([

@@ -129,7 +129,7 @@ test('rewrites hosts files in place, rejects unsafe names and removes unused fil
       '127.0.0.1\tlocalhost\n::1\tlocalhost ip6-localhost ip6-loopback\n10.0.0.2\tweb-0\n',
     );
     for (const bad of ['..', '../x', 'a/b', ''])
-      expect(() => files.pathOf(bad)).toThrow('cannot name a directory');
+      expect(() => files.pathOf(bad)).toThrow('is not a valid directory name');
     await files.keepOnly(() => false);
     expect(() => readFileSync(path)).toThrow('ENOENT');
     await writeFileAtomic(join(dir, 'deep', 'x.json'), '1');
@@ -240,7 +240,7 @@ test('reports a responding server as healthy, and an invalid path or closed port
     expect(answers).toEqual([
       null,
       '500 for /bad',
-      expect.stringContaining('no request can be made of / '),
+      expect.stringContaining('cannot build a request for / '),
       null,
       'refused at 127.0.0.1:1',
     ]);

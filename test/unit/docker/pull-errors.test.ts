@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { describePullError, withoutOwnPort } from '../../../plugins/docker/pull-errors.ts';
 
-const refused = 'engine refused to pull x:1: (HTTP code 500) server error - ';
+const refused = 'the container engine failed to pull x:1: (HTTP code 500) server error - ⟧';
 
 test.each([
   [
@@ -19,28 +19,28 @@ test.each([
   ],
   [
     'manifest for nginx:alpin not found: manifest unknown: manifest unknown',
-    'there is no such image',
+    'it does not exist in its registry',
   ],
-  ['docker.io/library/nginx:alpin: not found', 'there is no such image'],
+  ['docker.io/library/nginx:alpin: not found', 'it does not exist in its registry'],
   [
     "pull access denied for nope, repository does not exist or may require 'docker login': denied: requested access to the resource is denied",
-    'there is no such image, or it is for those alone who log in with `docker login`',
+    'it does not exist or requires `docker login`',
   ],
   [
     'Get "https://r.test/v2/x/manifests/1": unauthorized: authentication required',
-    'registry r.test wants a login: run `docker login` on its hosts',
+    "registry r.test requires authentication: run `docker login` on the service's hosts",
   ],
   [
     'no matching manifest for linux/arm64/v8 in the manifest list entries',
-    'it is made for other processors',
+    "it was not built for this host's CPU architecture",
   ],
   [
     'Get "https://r.test/v2/": x509: certificate signed by unknown authority',
-    'registry r.test has a certificate that is not trusted',
+    'registry r.test has an untrusted certificate',
   ],
   [
     'toomanyrequests: You have reached your pull rate limit.',
-    'its registry takes no more requests for now',
+    'its registry is rate-limiting requests',
   ],
   ['write /var/lib/docker/tmp/x: no space left on device', 'no space is left for it'],
   ['something that nobody has seen before', null],

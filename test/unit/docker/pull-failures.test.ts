@@ -49,7 +49,7 @@ test("reports a registry error in plain language along with the engine's message
   const pulling = pulls().resolve({ image: 'r.test/x:1', clusterImage: null });
   await expect(pulling).rejects.toMatchObject({
     code: 'IMAGE_UNAVAILABLE',
-    details: { reason: 'there is no such image', said },
+    details: { reason: 'it does not exist in its registry', said },
   });
 });
 

@@ -220,7 +220,7 @@ describe('checks before a container starts', () => {
       symlinkSync(dir, join(dir, 'in'));
       const ask = (name: string) =>
         findUnsafeLink([{ source: join(dir, name), target: '/x', isReadOnly: true }]);
-      expect(await ask('out')).toContain('it leads to /etc, which belongs to the system');
+      expect(await ask('out')).toContain('it resolves to /etc, which belongs to the system');
       expect([await ask('in'), await ask('missing')]).toEqual([null, null]);
       expect(await findUnsafeLink(hostMounts({ hostPaths: { '/x': '/etc' } }))).toBeNull();
     } finally {

@@ -191,14 +191,17 @@ describe("the guard's desired state", () => {
 
   test.each([
     [{ engine: 'hung' as const }, 'the container engine is hung'],
-    [{ gateFault: 'no freezer' }, 'exclusive work cannot be fenced here: no freezer'],
+    [{ gateFault: 'no freezer' }, 'exclusive workloads cannot be fenced on this host: no freezer'],
     [
       { startFailures: new Map([[db, 'exit code 1']]), leaseFacts: [{ host: h2, fact: fact() }] },
       'it did not start here: exit code 1',
     ],
-    [{ unready: new Map([[db, 'trellis-db is not made yet']]) }, 'trellis-db is not made yet'],
-    [{ failingProbes: ['disk'] }, 'failing here: disk'],
-    [{ isLeaving: true }, 'this host: it leaves the cluster'],
+    [
+      { unready: new Map([[db, 'trellis-db has not been created yet']]) },
+      'trellis-db has not been created yet',
+    ],
+    [{ failingProbes: ['disk'] }, 'health probes are failing on this host: disk'],
+    [{ isLeaving: true }, 'this host: it is leaving the cluster'],
     [{ inputs: inputs([service({ isEnabled: false })]) }, 'db is stopped'],
     [
       { inputs: inputs([service()], [planHost(h1, 'h1', { roles: [] }), planHost(h2, 'h2')]) },
@@ -235,7 +238,7 @@ describe("the guard's desired state", () => {
     const kept = { hostsOf: () => [h2] };
     expect(leaseIn({ kept })).toMatchObject({
       mayAcquire: false,
-      why: 'this host has no data of db: it is on h2',
+      why: 'this host does not have the data of db, which is on h2',
       candidates: [h2],
     });
     // If an earlier holder also has data, the last holder's data takes precedence.
@@ -246,8 +249,8 @@ describe("the guard's desired state", () => {
   });
 
   test('blocks a lease with one uncreatable service only while another host could run all of its services', () => {
-    const unready = new Map([[db, 'web-0 cannot be made: image web:l is not to be had']]);
-    const unfit = fact({ unfit: [{ name: db, why: 'web-0 cannot be made' }] });
+    const unready = new Map([[db, 'cannot create web-0: image web:l is unavailable']]);
+    const unfit = fact({ unfit: [{ name: db, why: 'cannot create web-0' }] });
     const of = (other: LeaseFact) => [h2, h3].map((host) => ({ host, fact: other }));
     expect(leaseIn({ unready, leaseFacts: of(unfit) })).toMatchObject({ mayAcquire: false });
     const nearly = { unready, isNearlyReady: () => true };
@@ -389,7 +392,9 @@ describe("the guard's desired state", () => {
     const none = { ...copyOf(0, true).storage[0], state: 'absent', use: 0, hasFiles: false };
     const said = new Map([h1, h2, h3].map((host) => [host, { v: 1, storage: [none] } as never]));
     expect(leaseIn({ inputs: wanted, storageFacts: said }, name)?.mayAcquire).toBe(true);
-    expect(leaseIn({ inputs: wanted }, name)?.why).toContain('h1 has not said yet what it has');
+    expect(leaseIn({ inputs: wanted }, name)?.why).toContain(
+      'is waiting for h1 to report its files',
+    );
     const storageFacts = new Map([
       [h1, copyOf(2, false)],
       [h2, copyOf(2, true)],
@@ -451,7 +456,7 @@ describe('lease status facts', () => {
     ]);
     expect(leaseFactOf(null, 0, h1, [])).toMatchObject({
       leasePort: 0,
-      gateFault: 'no guard runs',
+      gateFault: 'the guard process is not running',
     });
   });
 
@@ -573,7 +578,7 @@ describe('a running workload', () => {
   test('is handed over after a failed start if another host could try, and otherwise stays', () => {
     const failing = new Map([[db, 'exit code 1']]);
     expect(decide(new LeaseMoves(), 0, {}, { failing })).toMatchObject([
-      { kind: 'switch', to: h2, reason: 'it does not start on its holder: exit code 1' },
+      { kind: 'switch', to: h2, reason: 'its workload fails to start on the holder: exit code 1' },
     ]);
     expect(decide(new LeaseMoves(), 0, {}, { failing, isFit: () => false })).toEqual([]);
     expect(decide(new LeaseMoves(), 0, {})).toEqual([]);
@@ -677,7 +682,7 @@ describe('a running workload', () => {
     const gave = (why: string) => [
       entry('acquired', h1, 0),
       { ...entry('handed-over', h1, 1), why },
-      { ...entry('acquired', h2, 2), why: 'as it was heard of' },
+      { ...entry('acquired', h2, 2), why: 'reported by another host' },
     ];
     const took = (why: string) => [
       entry('acquired', h1, 0),
@@ -686,7 +691,7 @@ describe('a running workload', () => {
     for (const asks of [
       'switched by ann',
       'its holder is drained',
-      'it does not start on its holder: no such file',
+      'its workload fails to start on the holder: no such file',
     ])
       expect([gave(asks), took(asks)].map((one) => movesWithinHour(one, 3))).toEqual([0, 0]);
     for (const own of ['failing: engine', 'the daemon is gone'])

@@ -61,7 +61,7 @@ describe('a lease that has never been held', () => {
       placements: [],
       rival: (id) => ({ name: `h${id[0]}`, docker: docker('pulling') }),
     });
-    expect(refusals.get(lease)).toBe('h1 comes first, and gets ready');
+    expect(refusals.get(lease)).toBe('h1 is the preferred host and is preparing to start it');
   });
 
   test('goes to the best available host, and the others wait while it prepares', () => {
@@ -70,8 +70,10 @@ describe('a lease that has never been held', () => {
       [h1, docker('pulling')],
       [h2, docker('created')],
     ]);
-    expect(turnOf(turns, said, 0)).toBe('h1 comes first, and gets ready');
-    expect(turnOf(turns, said, 29_000)).toBe('h1 comes first, and gets ready');
+    expect(turnOf(turns, said, 0)).toBe('h1 is the preferred host and is preparing to start it');
+    expect(turnOf(turns, said, 29_000)).toBe(
+      'h1 is the preferred host and is preparing to start it',
+    );
     expect(turnOf(turns, said, 30_000)).toBeNull();
   });
 
@@ -79,7 +81,9 @@ describe('a lease that has never been held', () => {
     for (const fact of [undefined, docker('created'), docker('running', { lease: 'another' })]) {
       const turns = new FirstPlacement();
       const said = new Map([[h2, fact]]);
-      expect(turnOf(turns, said, 1_000)).toBe('h2 comes first, and gets ready');
+      expect(turnOf(turns, said, 1_000)).toBe(
+        'h2 is the preferred host and is preparing to start it',
+      );
       expect(turnOf(turns, said, 6_000)).toBeNull();
     }
   });
@@ -96,15 +100,21 @@ describe('a lease that has never been held', () => {
       [h2, docker('running', { lease: null })],
     ]);
     const turns = new FirstPlacement();
-    expect(turnOf(turns, said, 0, { placements })).toBe('h2 comes first, and gets ready');
-    expect(turnOf(turns, said, 29_000, { placements })).toBe('h2 comes first, and gets ready');
+    expect(turnOf(turns, said, 0, { placements })).toBe(
+      'h2 is the preferred host and is preparing to start it',
+    );
+    expect(turnOf(turns, said, 29_000, { placements })).toBe(
+      'h2 is the preferred host and is preparing to start it',
+    );
     expect(turnOf(turns, said, 29_000, { placements, self: h2 })).toBeNull();
-    expect(turnOf(turns, said, 39_000, { placements })).toBe('h2 comes first, and gets ready');
+    expect(turnOf(turns, said, 39_000, { placements })).toBe(
+      'h2 is the preferred host and is preparing to start it',
+    );
     expect(turnOf(turns, said, 40_000, { placements })).toBeNull();
     // The wait is shorter for a host that does not report the service at all.
     const silent = new Map<HostId, unknown>([[h2, undefined]]);
     expect(turnOf(new FirstPlacement(), silent, 0, { placements })).toBe(
-      'h2 comes first, and gets ready',
+      'h2 is the preferred host and is preparing to start it',
     );
     const later = new FirstPlacement();
     turnOf(later, silent, 0, { placements });
@@ -116,7 +126,7 @@ describe('a lease that has never been held', () => {
     const turns = new FirstPlacement();
     const turnAt = (fact: unknown, nowMs: number) =>
       turnOf(turns, new Map([[h2, fact]]), nowMs, { placements });
-    const h2First = 'h2 comes first, and gets ready';
+    const h2First = 'h2 is the preferred host and is preparing to start it';
     expect(turnAt(docker('running', { lease: null }), 0)).toBe(h2First);
     expect(turnAt(docker('running', { lease: null }), 35_000)).toBe(h2First);
     // The old container has been removed, and the new one does not exist yet.

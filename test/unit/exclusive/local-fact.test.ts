@@ -28,7 +28,7 @@ test('a restarted daemon reports no leases until its guard has had time to respo
   expect([published, fact.isWaiting]).toEqual([[], true]);
   await clock.advance(5_000);
   fact.publish();
-  expect(published).toMatchObject([{ held: [], gateFault: 'no guard runs' }]);
+  expect(published).toMatchObject([{ held: [], gateFault: 'the guard process is not running' }]);
 });
 
 test('a daemon keeps reporting the leases that its stopped guard has parked', async () => {

@@ -7,7 +7,7 @@ import type { StandbyInput } from '../../../daemon/exclusive/standbys.ts';
 const [h1, h2] = ['1', '2'].map((digit) => digit.repeat(32)) as [HostId, HostId];
 const [db, app] = ['00000000000000aa', '00000000000000bb'] as [ObjectId, ObjectId];
 const lease = 'storage/prod/00000000000000cc';
-const why = 'h1 starts it, and this host gets ready afterwards';
+const why = 'h1 is starting it; this host will prepare as a standby afterward';
 
 const said = (serviceId: ObjectId, more: Partial<InstanceFact> = {}): Partial<InstanceFact> => ({
   serviceId,

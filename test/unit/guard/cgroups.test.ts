@@ -68,5 +68,7 @@ test('the self-test reports a kernel that has no cgroup freezer', async () => {
     { log: quietLog, driver: 'cgroupfs' },
   );
   const { fault } = await testGate(gates, 'gate', dir);
-  expect(fault).toBe('this kernel has no cgroup.freeze, which cgroup v2 has since Linux 5.2');
+  expect(fault).toBe(
+    'this kernel does not support cgroup.freeze, which cgroup v2 provides since Linux 5.2',
+  );
 });

@@ -12,10 +12,10 @@ const timer: GuardTimer = {
 
 test('doctor fails if another process has the watchdog, and warns if it cannot be disarmed', () => {
   expect(timerCheck(timer).result).toBe('ok');
-  const held = timerCheck({ ...timer, fault: 'another program has /dev/watchdog' });
+  const held = timerCheck({ ...timer, fault: '/dev/watchdog is in use by another process' });
   expect(held).toMatchObject({ result: 'fail' });
-  expect(held.detail).toContain('another program has /dev/watchdog');
+  expect(held.detail).toContain('/dev/watchdog is in use by another process');
   const endless = timerCheck({ ...timer, isStoppable: false });
   expect(endless).toMatchObject({ result: 'warn' });
-  expect(endless.detail).toContain('this host is reset 10 s after its guard has ended');
+  expect(endless.detail).toContain('this host is reset 10 s after the guard exits');
 });

@@ -75,7 +75,9 @@ test('a lease is not acquired if its fencing method is unavailable or too slow',
   expect(why(quick, fenced())).toBeNull();
   expect(why(quick, { fence: 'watchdog', profile: 'fast' })).toContain('profile fast leaves');
   shown(60);
-  expect(why(watchdog(), fenced())).toContain('resets after 60 s, and profile fenced leaves 10 s');
+  expect(why(watchdog(), fenced())).toContain(
+    'is 60 s, but the fenced profile allows at most 10 s',
+  );
   expect(why(null, fenced())).toContain('--watchdog');
   expect(why(null, { fence: 'panic' })).toContain('--allow-panic');
   expect(why(null, { fence: 'command' })).toBeNull();
@@ -84,7 +86,7 @@ test('a lease is not acquired if its fencing method is unavailable or too slow',
 test('a missing watchdog device is not created and does not stop the guard', () => {
   rmSync(device());
   const timer = watchdog();
-  expect(timer.faultFor(profiles.fenced)).toContain('is no hardware timer');
+  expect(timer.faultFor(profiles.fenced)).toContain('is not a hardware watchdog');
   timer.setLeases([fenced()]);
   timer.pet(5_000);
   expect([timer.pets, existsSync(device())]).toEqual([0, false]);

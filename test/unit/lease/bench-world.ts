@@ -323,7 +323,7 @@ export class BenchWorld {
   /** Runs queued deliveries until none are left. */
   settle(): void {
     for (let count = 0; this.#queue.length > 0; count++) {
-      if (count > 100_000) throw new Error('it never comes to rest');
+      if (count > 100_000) throw new Error('the message queue never becomes empty');
       this.#queue.shift()!();
     }
   }

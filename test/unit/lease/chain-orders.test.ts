@@ -67,7 +67,7 @@ class Orders {
     const histories = new Map<string, string[]>(names.split('').map((letter) => [letter, []]));
     for (const index of path) {
       const choice = this.#choices(world, histories)[index];
-      if (choice === undefined) throw new Error('a replay went another way');
+      if (choice === undefined) throw new Error('the replay diverged');
       histories.get(choice.host)?.push(choice.label);
       choice.act();
     }

@@ -296,7 +296,7 @@ export class ChainWorld {
     const isOnDisk = one.durable.some(
       (record) => record.kind === 'chosen' && record.chosen === chosen,
     );
-    if (!isOnDisk) throw new Error('acts on a link that is not on its disk');
+    if (!isOnDisk) throw new Error('a host uses a configuration that is not on its disk');
     const isPair = chosen.config.voters.length === 2;
     if (isPair && one.accepted() !== null && !one.chain.isFull()) {
       throw new Error('a pair voted and is not full');

@@ -412,12 +412,12 @@ describe('forcing new voters', () => {
   });
 
   test.each([
-    ['a host that is not among the survivors', 'b', 'ac', /not among the survivors/],
-    ['an unlisted voter', 'a', 'b', /neither survivor nor named dead: c/],
-    ['a host listed as both dead and alive', 'ab', 'bc', /named dead/],
-    ['a survivor that is not a voter', 'ad', 'bc', /not a voter now: d/],
-    ['an empty survivor list', '', 'abc', /each survivor once/],
-    ['a duplicate survivor', 'aa', 'bc', /each survivor once/],
+    ['a host that is not among the survivors', 'b', 'ac', /not listed as a survivor/],
+    ['an unlisted voter', 'a', 'b', /listed as neither surviving nor dead: c/],
+    ['a host listed as both dead and alive', 'ab', 'bc', /listed as both surviving and dead/],
+    ['a survivor that is not a voter', 'ad', 'bc', /not current voters: d/],
+    ['an empty survivor list', '', 'abc', /each surviving host exactly once/],
+    ['a duplicate survivor', 'aa', 'bc', /each surviving host exactly once/],
   ])('is rejected for %s', (_, survivors, dead, reason) => {
     const world = grown('abcd', 'abc');
     const answer = force(world, 'a', survivors, dead);

@@ -776,7 +776,7 @@ describe('a handover', () => {
       world.hosts[1]!.isAlive = false;
       world.run(10_000);
       expect(world.holder()).toBeNull();
-      expect(last!.lease().why).toBe('its daemon does not run');
+      expect(last!.lease().why).toBe('its daemon is not running');
       last!.event({ kind: 'daemon', isConnected: true });
       world.runUntil(() => world.holder() === last, 3_000);
     }
@@ -788,7 +788,7 @@ describe('a handover', () => {
     best!.event({ kind: 'daemon', isConnected: false });
     first!.isAlive = false;
     world.runUntil(() => world.holder() === last, 3_000);
-    expect(best!.lease().why).toBe('its daemon does not run');
+    expect(best!.lease().why).toBe('its daemon is not running');
     best!.event({ kind: 'daemon', isConnected: true });
     expect(best!.lease().why).toBe('');
   });

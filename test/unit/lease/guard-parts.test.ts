@@ -435,7 +435,7 @@ test('a fence command runs without a shell and is told which host to fence', asy
   expect(await run('/bin/echo', '; touch', join(dir, 'no'))).toBeNull();
   expect(await run('/bin/sh', '-c', 'echo no power >&2; exit 3')).toBe('no power');
   expect(await run('/absent/program')).toContain('ENOENT');
-  expect(await run()).toBe('no fence command is set');
+  expect(await run()).toBe('no fence command is configured');
 });
 
 test("the guard's log is limited in size and rate", () => {

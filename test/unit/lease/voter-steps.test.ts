@@ -77,7 +77,7 @@ describe('voters', () => {
   test('do not form a pair with a dead host until it returns', () => {
     const hosts = new Hosts(2, 1);
     const [first, second] = hosts.world.hosts;
-    if (first === undefined || second === undefined) throw new Error('there are two');
+    if (first === undefined || second === undefined) throw new Error('expected two hosts');
     second.isAlive = false;
     hosts.run(5);
     hosts.operatorChoice = hosts.world.ids;

@@ -38,7 +38,7 @@ test('a removed host reports its removal once, with the reason', () => {
   exclusions.tell();
   expect(exclusions.ofSelf()).toEqual({ how: 'removed', reason: 'it burnt' });
   expect(exclusions.isOut()).toBe(true);
-  expect(events).toEqual([expect.stringMatching(/^host.removed: .*it burnt.*storage stays$/)]);
+  expect(events).toEqual([expect.stringMatching(/^host.removed: .*it burnt.*storage is kept$/)]);
 });
 
 test('a host that leaves voluntarily knows that it has left and raises no alarm', () => {

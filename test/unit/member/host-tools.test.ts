@@ -5,7 +5,7 @@ import type { MemberLifecycle } from '../../../daemon/member/lifecycle.ts';
 test('while plugins are starting, the daemon reports that it is starting rather than a plugin failure', async () => {
   const life = { workload: { isStarted: false } } as unknown as MemberLifecycle;
   const audit = () => {
-    throw new Error('nobody asks for it');
+    throw new Error('the audit log must not be used');
   };
   const tools = createHostTools({
     stateDir: '/nowhere',

@@ -57,8 +57,8 @@ test.each([
   ['an incarnation that leaves no room', { k: 'ping', q: 1, i: incarnationMax * 2 }],
   ['a fraction', { k: 'ping', q: 1.5, i: 1 }],
   ['a short node id', { k: 'ask', q: 1, n: new Uint8Array(31) }],
-  ['rumours that are no list', { k: 'gossip', r: 'x' }],
-  ['a rumour that is no list', { k: 'gossip', r: [7] }],
+  ['rumors that are not a list', { k: 'gossip', r: 'x' }],
+  ['a rumor that is not a list', { k: 'gossip', r: [7] }],
   [
     'too many rumours',
     {

@@ -99,6 +99,6 @@ export function bytes(text: string): Uint8Array {
 export async function meshed(nodes: readonly TestNode[]): Promise<void> {
   await eventually(
     () => nodes.every(({ network }) => network.connected().length === nodes.length - 1),
-    { withinMs: 10_000, what: 'everybody is connected to everybody' },
+    { withinMs: 10_000, what: 'all hosts are connected to each other' },
   );
 }

@@ -31,7 +31,7 @@ test('peers need overlapping versions and the same cluster, and a mismatch is ex
   expect(with_({})).toBeNull();
   expect(with_({ min: 4, max: 9 })).toBeNull();
   expect(with_({ min: 1, max: 2 })).toBeNull();
-  expect(with_({ min: 5, max: 9 })).toContain('version 5 and later');
-  expect(with_({ min: 1, max: 1 })).toContain('up to version 1');
+  expect(with_({ min: 5, max: 9 })).toContain('version 5 or later');
+  expect(with_({ min: 1, max: 1 })).toContain('versions up to 1');
   expect(with_({ clusterId: clusterB })).toContain('cluster bbbb');
 });

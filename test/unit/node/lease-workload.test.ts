@@ -110,7 +110,7 @@ describe('a host that is asked to take over a lease', () => {
   };
 
   test('is not ready while its replica is out of sync, so the holder keeps running', async () => {
-    const why = 'its copy is 40064 ms behind';
+    const why = 'its replica is 40064 ms behind';
     expect(await prepared(() => why)).toEqual({
       kind: 'prepared',
       name: lease,
@@ -122,7 +122,7 @@ describe('a host that is asked to take over a lease', () => {
 
   test('is ready as soon as its replica has caught up', async () => {
     let looks = 0;
-    const answer = await prepared(() => (++looks < 3 ? 'its copy is 11000 ms behind' : null));
+    const answer = await prepared(() => (++looks < 3 ? 'its replica is 11000 ms behind' : null));
     expect(answer).toMatchObject({ kind: 'prepared', isReady: true });
     expect(looks).toBe(3);
   });

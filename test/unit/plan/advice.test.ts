@@ -51,7 +51,9 @@ test('suggests giving a role to a spare host, or adding a large enough host, for
   const [spare] = spareHosts(now.inputs) as [PlanHost];
   expect(adviceForSpare(now, spare, makePlan)?.command).toBe('trellis role add web --host h1');
   const [more] = adviceToGrow(now, makePlan);
-  expect(more?.text).toContain('one more host with role web and at least 3 processors would');
+  expect(more?.text).toContain(
+    'an additional host with the role web and at least 3 CPUs could run',
+  );
   expect(more?.command).toBe('trellis invite --role web');
 });
 
@@ -63,7 +65,9 @@ test('moves running instances to free capacity only on request, and later plans 
   const now = planned(all, hosts, { previous: placements });
   expect(now.plan.unplaceable).toHaveLength(1);
   expect(adviceToMove(now, makePlan)).toMatchObject({
-    text: expect.stringMatching(/^move s\d-0 from h\d to h\d: that makes room for s2-0$/) as string,
+    text: expect.stringMatching(
+      /^move s\d-0 from h\d to h\d: that frees capacity for s2-0$/,
+    ) as string,
     command: 'trellis plan make-room',
   });
   const moved = makePlan(movedForCapacity(now, makePlan) as PlanInputs);
@@ -84,15 +88,15 @@ test('suggests a move, or else a larger host, for an overcommitted host', () => 
   const now = planned(packed([1, 4]), hosts, { previous });
   expect(now.plan.warnings).toEqual([
     expect.stringMatching(
-      /although it needs 4 processors.*: it moves only when asked, see `trellis plan advise`$/,
+      /although it needs 4 CPUs.*: it is only moved on request, see `trellis plan advise`$/,
     ),
   ]);
-  expect(adviceToMove(now, makePlan)?.text).toMatch(/that ends the overbooking of h\d$/);
+  expect(adviceToMove(now, makePlan)?.text).toMatch(/that resolves the overcommitment on h\d$/);
   expect(makePlan(movedForCapacity(now, makePlan) as PlanInputs).warnings).toEqual([]);
   expect(adviceToRelieve(now, makePlan)).toEqual([]);
   const [more] = adviceToRelieve(planned(packed([1, 9]), hosts, { previous }), makePlan);
   expect(more?.text).toMatch(
-    /reserve less for s1, or add a host with role web and at least 9 processors$/,
+    /reduce the reservation of s1, or add a host with the role web and at least 9 CPUs$/,
   );
 });
 
@@ -103,7 +107,7 @@ test('lists every reason why a host is ineligible', () => {
   });
   const [lacking] = planned([service], [hostOf(0)]).plan.unplaceable;
   expect(lacking?.perHost[0]?.reason).toMatch(
-    /^dc is .*, and rack is .*of memory.*, and needs 64 processors/,
+    /^dc is .*, and rack is .*of memory.*, and needs 64 CPUs/,
   );
 });
 

@@ -60,8 +60,8 @@ describe('bound ports in a Compose file', () => {
   });
 
   test.each([
-    ['192.168.1.500:80:80', 'is no address of a host'],
-    ['[2001:db8::5]:53:53/udp', 'udp at 2001:db8::5, an address of IPv6'],
+    ['192.168.1.500:80:80', 'is not a host IP address'],
+    ['[2001:db8::5]:53:53/udp', 'udp on the IPv6 address 2001:db8::5'],
   ])('rejects %s', (port, words) => {
     expect(service(`ports: ["${port}"]`).errors.join()).toContain(words);
   });

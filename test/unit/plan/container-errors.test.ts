@@ -25,18 +25,21 @@ test.each([
 });
 
 test.each([
-  ['networkMode: host, networks: { n: [a] }', 'networks: is not for a service with `networkMode`'],
+  ['networkMode: host, networks: { n: [a] }', 'networks: cannot be combined with `networkMode`'],
   ['networkMode: host, ports: [{ name: p, container: 80 }]', 'write `host: 80`'],
-  ['networkMode: none, ports: [{ name: p, container: 80, host: 80 }]', 'nothing reaches it'],
-  ['utsMode: host, hostname: a', 'is that of its host'],
-  ['internal: true', 'needs `networks`'],
-  ['networks: { n: [a] }, addresses: { n: 172.30.9.53 }', 'needs the range of n'],
+  [
+    'networkMode: none, ports: [{ name: p, container: 80, host: 80 }]',
+    'ports cannot be published with',
+  ],
+  ['utsMode: host, hostname: a', 'cannot be set with `utsMode: host`'],
+  ['internal: true', 'requires `networks`'],
+  ['networks: { n: [a] }, addresses: { n: 172.30.9.53 }', 'requires a subnet for n'],
   [
     'networks: { n: [a] }, subnets: { n: 172.30.9.0/24 }, addresses: { n: 172.30.8.53 }',
     '172.30.8.53 is not in 172.30.9.0/24',
   ],
-  ['subnets: { n: 172.30.9.0/24 }', 'names network n, which is not among its `networks`'],
-  ['networkMode: with:a', 'names the service itself'],
+  ['subnets: { n: 172.30.9.0/24 }', 'refers to network n, which is not listed in `networks`'],
+  ['networkMode: with:a', 'refers to the service itself'],
   ['networkMode: with:nobody', 'there is no service named nobody'],
 ])('rejects %s', (fields, words) => {
   expect(errorsOf({ a: fields }).join('\n')).toContain(words);
@@ -47,12 +50,12 @@ test("requires a service that shares another's network to be on the same host an
   const joined = 'follows: s, networkMode: with:vpn';
   expect(both(joined, 'follows: s')).toEqual([]);
   expect(both('networkMode: with:vpn')).toEqual([
-    'services.client.networkMode: vpn may be on another host; let both have `follows` of one storage',
+    'services.client.networkMode: vpn could run on a different host; set `follows` to the same storage in both services',
   ]);
   expect(both(`${joined}, hostname: x`, 'follows: s').join()).toContain('what vpn says');
   const port = 'ports: [{ name: p, container: 80, host: 80 }]';
   expect(both(`${joined}, ${port}`, 'follows: s').join()).toContain('publish 80 at vpn');
-  expect(both(joined, 'follows: s, networkMode: host').join()).toContain('write that here, too');
+  expect(both(joined, 'follows: s, networkMode: host').join()).toContain('use the same value here');
   expect(both('follows: s, ipcMode: with:vpn', 'follows: s').join()).toContain('shareable');
 });
 
@@ -60,10 +63,10 @@ test('requires services on one network to agree on its subnet and to use distinc
   const of = (range: string, address: string) =>
     `networks: { n: [x] }, subnets: { n: ${range} }, addresses: { n: ${address} }`;
   expect(errorsOf({ a: of('10.1.0.0/24', '10.1.0.5'), b: of('10.1.0.0/24', '10.1.0.5') })).toEqual([
-    'services.b.addresses: 10.1.0.5 is that of a',
+    'services.b.addresses: 10.1.0.5 is already used by a',
   ]);
   expect(errorsOf({ a: of('10.1.0.0/24', '10.1.0.5'), b: of('10.2.0.0/24', '10.2.0.5') })).toEqual([
-    'services.b.subnets: 10.2.0.0/24 is not what service a says of network n: 10.1.0.0/24',
+    'services.b.subnets: 10.2.0.0/24 differs from the subnet that service a sets for network n: 10.1.0.0/24',
   ]);
 });
 
@@ -78,6 +81,6 @@ test('reports the same errors as problems in a merged document, including after 
   expect(cache.update(doc, 'all').problems).toEqual([]);
   put([['/networks/n', ['a']]]);
   expect(cache.update(doc, [object]).problems.map(({ detail }) => detail)).toEqual([
-    'service a: networks is not for a service with `networkMode`; leave one out',
+    'service a: networks cannot be combined with `networkMode`; remove one of them',
   ]);
 });

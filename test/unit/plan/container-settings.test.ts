@@ -93,8 +93,8 @@ describe('container settings in a file', () => {
 
   test('are rejected with their line number if they are invalid', () => {
     expect(errorsOf('\n    user: a b\n    mounts: { data: x }\n    shmSize: much')).toEqual([
-      '6: services.db.user must be USER or USER:GROUP, by name or number',
-      `7: services.db.mounts must be a map of places inside to parts of the storage, such as { /data: files, /etc/app: 'conf:ro' }; check "data"`,
+      '6: services.db.user must be USER or USER:GROUP, as names or IDs',
+      '7: services.db.mounts must be a map of container paths to parts of the storage, such as { /data: files, /etc/app: \'conf:ro\' }; check "data"',
       "8: services.db.shmSize must be a size such as '64Mi'",
     ]);
   });

@@ -519,7 +519,7 @@ export class Checks {
     if (tracker.hasParked[index] === true) return;
     throw new Violation(
       'I21',
-      `h${machine.index} grants ${message.name} to a host that is no candidate`,
+      `h${machine.index} grants ${message.name} to a host that is not a candidate`,
     );
   }
 
@@ -674,7 +674,7 @@ export class Checks {
     const tracker = this.#tracker(name);
     const before = tracker.arms[index] ?? null;
     if (untilMs <= now.authorityMs)
-      throw new Violation('I3', `h${index} takes ${name} after its end`);
+      throw new Violation('I3', `h${index} acquires ${name} after it expired`);
     const isContinued =
       before !== null &&
       before.epoch === epoch &&
@@ -712,7 +712,7 @@ export class Checks {
     const { name, epoch, authorityUntilMs } = effect;
     if (authorityUntilMs === null || authorityUntilMs >= foreverMs) return;
     if (authorityUntilMs <= now.authorityMs)
-      throw new Violation('I3', `h${machine.index} opens ${name} after its end`);
+      throw new Violation('I3', `h${machine.index} opens ${name} after it expired`);
     const arm = this.#tracker(name).arms[machine.index] ?? null;
     if (arm === null || authorityUntilMs > arm.untilMs || epoch !== arm.epoch)
       throw new Violation('I3', `h${machine.index} opens ${name} for longer than it holds it`);
@@ -922,7 +922,7 @@ export class Checks {
       if (theirs === undefined || theirs.trafficUntilMs <= other.authorityMs(realMs)) continue;
       throw new Violation(
         'I2',
-        `traffic of ${gate.name} is let in on h${machine.index} and h${other.index}`,
+        `traffic for ${gate.name} is allowed on both h${machine.index} and h${other.index}`,
       );
     }
   }
@@ -1058,7 +1058,7 @@ export class Checks {
   onTick(host: number, tick: number): void {
     const before = this.#ticks.get(tick);
     if (before !== undefined)
-      throw new Violation('Y10', `h${host} begins tick ${tick}, which h${before} has begun`);
+      throw new Violation('Y10', `h${host} starts tick ${tick}, which h${before} already started`);
     this.#ticks.set(tick, host);
     this.counters.ticks++;
   }

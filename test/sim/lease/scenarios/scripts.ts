@@ -589,7 +589,7 @@ function damagedLog(): void {
   assertInvariant(
     hasForgotten() && world.runningOn(name) === 0,
     'I7',
-    'it does not say that it forgot',
+    'the voter does not report that it lost its votes',
   );
   for (const wanted of [
     [0, 1],
@@ -600,7 +600,7 @@ function damagedLog(): void {
       withinMs: 30_000,
       what: `voters become ${wanted.join()}`,
     });
-    assertInvariant(!hasForgotten(), 'I7', 'it is silent although it was let in anew');
+    assertInvariant(!hasForgotten(), 'I7', 'the voter is not voting although it was readmitted');
   }
   world.run({ forMs: 2_000 });
   assertInvariant(world.runningOn(name) === 0, 'L1', 'the holder was disturbed');
