@@ -146,7 +146,7 @@ describe('alert conditions', () => {
       const silent = withHost('h2', { lastSeenMs: 5_000, isConnected: false });
       return findAlerts({ ...snapshot(silent), work })[0]?.text ?? '';
     };
-    expect(words(false)).toContain('nothing moves');
+    expect(words(false)).toContain('no service will move');
     expect(words(true)).toContain('service db will move soon');
     leases.lease('planner/prod', { title: 'planner prod', holder: known.holder });
     expect(words(false)).toContain('still holds service db, planner prod; planner prod will move');
@@ -215,11 +215,11 @@ describe('alert conditions', () => {
       title: 'storage files',
       candidates: [],
       mayAcquire: false,
-      why: 'this host has no copy of files that is in sync',
+      why: 'this host has no in-sync replica of files',
     });
     const [alert] = findAlerts(snapshot());
     expect(alert).toMatchObject({ id: 'all-failed:storage files', observers: [id('h1')] });
-    expect(alert?.text).toContain('h1: this host has no copy of files that is in sync');
+    expect(alert?.text).toContain('h1: this host has no in-sync replica of files');
   });
 
   test('raises zombie when a service runs on one host while another host holds its lease', () => {
@@ -523,7 +523,7 @@ describe('alert watcher', () => {
       const all = await runOperation(leaseOperations, 'lease/ls', {}, { node, leases });
       return (all as LeaseRow[]).find((row) => row.name === name)?.trouble;
     };
-    expect(await rows()).toEqual(['nobody holds it', 'no host may take it']);
+    expect(await rows()).toEqual(['nobody holds it', 'no eligible host']);
     await runOperation(serviceOperations, 'service/stop', { service: 'db' }, { node, leases });
     expect(found()).toEqual([]);
     expect(await rows()).toEqual([]);
@@ -560,7 +560,7 @@ describe('alert watcher', () => {
     node.host('h1').roles = ['web'];
     const text = 'apiVersion: trellis/v1\nservices: { ghost: { role: web, image: nope:1 } }\n';
     await runOperation(applyOperations, 'desired/apply', { text }, { node });
-    const reason = 'IMAGE_UNAVAILABLE: image nope:1 is not to be had: no such image';
+    const reason = 'IMAGE_UNAVAILABLE: image nope:1 is unavailable: no such image';
     const watching = watch();
     const checkAfter = (
       ms: number,
@@ -607,8 +607,8 @@ describe('alert watcher', () => {
     watching.look();
     expect(emittedEvents()).toEqual([{ kind: 'alert.slow-change', severity: 'warn' }]);
     const [row] = alertsOfAll(node);
-    expect(row?.alert.text).toContain('no host gives turns, which takes most of the voters');
-    expect(row?.alert.todo).toContain('`trellis service progress`');
+    expect(row?.alert.text).toContain('no quorum, so no host can coordinate it');
+    expect(row?.alert.todo).toContain('`trellis service rollout`');
   });
 
   test('keeps one alert for a process that exits every 20 s until the process stays up longer', async () => {

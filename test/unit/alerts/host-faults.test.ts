@@ -27,7 +27,8 @@ test('reports a failure that belongs to no service as a host problem, with a rem
       holdsUp: true,
     },
   ]);
-  const reason = 'site-0 is not reached at 10.0.0.1:80, because it was made for another address';
+  const reason =
+    'site-0 is not reachable at 10.0.0.1:80 because its container was created for a different address';
   const todo = 'run `trellis service restart site`';
   const closed = failure('docker', { item: 'site-0', code: 'CONFLICT', details: { reason, todo } });
   expect(found(closed)).toMatchObject([{ subject: 'site-0', text: reason, todo }]);
@@ -40,7 +41,7 @@ test('reports that a disabled plugin is retried automatically, and treats only t
   ]);
   const [names, docker] = hostFaults({ failures: [], disabled });
   expect(names?.text).toBe('plugin names is off: no room');
-  expect(names?.todo).toMatch(/^it is tried again by itself, every 5 minutes at the latest; /);
+  expect(names?.todo).toMatch(/^Trellis retries at least every 5 minutes; /);
   expect([names?.holdsUp, docker?.holdsUp]).toEqual([undefined, true]);
 });
 
@@ -60,12 +61,12 @@ test('does not report service failures or missing daemon privileges as host prob
 
 test('reports, with a remedy, that Docker cannot create networks because its iptables rules are missing', () => {
   const message =
-    'engine refused to create network a: Failed to Setup IP tables: (iptables failed: iptables --wait -t nat -I DOCKER -i a -j RETURN: iptables: No chain/target/match by that name.)';
+    'the container engine failed to create network a: Failed to Setup IP tables: (iptables failed: iptables --wait -t nat -I DOCKER -i a -j RETURN: iptables: No chain/target/match by that name.)';
   expect(found(failure('docker', { item: 'engine', code: 'ENGINE_REFUSED', message }))).toEqual([
     {
       subject: 'engine',
-      text: expect.stringContaining('can make no network') as string,
-      todo: 'restart it: `systemctl restart docker`',
+      text: expect.stringContaining('cannot create networks') as string,
+      todo: 'restart the engine: `systemctl restart docker`',
       holdsUp: true,
     },
   ]);
@@ -92,11 +93,11 @@ test('reports an unwritable disk with the service directories that are on it', (
   expect(told({ freeBytes: 0 })).toMatchObject([
     {
       subject: 'disk of /srv/shop',
-      text: 'the disk of /srv/shop is full: 0 MiB of 24 MiB are free, and shop-db cannot go on writing there',
+      text: 'the disk containing /srv/shop is full (0 MiB of 24 MiB free): shop-db cannot write to it',
     },
   ]);
-  expect(told({ isReadOnly: true })[0]?.text).toMatch(/ is read-only: shop-db cannot write there$/);
-  expect(told({ isOutOfFiles: true })[0]?.text).toMatch(/ takes no more files: /);
+  expect(told({ isReadOnly: true })[0]?.text).toMatch(/ is read-only: shop-db cannot write to it$/);
+  expect(told({ isOutOfFiles: true })[0]?.text).toMatch(/ is out of inodes: /);
 });
 
 test('reports a full disk once when it contains both daemon state and service files', () => {

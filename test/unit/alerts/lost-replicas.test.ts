@@ -12,8 +12,8 @@ test("suggests `lease switch` for out-of-sync replicas only if the primary's dat
   };
   expect(replicaProblems([{ ...copies, isLost: true }])).toMatchObject([
     {
-      text: 'the original of shop on h2 is gone, and no copy is in sync: h1 is 45 s behind',
-      todo: 'go on with the newest copy: `trellis lease switch shop`',
+      text: 'the primary data of shop on h2 is missing, and no replica is in sync: h1 is 45 s behind',
+      todo: 'continue from the most recent replica: `trellis lease switch shop`',
     },
   ]);
   const [slow] = replicaProblems([copies]);
@@ -33,7 +33,7 @@ test('reports a missing storage directory with only the steps to recover it', ()
     {
       subject: 'storage shop',
       text: 'path /srv/shop is gone',
-      todo: '`trellis lease switch shop` goes on with the newest copy; or put it back, or begin with nothing: `mkdir /srv/shop`',
+      todo: '`trellis lease switch shop` continues with the newest replica; or restore it, or start empty with `mkdir /srv/shop`',
     },
   ]);
 });

@@ -48,7 +48,7 @@ test('a job that is reconfigured during a run is still reported as running', () 
   container('h1', { run: 2, isDue: true });
   expect(instanceRows(node, {})[0]).toMatchObject({
     condition: 'running',
-    cause: 'tick-0 runs as it began: the change counts from the next run',
+    cause: 'tick-0 is still running the previous version; the change applies from the next run',
   });
 });
 
@@ -58,7 +58,9 @@ test("logs report that a drained host's output is gone, and return the saved las
   const given = { service: 'tick', text: true };
   expect(await runOperation(logsOperations, 'service/logs', given, { node })).toMatchObject({
     messages: [{ instances: ['tick-0'] }, { host: 'h3', text: 'no' }],
-    failed: [{ isGone: true, reason: expect.stringContaining('was on h3 and is gone') as string }],
+    failed: [
+      { isGone: true, reason: expect.stringContaining('is no longer available on h3') as string },
+    ],
   });
 });
 
@@ -83,8 +85,8 @@ test("logs of an earlier run are requested only from its host, using that host's
 test('a second run reports that it is waiting for the first', () => {
   publishRuns({ number: 3, state: 'running' });
   const [job] = jobsOf(node, 0);
-  expect(waitingMessage(job!, 5)).toContain('waits until that one has ended');
-  expect(waitingMessage(job!, 3)).toBe('waiting for a host to begin tick');
+  expect(waitingMessage(job!, 5)).toContain('waits up to an hour for it to finish');
+  expect(waitingMessage(job!, 3)).toBe('waiting for a host to start tick');
 });
 
 test('an alert is dated from the failure, regardless of which host raises it and when', () => {

@@ -204,7 +204,7 @@ test('a run that Trellis stops fails immediately and keeps its last lines, even 
   const { host, run } = await running();
   expect(host.runner.isBusy(leaseOfJob())).toBe(true);
   host.runner.endRuns(leaseOfJob(), 'its host was drained with --now');
-  const why = 'Trellis ended it: its host was drained with --now';
+  const why = 'Trellis stopped the run: its host was drained with --now';
   expect(host.events).toEqual([`job ${job.name} has failed: ${why}`]);
   host.container({ run, state: 'exited', lastEnd: { atMs: wallMs, exitCode: 0, text: '' } });
   await host.look();

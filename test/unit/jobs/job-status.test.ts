@@ -32,7 +32,7 @@ test('a failure is reported until the next success, even after the job moves to 
   const failed = [run(9, 'failed', 'exit code 3'), run(8, 'done')];
   const seen = jobStatus(nightly, serviceStatus('done'), { runs: failed, hosts });
   expect(seen.row.condition).toBe('failing');
-  expect(seen.row.cause).toBe('backup has failed on h1: exit code 3');
+  expect(seen.row.cause).toBe('backup failed on h1: exit code 3');
   const again = [run(10, 'running'), ...failed];
   expect(jobStatus(nightly, serviceStatus('done'), { runs: again, hosts }).row.condition).toBe(
     'failing',

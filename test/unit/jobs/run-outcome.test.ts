@@ -32,8 +32,8 @@ test('a run stays in progress until its container exits', () => {
 });
 
 test('a container that cannot be created or started fails the run, with the reason', () => {
-  const reason = 'START_FAILED: program not found: there is no /x in the image';
-  expect(whyAfter(1, { state: 'failed', reason })).toMatch(/^program not found/);
+  const reason = 'START_FAILED: executable not found: the image does not contain /x';
+  expect(whyAfter(1, { state: 'failed', reason })).toMatch(/^executable not found/);
   const unpulled = { state: 'failed', run: 6, reason: 'IMAGE_UNAVAILABLE: no such image' } as const;
   expect(whyAfter(minuteMs, unpulled)).toBeNull();
   expect(whyAfter(16 * minuteMs, unpulled)).toBe('no such image');
@@ -41,7 +41,7 @@ test('a container that cannot be created or started fails the run, with the reas
 
 test('an interrupted run reports what interrupted it', () => {
   const stopped = { state: 'exited' } as const;
-  expect(whyAfter(minuteMs, stopped)).toBe('it was stopped before it had ended');
-  expect(whyAfter(minuteMs, stopped, { isHeld: false })).toBe('its host has lost the lease');
-  expect(whyAfter(minuteMs, stopped, { isEnabled: false })).toBe('an operator has stopped it');
+  expect(whyAfter(minuteMs, stopped)).toBe('it was stopped before it finished');
+  expect(whyAfter(minuteMs, stopped, { isHeld: false })).toBe('its host lost the lease');
+  expect(whyAfter(minuteMs, stopped, { isEnabled: false })).toBe('an operator stopped it');
 });

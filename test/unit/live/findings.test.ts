@@ -50,11 +50,11 @@ test('reports quarantined data as one finding per storage, with sizes and hosts,
       text: expect.stringMatching(
         /: aside-copy-3-41 \(h3, 1\.3 GB\), aside-copy-3-41 \(h2, 1\.2 GB\)$/,
       ) as string,
-      todo: 'go on with it: `trellis storage restore shopdata aside-copy-3-41 --host h3`; or delete it for good: `trellis storage discard shopdata aside-copy-3-41 --host h3`',
+      todo: 'restore it with `trellis storage restore shopdata aside-copy-3-41 --host h3`, or delete it permanently with `trellis storage discard shopdata aside-copy-3-41 --host h3`',
     },
     {
       id: 'set-aside:/srv/old',
-      todo: 'delete it for good: `trellis storage discard /srv/old aside-copy-3-41 --host h5`',
+      todo: 'delete it permanently with `trellis storage discard /srv/old aside-copy-3-41 --host h5`',
     },
   ]);
   const status = statusIn(world.look());
@@ -80,10 +80,10 @@ test('ranks a missing storage directory first, as one finding with replica ages 
   expect(ids()).toEqual(['storage-lost:shopdata', 'service-down:site']);
   const [lost] = findings();
   expect(lost?.text).toBe(
-    `its directory /srv/shop on ${home} is gone · the copy on ${near} is of 45 s before it was last written, the copy on ${far} is of 60 s before it was last written`,
+    `its directory /srv/shop on ${home} is missing · the replica on ${near} is 45 s behind the last write, the replica on ${far} is 60 s behind the last write`,
   );
   expect(lost?.todo).toBe(
-    `go on with the newest copy: \`trellis lease switch shopdata\`; or put the directory back; or begin with nothing: \`mkdir /srv/shop\` on ${home}`,
+    `continue from the most recent replica: \`trellis lease switch shopdata\`; or restore the directory; or start with empty storage: \`mkdir /srv/shop\` on ${home}`,
   );
   expect(names(lost, 'service')).toEqual(['queue', 'shop']);
 });
@@ -107,7 +107,7 @@ describe('a dead host', () => {
     // No host has taken over the service within the alert delay.
     world.alert('service-down', 'db', 10_000);
     expect(findings()[0]).toMatchObject({ severity: 'bad', rank: 1, subject: home });
-    expect(findings()[0]?.text).toMatch(/db stands still/);
+    expect(findings()[0]?.text).toMatch(/db is down/);
     expect(ids()).toEqual([`daemon-down:${home}`]);
   });
 
@@ -120,7 +120,7 @@ describe('a dead host', () => {
     world.leases.unreachableVoters.add(gone.id);
     const force = '`trellis env force-voters --voters h1,h3,h4 --dead h2`';
     expect(finding('daemon-down:h2')?.todo).toContain(
-      `If it is gone for good: first ${force}, then \`trellis host remove h2\``,
+      `If it is permanently lost: first ${force}, then \`trellis host remove h2\``,
     );
     // The operator removes the host without replacing the voters first.
     world.node.hostList.splice(1, 1);
@@ -134,8 +134,11 @@ describe('a dead host', () => {
     for (const name of ['h2', 'h3', 'h4', 'h5']) world.node.kill(name);
     for (const name of ['h2', 'h3']) world.leases.unreachableVoters.add(world.node.host(name).id);
     for (const name of ['db', 'shopdata', 'vault']) world.hold(name, null);
-    world.event({ kind: 'failover.brake', text: '4 of 4 other hosts vanished together' });
-    world.event({ kind: 'failover.isolated', text: 'no other host answers' });
+    world.event({
+      kind: 'failover.brake',
+      text: '4 of 4 other hosts became unreachable at the same time',
+    });
+    world.event({ kind: 'failover.isolated', text: 'no other host is reachable' });
     for (const name of ['site', 'agent', 'wiki']) world.alert('service-down', name);
     const conditions = world.look().services.map(({ row }) => row.condition);
     expect([...new Set(conditions)]).toEqual(['unknown']);
@@ -144,9 +147,9 @@ describe('a dead host', () => {
     const texts = findings()
       .map(({ text }) => text)
       .join('\n');
-    expect(texts).toContain('h1 hears 1 of 5 hosts, and may be the one that is cut off');
-    expect(texts).toContain('nobody can say whether db, queue and shop run');
-    expect(texts).not.toMatch(/stands? still|nobody runs|runs elsewhere/);
+    expect(texts).toContain('h1 can reach only 1 of 5 hosts and may itself be disconnected');
+    expect(texts).toContain('the status of db, queue and shop is unknown');
+    expect(texts).not.toMatch(/(is|are) down|not running: |running on other hosts/);
   });
 
   test('accounts for a role with too few hosts, which is otherwise a separate finding', () => {
@@ -188,7 +191,7 @@ describe('service findings', () => {
         rank: 3,
         subject: 'site',
         text: `2 of 3 stay up · site-1 on ${world.homeOf('site-1')} has ended 6 times, last with exit code 1`,
-        todo: 'look at `trellis logs site`',
+        todo: 'check `trellis logs site`',
         since: new Date(world.node.wallMs - 120_000).toISOString(),
       },
     ]);
@@ -203,12 +206,14 @@ services:
 `;
     await runOperation(applyOperations, 'desired/apply', { text }, { node: world.node });
     world.settle();
-    world.say('ghost', { state: 'failed', reason: 'IMAGE_UNAVAILABLE: nope:1 is not to be had' });
+    world.say('ghost', { state: 'failed', reason: 'IMAGE_UNAVAILABLE: nope:1 is unavailable' });
     world.say('front', { state: 'waiting', reason: 'waits for ghost' });
     world.say('proxy', { state: 'waiting', reason: 'waits for front' });
     expect(ids()).toEqual(['service-down:ghost']);
     expect(names(findings()[0], 'service')).toEqual(['front', 'ghost', 'proxy']);
-    expect(findings()[0]?.text).toMatch(/nope:1 is not to be had · front and proxy wait for it$/);
+    expect(findings()[0]?.text).toMatch(
+      /nope:1 is unavailable · front and proxy are waiting for it$/,
+    );
   });
 
   test('have no start time until a host has raised an alert', () => {
@@ -232,12 +237,12 @@ services:
   test('rank an exclusive service that runs nowhere first, identified by its lease and with the cause', () => {
     world.conflict('service site', '/image');
     world.hold('shopdata', null);
-    const reason = 'IMAGE_UNAVAILABLE: image demo/shop:1 is not to be had';
+    const reason = 'IMAGE_UNAVAILABLE: image demo/shop:1 is unavailable';
     world.say('shop', { state: 'failed', reason });
     world.say('queue', { state: 'created' });
     const [first] = findings();
     expect(first).toMatchObject({ id: 'all-failed:storage shopdata', rank: 1, subject: 'shop' });
-    expect(first?.text).toContain('is not to be had');
+    expect(first?.text).toContain('is unavailable');
     expect(names(first, 'service')).toEqual(['queue', 'shop']);
     expect(ids()).toHaveLength(2);
   });
@@ -316,7 +321,7 @@ test('groups changes in progress into one lowest-ranked finding that needs no ac
       id: 'under-way:prod',
       rank: 8,
       text: 'site starts · wiki stops · h5 is joining',
-      todo: 'nothing: it goes on by itself',
+      todo: 'no action is needed',
     },
   ]);
 });
@@ -326,7 +331,7 @@ test('reports unplanned configuration changes, with the pending steps and the un
     'apiVersion: trellis/v1\nservices: { mail: { role: web, image: demo/mail:1 } }\n',
   );
   expect(findings()).toMatchObject([{ id: 'plan-waiting:prod', rank: 6 }]);
-  expect(findings()[0]?.text).toContain('1 step waits');
+  expect(findings()[0]?.text).toContain('1 step is waiting');
   expect(names(findings()[0], 'service')).toEqual(['mail']);
 });
 
@@ -335,7 +340,7 @@ test('reports a conflict with its authors, dated at the second edit', () => {
   expect(findings()).toMatchObject([
     {
       subject: 'site',
-      text: 'image is in conflict: anna and ben set 2 values at the same time',
+      text: 'image has a conflict: anna and ben set 2 different values concurrently',
       since: new Date(world.node.wallMs - 3_599_000).toISOString(),
     },
   ]);
@@ -346,7 +351,10 @@ test('reports a conflict with its authors, dated at the second edit', () => {
 
 test('merges an alarm from many hosts into one finding, and attaches a lease alarm to its service', () => {
   for (const host of ['h1', 'h2', 'h3'])
-    world.event({ kind: 'failover.brake', text: '9 of 20 other hosts vanished together' }, host);
+    world.event(
+      { kind: 'failover.brake', text: '9 of 20 other hosts became unreachable at the same time' },
+      host,
+    );
   // Use an alarm that stays active. All hosts in this test are online, so the failover alarms count as resolved.
   world.event({ kind: 'plugin.disabled', text: 'plugin names is off: no tool' }, 'h2');
   world.event({ kind: 'plugin.disabled', text: 'plugin names is off: no tool' }, 'h3');
@@ -376,7 +384,7 @@ storage: { home: { role: web, driver: sync, exclusive: true, path: /srv/home${mo
     expect(finding('bound:storage home')).toMatchObject({
       subject: 'home',
       severity: 'warn',
-      text: `it can only be on ${home}, which alone has /run/dbus: nothing takes over when that host is gone`,
+      text: `it can only run on ${home}, the only host that has /run/dbus: it cannot fail over if that host goes down`,
     });
     say(others[0] ?? '');
     expect(finding('bound:storage home')).toBeUndefined();
@@ -385,7 +393,7 @@ storage: { home: { role: web, driver: sync, exclusive: true, path: /srv/home${mo
   test('is also reported if it is pinned to a host whose paths it uses', async () => {
     world = await FakeCluster.make(text(', placement: { policy: pinned, hosts: [h3] }'));
     expect(finding('bound:storage home')?.text).toBe(
-      'stays on h3, whose /mnt/photos it uses: nothing takes over when that host is gone',
+      'is pinned to h3 and uses its /mnt/photos: it cannot fail over if that host goes down',
     );
   });
 });
@@ -419,7 +427,7 @@ services:
   db: { role: db, image: x }
   shop: { role: db, image: y, waitFor: { db: healthy } }
 `);
-  world.say('db', { state: 'failed', reason: 'IMAGE_UNAVAILABLE: image x is not to be had: no' });
+  world.say('db', { state: 'failed', reason: 'IMAGE_UNAVAILABLE: image x is unavailable: no' });
   world.say('shop', { state: 'waiting' });
   const { differences } = statusIn(world.look());
   expect(differences).toContain('service shop: 0 of 1 instances run (shop waits for db)');

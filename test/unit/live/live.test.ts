@@ -233,7 +233,7 @@ test('shows the instances left on a drained host and when the drain ends', async
     {
       since: expect.any(String) as string,
       endsWithBoot: true,
-      left: [{ instance: 'site-1', stays: false, reason: 'ends with its last connection' }],
+      left: [{ instance: 'site-1', stays: false, reason: 'is draining its connections' }],
     },
   ]);
 });

@@ -101,7 +101,7 @@ describe('after a failover', () => {
       {
         id: 'lost-writes:shop',
         since: '1970-01-01T00:01:10.000Z',
-        text: `failed over to ${next} with data from 1970-01-01 00:01:01 UTC; about 3 s of writes may be missing, which only ${primary} has`,
+        text: `failed over to ${next} with data from 1970-01-01 00:01:01 UTC; about 3 s of writes may be missing and exist only on ${primary}`,
       },
     ]);
     expect(statusIn(world.look()).replication).toHaveLength(1);
@@ -126,7 +126,7 @@ test("reports only the primary's old files after a storage conversion", () => {
   expect(findings()).toMatchObject([
     {
       id: 'converted:shop',
-      text: `the files from before its conversion are still kept: aside-before-convert (${primary}, 9 B)`,
+      text: `the files from before the conversion are still kept: aside-before-convert (${primary}, 9 B)`,
     },
   ]);
 });
@@ -138,7 +138,7 @@ test('stops suggesting force-active once it has been run', () => {
   world.node.kill(primary);
   world.hold('shop', null);
   expect(advice()).toContain('force-active');
-  const todo = `go on with that copy: \`trellis lease force-active shop --host ${next}\``;
+  const todo = `continue from that replica: \`trellis lease force-active shop --host ${next}\``;
   const alert = { id: 'service-down:pg', kind: 'service-down', severity: 'alarm', subject: 'pg' };
   const alerts = [{ ...alert, text: 'pg-0 waits', todo, sinceWallMs: 1 }];
   world.node.setFact('alerts', 'h1', { v: 1, alerts });

@@ -183,7 +183,7 @@ describe('host load and service load', () => {
       throw new ClusterError('NOT_FOUND', { kind: 'operation', name: 'host load', list: 'help' });
     };
     await expect(runLoadOperation('host/load', { host: 'h2' }, remote)).rejects.toMatchObject({
-      message: 'h2 has an earlier release, which keeps no load; upgrade it',
+      message: 'h2 runs an older release that does not record resource usage; upgrade it',
     });
     const data = await runLoadOperation<ServiceLoadAnswer>(
       'service/load',
@@ -192,9 +192,9 @@ describe('host load and service load', () => {
     );
     expect(data).toMatchObject({
       instances: [{ instance: 'site-0', host: 'h1' }],
-      unheard: [{ host: 'h2', reason: 'has a release that cannot tell' }],
+      unheard: [{ host: 'h2', reason: 'runs a release that does not support this request' }],
     });
-    expect(views['serviceLoad']?.(data, { style, params: {} })).toContain('h2 has a release');
+    expect(views['serviceLoad']?.(data, { style, params: {} })).toContain('h2 runs a release');
   });
 
   test('query only the hosts that run the service', async () => {

@@ -117,10 +117,10 @@ test("a host's box shows its roles and services, and when it was last seen", () 
   const [h1, h2, h3, site] = map.boxes;
   expect(h1).toMatchObject({ id: 'host/h1', state: 'ready', tone: 'ok', isAbsent: false });
   expect(h1?.facts).toEqual([['10.0.1.11'], ['role web'], ['runs site']]);
-  expect(h2).toMatchObject({ state: 'dead: not heard since 14:01 UTC', isAbsent: true });
-  expect(h2?.facts.slice(1)).toEqual([['roles mail, web'], ['nobody can say what runs there']]);
-  expect(h3?.state).toBe('dead: not heard since 2026-12-01');
-  expect(site).toMatchObject({ id: 'service/site', lane: 'role web', state: '1 of 1 run' });
+  expect(h2).toMatchObject({ state: 'dead: last seen 14:01 UTC', isAbsent: true });
+  expect(h2?.facts.slice(1)).toEqual([['roles mail, web'], ['services unknown']]);
+  expect(h3?.state).toBe('dead: last seen 2026-12-01');
+  expect(site).toMatchObject({ id: 'service/site', lane: 'role web', state: '1 of 1 running' });
   expect(map).toMatchObject({ hosts: '3 hosts: 1 ready, 2 dead', services: '1 service: 1 right' });
 });
 

@@ -55,9 +55,9 @@ test("the timestamp and every host's name, address and state are searchable", ()
     expect(shown).toContain(name);
     expect(shown).toContain(address);
   }
-  expect(shown).toContain('dead: not heard since 14:01 UTC');
+  expect(shown).toContain('dead: last seen 14:01 UTC');
   const pages = /\/Count (\d+)/.exec(pdf)?.[1];
-  expect(shown).toContain(`as h1 saw it on 2026-12-20 at 14:02:03 UTC, page 2 of ${pages}`);
+  expect(shown).toContain(`as seen by h1 on 2026-12-20 at 14:02:03 UTC, page 2 of ${pages}`);
 });
 
 test('a name that wraps over several lines is searchable as a whole', () => {
@@ -74,6 +74,6 @@ test('characters missing from the font are shown as code points and stay searcha
   expect(shown).toContain('Zürich\u0096\\u{141}ód\\u{17a}');
   expect(shown).toContain('(paren) \\ backslash');
   expect(pdf).toContain(`/ActualText <${wide('東京第二')}>`);
-  expect(shown).toContain('is the number of a letter that this font lacks');
-  expect(shownIn(pdfFor(clusterOf(3))).join()).not.toContain('font lacks');
+  expect(shown).toContain('is the code point of a character missing from this font');
+  expect(shownIn(pdfFor(clusterOf(3))).join()).not.toContain('missing from this font');
 });

@@ -39,14 +39,9 @@ test('the SVG is valid XML for any names, and names are escaped as text', () => 
 test("the SVG shows the cluster's status, and when and by which host it was generated", () => {
   const texts = textsOf(renderSvg(layoutMap(clusterOf(12))));
   expect(texts).toContain('shop / prod');
-  expect(texts).toContain('as h1 saw it on 2026-12-20 at 14:02:03 UTC');
+  expect(texts).toContain('as seen by h1 on 2026-12-20 at 14:02:03 UTC');
   expect(texts).toContain('12 hosts: 10 ready, 1 dead, 1 drained · 4 services: 3 right, 1 wrong');
-  for (const state of [
-    'ready',
-    'drained',
-    'dead: not heard since 14:01 UTC',
-    '1 of 2 run, failing',
-  ])
+  for (const state of ['ready', 'drained', 'dead: last seen 14:01 UTC', '1 of 2 running, failing'])
     expect(texts).toContain(state);
 });
 
@@ -73,13 +68,13 @@ test('boxes linked to the selected one are labeled, and the rest are dimmed', ()
   const map = layoutMap(clusterOf(12), { selected: 'service/db' });
   const svg = renderSvg(map, { selected: 'service/db' });
   const texts = textsOf(svg);
-  expect(texts.filter((text) => text === 'may take it')).toHaveLength(2);
+  expect(texts.filter((text) => text === 'failover host')).toHaveLength(2);
   expect(texts).toContain('runs it, holds it');
   expect(texts).toContain('needs it');
   expect(svg).toContain('<g data-id="host/web-1" opacity="0.4">');
   expect(svg).toContain('<g data-id="host/database-1">');
   // No links are drawn without a selection.
-  expect(textsOf(renderSvg(map)).join()).not.toContain('may take it');
+  expect(textsOf(renderSvg(map)).join()).not.toContain('failover host');
 });
 
 test('the SVG renderer can be bundled for the browser', async () => {

@@ -93,7 +93,7 @@ test('rejects a port used by a service that is no longer in the file, and sugges
   await apply(shop({ web: www }, ports));
   const renamed = shop({ site: { '/www': 'volumes/site' } }, ports);
   await expect(apply(renamed)).rejects.toThrow(
-    'web is no longer in compose.yaml, and in the way: service site: port 8080/tcp belongs to service web; take it away with `--prune`',
+    'web is no longer in compose.yaml but still causes a conflict: service site: port 8080/tcp belongs to service web; remove it with `--prune`',
   );
   expect((await apply(renamed, { prune: true })).pruned).toEqual(['service web']);
 });
@@ -268,7 +268,7 @@ test('warns once about a per-host service whose role has no hosts', async () => 
   });
   const { plan } = await apply(text, { dryRun: true });
   expect(plan?.warnings).toEqual([
-    'proxy runs nowhere: no host has the role edge; give it to one: `trellis role add edge --host HOST`',
+    'proxy cannot run anywhere: no host has the role edge; add it to a host with `trellis role add edge --host HOST`',
   ]);
   expect((await apply(text)).plan?.warnings).toHaveLength(1);
   expect((await apply(shop({ web: www }), { source: 'other' })).plan?.warnings).toEqual([]);
@@ -314,8 +314,8 @@ test('ignores the initial host for storage that already exists, and adds a note'
       formatExistingStorage,
     );
   expect(await said('sync')).toEqual([
-    'storage data is there already and stays on h1: `trellis lease switch data --to h2` moves it',
+    'storage data already exists and stays on h1: run `trellis lease switch data --to h2` to move it',
   ]);
   await apply(file('local'));
-  expect((await said('local'))?.[0]).toContain('`trellis storage begin data --on h2`');
+  expect((await said('local'))?.[0]).toContain('`trellis storage init data --on h2`');
 });

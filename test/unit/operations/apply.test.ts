@@ -99,7 +99,7 @@ services:
       code: 'FILE_INVALID',
       details: {
         reason: expect.stringMatching(
-          /^line 4: services.blog.ports: port 8080\/tcp belongs to service wiki; publish another, or open it on one host alone: .*`reach: host`/,
+          /^line 4: services.blog.ports: port 8080\/tcp belongs to service wiki; publish another, or publish it on one host only: .*`reach: host`/,
         ),
         errors: [{ path: 'services.blog.ports', line: 4 }],
       },
@@ -277,7 +277,7 @@ storage: { ${source}: { role: web, path: /srv/trellis/${source}, driver: sync, e
       { node },
     );
     await expect(scaled).rejects.toThrow(
-      'service shop-web is of Compose project shop, which runs each service once; give its file another service like it',
+      'service shop-web is part of the Compose project shop, which runs one instance of each service; add a second service to the Compose file',
     );
   });
 
@@ -289,7 +289,7 @@ storage: { ${source}: { role: web, path: /srv/trellis/${source}, driver: sync, e
     const before = heads();
     for (const dryRun of [true, false])
       await expect(scale({ count: 3, dryRun })).rejects.toThrow(
-        'service agent has no number for all hosts together: it runs 1 on each host of role web; say how many run on each host with `trellis service scale agent N --per-host`',
+        'service agent has no total instance count: it runs 1 on each host with the role web; set the count per host with `trellis service scale agent N --per-host`',
       );
     await expect(scale({ count: 0 })).rejects.toThrow('with `trellis service stop agent`');
     await expect(scale({ count: 3 })).rejects.toMatchObject({ code: 'CONFLICT' });
@@ -304,8 +304,8 @@ storage: { ${source}: { role: web, path: /srv/trellis/${source}, driver: sync, e
     await apply(old('demo/old:2'), { was: old('demo/old:1') });
     const before = heads();
     const gone = apply(file(), { prune: true });
-    await expect(gone).rejects.toThrow('services/old (which would go)');
-    await expect(gone).rejects.toThrow('look with `trellis history services/old --values`');
+    await expect(gone).rejects.toThrow('services/old (which would be removed)');
+    await expect(gone).rejects.toThrow('run `trellis history services/old --values`');
     expect(heads()).toBe(before);
   });
 
@@ -420,7 +420,7 @@ storage:
       return (warnings ?? []).filter((warning) => warning.includes('photos'));
     };
     const words = (host: string) =>
-      `storage photos can only be on ${host}: nothing takes over when that host is gone`;
+      `storage photos can only run on ${host}: no other host can take over if it fails`;
     expect(await said(apply(pinned('h1'), { source, dryRun: true }))).toEqual([words('h1')]);
     expect(await said(apply(pinned('h1'), { source }))).toEqual([words('h1')]);
     expect(await said(apply(pinned('h1'), { source }))).toEqual([]);
@@ -483,7 +483,7 @@ services:
 `;
     const runtime: RunOptions['runtime'] = {
       localImageId: (image) => Promise.resolve(image === 'here:1' ? 'sha256:1' : null),
-      pushImage: () => Promise.reject(new Error('nothing is to be pushed')),
+      pushImage: () => Promise.reject(new Error('unexpected image push')),
     };
     const dry = await apply(text, { dryRun: true }, { runtime });
     const waiting = [
@@ -498,9 +498,9 @@ services:
     });
     expect(shown).toMatchObject({ unseenImages: [nowhere] });
     const lines = desiredViews['applied']?.(dry as never, { style: makeStyle(false), params: {} });
-    expect(lines).toContain('image here:1 would be put into the cluster from this host\n');
+    expect(lines).toContain('image here:1 would be pushed to the cluster from this host\n');
     expect(lines).toContain(
-      'image nowhere:1 is neither in the cluster nor on this host, and no registry was asked: cache starts once a host has it; job waits for cache; late waits for job\n',
+      'image nowhere:1 is not in the cluster or on this host (registries were not checked): cache starts once a host has the image; job waits for cache; late waits for job\n',
     );
     // With --no-push, the plan must not list any image as pushed.
     const { pushed, plan } = await apply(text, { dryRun: true, noPush: true }, { runtime });
@@ -553,7 +553,7 @@ services:
     expect(node.envView().images.get('r.test/site:2')?.imageId).toBe('sha256:1');
     expect((await apply(file('r.test/site:2'), {}, options)).pushed).toEqual([]);
     expect((await apply(file('demo/none:1'), {}, options)).pushed).toEqual([]);
-    expect(said.join()).toContain('the hosts that are to run it try by themselves');
+    expect(said.join()).toContain('the hosts that run it will try to pull it themselves');
     expect(asked).toEqual([
       ['r.test/site:2', true],
       ['demo/none:1', true],
@@ -710,7 +710,9 @@ services:
       node.host('h2').processors = ['arm64', 'arm'];
       const plan = (await run('plan/show', {})) as PlanAnswer;
       expect(plan.warnings).toContainEqual(
-        expect.stringContaining('h2 is arm64 and cannot run x:1, which is for amd64: `trellis'),
+        expect.stringContaining(
+          'h2 is arm64 and cannot run x:1, which is built for amd64: `trellis',
+        ),
       );
       expect(await again()).toMatchObject({ hash: null });
       expect(said.join('\n')).toContain(hint);
@@ -729,7 +731,7 @@ services:
       const before = heads();
       for (const dryRun of [true, false])
         await expect(apply(file('x:1'), { dryRun }, { runtime })).rejects.toThrow(
-          'site is for arm64; h1, h2 are amd64; build the image for them, name one that is, or have its registry asked anew',
+          'site is built for arm64; h1, h2 are amd64; build or choose an image for these hosts, or check the registry again',
         );
       expect(heads()).toBe(before);
       // The image with this name is about to be rebuilt, so its current platform is ignored.
@@ -765,7 +767,7 @@ services:
     const steps = ({ plan }: ApplyAnswer) =>
       plan?.steps.map(({ kind, service, reason }) => `${kind} ${service}: ${reason}`);
     const dry = await apply(other, { dryRun: true, source: 'other' }, options);
-    const anew = 'update site: demo/site:1 was built anew';
+    const anew = 'update site: demo/site:1 was rebuilt';
     expect(steps(dry)).toContain(anew);
     const shown = await runOperation(
       applyOperations,
@@ -777,7 +779,7 @@ services:
     const again = await apply(file(), {}, options);
     expect(again.pushed).toEqual(['demo/site:1']);
     expect(steps(again)).toContain(anew);
-    expect(said.join()).toContain('demo/site:1 was built anew: 1 becomes 2');
+    expect(said.join()).toContain('demo/site:1 was rebuilt: 1 becomes 2');
     expect(node.envView().images.get('demo/site:1')?.imageId).toBe('sha256:2');
     expect((await apply(file(), {}, options)).pushed).toEqual([]);
     // Applying from a host that has an older image does not downgrade the running services.
@@ -787,7 +789,7 @@ services:
     // The cluster was rolled back from this host's image to an older one.
     [id, how] = ['sha256:1', 'newer'];
     expect((await apply(file(), {}, options)).pushed).toEqual([]);
-    expect(said.at(-1)).toContain('is the one that was rolled back');
+    expect(said.at(-1)).toContain('is the version that was rolled back');
   });
 
   test('--wait returns once all hosts have the edit and all of its services are healthy', async () => {
@@ -854,7 +856,7 @@ services:
     expect(said.join()).not.toContain('has this change');
     for (const name of ['h2', 'h3']) node.host(name).liveness = 'dead';
     await apply(file().replace('demo/site:1', 'demo/site:2'), {}, { onProgress });
-    expect(said.join()).toContain('no other host has this change yet: none answers here');
+    expect(said.join()).toContain('no other host has this change yet: all of them are unreachable');
   });
 
   describe('--wait with a service that is not running', () => {
@@ -878,7 +880,7 @@ services:
       const asked: unknown[] = [];
       const waiting = wait({ remote: (_, call) => Promise.resolve(asked.push(call)) });
       const failed = expect(waiting).rejects.toMatchObject({ details: { output: [] } });
-      await reportInstance({ isDue: true, reason: 'PROGRAM_FAULT: program not found: run' });
+      await reportInstance({ isDue: true, reason: 'PROGRAM_FAULT: executable not found: run' });
       await failed;
       expect(asked).toEqual([]);
     });
@@ -898,13 +900,13 @@ services:
         details: {
           services: ['crash'],
           output: ['started', 'no rights for /srv/pg'],
-          todo: 'look at `trellis logs crash`',
+          todo: 'check `trellis logs crash`',
         },
       });
       await reportInstance({ state: 'failed', restarts: 2, lastEnd });
       await failed;
       await expect(waiting).rejects.toThrow(
-        /^the change is made, but crash-0 on h\d has ended 2 times, last with exit code 1; look at/,
+        /^the change was applied, but crash-0 on h\d has exited 2 times, last with exit code 1; check/,
       );
       expect(asked).toMatchObject([{ command: 'logs', params: { instance: 'crash-0', tail: 10 } }]);
     });
@@ -915,10 +917,10 @@ services:
       const text = `apiVersion: trellis/v1\nservices:\n${services}`;
       const waiting = apply(text, { wait: true, timeoutMs: 10_000, watchMs: 1_000 });
       const failed = expect(waiting).rejects.toThrow(
-        /exit code 1 \(look at `trellis logs crash`\); .*; .* \(correct its name.*; and 2 more; look at `trellis status`$/,
+        /exit code 1 \(check `trellis logs crash`\); .*; .* \(correct the image name.*; and 2 more; run `trellis status` for details$/,
       );
       await eventually(() => node.committed?.plan.placements.length === 5, { withinMs: 5_000 });
-      const reason = 'IMAGE_UNAVAILABLE: image x is not to be had: no such host';
+      const reason = 'IMAGE_UNAVAILABLE: image x is unavailable: no such host';
       const lost = { state: 'failed', reason, containerId: '' } as const;
       const hostOf = (service: string) =>
         node.committed?.plan.placements.find(({ serviceName }) => serviceName === service)?.host;
@@ -942,7 +944,7 @@ services:
       const text = only.replace('crash: { role: web, image: x } }', more);
       const waiting = apply(text, { wait: true, timeoutMs: 10_000, watchMs: 1_000 });
       const failed = expect(waiting).rejects.toThrow(
-        /last with exit code 1; job waits for crash; look at `trellis logs crash`$/,
+        /last with exit code 1; job waits for crash; check `trellis logs crash`$/,
       );
       await reportInstance({ state: 'failed', restarts: 2, lastEnd });
       await failed;
@@ -1025,7 +1027,7 @@ services:
         });
       for (const host of node.hostList) host.roles = [];
       await nowhere(
-        'crash-0 fits on no host: no host has the role web; give it to one: `trellis role add web --host HOST`',
+        'crash-0 cannot be placed on any host: no host has the role web; add the role to a host: `trellis role add web --host HOST`',
       );
       for (const host of node.hostList) host.roles = ['web'];
       node.host('h1').roles = [];
@@ -1095,8 +1097,8 @@ services:
       const said: string[] = [];
       const options = { clock, onProgress: (text: string) => said.push(text) };
       const waiting = apply(only, { wait: true, timeoutMs: 100_000 }, options);
-      const failed = expect(waiting).rejects.toThrow('image x is not to be had: no such host');
-      const reason = 'IMAGE_UNAVAILABLE: image x is not to be had: no such host';
+      const failed = expect(waiting).rejects.toThrow('image x is unavailable: no such host');
+      const reason = 'IMAGE_UNAVAILABLE: image x is unavailable: no such host';
       await reportInstance({ state: 'failed', containerId: '', reason });
       // The retry period starts at the first poll, so wait for that poll before advancing the clock.
       await eventually(() => said.some((text) => text.startsWith('waiting for crash')), {
@@ -1135,7 +1137,7 @@ services:
         return node.hostList.find(({ id }) => id === placed?.host)?.name ?? '';
       };
       const host = hostOf('bad');
-      const reason = 'IMAGE_UNAVAILABLE: image y is not to be had: no such host';
+      const reason = 'IMAGE_UNAVAILABLE: image y is unavailable: no such host';
       const crash = host === hostOf('crash') ? [{ instance: 'crash-0' }] : [];
       node.setInstances(host, [{ instance: 'bad-0', state: 'failed', reason }, ...crash]);
       node.setHostFact(host, { isBusy: true });
@@ -1149,7 +1151,7 @@ storage: { shop: { role: web, driver: sync, exclusive: true, path: /srv/shop } }
 `);
       const lease = `storage/prod/${node.envView().storage.get('shop')?.id ?? ''}`;
       node.holders.set(lease, { host: node.host('h1').id, epoch: 1 });
-      const reason = 'IMAGE_UNAVAILABLE: image y is not to be had: no such host';
+      const reason = 'IMAGE_UNAVAILABLE: image y is unavailable: no such host';
       for (const name of ['h1', 'h2', 'h3']) {
         const app = { instance: 'app-0', state: name === 'h1' ? 'running' : 'created' } as const;
         const bad = { instance: 'bad-0', state: 'failed', reason } as const;
@@ -1199,7 +1201,9 @@ services: { home: { role: web, image: x, exclusive: true, hostPaths: { /run/dbus
       );
       const failed = expect(waiting).rejects.toMatchObject({
         code: 'SERVICE_FAILED',
-        message: expect.stringContaining('has no /run/dbus; give it to a host') as string,
+        message: expect.stringContaining(
+          'has no /run/dbus; provide it on an eligible host',
+        ) as string,
       });
       await eventually(() => node.committed !== null, { withinMs: 5_000 });
       for (const name of ['h1', 'h2', 'h3']) {
@@ -1221,7 +1225,7 @@ storage: { photos: { role: web, driver: sync, exclusive: true, path: /srv/photos
       const subject = 'photos-0 on h2';
       const text = 'h2 has no /mnt/photos';
       const alert = { id: `host-fault:${subject}`, kind: 'host-fault', severity: 'warn', subject };
-      const more = { text, todo: 'give it to that host', holdsUp: true, sinceWallMs: 1_000 };
+      const more = { text, todo: 'provide it on that host', holdsUp: true, sinceWallMs: 1_000 };
       node.setFact('alerts', 'h2', { v: 1, alerts: [{ ...alert, ...more }] });
       node.setInstances('h2', [{ instance: 'photos-0', state: 'waiting', lease }]);
       const wait = () => apply(photos, { source: 'photos', wait: true, timeoutMs: 30 });
@@ -1229,9 +1233,9 @@ storage: { photos: { role: web, driver: sync, exclusive: true, path: /srv/photos
         for (const name of ['h1', 'h2', 'h3']) node.setHostFact(name, { isBusy: name === 'h2' });
       };
       busy();
-      await expect(wait()).rejects.toThrow('it goes on by itself');
+      await expect(wait()).rejects.toThrow('it continues in the background');
       node.holders.set(lease, { host: node.host('h2').id, epoch: 1 });
-      await expect(wait()).rejects.toThrow(`waits for this: ${text}; give it to that host`);
+      await expect(wait()).rejects.toThrow(`is blocked: ${text}; provide it on that host`);
     });
 
     test('waits for a standby to get ready, unless the watch period is zero', async () => {
@@ -1273,7 +1277,7 @@ storage: { photos: { role: web, driver: sync, exclusive: true, path: /srv/photos
       kind: 'host-fault',
       severity: 'warn',
       subject: 'engine on h1',
-      text: 'h1: the engine can make no network',
+      text: 'h1: the engine cannot create networks',
       todo: 'restart it',
       holdsUp: true,
       sinceWallMs: 1_000,
@@ -1281,12 +1285,12 @@ storage: { photos: { role: web, driver: sync, exclusive: true, path: /srv/photos
     node.setFact('alerts', 'h1', { v: 1, alerts: [alert] });
     const waiting = apply(file(), { wait: true, timeoutMs: 30 });
     await expect(waiting).rejects.toThrow(
-      'the change is made, and waits for this: h1: the engine can make no network; restart it',
+      'the change was saved, and is blocked: h1: the engine cannot create networks; restart it',
     );
     const { holdsUp: _, ...told } = alert;
     node.setFact('alerts', 'h1', { v: 1, alerts: [told] });
     await expect(apply(file(), { wait: true, timeoutMs: 30 })).rejects.toThrow(
-      'it goes on by itself',
+      'it continues in the background',
     );
   });
 
@@ -1296,17 +1300,17 @@ storage: { photos: { role: web, driver: sync, exclusive: true, path: /srv/photos
       kind: 'all-failed',
       severity: 'alarm',
       subject: 'service site',
-      text: 'no host takes service site (h1: path /srv/a is gone: `mkdir /srv/a`)',
-      todo: 'correct what fails',
+      text: 'no host can acquire service site (h1: path /srv/a is gone: `mkdir /srv/a`)',
+      todo: 'fix the reported errors',
       sinceWallMs: 1_000,
     };
     node.setFact('alerts', 'h1', { v: 1, alerts: [alert] });
     const waiting = apply(file(), { wait: true, timeoutMs: 30 });
-    await expect(waiting).rejects.toThrow(`the change is made, and waits for this: ${alert.text}`);
+    await expect(waiting).rejects.toThrow(`the change was saved, and is blocked: ${alert.text}`);
     const other = { ...alert, subject: 'service photos' };
     node.setFact('alerts', 'h1', { v: 1, alerts: [other] });
     await expect(apply(file(), { wait: true, timeoutMs: 30 })).rejects.toThrow(
-      'it goes on by itself',
+      'it continues in the background',
     );
   });
 
@@ -1319,17 +1323,17 @@ storage: { photos: { role: web, driver: sync, exclusive: true, path: /srv/photos
       severity: 'warn',
       subject,
       text: 'h1: h1 has no /mnt/photos',
-      todo: 'give it to that host',
+      todo: 'provide it on that host',
       holdsUp: true,
       sinceWallMs: 1_000,
     };
     node.setFact('alerts', 'h1', { v: 1, alerts: [alert] });
     node.setInstances('h1', [{ instance: 'photos-0', state: 'failed' }]);
     const wait = { wait: true, timeoutMs: 30 };
-    await expect(apply(file(), wait)).rejects.toThrow('it goes on by itself');
+    await expect(apply(file(), wait)).rejects.toThrow('it continues in the background');
     await expect(
       apply(file().replace('site:', 'photos:'), { ...wait, source: 'photos' }),
-    ).rejects.toThrow('waits for this: h1: h1 has no /mnt/photos');
+    ).rejects.toThrow('is blocked: h1: h1 has no /mnt/photos');
   });
 
   test('--wait waits for a suspect host that may still run the previous version', async () => {
@@ -1512,7 +1516,7 @@ test('reports an unplaceable service only when its own file is applied', async (
 
 test('lists new host privileges first in plan and apply, and only once', async () => {
   const text = file('demo/site:1', '    privileged: true');
-  const powers = ['site has all rights over its host'];
+  const powers = ['site has full access to its host'];
   const shown = (await run('plan/show', given(text))) as PlanAnswer;
   expect(shown.powers).toEqual(powers);
   const context = { style: makeStyle(false), params: {} } as never;
@@ -1544,15 +1548,13 @@ storage: { home: { role: web, driver: sync, exclusive: true, path: /srv/home } }
   };
   const waiting = apply(text, { wait: true, timeoutMs: 30 }, { onProgress, remote });
   await expect(waiting).rejects.toMatchObject({ code: 'TIMED_OUT' });
-  expect(said).toContain('warning: home has all rights over its host');
+  expect(said).toContain('warning: home has full access to its host');
   expect(said).toContain(
-    'warning: storage home can only be on h2, which alone has /run/dbus: nothing takes over when that host is gone',
+    'warning: storage home can only run on h2, the only host that has /run/dbus: it cannot fail over if that host goes down',
   );
   having.clear();
   const { plan } = await apply(text, {}, { remote });
-  expect(plan?.warnings).toContain(
-    'storage home cannot run: no host that may have it has /run/dbus',
-  );
+  expect(plan?.warnings).toContain('storage home cannot run: no eligible host has /run/dbus');
   silent = 'h1';
   expect((await apply(text, {}, { remote })).plan?.warnings.join()).not.toContain('/run/dbus');
   silent = '';
@@ -1570,5 +1572,5 @@ services: { ${name}: { role: web, image: x, privileged: true } }`;
     }),
   );
   const first = answers.map(({ plan }) => plan?.powers?.[0]);
-  expect(first).toEqual(names.map((name) => `${name} has all rights over its host`));
+  expect(first).toEqual(names.map((name) => `${name} has full access to its host`));
 });

@@ -428,15 +428,17 @@ describe('audit log', () => {
     const path = join(dir, 'audit.jsonl');
     const text = readFileSync(path, 'utf8');
     writeFileSync(path, text.replace('"c2"', '"cX"'));
-    expect(await openLog().fault([])).toBe('line 4 was changed or taken out');
+    expect(await openLog().fault([])).toBe('line 4 was modified or removed');
     // A truncated log still has a valid hash chain, so only the heads from other hosts reveal the truncation.
     writeFileSync(path, text.split('\n').slice(0, 3).join('\n') + '\n');
     const short = openLog();
     expect(await short.fault([])).toBe(null);
-    expect(await short.fault(heads)).toBe('its last lines are missing: others have seen 5');
+    expect(await short.fault(heads)).toBe(
+      'the last lines of the log are missing: other hosts have seen it up to line 5',
+    );
     for (const command of ['d3', 'd4', 'd5']) short.append(entry(command));
     expect(await short.fault([])).toBe(null);
-    expect(await short.fault(heads)).toBe('line 4 is not what other hosts have seen');
+    expect(await short.fault(heads)).toBe('line 4 differs from what other hosts recorded');
     short.close();
   });
 

@@ -105,10 +105,10 @@ describe('instance condition', () => {
       'has no executable',
       {
         state: 'failed',
-        reason: 'PROGRAM_FAULT: program not found: there is no httpdd in the image',
+        reason: 'PROGRAM_FAULT: executable not found: the image does not contain httpdd',
       },
       'failing',
-      'site-0 on h1 cannot start: program not found: there is no httpdd in the image',
+      'site-0 on h1 cannot start: executable not found: the image does not contain httpdd',
       true,
     ],
     [
@@ -132,10 +132,10 @@ describe('instance condition', () => {
       'cannot get its image',
       {
         state: 'failed',
-        reason: 'IMAGE_UNAVAILABLE: image demo/site:1 is not to be had: no such host',
+        reason: 'IMAGE_UNAVAILABLE: image demo/site:1 is unavailable: no such host',
       },
       'failing',
-      'site-0 on h1 cannot start: image demo/site:1 is not to be had: no such host',
+      'site-0 on h1 cannot start: image demo/site:1 is unavailable: no such host',
       'perhaps',
     ],
     [
@@ -149,45 +149,46 @@ describe('instance condition', () => {
       'fails its health check',
       { health: 'unhealthy', healthAnswer: '404 for /missing' },
       'unhealthy',
-      'the check of site-0 on h1 fails: 404 for /missing',
+      'the health check of site-0 on h1 is failing: 404 for /missing',
       true,
     ],
     [
       'has not passed its health check yet',
       { health: 'starting', healthAnswer: 'refused at 10.1.0.2:80' },
       'starting',
-      'the check of site-0 on h1 has not passed yet: refused at 10.1.0.2:80',
+      'the health check of site-0 on h1 has not passed yet: refused at 10.1.0.2:80',
       false,
     ],
     [
       'is unreachable because another process listens on its port',
       {
-        closedPort: 'port tcp/80 is in use by nginx (process 812): site/http is not reached there',
+        closedPort:
+          'port tcp/80 is in use by nginx (process 812): site/http is not reachable on it',
       },
       'outdated',
-      'site-0 on h1 runs, but port tcp/80 is in use by nginx (process 812): site/http is not reached there',
+      'site-0 on h1 is running, but port tcp/80 is in use by nginx (process 812): site/http is not reachable on it',
       'perhaps',
     ],
     [
       'is pulling its image',
       { state: 'pulling' },
       'starting',
-      'h1 fetches image demo/site:1',
+      'h1 is pulling image demo/site:1',
       false,
     ],
     [
       'runs the old version because the new image is unavailable',
-      { isDue: true, reason: 'IMAGE_UNAVAILABLE: image demo/site:2 is not to be had: no' },
+      { isDue: true, reason: 'IMAGE_UNAVAILABLE: image demo/site:2 is unavailable: no' },
       'outdated',
-      'site-0 on h1 still runs as it was before: image demo/site:2 is not to be had: no',
+      'site-0 on h1 is still running the old version: image demo/site:2 is unavailable: no',
       'perhaps',
     ],
-    ['is being replaced', { isDue: true }, 'starting', 'site-0 on h1 is being made anew', false],
+    ['is being replaced', { isDue: true }, 'starting', 'site-0 on h1 is being recreated', false],
     [
       'was crash-looping and is being recreated with a new spec',
       { isDue: true, state: 'exited', lastEnd: end('exit code 1'), restarts: 5 },
       'starting',
-      'site-0 on h1 is being made anew',
+      'site-0 on h1 is being recreated',
       false,
     ],
     ['was stopped by Trellis and should be running', { state: 'exited' }, 'starting', null, false],
@@ -227,7 +228,7 @@ describe('instance condition', () => {
     const ended = { state: 'exited', lastEnd: end('exit code 1') };
     expect(evaluateInstance(seen(ended)).isTrying).toBe(true);
     expect(evaluateInstance(seen({ ...ended, isOnce: true })).isTrying).toBe(false);
-    const lastEnd = end('program not found', 'no-program');
+    const lastEnd = end('executable not found', 'no-program');
     expect(evaluateInstance(seen({ ...ended, lastEnd })).isTrying).toBe(false);
   });
 
@@ -235,10 +236,10 @@ describe('instance condition', () => {
     const todo = (changes: Partial<SeenInstance>) =>
       evaluateInstance(seen({ state: 'failed', ...changes })).todo;
     const failed = 'START_FAILED: site-0 did not start: ';
-    const show = 'look at `trellis service show site`';
+    const show = 'run `trellis service show site`';
     expect(todo({ reason: `${failed}no such device` })).toBe(show);
-    expect(todo({ lastEnd: { ...end('exit code not known'), exitCode: null } })).toBe(show);
-    const logs = 'look at `trellis logs site`';
+    expect(todo({ lastEnd: { ...end('exit code unknown'), exitCode: null } })).toBe(show);
+    const logs = 'check `trellis logs site`';
     expect(todo({ reason: `${failed}it ended 3 times` })).toBe(logs);
     expect(todo({ reason: `${failed}no`, lastEnd: end('exit code 1') })).toBe(logs);
   });
@@ -283,10 +284,10 @@ describe('service slots', () => {
     expect(states.map(({ state, cause }) => `${state}: ${cause}`)).toEqual([
       'down: h1, which ran site-0, does not answer, and no other host has taken it over',
       'unknown: nobody can say whether site-0 runs: h1 does not answer, and no other host has taken it over',
-      'down: site-0 fits on no host: no host has the role web',
+      'down: site-0 cannot be placed on any host: no host has the role web',
       'starting: null',
     ]);
-    expect(states[2]?.todo).toBe('give it to one: `trellis role add web --host HOST`');
+    expect(states[2]?.todo).toBe('add the role to a host: `trellis role add web --host HOST`');
   });
 
   test('give the service the condition of the worst slot, or running if there are none', () => {
@@ -301,26 +302,26 @@ test('advises freeing disk space, not fixing the image name, when a host has no 
   const { cause, todo } = evaluateInstance(seen({ host: 'h2', state: 'failed', reason }));
   expect(cause).toContain('no space is left for it');
   expect(todo).toBe(
-    'make room where the engine of h2 keeps its images; it is tried again by itself',
+    'free up space in the image directory of the container engine on h2; the pull is retried automatically',
   );
 });
 
 test('advises fixing the tag of a missing image, or rolling back if the old version still runs', () => {
-  const reason = 'IMAGE_UNAVAILABLE: image wiki:11 is not to be had: no host has it';
+  const reason = 'IMAGE_UNAVAILABLE: image wiki:11 is unavailable: no host has it';
   const image = 'wiki:11';
   const old = evaluateInstance(seen({ isDue: true, image, reason }));
   expect([old.state, old.todo]).toEqual([
     'outdated',
-    'correct its name or tag, or build it on one host and run `trellis image push wiki:11` there; or go back with `trellis service rollback site`',
+    'correct the image name or tag, or build it on one host and run `trellis image push wiki:11` there; or roll back with `trellis service rollback site`',
   ]);
   expect(evaluateInstance(seen({ state: 'failed', image, reason })).todo).not.toContain('history');
   // An image that is referenced by digest cannot be built, so the advice omits that option.
   const exact = `redis:8@sha256:${'a1'.repeat(32)}`;
   expect(evaluateInstance(seen({ state: 'failed', image: exact, reason })).todo).toBe(
-    'correct its name or digest',
+    'correct the image name or digest',
   );
   const { message } = new ClusterError('IMAGE_UNAVAILABLE', { image: exact, reason: 'unknown' });
-  expect(message).toMatch(/: unknown; correct its name or digest$/);
+  expect(message).toMatch(/: unknown; check its name and digest$/);
 });
 
 test('reports a host path that is missing on all hosts as a start failure, not as a process exit', () => {
@@ -332,13 +333,13 @@ test('reports a host path that is missing on all hosts as a start failure, not a
   expect(evaluateInstance(rows[0]!)).toMatchObject({
     state: 'failing',
     cause: 'site-0 on h1 cannot start: h1 has no /run/dbus',
-    todo: 'give it to a host that may run this, or take it out of the file',
+    todo: 'provide it on an eligible host, or remove it from the file',
     isLasting: 'perhaps',
   });
 });
 
 test('reports the same image error on several hosts once', () => {
-  const fault = 'image x:1 is not to be had: registry r.test cannot be reached';
+  const fault = 'image x:1 is unavailable: registry r.test cannot be reached';
   const slot = (number: number, host: string): SeenSlot => ({
     instance: `site-${number}`,
     host: { name: host, isGone: false },
@@ -355,6 +356,6 @@ test('reports the same image error on several hosts once', () => {
   });
   const { cause, todo } = evaluateService([slot(0, 'h2'), slot(1, 'h1'), slot(2, 'h1')]);
   expect(cause).toBe(`site cannot start on h1 and h2: ${fault}`);
-  expect(todo).toMatch(/^see to the way to that registry, or build it on one host/);
+  expect(todo).toMatch(/^check the network connection to the registry, or build it on one host/);
   expect(evaluateService([slot(0, 'h2')]).cause).toBe(`site-0 on h2 cannot start: ${fault}`);
 });

@@ -105,18 +105,18 @@ describe('a drain whose replacement instance is unhealthy', () => {
   });
 
   test("is reported with the replacement's host and the next command", async () => {
-    const serves = `serves until ${to} does (unhealthy: 404 for /)`;
-    const todo = `look with \`trellis logs nv\`; \`trellis host undrain ${from}\` calls the move off`;
+    const serves = `keeps running until its replacement on ${to} is ready (unhealthy: 404 for /)`;
+    const todo = `check \`trellis logs nv\`; \`trellis host undrain ${from}\` cancels the move`;
     expect(status().differences).toContain(`nv-0 on ${from} ${serves}: ${todo}`);
-    expect(status().differences.join()).not.toContain('nothing wants it');
-    expect(findings()).toMatchObject([{ text: `its drain is held up · nv-0 ${serves}`, todo }]);
+    expect(status().differences.join()).not.toContain('is not part of the plan');
+    expect(findings()).toMatchObject([{ text: `its drain is blocked · nv-0 ${serves}`, todo }]);
     await expect(run('host/drain', { host: from, wait: true })).rejects.toThrow(todo);
   });
 
   test('is canceled by undrain, as the dry run shows', async () => {
     const { planned } = await run<EditAnswer>('host/undrain', { host: from, dryRun: true });
     expect(planned?.steps).toMatchObject([
-      { host: from, reason: expect.stringContaining('called off') as string },
+      { host: from, reason: expect.stringContaining('was canceled') as string },
     ]);
     await run('host/undrain', { host: from, seenPlan: planned?.id });
     expect(homeOf('nv')).toBe(from);
@@ -136,9 +136,7 @@ test('a plan warns when it would leave only instances that are not ready', async
   expect((await fewer()).warnings).toEqual([]);
   node.setInstances(homeOf('sd'), [{ instance: 'sd-0', health: 'unhealthy' }]);
   const { warnings, summary } = await fewer();
-  expect(warnings).toEqual([
-    expect.stringContaining('only instances of sd that do not serve are left (sd-0)'),
-  ]);
+  expect(warnings).toEqual([expect.stringContaining('the remaining ones are not ready (sd-0)')]);
   expect(summary).toContain('sd stands still');
 });
 
@@ -171,7 +169,7 @@ describe('an exclusive service', () => {
     await run('env/set', { key: 'window', value: 'Sun 02:00-05:00' });
     const said = async (now: boolean) =>
       (await run<EditAnswer>('host/drain', { host, dryRun: true, now })).plan?.join();
-    expect(await said(false)).toContain('waits until its window is open (Sun 02:00-05:00)');
+    expect(await said(false)).toContain('waits for its maintenance window (Sun 02:00-05:00)');
     expect(await said(true)).not.toContain('window');
     await run('host/drain', { host });
     expect(presentPlan(node, mondayMs).warnings).toContain(
@@ -201,11 +199,11 @@ test('evicting a `relocatable: careful` service waits for its window, as plan, s
   await apply({ r, big: 'count: { perRole: 1 }, resources: { memory: 7Gi }' });
   const { steps } = await run<PlanAnswer>('plan/make-room');
   expect(steps.map(({ reason }) => reason)).toEqual([
-    expect.stringMatching(/waits for the room of r-\d$/),
-    'it makes room for big; waits until its window is open (Sun 02:00-05:00)',
+    expect.stringMatching(/waits for the capacity used by r-\d$/),
+    'it frees capacity for big; waits for its maintenance window (Sun 02:00-05:00)',
   ]);
   const text = expect.stringMatching(
-    /^r-\d moves from h\d to h\d when its window opens: Sun 02:00 UTC$/,
+    /^r-\d will move from h\d to h\d when its maintenance window opens: Sun 02:00 UTC$/,
   ) as string;
   expect(status().placing).toEqual([text]);
   expect(findings()).toMatchObject([{ text }]);
@@ -216,7 +214,7 @@ test('status and plan advise report an overcommitted host', async () => {
   await apply({ big: 'count: { perRole: 1 }, resources: { memory: 7Gi }' });
   await apply({ big: 'count: { perRole: 1 }, resources: { memory: 14Gi }' });
   const text = expect.stringContaining(
-    `${homeOf('big')} is overbooked: 14336 MiB of memory`,
+    `${homeOf('big')} is overcommitted: 14336 MiB of memory`,
   ) as string;
   expect(status().placing).toEqual([text]);
   expect(await run('plan/advise')).toMatchObject({ recommendations: [{ text }] });
@@ -231,7 +229,9 @@ test('plan spread gives the uneven distribution as the reason for a move', async
 });
 
 test('rejects an empty window and suggests off', async () => {
-  await expect(run('env/set', { key: 'window', value: [''] })).rejects.toThrow("'off' for none");
+  await expect(run('env/set', { key: 'window', value: [''] })).rejects.toThrow(
+    "use 'off' for no window",
+  );
 });
 
 test('canceling a move does not wait for a maintenance window', async () => {
@@ -259,6 +259,6 @@ test('the dry run of a drain explains what happens to a running job', async () =
   const host = await applyExclusive("run: '@daily'");
   const said = async (now: boolean) =>
     (await run<EditAnswer>('host/drain', { host, dryRun: true, now })).plan?.join();
-  expect(await said(false)).toContain('a run under way is waited for');
-  expect(await said(true)).toContain('a run under way is ended');
+  expect(await said(false)).toContain('a run in progress is allowed to finish');
+  expect(await said(true)).toContain('a run in progress is stopped');
 });

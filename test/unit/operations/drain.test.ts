@@ -89,7 +89,9 @@ describe('draining a host', () => {
       {
         instance,
         stays: false,
-        reason: expect.stringMatching(/^serves until h[13] does$/) as string,
+        reason: expect.stringMatching(
+          /^keeps running until its replacement on h[13] is ready$/,
+        ) as string,
       },
     ]);
     expect(said).toEqual([
@@ -118,9 +120,11 @@ describe('draining a host', () => {
 
   test('reports immediately which instances stay, and why', async () => {
     await applySite(', relocatable: no');
-    const stays = [{ instance: slotOnH2(), stays: true, reason: 'stays: it may not be moved' }];
+    const stays = [{ instance: slotOnH2(), stays: true, reason: 'stays: it is not relocatable' }];
     expect((await drain({ follow: true })).left).toEqual(stays);
-    expect(remarks()).toEqual([`host h2 is drained, and ${slotOnH2()} stays: it may not be moved`]);
+    expect(remarks()).toEqual([
+      `host h2 is drained, and ${slotOnH2()} stays: it is not relocatable`,
+    ]);
   });
 
   test('waits for the maintenance window of `relocatable: careful` services, unless --now is given', async () => {
@@ -161,7 +165,7 @@ test('status reports an unplanned instance, unless it is draining', async () => 
     node.setInstances('h1', [{ instance: 'site-9', ...more }]);
     return statusOf(node, 0).differences.filter((text) => text.includes('site-9'));
   };
-  expect(extra({})).toEqual(['site-9 on h1 runs, and nothing wants it there']);
+  expect(extra({})).toEqual(['site-9 on h1 is running but is not part of the plan']);
   expect(extra({ isLeaving: true })).toEqual([]);
 });
 
@@ -177,7 +181,7 @@ test('moves instances back to an undrained host only when `plan spread` is run',
   const { recommendations } = await run<PlanAnswer>('plan/show');
   expect(recommendations).toEqual([
     {
-      text: expect.stringMatching(/^spread instances again: site-\d from h[13] to h2$/) as string,
+      text: expect.stringMatching(/^rebalance instances: site-\d from h[13] to h2$/) as string,
       command: 'trellis plan spread',
     },
   ]);

@@ -52,7 +52,7 @@ services: { wiki: { role: web, image: x, placement: { where: { disk: fast } } } 
   await run('desired/apply', { text });
   node.host('h2').liveness = 'dead';
   const lines = await dryRunLines('host/remove', { host: 'h2' });
-  expect(lines.at(-1)).toMatch(/; wiki fits on no host, nothing else stands still$/);
+  expect(lines.at(-1)).toMatch(/; wiki cannot be placed on any host, no other downtime$/);
 });
 
 describe('a dry run', () => {
@@ -64,7 +64,7 @@ describe('a dry run', () => {
         'drain host h1',
         'move mail-0 from h1 to h2: h1 is drained',
         'remove site-111111-0 on h1: h1 is drained',
-        '1 instance moves, 1 is removed; nothing stands still',
+        '1 instance moves, 1 is removed; no downtime',
       ],
     ],
     [
@@ -72,9 +72,9 @@ describe('a dry run', () => {
       { roles: ['web'], hosts: ['h1'] },
       [
         'role rm web on h1',
-        'move mail-0 from h1 to h2: h1 no longer has role web',
-        'remove site-111111-0 on h1: h1 no longer has role web',
-        '1 instance moves, 1 is removed; nothing stands still',
+        'move mail-0 from h1 to h2: h1 no longer has the role web',
+        'remove site-111111-0 on h1: h1 no longer has the role web',
+        '1 instance moves, 1 is removed; no downtime',
       ],
     ],
     [
@@ -83,7 +83,7 @@ describe('a dry run', () => {
       [
         'role add web on h3',
         'add site-333333-0 on h3: the host has role web now',
-        '1 instance is new; nothing stands still',
+        '1 instance is new; no downtime',
       ],
     ],
     [
@@ -91,8 +91,8 @@ describe('a dry run', () => {
       { host: 'h2', force: true },
       [
         `remove host h2 (${'2'.repeat(32)}), alive`,
-        'remove site-222222-0 on h2: the host is gone',
-        '1 instance is removed; nothing stands still',
+        'remove site-222222-0 on h2: the host was removed',
+        '1 instance is removed; no downtime',
       ],
     ],
     [
@@ -100,9 +100,9 @@ describe('a dry run', () => {
       { service: 'site' },
       [
         'restart site',
-        'make anew site-111111-0 on h1: a restart was asked for',
-        'make anew site-222222-0 on h2: a restart was asked for',
-        '2 instances are made anew; nothing stands still',
+        'recreate site-111111-0 on h1: a restart was requested',
+        'recreate site-222222-0 on h2: a restart was requested',
+        '2 instances are recreated; no downtime',
       ],
     ],
     ['service/scale', { service: 'mail', count: 3, noPlan: true }, ['scale mail to 3']],
@@ -118,7 +118,7 @@ describe('a dry run', () => {
     const lines = await dryRunLines('role/rm', rm);
     expect(lines.slice(-2)).toEqual([
       'mail-0 fits on no host; h1: has no role web; h2: has no role web; h3: has no role web',
-      '2 instances are removed; mail and site stop, nothing else does',
+      '2 instances are removed; mail and site stop, no other downtime',
     ]);
     await run('role/rm', rm);
     expect(await dryRunLines('role/create', { role: 'db' })).toEqual(['create role db']);
@@ -137,7 +137,7 @@ describe('a dry run', () => {
     expect(await dryRunLines('conflicts/pick', { id: 'abcdef', choice: 2 })).toEqual([
       'pick "mail:2" for service mail /image',
       'make anew mail-0 on h1: changed: image',
-      '1 instance is made anew; nothing stands still',
+      '1 instance is recreated; no downtime',
     ]);
     expect(node.picked).toEqual([]);
   });
@@ -145,7 +145,7 @@ describe('a dry run', () => {
   test('inspects an image without pushing it', async () => {
     const runtime: RunOptions['runtime'] = {
       localImageId: (image) => Promise.resolve(image === 'mail:1' ? 'sha256:1' : null),
-      pushImage: () => Promise.reject(new Error('nothing is to be pushed')),
+      pushImage: () => Promise.reject(new Error('unexpected image push')),
     };
     const look = (image: string) => run('image/push', { image, dryRun: true }, { runtime });
     expect(await look('mail:1')).toMatchObject({
@@ -154,7 +154,7 @@ describe('a dry run', () => {
       plan: [
         'push image mail:1',
         'make anew mail-0 on h1: the cluster has mail:1 now',
-        '1 instance is made anew; nothing stands still',
+        '1 instance is recreated; no downtime',
       ],
     });
     await expect(look('none:1')).rejects.toMatchObject({ code: 'IMAGE_UNAVAILABLE' });

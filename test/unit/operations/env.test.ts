@@ -73,12 +73,12 @@ describe('env set voters', () => {
     expect((await run<EnvDetails>('env/show')).votersWanted).toBe('auto');
     const given = { key: 'voters', value: 'auto', wait: true };
     const { warnings } = await run<EditAnswer>('env/set', given);
-    expect(warnings?.join()).toContain('not waited for');
+    expect(warnings?.join()).toContain('not waiting');
   });
 
   test('warns about the risks of the chosen voters', async () => {
     expect((await set('voters', 'h1,h2')).warnings?.join()).toContain(
-      'nobody takes over by itself',
+      'there is no automatic failover',
     );
     expect((await set('voters', 'h1')).warnings?.join()).toContain('without h1');
     node.host('h3').liveness = 'dead';
@@ -110,7 +110,7 @@ describe('env set voters', () => {
     node = new FakeNode(['a', 'b', 'c', 'd', 'e', 'f', 'g', 'i']);
     leases = new FakeLeases(node, ['a']);
     await expect(set('voters', 'a,b,c,d,e,f,g,i')).rejects.toMatchObject({ code: 'INVALID' });
-    expect((await set('voters', 'a,b,c,d')).warnings?.join()).toContain('no more losses than 3');
+    expect((await set('voters', 'a,b,c,d')).warnings?.join()).toContain('no more failures than 3');
   });
 
   test('--wait returns when the requested voters are active', async () => {
@@ -233,7 +233,7 @@ describe('env force-voters', () => {
   test('explains the risk, and requires the environment name as confirmation', async () => {
     const given = { voters: ['h1'], dead: ['h2,h3'] };
     const { plan } = (await force({ ...given, dryRun: true })) as { plan: string[] };
-    expect(plan.join(' ')).toContain('two hosts may run it at once');
+    expect(plan.join(' ')).toContain('two hosts may run the same workload at once');
     await expect(force(given)).rejects.toMatchObject({ code: 'CONFIRMATION_NEEDED' });
     await expect(force({ ...given, confirm: 'uat' })).rejects.toMatchObject({
       code: 'CONFIRMATION_NEEDED',
@@ -251,7 +251,7 @@ describe('env force-voters', () => {
       leases.unreachableVoters.delete(node.host(name).id);
     }
     const given = { voters: ['h1,h2,h3'], confirm: 'prod' };
-    await expect(force(given)).rejects.toThrow(/a majority answers/);
+    await expect(force(given)).rejects.toThrow(/still has a quorum/);
     for (const name of ['h2', 'h3']) leases.setFact(name, { hasForgotten: true });
     await force(given);
     expect(leases.commands).toEqual([
@@ -263,7 +263,7 @@ describe('env force-voters', () => {
     const confirm = 'prod';
     await expect(force({ voters: ['h1'], dead: ['h2'], confirm })).rejects.toMatchObject({
       code: 'VOTERS_REFUSED',
-      message: expect.stringContaining('h3 votes now') as string,
+      message: expect.stringContaining('declared dead; missing: h3') as string,
     });
     await expect(
       force({ voters: ['h1', 'h2'], dead: ['h2', 'h3'], confirm }),
@@ -323,7 +323,7 @@ describe('the only voter', () => {
     const wanted = { host: 'h3', dryRun: true, loseMajority: true };
     const { plan } = await run<EditAnswer>('host/remove', wanted);
     expect(plan?.[1]).toBe(
-      `no majority of voters is left: nothing exclusive starts until \`${remedy}\``,
+      `quorum will be lost: no exclusive service can start until you run \`${remedy}\``,
     );
     leases.chosen = createChosenConfig(ids('h1'), 3, 1);
     const { plan: after } = await run<EditAnswer>('host/remove', { host: 'h3', dryRun: true });
@@ -339,7 +339,7 @@ describe('the only voter', () => {
 
   test('that is dead blocks a change of voters, with a warning', async () => {
     const { warnings } = await set('voters', 'h1');
-    expect(warnings?.[0]).toContain('the voters stay as they are');
+    expect(warnings?.[0]).toContain('the voters cannot change yet');
     expect(warnings?.[0]).toContain(`${remedy} --dead h3`);
     const waiting = run('env/set', { key: 'voters', value: 'h1', wait: true });
     await expect(waiting).rejects.toMatchObject({ code: 'VOTERS_REFUSED' });
@@ -356,7 +356,7 @@ describe('the only voter', () => {
     expect([told, voters]).toEqual([remedy, ['h3']]);
     const given = { voters: ['h1'], dead: deadOf(id) };
     const { plan } = await run<{ plan: string[] }>('env/force-voters', { ...given, dryRun: true });
-    expect(plan.join()).toContain('make sure first that h3 is switched off');
+    expect(plan.join()).toContain('first make sure that h3 is powered off');
     expect(leases.commands).toEqual([]);
     await run('env/force-voters', { ...given, confirm: 'prod' });
     expect(leases.commands).toEqual([
@@ -392,7 +392,7 @@ describe('the only voter', () => {
 test('removing one of three hosts warns that only one of the remaining two will vote', async () => {
   node.host('h2').liveness = 'dead';
   const { plan } = await run<EditAnswer>('host/remove', { host: 'h2', dryRun: true });
-  expect(plan?.[1]).toContain('two hosts are left, and one of them votes alone');
+  expect(plan?.[1]).toContain('two hosts will remain, and only one of them votes');
 });
 
 describe('doctor', () => {
@@ -413,7 +413,7 @@ describe('doctor', () => {
     });
     await needLeases();
     expect(await check('gate')).toMatchObject({ result: 'fail' });
-    expect((await check('gate'))?.todo).toContain('refused on this host');
+    expect((await check('gate'))?.todo).toContain('cannot run on this host');
   });
 
   test("uses the engine's current state instead of the state in the inventory", async () => {
@@ -454,7 +454,7 @@ describe('doctor', () => {
     expect(await check('engine')).toEqual({
       name: 'engine',
       result: 'ok',
-      detail: 'answers `docker version`',
+      detail: '`docker version` works',
       todo: '',
     });
   });
@@ -508,7 +508,7 @@ describe('doctor', () => {
     leases.chosen = createChosenConfig(ids('h1'));
     const row = await check('voters');
     expect(row?.result).toBe('warn');
-    expect(row?.todo).toContain('whichever holds goes on');
+    expect(row?.todo).toContain('a lease holder keeps running');
     await set('voters', 'pair');
     leases.chosen = createChosenConfig(ids('h1', 'h2'));
     expect((await check('voters'))?.todo).not.toContain('whichever');
@@ -533,7 +533,7 @@ describe('doctor', () => {
       name: 'programs',
       result: 'warn',
       detail:
-        'no conntrack: clients of a service that has moved wait in vain; no rsync: no copies of storage',
+        'no conntrack: clients hang after a service moves to another host; no rsync: storage cannot be replicated',
       todo: 'apt-get install conntrack rsync',
     });
     await run('desired/apply', {
@@ -556,7 +556,7 @@ describe('env set window', () => {
 
   test.each([
     ['Sun', 'must be a time such as'],
-    ['Sun 02:00-05:00 Europe/Berlim', 'there is no time zone Europe/Berlim'],
+    ['Sun 02:00-05:00 Europe/Berlim', 'unknown time zone Europe/Berlim'],
   ])('rejects %s', async (text, words) => {
     await expect(set('window', text)).rejects.toThrow(words);
   });
