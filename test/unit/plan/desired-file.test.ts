@@ -23,10 +23,10 @@ describe('desired-state file', () => {
   test('rejects an invalid image name with its line number, and suggests a correction', () => {
     const text = `${head}services:\n  x:\n    role: web\n    image: https://hub.docker.com/_/nginx\n`;
     expect(errorsOf(text)).toEqual([
-      '5 FILE_INVALID services.x.image must be the name of an image, not a web address; write nginx',
+      '5 FILE_INVALID services.x.image must be an image name, not a URL; write nginx',
     ]);
     expect(errorsOf(text.replace('https://hub.docker.com/_/nginx', 'demo//site'))).toEqual([
-      '5 FILE_INVALID services.x.image must not have an empty part between slashes; write demo/site',
+      '5 FILE_INVALID services.x.image must not have an empty path component; write demo/site',
     ]);
   });
 
@@ -191,16 +191,16 @@ storage:
     ['exclusive: true\n    count: 3', '7 FILE_INVALID services.site.count: an exclusive service'],
     [
       'exclusive: true\n    count: { perRole: 2 }',
-      '7 FILE_INVALID services.site.count: an exclusive service has one instance',
+      '7 FILE_INVALID services.site.count: an exclusive service has exactly one instance',
     ],
     [
       'exclusive: true\n    count: { perHost: 1 }',
-      '7 FILE_INVALID services.site.count: an exclusive service has one instance',
+      '7 FILE_INVALID services.site.count: an exclusive service has exactly one instance',
     ],
     ['exclusive: true\n    count: { perRole: 1 }', ''],
     [
       'lease: { profile: fast, onLoss: keep }',
-      '6 FILE_INVALID services.site.lease: needs `exclusive: true`',
+      '6 FILE_INVALID services.site.lease: requires `exclusive: true`',
     ],
     [
       'follows: dta',
@@ -210,7 +210,7 @@ storage:
       'follows: data\n    count: { perRole: 2 }',
       '7 FILE_INVALID services.site.count: an exclusive',
     ],
-    ['follows: far', '6 FILE_INVALID services.site.follows: storage far is of role database'],
+    ['follows: far', '6 FILE_INVALID services.site.follows: storage far has role database'],
     ['follows: free\n    count: { perRole: 2 }', ''],
     ['follows: free\n    lease: { onLoss: keep }', '7 FILE_INVALID services.site.lease: needs'],
     [
@@ -224,7 +224,7 @@ storage:
     ],
     [
       'placement: { policy: order, hosts: [h1] }',
-      '6 FILE_INVALID services.site.placement: policy order is for exclusive work',
+      '6 FILE_INVALID services.site.placement: policy order is only for exclusive services',
     ],
     [
       'exclusive: true\n    placement: { policy: order }',
@@ -232,13 +232,13 @@ storage:
     ],
     [
       'exclusive: true\n    placement: { hosts: [h1] }',
-      '7 FILE_INVALID services.site.placement.hosts is for policy order or pinned',
+      '7 FILE_INVALID services.site.placement.hosts only applies to policy order or pinned',
     ],
     ['exclusive: true\n    placement: { policy: score }', 'policy score needs `key`'],
     ['exclusive: true\n    placement: { policy: pinned, hosts: [a, a] }', 'names a twice'],
-    ['exclusive: true\n    lease: { fence: command }', 'command needs a fenceCommand'],
-    ['exclusive: true\n    lease: { fenceCommand: [x] }', 'is only run with `fence: command`'],
-    ['exclusive: true\n    lease: { fence: watchdog }', 'write `profile: fenced`'],
+    ['exclusive: true\n    lease: { fence: command }', 'command requires fenceCommand'],
+    ['exclusive: true\n    lease: { fenceCommand: [x] }', 'is only used with `fence: command`'],
+    ['exclusive: true\n    lease: { fence: watchdog }', 'set `profile: fenced`'],
     ['exclusive: true\n    lease: { fence: watchdog, profile: fenced }', ''],
     ['exclusive: true\n    lease: { fence: panic, onLoss: keep }', 'choose one'],
     ['exclusive: true\n    lease: { profile: slow }', 'must be fast or wan or fenced'],
@@ -259,25 +259,25 @@ storage:
   test.each([
     ['path: /srv/db', ''],
     ['path: /srv/db/', 'letters, digits'],
-    ['path: srv/db', 'must be absolute'],
-    ['path: /srv/../etc', 'must not hold . or ..'],
-    ['path: /srv/.db.trellis/copy', 'must not hold a part like .NAME.trellis'],
+    ['path: srv/db', 'must be an absolute path'],
+    ['path: /srv/../etc', 'must not contain . or ..'],
+    ['path: /srv/.db.trellis/copy', 'must not contain a component like .NAME.trellis'],
     ['path: /srv//db', 'single slashes'],
     ['path: "/srv/a b"', 'letters, digits'],
     ['path: "/srv/a:b"', 'letters, digits'],
-    ['path: /', 'is shared by others'],
-    ['path: /srv', 'use a directory of its own below /srv'],
+    ['path: /', 'is shared with other software'],
+    ['path: /srv', 'use a dedicated subdirectory of /srv'],
     ['path: /etc', 'is in /etc, which belongs to the system'],
     ['path: /etc/db', 'is in /etc'],
     ['path: /var/lib/docker/volumes', 'is in /var/lib/docker'],
-    ['path: /var/lib', 'is shared by others'],
+    ['path: /var/lib', 'is shared with other software'],
     ['path: /var/lib/trellis', 'is in /var/lib/trellis'],
     ['path: /run/db', 'is in /run'],
     ['path: /home/db', ''],
     ['path: /var/lib/db', ''],
-    ['driver: sync, path: /srv/db', 'write `exclusive: true`'],
+    ['driver: sync, path: /srv/db', 'set `exclusive: true`'],
     ['driver: zfs, path: /srv/db', 'must be local or sync'],
-    ['path: /srv/db, lease: { profile: wan }', 'storage.db.lease needs `exclusive: true`'],
+    ['path: /srv/db, lease: { profile: wan }', 'storage.db.lease requires `exclusive: true`'],
     ['path: /srv/db, placement: { where: { dc: a } }', 'storage.db.placement needs'],
     ['path: /srv/db, size: 5', 'unknown field storage.db.size'],
     ['exclusive: true', 'storage.db.path is missing'],
@@ -316,9 +316,9 @@ storage:
 `),
       ),
     ).toEqual([
-      '7 FILE_INVALID services.site.ports[0]: reach: cluster needs a fixed `host` port',
-      '8 FILE_INVALID services.site.ports[1].reach must be host or cluster or loopback or an address of a host, such as 192.168.1.5',
-      '9 FILE_INVALID services.site.ports[2]: expose: public and reach: loopback contradict each other',
+      '7 FILE_INVALID services.site.ports[0]: reach: cluster requires a fixed `host` port',
+      '8 FILE_INVALID services.site.ports[1].reach must be host or cluster or loopback or a host IP address such as 192.168.1.5',
+      '9 FILE_INVALID services.site.ports[2]: expose: public cannot be combined with reach: loopback',
     ]);
   });
 
@@ -384,7 +384,7 @@ storage:
     expect(parseDesiredFile(text, 'f', existing([]))).toHaveProperty('ok');
     const circle = parseDesiredFile(text, 'f', existing([{ service: 'a' }]));
     expect(JSON.stringify(circle)).toContain(
-      'services.a.dependsOn: a needs b, b needs c, c needs a: a circle, of which none can start first',
+      'services.a.dependsOn: a needs b, b needs c, c needs a: this dependency cycle prevents any of them from starting',
     );
   });
 
@@ -397,7 +397,7 @@ services:
 `;
     expect(errorsOf(text)).toEqual([
       expect.stringContaining(
-        'services.a.waitFor: a needs c, c needs b, b needs a: a circle, of which none can start first',
+        'services.a.waitFor: a needs c, c needs b, b needs a: this dependency cycle prevents any of them from starting',
       ),
     ]);
     const existing = new Map(
@@ -413,34 +413,43 @@ services:
   test.each([
     ['', 'is empty'],
     ['[1, 2', 'a `[` that was opened above is not closed'],
-    ['a: 1\na: 2\n', 'a is there twice'],
-    ['a: *x\n', '*x stands for nothing above it'],
-    ['a: &a [*a]\n', '*a stands for nothing above it'],
-    ['[1]', 'describes no services: such a file begins with'],
+    ['a: 1\na: 2\n', 'duplicate key a'],
+    ['a: *x\n', 'alias *x has no anchor above it'],
+    ['a: &a [*a]\n', 'alias *a has no anchor above it'],
+    ['[1]', 'defines no services: a Trellis file starts with'],
     ['apiVersion: v2\n', 'apiVersion must be trellis/v1'],
     ['services: {}\n', 'apiVersion is missing'],
     [`${head}services: []\n`, 'services must be a map of names'],
     [
       `${head}services: { Site: { role: a, image: b } }\n`,
-      'service name must be 1 to 63 lower-case',
+      'service name must be 1 to 63 lowercase',
     ],
     [`${head}services: { site: }\n`, 'services.site must be a map'],
     [`${head}services: { site: {} }\n`, 'services.site.role is missing'],
-    ['? [a]\n: 1\n', 'a key must be a plain word'],
-    ['a: 1\n---\nb: 1\n', '2 FILE_INVALID a second document begins here (`---`)'],
-    ['a: !x 1\n', 'a value that begins with `!` needs quotes: "!x 1"'],
-    ['B: a: b\n', 'a value that holds a colon and a blank needs quotes: "a: b"'],
-    ['a:\n  b:\u00a0\n    c: 1\n', '2 FILE_INVALID has a blank here that is none'],
-    [`${head}services:\n  a:\u00a0x\n`, '3 FILE_INVALID services has a blank here that is none'],
-    ['a:\n\tb: 1\n', '2 FILE_INVALID begins with a tab'],
-    ['a:\n  b: 1\n c: 2\n', '3 FILE_INVALID is not indented like the lines that it belongs to'],
+    ['? [a]\n: 1\n', 'a key must be a plain string'],
+    ['a: 1\n---\nb: 1\n', '2 FILE_INVALID a second YAML document starts here (`---`)'],
+    ['a: !x 1\n', 'a value that starts with `!` needs quotes: "!x 1"'],
+    ['B: a: b\n', 'a value that contains a colon followed by a space needs quotes: "a: b"'],
+    ['a:\n  b:\u00a0\n    c: 1\n', '2 FILE_INVALID contains a non-breaking or other special space'],
+    [
+      `${head}services:\n  a:\u00a0x\n`,
+      '3 FILE_INVALID services contains a non-breaking or other special space',
+    ],
+    ['a:\n\tb: 1\n', '2 FILE_INVALID this line is indented with a tab'],
+    [
+      'a:\n  b: 1\n c: 2\n',
+      '3 FILE_INVALID this line is not indented like the other lines of its block',
+    ],
     ['a: "x\n', 'a quote that was opened above is not closed'],
-    ['a: "C:\\Users"\n', 'a backslash needs another one'],
+    ['a: "C:\\Users"\n', 'a backslash in double quotes must be doubled'],
     ['{"a": 1\n "b": 2}', '2 FILE_INVALID a comma is missing before "b": 2}'],
     ['<!DOCTYPE html>\n<html>\n', 'is a web page'],
-    ['```yaml\na: 1\n```\n', 'begins with the mark of a text block in Markdown'],
-    ['apiVersion: apps/v1\nkind: Deployment\n', 'is a file for Kubernetes (Deployment)'],
-    ['web: { image: x }\ndb: { build: . }\n', 'version 1; put all of it under `services:`'],
+    ['```yaml\na: 1\n```\n', 'starts with a Markdown code fence'],
+    ['apiVersion: apps/v1\nkind: Deployment\n', 'is a Kubernetes manifest (Deployment)'],
+    [
+      'web: { image: x }\ndb: { build: . }\n',
+      'version 1 Compose file; move its contents under `services:`',
+    ],
     ['services: { image: { role: web, image: x } }\n', 'write `apiVersion: trellis/v1`'],
     ['['.repeat(100_000), 'nested too deeply'],
     ['- '.repeat(4_000), 'nested too deeply'],
@@ -478,8 +487,10 @@ services:
       errorsOf(
         `${head}x-common: &common\n  ${block}\nservices:\n  a: { <<: *common }\n  b: { <<: *common }\n`,
       ).filter((error) => error.startsWith('3 ') || error.includes('<<'));
-    expect(merged('role:\u00a0web')).toEqual([expect.stringContaining('has a blank here')]);
-    expect(merged('role:web')).toEqual([expect.stringContaining('a blank is missing')]);
+    expect(merged('role:\u00a0web')).toEqual([
+      expect.stringContaining('contains a non-breaking or other special space'),
+    ]);
+    expect(merged('role:web')).toEqual([expect.stringContaining('a space is missing')]);
   });
 
   test('accepts value formats that are common in other tools', () => {
@@ -512,7 +523,9 @@ services:
           `${name}: &${name} [${Array.from({ length: 9 }, () => (i === 0 ? 'x' : `*${names[i - 1]}`)).join(',')}]`,
       )
       .join('\n');
-    expect(errorsOf(bomb)).toEqual([expect.stringContaining('grows to more than 1000000 values')]);
+    expect(errorsOf(bomb)).toEqual([
+      expect.stringContaining('expands to more than 1000000 values'),
+    ]);
     const text = `${head}services:\n  a: &base { role: r, image: i, env: &env { A: x } }\n  b: { role: r, image: i, env: *env }\n  c: *base\n`;
     expect(parseDesiredFile(text, 'f')).toHaveProperty('ok.services.2.env', { A: 'x' });
   });

@@ -182,10 +182,10 @@ async function help(...words: string[]) {
 }
 
 test('help lists the fields, explains one by path or name, and suggests corrections for typos', async () => {
-  expect((await help()).out).toMatch(/\n {2}ports +Ports on which the program listens/);
+  expect((await help()).out).toMatch(/\n {2}ports +The ports that the container listens on/);
   const ports = await help('services.ports');
   expect(ports.out).toContain('example       ports: [{ name: http, container: 80, host: 8080 }]');
-  expect(ports.out).toMatch(/Each has\n {2}name /);
+  expect(ports.out).toMatch(/Fields of each item\n {2}name /);
   expect(await help('ports')).toEqual(ports);
   expect((await help('stopGrace')).out).toMatch(/at most 1h\n {2}default +10s/);
   expect((await help('lease.profile')).out).toMatch(
@@ -193,7 +193,7 @@ test('help lists the fields, explains one by path or name, and suggests correcti
   );
   expect((await help('restart')).out).toContain('level         2; ');
   expect((await help('services.lease')).out).toContain(
-    'The command of `fence: command`, which runs without a shell.',
+    'The command to run for `fence: command`. It runs without a shell.',
   );
   expect((await help('compose')).out).toMatch(/depends_on.*Refused\n.* {2}volumes_from +write/s);
   const slip = await help('prots');

@@ -159,7 +159,7 @@ test('does not close a port that another process uses or may use', () => {
   const faults = [
     {
       item: 'wiki/http',
-      message: 'port tcp/8080 is in use by nginx (process 7): wiki/http is not reached there',
+      message: 'port tcp/8080 is in use by nginx (process 7): wiki/http is not reachable on it',
     },
   ];
   expect(ports({ faults, open: [], taken: [`tcp/${numbers[0]}`] })).toEqual([numbers[1]]);

@@ -51,12 +51,12 @@ describe('port shorthands', () => {
   });
 
   test.each([
-    ["['8000-8010:8000-8010']", 'is a range; write each port by itself'],
+    ["['8000-8010:8000-8010']", 'is a range; list each port separately'],
     ["['10.0.0.700:80:80']", 'has 10.0.0.700, which is no address of a host'],
     ["['10.0.0.7:80:80', '80:81']", 'host port 80/tcp is used twice'],
-    ['[http]', "is no port; write '8080:80'"],
+    ['[http]', "is not a valid port; write '8080:80'"],
     ["['99999:80']", 'must be a whole number from 1 to 65535'],
-    ['[{ target: 80, published: 8080 }]', '.target; here it is `container`'],
+    ['[{ target: 80, published: 8080 }]', '.target; use `container` instead'],
   ])('rejects %s with an explanation', (ports, words) => {
     const errors = service(`ports: ${ports}`);
     expect(errors).toEqual(expect.arrayContaining([expect.stringMatching(/^6: /)]));
@@ -105,12 +105,15 @@ test('allows a health check without a port name if there is one port, and a depe
 });
 
 test.each([
-  ['command: cd /app && ./run', 'is run without a shell; write [sh, -c, "cd /app && ./run"]'],
+  [
+    'command: cd /app && ./run',
+    'uses shell syntax but is not run by a shell; write [sh, -c, "cd /app && ./run"]',
+  ],
   ['stopGrace: 10', "such as '10s'"],
   ['stopGrace: 5M', 'must be a duration'],
-  ['mem_limit: 512m', 'here it is `resources.memory`'],
-  ['environment: { A: 1 }', 'here it is `env`'],
-  ['zzzzzz: 1', 'known are role, image'],
+  ['mem_limit: 512m', 'use `resources.memory` instead'],
+  ['environment: { A: 1 }', 'use `env` instead'],
+  ['zzzzzz: 1', 'valid fields are role, image'],
   ['zzzzzz: 1', 'more: `trellis help file services`'],
   ['follows: My_Data', 'write my-data'],
 ])('rejects %s and suggests a correction', (fields, words) => {
@@ -137,22 +140,22 @@ test('does not report a second error for a reference to an invalid port', () => 
 
 test.each([
   ['# syntax=docker/dockerfile:1\nFROM debian:12\nRUN true\n', 'is a Dockerfile'],
-  ['[Unit]\nDescription=x\n', 'is a unit of systemd'],
-  ['[Container]\nImage=nginx\n', 'is a unit of systemd'],
+  ['[Unit]\nDescription=x\n', 'is a systemd unit'],
+  ['[Container]\nImage=nginx\n', 'is a systemd unit'],
   ['# settings\nDB_HOST=db\nDB_PORT=1\n', 'is a list of variables, such as an .env'],
   ['title = "x"\n[services.web]\n', 'is an INI or TOML file'],
-  ['#!/bin/sh\ndocker run nginx\n', 'is a program, and no file that describes services'],
-  ['docker run -p 80:80 nginx\n', 'is a command line, and no file'],
-  ['job "web" {\n  group "web" {}\n}\n', 'is a file for Nomad or Terraform'],
+  ['#!/bin/sh\ndocker run nginx\n', 'is a script, not a service definition'],
+  ['docker run -p 80:80 nginx\n', 'is a command line, not a service definition'],
+  ['job "web" {\n  group "web" {}\n}\n', 'is a Nomad or Terraform file'],
   ['--- a/site.yaml\n+++ b/site.yaml\n', 'is a patch'],
   ['apiVersion: v1\nkind: Service\n---\napiVersion: v1\nkind: Pod\n', 'Kubernetes (Service)'],
-  ['- hosts: all\n', 'describes no services: such a file begins with'],
-  ['Hello\n\nIt is a text.\n', 'describes no services: such a file begins with'],
-  [`${head}<<<<<<< HEAD\n  a: {}\n=======\n`, '3: holds both sides of a merge'],
-  [`{\n // by hand\n "apiVersion": "trellis/v1" }`, '2: a comment begins with `#`'],
-  [`${head}  a:\n    role:web\n    image:x\n`, '4: services.a: a blank is missing after the colon'],
-  ['apiVersion:trellis/v1\nservices:\n  a: 1\n', '1: a blank is missing after the colon'],
-  [`${head}  a: { env: { A: {{host.name}} } }\n`, '3: a value that begins with `{{` needs quotes'],
+  ['- hosts: all\n', 'defines no services: a Trellis file starts with'],
+  ['Hello\n\nIt is a text.\n', 'defines no services: a Trellis file starts with'],
+  [`${head}<<<<<<< HEAD\n  a: {}\n=======\n`, '3: contains merge conflict markers'],
+  [`{\n // by hand\n "apiVersion": "trellis/v1" }`, '2: comments must start with `#`'],
+  [`${head}  a:\n    role:web\n    image:x\n`, '4: services.a: a space is missing after the colon'],
+  ['apiVersion:trellis/v1\nservices:\n  a: 1\n', '1: a space is missing after the colon'],
+  [`${head}  a: { env: { A: {{host.name}} } }\n`, '3: a value that starts with `{{` needs quotes'],
   [`${head}  a: { env: { A: !b } }\n`, 'needs quotes: "!b"'],
 ])('gives a specific error message for %j', (text, words) => {
   expect(read(text).errors.join('\n')).toContain(words);

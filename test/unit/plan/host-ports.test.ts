@@ -81,7 +81,7 @@ describe('a plan', () => {
     const said = { ...home, ports: [{ name: 'p', container: 9000, host: 9000 }] };
     expect(planned([hub, said], [hostOf(0)])).toEqual(['s0 h0', 's1 h0']);
     expect(planned([hub, { ...home, image: 'demo/quiet:1' }], [hostOf(0)])).toHaveLength(2);
-    expect(planned([hub, home], [hostOf(0)])[1]).toContain('`expose` names the ports');
+    expect(planned([hub, home], [hostOf(0)])[1]).toContain('use `expose` to list the ports');
   });
 
   test('keeps the services of one project together, even if their ports overlap', () => {
@@ -114,7 +114,7 @@ describe('a plan', () => {
       expect(planned(specs, [hostOf(0)])).toEqual(['s0 h0', 's1 h0']);
     }
     expect(warnings([open, hub])).toEqual([
-      's1 may find port 8123 taken, which its image declares: on every host it leads to s0. Name with `expose` the ports that s1 uses',
+      's1 may be unable to use port 8123, which its image declares: that port routes to s0 on every host. Use `expose` to list the ports that s1 needs',
     ]);
     // Two services whose images both declare the port still never share a host.
     expect(planned([open, hub, home], [hostOf(0)])[2]).toMatch(/^s2: has s1 on port 8123/);
@@ -130,8 +130,8 @@ describe('a plan', () => {
     expect(planned([open, at('loopback'), at('10.0.0.5')], here)).toHaveLength(3);
     expect(planned([open, at('loopback'), at('10.0.0.5')], here)[2]).toBe('s2 h0');
     expect(warnings([open, at('loopback'), at('10.0.0.5')], here)).toEqual([
-      'port 8123 leads to s1 at 127.0.0.1 of the host where it runs, and to s0 at all other addresses',
-      'port 8123 leads to s2 at 10.0.0.5, and to s0 at all other addresses',
+      'port 8123 routes to s1 at 127.0.0.1 on the host where it runs, and to s0 at all other addresses',
+      'port 8123 routes to s2 at 10.0.0.5, and to s0 at all other addresses',
     ]);
     expect(planned([at('loopback'), at('loopback')], here)[1]).toBe(
       's1: port 127.0.0.1:8123 is taken by s0',
@@ -143,7 +143,7 @@ describe('a plan', () => {
         new Set(['h0', 'h1']),
       );
       expect(warnings([open, one])[0]).toMatch(
-        /^port 8123 leads to s1 on the host where it runs, and to s0 on all other hosts$/,
+        /^port 8123 routes to s1 on the host where it runs, and to s0 on all other hosts$/,
       );
       expect(planned([open, one], here)[1]).toBe('s1: port 8123 is taken by s0');
     }
@@ -217,12 +217,14 @@ describe('under leases', () => {
     const here = { holders, lastHolder: hostId(free) };
     expect(may(first, inputs, here).leaving).toBeNull();
     const { hosts, leaving } = may(second, inputs, here);
-    expect(leaving).toMatchObject({ name: `h${free}`, reason: 'has s0 in the way of s1' });
+    expect(leaving).toMatchObject({ name: `h${free}`, reason: 'runs s0, which conflicts with s1' });
     expect(names(hosts)).toEqual(['h0', 'h1', 'h2']);
     // If the plan places one of them on that host, the other one moves.
     const home = [0, 1, 2].find((n) => places[1] === hostId(n)) ?? 0;
     const met = { holders: holding([first, home], [second, home]), lastHolder: hostId(home) };
-    expect(may(first, inputs, met).leaving).toMatchObject({ reason: 'has s1 in the way of s0' });
+    expect(may(first, inputs, met).leaving).toMatchObject({
+      reason: 'runs s1, which conflicts with s0',
+    });
     expect(may(second, inputs, met).leaving).toBeNull();
   });
 

@@ -20,22 +20,19 @@ describe('image names', () => {
   });
 
   test.each([
-    [
-      'https://hub.docker.com/_/nginx',
-      'must be the name of an image, not a web address; write nginx',
-    ],
-    ['https://hub.docker.com/r/grafana/loki/tags', 'not a web address; write grafana/loki'],
+    ['https://hub.docker.com/_/nginx', 'must be an image name, not a URL; write nginx'],
+    ['https://hub.docker.com/r/grafana/loki/tags', 'not a URL; write grafana/loki'],
     ['docker://ghcr.io/a/b:1', 'write ghcr.io/a/b:1'],
-    ['demo//site', 'must not have an empty part between slashes; write demo/site'],
+    ['demo//site', 'must not have an empty path component; write demo/site'],
     ['/site', 'write site'],
-    ['demo/Site:1', 'must be lower-case before the tag; write demo/site:1'],
+    ['demo/Site:1', 'must be lowercase, except for the tag; write demo/site:1'],
     ['Demo/site:RC1', 'write demo/site:RC1'],
-    ['nginx:1:2', "must have one tag at most, such as 'demo/site:7.1'"],
-    ['docker pull nginx:1', 'without blanks; write nginx:1'],
-    ['demo/../site', 'must be the name of an image'],
-    ['site:', 'must be the name of an image'],
-    ['site?x=1', 'must be the name of an image'],
-    ['', 'must be the name of an image'],
+    ['nginx:1:2', "must have at most one tag, such as 'demo/site:7.1'"],
+    ['docker pull nginx:1', 'without spaces; write nginx:1'],
+    ['demo/../site', 'must be a valid image name'],
+    ['site:', 'must be a valid image name'],
+    ['site?x=1', 'must be a valid image name'],
+    ['', 'must be a valid image name'],
     ['a'.repeat(400), 'at most 300 characters'],
   ])('rejects %s with a helpful message', (name, words) => {
     expect(imageNameError(name)).toContain(words);

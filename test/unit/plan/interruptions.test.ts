@@ -50,7 +50,7 @@ test('all instances of a changed service stop together while a host runs an olde
         why: 'changed: image',
       },
     ],
-    summary: '3 instances are made anew; site stands still, nothing else does',
+    summary: '3 instances are recreated; site is down, no other downtime',
   });
 });
 
@@ -61,7 +61,7 @@ describe('a service in a rolling update', () => {
   test('keeps all instances available with start-first', async () => {
     expect(await plan(site(''))).toMatchObject({
       interrupts: [],
-      summary: '3 instances are made anew; nothing stands still',
+      summary: '3 instances are recreated; no downtime',
     });
   });
 
@@ -81,8 +81,8 @@ describe('a service of which one instance is recreated', () => {
 services: { agent: { role: web, image: x, count: { perHost: 1 }, env: { ZONE: "{{host.meta.zone}}" } } }`;
 
   test.each([
-    ['starting', 'agent stands still, nothing else does'],
-    ['healthy', 'nothing stands still'],
+    ['starting', 'agent is down, no other downtime'],
+    ['healthy', 'no downtime'],
   ] as const)('is summarized correctly while the others are %s: %s', async (health, still) => {
     withOlderRelease();
     await run('desired/apply', { text: agent });
@@ -95,7 +95,7 @@ services: { agent: { role: web, image: x, count: { perHost: 1 }, env: { ZONE: "{
       world.node.setInstances(host, [{ instance: `agent-${own?.slot}`, health }]);
     }
     const { planned } = (await run('host/set', zone('h3'))) as EditAnswer;
-    expect(planned?.summary).toBe(`1 instance is made anew; ${still}`);
+    expect(planned?.summary).toBe(`1 instance is recreated; ${still}`);
   });
 
   test('is unavailable if its only other instance is added by the same plan', async () => {
@@ -107,7 +107,7 @@ services: { agent: { role: web, image: x, count: { perHost: 1 }, env: { ZONE: "{
     });
     world.node.runEverything();
     const { summary } = await plan(wiki('count: { perRole: 2 }, env: { A: b }'));
-    expect(summary).toBe('1 instance is made anew, 1 is new; wiki stands still, nothing else does');
+    expect(summary).toBe('1 instance is recreated, 1 is new; wiki is down, no other downtime');
   });
 });
 
@@ -116,7 +116,7 @@ test('a change that needs no new container stops nothing', async () => {
     'services: { site: { role: web, image: demo/site:1, count: { perRole: 3 }, stopGrace: 40s } }';
   expect(await plan(next)).toMatchObject({
     interrupts: [],
-    summary: '3 instances change without a stop; nothing stands still',
+    summary: '3 instances are updated in place; no downtime',
   });
 });
 
@@ -126,7 +126,7 @@ test('a plan shows which services are scaled down and which stop', async () => {
   await run('service/stop', { service: 'db', noPlan: true });
   expect(await plan()).toMatchObject({
     interrupts: [{ service: 'db', stops: 1, of: 1, standsStill: true, comesBack: false }],
-    summary: '1 instance stops; db stops, nothing else does',
+    summary: '1 instance stops; db stops, no other downtime',
   });
 });
 
@@ -137,7 +137,7 @@ test('estimates an interruption from the time that the last start on that host t
   world.node.setInstances(home, [{ instance: 'agent-0' }, db]);
   expect(await plan(next)).toMatchObject({
     interrupts: [{ service: 'db', forMs: 2_100 }],
-    summary: '1 instance is made anew; db stands still for at least 2 s, nothing else does',
+    summary: '1 instance is recreated; db is down for at least 2 s, no other downtime',
   });
   // Another instance has started since, so the time of the host's last report no longer measures the start of db.
   world.node.setInstances(home, [{ instance: 'agent-0', sinceMs: 60_000 }, db]);
@@ -155,7 +155,7 @@ test('stopping and starting a service recreates nothing', async () => {
     ...[0, 1, 2].map(
       (slot) => `stop site-${slot} on ${world.homeOf(`site-${slot}`)}: the service is stopped`,
     ),
-    '3 instances stop; site stops, nothing else does',
+    '3 instances stop; site stops, no other downtime',
   ]);
   await run('service/stop', { service: 'site' });
   world.node.runEverything();
@@ -167,9 +167,13 @@ test('stopping and starting a service recreates nothing', async () => {
   });
   const start = await dryRun('start');
   expect(start.planned?.steps).toMatchObject(
-    [0, 1, 2].map(() => ({ kind: 'start', effect: 'start', reason: 'the service was stopped' })),
+    [0, 1, 2].map(() => ({
+      kind: 'start',
+      effect: 'start',
+      reason: 'the service was previously stopped',
+    })),
   );
-  expect(start.planned?.summary).toBe('3 instances start again; nothing stands still');
+  expect(start.planned?.summary).toBe('3 instances start again; no downtime');
 });
 
 test('recreates a service when host metadata that it uses changes', async () => {
@@ -188,7 +192,7 @@ test('describes changed fields with readable names', async () => {
   const next = `services: { site: { role: web, image: demo/site:1, count: { perRole: 3 }, stopGrace: 40s, env: { A: b },
     health: { tcp: { port: http } }, ports: [{ name: http, container: 80 }] } }`;
   expect((await plan(next)).steps[0]?.reason).toBe(
-    'changed: environment variables, health check, ports, time to stop',
+    'changed: environment variables, health check, ports, stop grace period',
   );
 });
 
@@ -256,7 +260,7 @@ test('recreates a service in a separate step when the path of its storage change
     { service: 'wiki', slot: '0', kind: 'update', effect: 'anew', host: world.homeOf('wiki-0') },
   ]);
   expect(summary).toBe(
-    '1 instance is made anew, 1 storage changes; wiki stands still, nothing else does',
+    '1 instance is recreated, 1 storage changes; wiki is down, no other downtime',
   );
   expect(interrupts).toMatchObject([{ service: 'wiki', standsStill: true }]);
 });

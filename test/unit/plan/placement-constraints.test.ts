@@ -48,7 +48,7 @@ test('never places two host-network services with the same image on one host, ev
   expect(new Set(planned(hubs, on).places.map((place) => place.split('@')[1])).size).toBe(2);
   const { unplaceable } = planned(hubs, on.slice(0, 1));
   expect(unplaceable).toMatchObject([
-    { perHost: [{ reason: 'has s0 in its network, with the same image' }] },
+    { perHost: [{ reason: 'runs s0 on the host network with the same image' }] },
   ]);
   // The same applies when each service has its own lease.
   const held = hubs.map((hub) => ({ ...hub, isExclusive: true as const }));

@@ -111,7 +111,7 @@ describe('plan', () => {
     const after = planned(services, drained, { previous: before.placements });
     expect(after.places.filter((p) => p.endsWith('h0'))).toEqual([expect.stringContaining('s1-')]);
     expect(after.warnings).toEqual([
-      's1 stays on h0 although the host is drained: it may not be moved',
+      's1 stays on h0 although the host is drained: it is not relocatable',
     ]);
     const alone = planned(services.slice(0, 1), [hostOf(0, { isDrained: true })], {
       previous: before.placements,
@@ -192,7 +192,7 @@ describe('plan', () => {
 
   test('warns about a role with too few hosts', () => {
     expect(planned([], hosts(1), { roles: [roleOf('web', { minHosts: 2 })] }).warnings).toEqual([
-      'role web wants 2 hosts and has 1',
+      'role web requires 2 hosts but has 1',
     ]);
   });
 });
@@ -215,8 +215,8 @@ test('describes the differences between plans as steps with reasons', () => {
     previous: first.plan.placements,
   };
   const steps = reasons(first, { inputs: two, plan: plan(two, sha256) });
-  expect(steps).toContain('stop s1-0 the service is gone');
-  expect(steps).toContain('stop s0-1 fewer instances are wanted');
+  expect(steps).toContain('stop s1-0 the service is removed');
+  expect(steps).toContain('stop s0-1 the service is scaled down');
 });
 
 test('moves a relocatable instance to free capacity for an unplaceable one, and gives that reason', () => {
@@ -231,7 +231,7 @@ test('moves a relocatable instance to free capacity for an unplaceable one, and 
   expect(second.plan.unplaceable).toEqual([]);
   expect(diffPlans(first, second)).toMatchObject([
     { kind: 'start', service: 's2' },
-    { kind: 'move', reason: 'it makes room for s2' },
+    { kind: 'move', reason: 'it frees capacity for s2' },
   ]);
   const old = hosts(2, { level: 4 });
   expect(plan({ ...after, hosts: old }, sha256).unplaceable).toHaveLength(1);
@@ -240,7 +240,8 @@ test('moves a relocatable instance to free capacity for an unplaceable one, and 
 describe('an exclusive service', () => {
   const exclusive = (n: number, more: Parameters<typeof serviceOf>[1] = {}) =>
     serviceOf(n, { isExclusive: true, ...more });
-  const oneVote = 'one host votes on leases: while it is gone, nothing exclusive is taken over';
+  const oneVote =
+    'only one host votes on leases: while it is down, exclusive services cannot fail over';
 
   test('has only slot 0, and keeps its host when hosts are added or die', () => {
     const services = [exclusive(0), exclusive(1, perRole(3))];
@@ -306,7 +307,7 @@ describe('an exclusive service', () => {
           { host: 'h1', reason: 'does not answer' },
           { host: 'h0', reason: 'has no role web' },
           { host: 'h2', reason: 'is drained' },
-          { host: 'h3', reason: 'has too few processors for it' },
+          { host: 'h3', reason: 'does not have enough CPUs' },
         ],
       },
     ]);
@@ -332,7 +333,7 @@ describe('an exclusive service', () => {
     const joining: [Parameters<typeof serviceOf>[1], string][] = [
       [
         { resources: { cpu: 2 } },
-        'needs 5 processors, has 4 left for it and what shares its lease',
+        'needs 5 CPUs, has 4 left for this service and the others that share its lease',
       ],
       [{ placement: { where: { dc: 'east' } } }, 'dc is not set, not east'],
       [{ ports: [port] }, 'port 8080 is taken by s1'],
@@ -373,15 +374,15 @@ describe('an exclusive service', () => {
     const on = [hostOf(0, { meta: { dc: 'east' } }), hostOf(1)];
     expect(planned([only], on).warnings).toEqual([
       oneVote,
-      'service s0 can only be on h0: nothing takes over when that host is gone',
+      'service s0 can only run on h0: no other host can take over if it fails',
     ]);
     const storage = [storageOf(0, { role: 'db' })];
     expect(planned([], hosts(5), { storage }).warnings).toEqual([
-      'storage d0: no host may hold its lease',
+      'storage d0: no host is eligible to hold its lease',
     ]);
     const voters = [0, 1].map(hostId);
     expect(planned([exclusive(0)], hosts(3), { voters }).warnings).toEqual([
-      'two hosts vote on leases: when one is gone, the other keeps what it has and takes nothing',
+      'only two hosts vote on leases: if one fails, the other keeps its own leases but cannot take over any',
     ]);
     expect(planned([serviceOf(0, {})], hosts(1)).warnings).toEqual([]);
   });

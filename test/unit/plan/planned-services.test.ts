@@ -46,7 +46,7 @@ test.each([
     'demo/site:1',
     'whose network it is in | 3 instances, one at a time, old before new: it is in the network of its host; back to the former version if the first does not serve',
   ],
-  ['stopGrace: 40s', 'demo/site:1', 'time to stop | without a stop'],
+  ['stopGrace: 40s', 'demo/site:1', 'stop grace period | without a restart'],
 ])('describes a service with %s and image %s as: %s', async (more, image, words) => {
   expect(lines(await plan(site(more, image)))).toEqual([`site: ${words}`]);
 });
@@ -92,7 +92,7 @@ test('leaves existing instances unchanged when the count or the placement policy
     dryRun: true,
   })) as EditAnswer;
   expect(lines(planned!)).toEqual([
-    expect.stringMatching(/^site: starts on h\d \| more instances are wanted$/),
+    expect.stringMatching(/^site: starts on h\d \| the service is scaled up$/),
   ]);
   const placed = await plan(site('placement: { policy: pack }', 'demo/site:1'));
   expect([placed.steps, placed.services, placed.isQuiet]).toEqual([[], [], true]);
@@ -102,10 +102,10 @@ test('shows when a job runs, and that a change applies from its next run', async
   const job = (run: string, image = 'demo/dump:1'): string =>
     `services: { dump: { role: web, image: '${image}', run: '${run}' } }`;
   const how = async (text: string) => (await plan(text)).services?.map((one) => one.how);
-  expect(await how(job('once'))).toEqual(['a job: runs once for this change']);
-  expect(await how(job('0 3 * * *'))).toEqual(['a job: runs at 0 3 * * * (UTC)']);
+  expect(await how(job('once'))).toEqual(['job: runs once for this rollout']);
+  expect(await how(job('0 3 * * *'))).toEqual(['job: runs on the schedule 0 3 * * * (UTC)']);
   await run('desired/apply', { text: `apiVersion: trellis/v1\n${job('0 3 * * *')}` });
   expect(await how(job('0 3 * * *', 'demo/dump:2'))).toEqual([
-    'a job: runs at 0 3 * * * (UTC); counts from its next run',
+    'job: runs on the schedule 0 3 * * * (UTC); takes effect on its next run',
   ]);
 });

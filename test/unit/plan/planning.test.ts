@@ -615,11 +615,11 @@ describe('a service that has written to a volume declared by its image', () => {
       world.planning.compute(world.planning.inputs()).warnings;
     world.planning.evaluate(500);
     expect(warnings()).toContain(
-      's0: only h1 has the files (/data, a volume of its image); nothing takes over when that host is gone',
+      's0: only h1 has the files (the anonymous volume /data); no other host can take over if it fails',
     );
     world.hosts = world.hosts.map((host) => ({ ...host, isDrained: host.id === second }));
     expect(warnings()).toContain(
-      's0 stays on h1 although the host is drained: its data is there (/data, a volume of its image)',
+      's0 stays on h1 although the host is drained: its data is on that host (/data, a volume declared by its image)',
     );
     world.quiet(1_000);
     expect(world.places()).toEqual(['s0-0@1']);
@@ -895,8 +895,10 @@ describe('host reports', () => {
       for (let ms = 0; ms < 30_000; ms += 1_000) world.planning.evaluate(fromMs + ms);
       return world.planning.own().length;
     };
-    expect(ownAfter('CRASH_LOOP: exit code 1; the engine starts it again', 1_000)).toBe(0);
-    expect(ownAfter('IMAGE_UNAVAILABLE: image x:1 is not to be had', 40_000)).toBe(1);
+    expect(ownAfter('CRASH_LOOP: exit code 1; the container engine is restarting it', 1_000)).toBe(
+      0,
+    );
+    expect(ownAfter('IMAGE_UNAVAILABLE: image x:1 is unavailable', 40_000)).toBe(1);
   });
 });
 

@@ -13,7 +13,7 @@ services:
 ${more}`);
   const { inputs, plan } = node.committed ?? {};
   const site = inputs?.services.find(({ name }) => name === 'site');
-  if (inputs === undefined || site === undefined) throw new Error('site is in no plan');
+  if (inputs === undefined || site === undefined) throw new Error('site has not been planned');
   const { order, why } = orderOf(site, inputs, { placements: plan?.placements ?? [] });
   expect(order).toBe(why === null ? 'start-first' : 'stop-first');
   return why;
@@ -26,9 +26,9 @@ test.each([
   ["hostPaths: { /run/docker.sock: '/run/docker.sock', /photos: '/mnt/photos:ro' }", null],
   ['update: { order: start-first }', null],
   ['exclusive: true', 'it is exclusive'],
-  ["hostPaths: { /photos: '/mnt/photos' }", 'it writes to /mnt/photos of its host'],
-  ['networkMode: host', 'it is in the network of its host'],
-  ['update: { order: stop-first }', 'its file says so'],
+  ["hostPaths: { /photos: '/mnt/photos' }", 'it writes to /mnt/photos on its host'],
+  ['networkMode: host', 'it uses the host network'],
+  ['update: { order: stop-first }', 'its configuration requires it'],
 ])('gives the stop-first reason for a service with %s as: %s', async (service, why) => {
   expect(await whyOldFirst(service)).toBe(why);
 });
@@ -62,8 +62,8 @@ services: { site: { role: web, image: demo/site:1 }, wiki: { role: web, image: d
   };
   expect([whyWith(2), whyWith(3), whyWith(4)]).toEqual([
     null,
-    'h3 has no memory for two of it',
-    'h2 has no memory for two of it',
+    'h3 does not have enough memory for two instances',
+    'h2 does not have enough memory for two instances',
   ]);
   expect(whyWith(3, 'h2')).toBe(null);
 });

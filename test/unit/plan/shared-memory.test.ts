@@ -9,7 +9,7 @@ const service = (shmSize: number, memoryBytes?: number): Service =>
 test('warns once, with both sizes, if shared memory exceeds the memory limit', () => {
   const small = { services: [service(256 << 20, 64 << 20)] };
   expect(sharedMemoryWarnings(small, null)).toEqual([
-    'db may write 256 MiB to /dev/shm, and has 64 MiB of memory in all: it is killed before that is full; raise `resources.memory` or lower `shmSize`',
+    'db can write 256 MiB to /dev/shm but has a memory limit of 64 MiB: it will be killed before /dev/shm is full; raise `resources.memory` or lower `shmSize`',
   ]);
   expect(sharedMemoryWarnings(small, small)).toEqual([]);
   for (const one of [service(64 << 20, 64 << 20), service(256 << 20)])
@@ -18,5 +18,5 @@ test('warns once, with both sizes, if shared memory exceeds the memory limit', (
 
 test('lists a change of the required feature level only if nothing else changed', () => {
   expect(fieldTitles('service', ['image', 'needs'])).toBe('image');
-  expect(fieldTitles('service', ['needs'])).toBe('release of Trellis that its hosts must have');
+  expect(fieldTitles('service', ['needs'])).toBe('required Trellis release');
 });

@@ -62,7 +62,7 @@ describe('the host on which a storage starts', () => {
       [h2, 0, true],
     ];
     expect(initialHosts({ said: reported })).toBe(
-      'may not begin: h0 and h2 have files in /srv/d0; name one with `trellis storage begin d0 --on HOST`',
+      'cannot start the service: h0 and h2 have files in /srv/d0; choose a host with `trellis storage init d0 --on HOST`',
     );
     expect(initialHosts({ said: reported, begin: { host: h2, use: 1 } })).toBe('h2');
   });
@@ -70,7 +70,7 @@ describe('the host on which a storage starts', () => {
   test('is not chosen until every live host has reported its files, but dead hosts are not waited for', () => {
     const reported: [HostId, number, boolean][] = [[h0, 0, false]];
     expect(initialHosts({ said: reported, awaited: hosts })).toBe(
-      'waits: h1 has not said yet what it has in /srv/d0',
+      'is waiting for h1 to report its files in /srv/d0',
     );
     expect(
       initialHosts({
@@ -107,7 +107,7 @@ describe('the host on which a storage starts', () => {
       [h1, 1, true],
     ];
     expect(initialHosts({ said: reported, count: 2 })).toBe('h0 h1');
-    expect(initialHosts({ said: reported })).toMatch(/h0 and h1 ran on files of their own/);
+    expect(initialHosts({ said: reported })).toMatch(/h0 and h1 have each used their own files/);
   });
 });
 
@@ -144,8 +144,8 @@ describe('a plan', () => {
     const after = planned(on, { ...files([h1, 1]), previous: before.placements });
     expect(after.places).toEqual(['h1']);
     expect(after.warnings).toEqual([
-      's0 stays on h1 although the host is drained: its files are there (storage d0 is local)',
-      's0: only h1 has the files (/srv/d0); nothing takes over when that host is gone',
+      's0 stays on h1 although the host is drained: its files are on that host (storage d0 is local)',
+      's0: only h1 has the files (/srv/d0); no other host can take over if it fails',
     ]);
   });
 
@@ -164,7 +164,7 @@ describe('a plan', () => {
     const left = { files: [{ storage: storage.id, use: 1, hosts: [] }] };
     const gone = planned([hostOf(0), hostOf(2)], { ...left, previous: before.placements });
     expect(gone.places).toEqual([]);
-    expect(gone.reasons[0]).toMatch(/`trellis storage begin d0 --on HOST`/);
+    expect(gone.reasons[0]).toMatch(/`trellis storage init d0 --on HOST`/);
     const named = storageOf(0, { isExclusive: false, begin: { host: h2, use: 2 } });
     expect(planned([hostOf(0), hostOf(2)], { ...left, storage: [named] }).places).toEqual(['h2']);
   });
@@ -174,7 +174,7 @@ describe('a plan', () => {
     const one = planned([hostOf(0)], {}, two);
     expect([one.places, one.reasons]).toEqual([
       ['h0'],
-      ['h0 has one of s0 on these files already'],
+      ['h0 already runs an instance of s0 on these files'],
     ]);
     const asked = { perRole: { min: 2, max: 2 }, perHost: { min: 0, max: 2 } };
     const many = serviceOf(0, { count: asked, follows: 'd0' });

@@ -32,7 +32,7 @@ describe('environment view', () => {
       {
         kind: 'duplicate-name',
         object: idOf(1),
-        detail: `service site exists twice: ${idOf(2)} is in force, ${idOf(1)} is not`,
+        detail: `service site exists twice: ${idOf(2)} is active and ${idOf(1)} is ignored`,
       },
     ]);
     doc.put([{ object: idOf(1), pointer: '/deleted', value: true }]);
@@ -47,7 +47,7 @@ describe('environment view', () => {
     ]);
     expect([...buildEnvView('prod', doc).services.keys()]).toEqual(['db']);
     expect(problemsOf(doc)).toEqual([
-      `poison: object ${idOf(9)} does not say what it is`,
+      `poison: object ${idOf(9)} has no kind`,
       'poison: service site: /relocatable holds "sometimes", which this version cannot use',
     ]);
   });
@@ -56,7 +56,7 @@ describe('environment view', () => {
     const doc = docOf({ name: 'site' }, { name: 'web', image: 'https://hub.docker.com/_/nginx' });
     expect([...buildEnvView('prod', doc).services.keys()]).toEqual(['site']);
     expect(problemsOf(doc)).toEqual([
-      'poison: service web: image https://hub.docker.com/_/nginx must be the name of an image, not a web address; write nginx',
+      'poison: service web: image https://hub.docker.com/_/nginx must be an image name, not a URL; write nginx',
     ]);
   });
 
@@ -129,7 +129,7 @@ describe('environment view', () => {
       cache.update(doc, [owner]).problems.map((problem) => problem.detail);
     put('/role', 'database');
     expect(problems(idOf(9))).toEqual([
-      'service db: storage data is of role database, the service of role web',
+      'service db: storage data has role database, but the service has role web',
     ]);
     put('/deleted', true);
     expect(problems(idOf(9))).toEqual(['service db: there is no storage named data']);
@@ -138,7 +138,7 @@ describe('environment view', () => {
     expect(problems(idOf(9))).toEqual([]);
     put('/count/perRole/min', 3, idOf(1));
     expect(problems(idOf(1))).toEqual([
-      'service db: an exclusive service has one instance: leave `count` out',
+      'service db: an exclusive service has exactly one instance: remove `count`',
     ]);
     put('/count/perRole/min', null, idOf(1));
     expect(problems(idOf(1))).toEqual([]);
@@ -151,7 +151,7 @@ describe('environment view', () => {
     ]);
     put('/path', '/etc', idOf(8));
     expect(problems(idOf(8))).toEqual([
-      'storage twin: /path is in /etc, which belongs to the system or to us',
+      'storage twin: /path is in /etc, which belongs to the system or to Trellis',
     ]);
   });
 
@@ -192,7 +192,7 @@ describe('environment view', () => {
     expect(problemsOf(doc)).toEqual([
       'combined: service b needs port http of service a, which does not exist',
       'combined: service b needs service gone, which does not exist',
-      'combined: services a, b depend on each other in a circle',
+      'combined: services a, b depend on each other in a cycle',
     ]);
   });
 
@@ -212,7 +212,7 @@ describe('environment view', () => {
       ['b/http', 21_001],
     ]);
     expect(problemsOf(doc)).toEqual([
-      'combined: number 21000 was given to a/http and to b/http; b/http uses 21001',
+      'combined: service number 21000 was assigned to both a/http and b/http; b/http now uses 21001',
     ]);
   });
 

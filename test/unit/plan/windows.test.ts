@@ -41,11 +41,11 @@ describe('window syntax', () => {
     ['Sun', 'such as'],
     ['Sun 02:00', 'such as'],
     ['Sun 02:00-05:00 Europe/Berlin now', 'such as'],
-    ['Son 02:00-05:00', 'no week has'],
-    ['Sun 02:00-25:00', 'no day has'],
-    ['Sun 24:00-02:00', 'no day has'],
-    ['Sun 02:60-03:00', 'no day has'],
-    ['Sun 02:00-02:00', 'all day is'],
+    ['Son 02:00-05:00', 'has invalid days'],
+    ['Sun 02:00-25:00', 'has an invalid time'],
+    ['Sun 24:00-02:00', 'has an invalid time'],
+    ['Sun 02:60-03:00', 'has an invalid time'],
+    ['Sun 02:00-02:00', 'for the whole day'],
     ['Sun 02:00-05:00 ../etc', 'zone'],
     [Array.from({ length: 17 }, () => '02:00-03:00').join(';'), 'more than 16'],
   ])('rejects %s', (text, words) => {
@@ -131,7 +131,7 @@ describe('a window in a file', () => {
   test('is rejected with its line number if the time zone does not exist', () => {
     expect(read('02:00-05:00 Europe/Berlim')).toMatchObject({
       errors: [
-        { line: 7, message: expect.stringContaining('no time zone Europe/Berlim') as string },
+        { line: 7, message: expect.stringContaining('unknown time zone Europe/Berlim') as string },
       ],
     });
   });

@@ -112,7 +112,7 @@ describe('plugin host', () => {
     const starting = host.start([plugin({ name: 'late', start }), plugin({ name: 'good' })]);
     await clock.advance(10_000);
     expect((await starting).map((one) => one.name)).toEqual(['good']);
-    expect([...host.disabled]).toEqual([['late', 'it has not started within 10 s']]);
+    expect([...host.disabled]).toEqual([['late', 'startup is taking more than 10 s']]);
     finish(runningOf('late'));
     await settled();
     expect([[...host.disabled], calls]).toEqual([[], ['good starts', 'late is there']]);

@@ -14,7 +14,7 @@ test('delivers replication messages that arrive within the timeout', async () =>
 test('aborts the stream when the peer stops responding', async () => {
   const [near] = streamPair();
   const messages = withTimeouts(near, 20).messages[Symbol.asyncIterator]();
-  await expect(messages.next()).rejects.toThrow('silent for 20 ms');
+  await expect(messages.next()).rejects.toThrow('did not respond for 20 ms');
   expect(near.ended.aborted).toBe(true);
 });
 

@@ -17,8 +17,10 @@ function todoFor(operator: string, from: string): string {
 
 test('the advice for a late signature mentions a network partition first and stolen keys second', () => {
   const todo = todoFor('ada', 'h2');
-  expect(todo).toMatch(/^if ada worked on h2 while it was cut off, make the change again/);
-  expect(todo.indexOf('somebody has the keys')).toBeGreaterThan(todo.indexOf('cut off'));
+  expect(todo).toMatch(
+    /^if ada was working on h2 while it was disconnected, log in again and repeat the change/,
+  );
+  expect(todo.indexOf("the login's keys were stolen")).toBeGreaterThan(todo.indexOf('cut off'));
   expect(todo).toContain('`trellis host remove h2`, then `trellis operator passwd --new-key`');
 });
 

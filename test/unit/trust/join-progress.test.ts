@@ -138,7 +138,7 @@ test('a rejected join shows the reason and next step, even for a code that is no
       host: 'web-1',
       step: 'refused',
       reason: 'it has expired',
-      todo: 'make a new line with `trellis invite`',
+      todo: 'run `trellis invite` to create a new one',
     },
   ]);
   const made = cluster.invite({ hostName: 'h1' });

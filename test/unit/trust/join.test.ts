@@ -118,7 +118,7 @@ describe('joining', () => {
       host: host.hostId,
     });
     expect(await failure(joining(made.code))).toMatchObject({ code: 'INVITE_REFUSED' });
-    expect((await failure(joining(made.code))).message).toContain('as often as it may');
+    expect((await failure(joining(made.code))).message).toContain('its maximum number of uses');
   });
 
   test('assigns an ID to a host that has none', async () => {
@@ -155,13 +155,13 @@ describe('joining', () => {
     const otherId = await failure(
       joining(cluster.invite().code, {}, { ...host, hostId: newHost().hostId }),
     );
-    expect(otherId.message).toContain('another host id');
+    expect(otherId.message).toContain('a different host ID');
     cluster.roster.add(removal('member', hex(host.keys.publicKey)));
     const removed = await failure(joining(cluster.invite().code, {}, host));
     expect(removed.message).toContain('was removed');
     // A removed host's ID and settings can be reused only by a host that was invited under its name.
     const unasked = await failure(joining(cluster.invite().code, {}, clone));
-    expect(unasked.message).toContain(`was that of ${name}`);
+    expect(unasked.message).toContain(`was used by ${name}`);
     const invited = cluster.invite({ hostName: name });
     expect(await failure(joining(invited.code, {}, clone))).toMatchObject({ code: 'none' });
   });
@@ -179,7 +179,7 @@ describe('joining', () => {
     const named = await joining(cluster.invite({ hostName: 'db7' }).code, { name: 'ignored' });
     expect(named.member.name).toBe('db7');
     expect((await failure(joining(cluster.invite({ hostName: 'db7' }).code))).message).toContain(
-      'db7 exists already',
+      'db7 already exists',
     );
   });
 
@@ -208,7 +208,7 @@ describe('the proof of possession of the code', () => {
     const sign = (bytes: Uint8Array): Uint8Array => member.keys.sign(bytes);
     expect(roster.add(seal(forged, sign))).toMatchObject({
       kind: 'rejected',
-      reason: 'no proof that it had the code',
+      reason: 'the host did not prove that it had the invitation code',
     });
     const proof = proofOfCode(made.code, { ...own, invite: made.id }) ?? new Uint8Array();
     expect(roster.add(seal({ ...forged, proof }, sign))).toMatchObject({ kind: 'added' });
@@ -252,7 +252,7 @@ describe('mutual verification between joining hosts and members', () => {
         joining(cluster.invite().code, { peers: [`127.0.0.1:${stranger.port}`, '127.0.0.1:1'] }),
       );
       expect(none.code).toBe('JOIN_UNREACHABLE');
-      expect(none.message).toMatch(/not of this cluster.*ECONNREFUSED/);
+      expect(none.message).toMatch(/not a member of this cluster.*ECONNREFUSED/);
       expect(await failure(joining(foreign.invite().code))).toMatchObject({
         code: 'INVITE_REFUSED',
       });
