@@ -139,7 +139,7 @@ describe('values', () => {
     const { exit, stderr } = await apply(example);
     expect(exit).toBe(2);
     expect(stderr).toContain(
-      'line 5: config.shop.sender (address that orders are mailed from) has no value here: add `--set shop.sender=VALUE`',
+      'line 5: config.shop.sender (address that orders are mailed from) has no value in this environment: add `--set shop.sender=VALUE`',
     );
     expect(node.envView().values.size).toBe(0);
   });
@@ -168,7 +168,7 @@ describe('values', () => {
   test('get shows the source of a value, and unset restores the default', async () => {
     await apply(example, sender);
     const get = async () => (await cli(['config', 'get', 'shop.currency'])).stdout;
-    expect(await get()).toMatch(/^EUR\nthe default of .*site\.yaml/);
+    expect(await get()).toMatch(/^EUR\ndefault value from .*site\.yaml/);
     const { stdout } = await cli(['config', 'set', 'shop.currency', 'USD']);
     expect(stdout).toMatch(/shop +value shop\.currency +2 instances, one at a time/);
     expect(stdout).toMatch(/value shop\.currency +"EUR" \(default\) → "USD" +for shop/);
@@ -316,7 +316,7 @@ describe('files', () => {
 
   test('help covers both the file commands and the fields of the desired-state file', async () => {
     expect((await cli(['help', 'file', 'put'])).stdout).toContain('Usage: trellis file put');
-    expect((await cli(['help', 'file', 'files.drift'])).stdout).toContain('changes by hand');
+    expect((await cli(['help', 'file', 'files.drift'])).stdout).toContain('drift policy');
   });
 
   test('refuses to prune a file that a service from another source uses', async () => {
@@ -350,19 +350,19 @@ test.each(
     [withFile('{ content: a, path: /etc/one }'), 'path needs role'],
     [
       withFile('{ content: a, path: /var/lib/trellis/key, role: web }'),
-      'belongs to the system or to us',
+      'belongs to the system or to Trellis',
     ],
     [withFile(`{ content: ${'a'.repeat(70_000)} }`), 'is larger than 64 kB'],
     [withFile('{ content: { from: west.inn } }'), 'line 2: there is no file'],
     [withFile('{ content: { from: /etc/passwd } }'), 'is outside'],
     [withFile('{ content: { from: ../../etc/passwd } }'), 'is outside'],
     [withFile('{ content: { from: link } }'), 'is outside'],
-    [withFile('{ template: { from: latin } }'), 'is not UTF-8'],
+    [withFile('{ template: { from: latin } }'), 'is not valid UTF-8'],
     [withFile('{ content: a }', ', reload: KILL'), 'must be HUP'],
     [withFile('{ content: a }').replace('file: one', 'file: onne'), 'did you mean one?'],
     [withFile('{ content: a }', ', env: { A: "{{config.b}}" }'), 'there is no value named b'],
     ['config: { a: { secret: true, default: b } }', 'NOT_SUPPORTED'],
-    ['config: { a: { default: 1 }, a.b: { default: 2 } }', 'cannot both be there'],
+    ['config: { a: { default: 1 }, a.b: { default: 2 } }', 'cannot both exist'],
   ].map(([text = '', words = '']) => ({ text, words })),
 )('rejects an invalid file or value with the cause: $words', async ({ text, words }) => {
   symlinkSync('/etc/passwd', join(directory, 'link'));
@@ -373,7 +373,7 @@ test.each(
 
 test('the daemon never opens a path named in a submitted file', async () => {
   const text = `apiVersion: trellis/v1\n${withFile('{ content: { from: /etc/passwd } }')}`;
-  await expect(run('desired/apply', { text })).rejects.toThrow('was not sent along');
+  await expect(run('desired/apply', { text })).rejects.toThrow('was not uploaded');
 });
 
 test('file rm removes a file that was created by mistake', async () => {
@@ -390,7 +390,7 @@ services: { app: { role: web, image: "demo/a:1", files: ${mounts} } }`;
   await apply(text('a', 'a'));
   const said = async (told: string, quiet: string): Promise<string> =>
     (await apply(text(told, quiet), ['--dry-run'])).stdout;
-  expect(await said('a', 'b')).toContain('of which the program is not told');
+  expect(await said('a', 'b')).toContain('the process is not notified');
   expect(await said('b', 'a')).toContain('reloaded');
 });
 
@@ -403,7 +403,7 @@ test("a plan warns about a file that the service's user cannot read", async () =
   const warnings = async (text: string) =>
     (await run<ApplyAnswer>('desired/apply', { text, dryRun: true })).plan?.warnings;
   expect(await warnings(secretFor('1000'))).toEqual([
-    'shop runs as user 1000, who cannot read file key with mode 0600: give it `owner: "1000"`',
+    'shop runs as user 1000, which cannot read file key with mode 0600: set `owner: "1000"` on the file',
   ]);
   expect(await warnings(secretFor('1000', "owner: '1000'"))).toEqual([]);
   expect(await warnings(secretFor('0'))).toEqual([]);

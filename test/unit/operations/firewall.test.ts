@@ -79,8 +79,8 @@ test('a dry run lists what each host would block and keep open, and which hosts 
   const { warnings } = await run('env/set', { key: 'firewall', value: 'closed', dryRun: true });
   expect(warnings).toEqual([
     expect.stringMatching(/^h1 has seen .*: blog to db\/sql;/),
-    expect.stringMatching(/^h1 leaves open what listens now: 3306\/tcp \(mysqld\);/),
-    'h2 cannot say what it would refuse: ss is missing',
+    expect.stringMatching(/^h1 will leave these listening ports open: 3306\/tcp \(mysqld\);/),
+    'could not check which connections h2 would block: ss is missing',
     expect.stringContaining('`trellis firewall keep`'),
   ]);
   expect([node.envView().firewall, node.committedPlan()]).toEqual([undefined, null]);
@@ -104,7 +104,7 @@ test('a rule for all hosts replaces earlier per-host rules, and a rule without e
   await run('firewall/allow', { port: '7000-8000' });
   expect((await run('firewall/strike', { port: '7440' })).warnings).toEqual([
     expect.stringContaining('never closed'),
-    expect.stringContaining('7000-8000/tcp is allowed too'),
+    expect.stringContaining('7000-8000/tcp is also allowed'),
   ]);
 });
 
@@ -127,11 +127,11 @@ test('firewall show lists each port with its allowed sources, its origin and its
     ),
   ).toEqual([
     'h1: firewall closed, on trial for 42 s more',
-    'PORT      OPEN TO    ASKED FOR BY',
+    'PORT      OPEN TO    REQUIRED BY',
     '443/tcp   everybody  site shop.example.com  12,031 let in',
     '3306/tcp  everybody  taken over: mysqld',
     '111/udp   nobody     not ours: rpcbind      17 refused, last 198.51.100.9',
-    'blog has connected to db/sql, and would be refused',
-    'another firewall drops what it does not accept: table ip filter, chain INPUT; its rules for this host do not cover ports of services',
+    'blog has connected to db/sql and would be blocked',
+    'another firewall drops traffic by default: table ip filter, chain INPUT; its rules for this host do not apply to service ports',
   ]);
 });

@@ -25,5 +25,5 @@ test('shows no desired count for a service that is stopping', () => {
   const stopping = { condition: 'stopping', running: 1, desired: 0 } as const;
   expect(runText(stopping)).toBe('is being stopped');
   expect(serviceStatusText(stopping as KnownService)).toBe('is being stopped');
-  expect(runText({ condition: 'failing', running: 1, desired: 2 })).toBe('1 of 2 run');
+  expect(runText({ condition: 'failing', running: 1, desired: 2 })).toBe('1 of 2 running');
 });

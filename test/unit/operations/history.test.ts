@@ -62,7 +62,7 @@ async function run<T = EditAnswer & { hash: string }>(
     world.run({ forMs: 5 });
     await yieldToEventLoop();
   }
-  throw new Error(`${name} does not answer`);
+  throw new Error(`${name} did not respond`);
 }
 
 const file = (services: string): object => ({
@@ -197,8 +197,8 @@ describe('undo', () => {
       kept: [],
       plan: [
         'service mail image: mail:3.2 -> mail:3.1',
-        expect.stringMatching(/^make anew mail-0 on h\d: changed: image$/),
-        '1 instance is made anew; nothing stands still',
+        expect.stringMatching(/^recreate mail-0 on h\d: changed: image$/),
+        '1 instance is recreated; no downtime',
       ],
       planned: { steps: [{ kind: 'update', service: 'mail' }] },
     });
@@ -234,7 +234,7 @@ describe('undo', () => {
       {
         object: 'service mail',
         field: 'image',
-        reason: 'was changed since',
+        reason: 'was changed later',
         by: { hash: again.hash, operator: 'admin' },
       },
     ]);
@@ -242,7 +242,7 @@ describe('undo', () => {
     expect(view().services.get('mail')?.count.perRole).toEqual({ min: 2, max: 2 });
     await expect(undo(hash)).rejects.toMatchObject({
       code: 'CONFLICT',
-      message: expect.stringContaining('service mail image was changed since by admin'),
+      message: expect.stringContaining('service mail image was changed later by admin'),
     });
   });
 
@@ -273,8 +273,8 @@ describe('undo', () => {
     const dry = await undo(hash, { dryRun: true });
     expect(dry.changes).toEqual([]);
     expect(dry.kept.map(({ object, field, reason }) => [object, field, reason])).toEqual([
-      ['role web', '', 'stays: it was changed since, or something else needs it'],
-      ['service db', '', 'stays: it was changed since, or something else needs it'],
+      ['role web', '', 'is kept: it was changed later, or another object needs it'],
+      ['service db', '', 'is kept: it was changed later, or another object needs it'],
     ]);
   });
 
@@ -284,7 +284,7 @@ describe('undo', () => {
     await run('desired/apply', mail('mail:4'));
     const dry = await undo(gone.hash, { dryRun: true });
     expect(dry.kept).toMatchObject([
-      { object: 'service mail', reason: expect.stringMatching(/another of this name/) },
+      { object: 'service mail', reason: expect.stringMatching(/another object now has this name/) },
     ]);
     expect(view().services.get('mail')?.image).toBe('mail:4');
     expect(view().problems).toEqual([]);
@@ -329,7 +329,7 @@ describe('undo', () => {
     world.node(0).edit(puts as readonly LeafPut[], () => {});
     const [newest] = await history({ max: 1 });
     expect((await undo(String(newest?.hash), { dryRun: true })).kept).toMatchObject([
-      { reason: expect.stringMatching(/no member any more/) },
+      { reason: expect.stringMatching(/no longer a member/) },
     ]);
   });
 
@@ -380,10 +380,10 @@ describe('undo', () => {
     const reasonsOf = async (hash: string | undefined): Promise<readonly string[]> =>
       (await undo(String(hash), { dryRun: true })).plan ?? [];
     expect(await reasonsOf(added.hash)).toEqual([
-      'host h2 roles/extra stays: db runs there, and its files are in /srv/data there alone',
+      'host h2 roles/extra is kept: that host runs db and has the only copy of the files in /srv/data',
     ]);
     expect(await reasonsOf(begun?.hash)).toEqual([
-      'storage data begin is said with `trellis storage begin`',
+      'storage data begin can only be changed with `trellis storage init`',
     ]);
     // Once the storage is back to its original settings, undo removes it together with its initial host.
     write([begin(1)]);
@@ -423,7 +423,7 @@ test('history shows whether each edit can be undone, and a restart never can', a
     [expect.stringContaining('2'), false],
     ['add role web, add service mail', false],
   ]);
-  await expect(undo(restarted.hash)).rejects.toThrow('are over, and cannot be taken back');
+  await expect(undo(restarted.hash)).rejects.toThrow('already happened and cannot be reverted');
 });
 
 test('every edit returns the ID that undo accepts', async () => {

@@ -267,7 +267,7 @@ describe('status and ps', () => {
     const owner = node.hostList.find(({ id }) => id === node.committed?.plan.placements[0]?.host);
     node.setInstances(owner?.name ?? '', [{ instance: 'site-0', health: 'starting' }]);
     expect(status().differences).toEqual([
-      `service site: 1 of 2 instances are healthy (the check of site-0 on ${owner?.name} has not passed yet)`,
+      `service site: 1 of 2 instances healthy (the health check of site-0 on ${owner?.name} has not passed yet)`,
     ]);
   });
 
@@ -300,14 +300,14 @@ describe('status and ps', () => {
     const [difference, ...others] = status().differences;
     expect(others).toEqual([]);
     expect(difference).toMatch(
-      new RegExp(`^host ${dead.name} is dead: not heard since \\d{4}-\\d\\d-\\d\\d [0-9:]{8}Z$`),
+      new RegExp(`^host ${dead.name} is dead: last seen \\d{4}-\\d\\d-\\d\\d [0-9:]{8}Z$`),
     );
     expect((await run<object[]>('service/ps', {})).length).toBe(2);
     const everything = await run<{ state: string }[]>('service/ps', { all: true });
     expect(everything.filter(({ state }) => state === 'unknown').length).toBe(1);
     dead.liveness = 'alive';
     expect(status().differences).toEqual([
-      `site-0 on ${spare.name} runs, and nothing wants it there`,
+      `site-0 on ${spare.name} is running but is not part of the plan`,
     ]);
   });
 
@@ -316,11 +316,10 @@ describe('status and ps', () => {
     await run('desired/apply', {
       text: 'apiVersion: trellis/v1\nservices: { crash: { role: web, image: x } }\n',
     });
-    const lastEnd = { atMs: 60_900, exitCode: 127, text: 'program not found: there is no httpdd' };
+    const lastEnd = { atMs: 60_900, exitCode: 127, text: 'executable not found: httpdd' };
     const crash = { instance: 'crash-0', restarts: 3, lastEnd, sinceMs: 60_950 };
     node.setInstances('h1', [crash]);
-    const cause =
-      'crash-0 on h1 has ended 3 times, last with program not found: there is no httpdd';
+    const cause = 'crash-0 on h1 has exited 3 times, last with executable not found: httpdd';
     expect(status().differences).toEqual([`service crash: 0 of 1 instances run (${cause})`]);
     expect((await run<InstanceRow[]>('service/ps'))[0]).toMatchObject({
       state: 'running',
@@ -329,7 +328,7 @@ describe('status and ps', () => {
     });
     node.setInstances('h1', [{ ...crash, lastEnd: { ...lastEnd, atMs: 52_900 }, sinceMs: 53_000 }]);
     expect(status().differences).toEqual([
-      `service crash: runs now, and has kept ending (${cause})`,
+      `service crash: running, but has exited repeatedly (${cause})`,
     ]);
     expect(status().services[0]).toMatchObject({ condition: 'failing', running: 1 });
     const long = { lastEnd: { ...lastEnd, atMs: 39_900 }, sinceMs: 40_000 };
@@ -358,7 +357,7 @@ describe('status and ps', () => {
     const text = 'apiVersion: trellis/v1\nservices: { site: { role: web, image: x } }\n';
     await run('desired/apply', { text });
     node.runEverything();
-    const message = 'port tcp/80 is in use by nginx (process 8): site/http is not reached there';
+    const message = 'port tcp/80 is in use by nginx (process 8): site/http is not reachable on it';
     const faults = [{ item: 'site/http', code: 'PORT_TAKEN', message }, null];
     node.setFact('names', 'h1', { faults });
     expect(status().differences).toEqual([
@@ -425,7 +424,7 @@ describe('status and ps', () => {
     node.holders.set(lease, { host: node.host('h1').id, epoch: 8 });
     expect(differences()).toEqual([
       'service db: 0 of 1 instances run',
-      'db-0 on h2 runs, and nothing wants it there',
+      'db-0 on h2 is running but is not part of the plan',
     ]);
     await expect(run('service/scale', { service: 'db', count: '2' })).rejects.toMatchObject({
       code: 'CONFLICT',
@@ -465,12 +464,12 @@ services:
 storage: { shop: { role: web, driver: sync, exclusive: true, path: /srv/shop } }
 `,
     });
-    const reason = 'IMAGE_UNAVAILABLE: image nginx:alpin is not to be had: manifest unknown';
+    const reason = 'IMAGE_UNAVAILABLE: image nginx:alpin is unavailable: manifest unknown';
     const db = { instance: 'db-0', state: 'created' as const };
     const web = { instance: 'web-0', containerId: '' };
     for (const name of ['h1', 'h2', 'h3'])
       node.setInstances(name, [db, { ...web, state: 'failed', reason }]);
-    const cause = 'web-0 on h1 cannot start: image nginx:alpin is not to be had: manifest unknown';
+    const cause = 'web-0 on h1 cannot start: image nginx:alpin is unavailable: manifest unknown';
     const told = (): readonly string[] => status().differences;
     expect(told()).toEqual([
       'service db: 0 of 1 instances run (db starts together with web, which cannot start)',
@@ -619,5 +618,7 @@ test('rejects member operations before the host is in a cluster, and for another
   });
   await expect(run('host/ls', { env: 'uat' })).rejects.toThrow('no host is in an environment uat');
   node.host('h3').env = 'uat';
-  await expect(run('host/ls', { env: 'uat' })).rejects.toThrow('ask a host of that one');
+  await expect(run('host/ls', { env: 'uat' })).rejects.toThrow(
+    'run the command on a host in that environment',
+  );
 });

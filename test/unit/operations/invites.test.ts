@@ -71,9 +71,9 @@ test('invite watch reports each step once, continues after a rejected attempt, a
     progress: [{ host: 'web-1', step: 'ready' }, { step: 'checked' }],
   });
   expect(progressLines).toEqual([
-    'web-1 (10.0.0.7) did not get in: port 7440: in use; free it',
-    'web-1 (10.0.0.7) has a good code and is being installed',
-    'web-1 is a member and gets ready',
+    'web-1 (10.0.0.7) could not join: port 7440: in use; free it',
+    'web-1 (10.0.0.7) has a valid code and is installing Trellis',
+    'web-1 joined the cluster and is starting up',
     'web-1 (10.0.0.7) is ready',
   ]);
 });
@@ -82,7 +82,9 @@ test('invite watch fails for an expired or unknown invitation, and times out', a
   const old = cluster.invite({ nowWallMs: Date.now() - 120_000 });
   await expect(watch(old.id)).rejects.toMatchObject({
     code: 'CONFLICT',
-    message: expect.stringContaining('has expired, and no host came with it; make a new line'),
+    message: expect.stringContaining(
+      'expired before any host joined with it; run `trellis invite`',
+    ),
   });
   await expect(watch(cluster.invite().id, 20)).rejects.toMatchObject({ code: 'TIMED_OUT' });
   await expect(watch('ffff')).rejects.toMatchObject({ code: 'NOT_FOUND' });

@@ -121,7 +121,7 @@ test('a switch to the current holder stops nothing and needs no confirmation', a
   const plan = async (to: string) =>
     (await run<MoveAnswer>('lease/switch', { name: 'db', to, dryRun: true })).plan;
   expect(await plan('h1')).toEqual([]);
-  expect(await plan('h2')).toEqual(['stop db on h1 in order, and start on h2']);
+  expect(await plan('h2')).toEqual(['gracefully stop db on h1 and start it on h2']);
 });
 
 test('lease release reports whether another host can acquire the lease', async () => {
@@ -131,7 +131,7 @@ test('lease release reports whether another host can acquire the lease', async (
     (await run<MoveAnswer>('lease/release', { name: 'db', dryRun: true })).plan?.[1];
   expect(await outlook()).toContain('another candidate may take over');
   for (const host of ['h2', 'h3']) node.host(host).liveness = 'dead';
-  expect(await outlook()).toContain('no other candidate may take it now');
+  expect(await outlook()).toContain('no other candidate is currently eligible');
 });
 
 test('a switch in a frozen environment fails with the command that unfreezes the environment', async () => {
@@ -168,7 +168,7 @@ storage:
   const why = 'gives port 8080 of wiki to cloud';
   expect(plan?.unplaceable[0]?.perHost[0]).toEqual({ host: 'h1', reason: why });
   const { trouble } = await run<LeaseDetails>('lease/show', { name: 'wiki' });
-  expect(trouble.join()).toContain(`wiki-0 fits on no host: h1: ${why}`);
+  expect(trouble.join()).toContain(`wiki-0 cannot be placed on any host: h1: ${why}`);
   const said: string[] = [];
   const onProgress = (text: string): void => void said.push(text);
   const given = { service: 'wiki' };

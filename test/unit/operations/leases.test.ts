@@ -159,7 +159,7 @@ describe('lease names', () => {
     const notes = '  notes: { role: database, driver: local, path: /srv/notes }';
     await run('desired/apply', { text: `${file}storage:\n${notes}\n` });
     await expect(run('lease/switch', { name: 'notes' })).rejects.toThrow(
-      'storage notes is not exclusive, so that no lease holds it and nothing moves it',
+      'storage notes is not exclusive, so it has no lease and cannot be moved',
     );
   });
 
@@ -392,7 +392,7 @@ describe('moving a lease', () => {
     await clock.advance(900);
     expect(said).toEqual([]);
     await clock.advance(600);
-    expect(said).toEqual(['waiting for the guard of this host']);
+    expect(said).toEqual(["waiting for this host's guard process"]);
     leases.isConnected = true;
     leases.answer = () => ({ isOk: true, epoch: 8, holder: node.host('h2').id });
     for (const { name } of node.hostList) leases.setFact(name, {});
@@ -450,7 +450,7 @@ describe('moving a lease', () => {
     ['whose guard is reported as down', () => ({ leasePort: 0 })],
     [
       'that was ineligible a moment ago',
-      () => ({ unfit: [{ name: db, why: 'it is not made yet' }] }),
+      () => ({ unfit: [{ name: db, why: 'it has not been created yet' }] }),
     ],
   ])('lets the holder try a target %s', async (_words, fact) => {
     holdDb();
@@ -458,11 +458,13 @@ describe('moving a lease', () => {
     leases.answer = () => ({
       isOk: false,
       code: 'HANDOVER_ABORTED',
-      details: { name: db, reason: `no answer from ${node.host('h2').id} for 3 s` },
+      details: { name: db, reason: `no response from ${node.host('h2').id} for 3 s` },
     });
     await expect(run('lease/switch', { name: 'db', to: 'h2' })).rejects.toMatchObject({
       code: 'HANDOVER_ABORTED',
-      message: expect.stringMatching(/no answer from h2 for 3 s; the holder goes on/) as unknown,
+      message: expect.stringMatching(
+        /no response from h2 for 3 s; the current holder keeps it/,
+      ) as unknown,
     });
   });
 
@@ -484,9 +486,9 @@ describe('moving a lease', () => {
     }
     expect(said).toEqual([
       'service db: h2 gets ready, h1 goes on',
-      'service db: h2 is ready, it is stopped on h1',
-      'service db: h2 takes over what was written last',
-      'service db: h2 takes over what was written last, for 20 s',
+      'service db: h2 is ready; stopping on h1',
+      'service db: copying the latest writes to h2',
+      'service db: copying the latest writes to h2, for 20 s',
     ]);
     answer.resolve({ isOk: true, epoch: 8, holder: node.host('h2').id });
     expect(await moved).toMatchObject({ to: 'h2', epoch: 8 });
@@ -608,7 +610,7 @@ describe('status', () => {
     const row = () => status().exclusive[0];
     expect(row()).toMatchObject({ service: 'db', survives: -1, limit: 'nobody holds it' });
     holdDb();
-    expect(row()).toMatchObject({ survives: 1, limit: '2 of 3 voters must answer' });
+    expect(row()).toMatchObject({ survives: 1, limit: '2 of 3 voters must be online' });
     leases.unreachableVoters.add(node.host('h2').id);
     expect(row()).toMatchObject({ survives: 0 });
     leases.unreachableVoters.clear();

@@ -79,7 +79,10 @@ test('reads a single run of a process, including its exit', async () => {
   expect(await ask({ attempt: 2 })).toEqual([1, 2, -5]);
   expect(await ask({ attempt: 1, before: at(12) })).toEqual([11]);
   expect(await ask({ attempt: 3 })).toMatchObject([
-    { instance: 'site-0', reason: expect.stringContaining('h1 remembers 3 tries of site-0') },
+    {
+      instance: 'site-0',
+      reason: expect.stringContaining('h1 has records of only 3 attempts of site-0'),
+    },
   ]);
   // A host that has no recorded runs yet returns all lines.
   const young = { ...runtime, runs: () => [] };
@@ -87,7 +90,7 @@ test('reads a single run of a process, including its exit', async () => {
 });
 
 test('reads the logs of a removed container while it has no replacement', async () => {
-  const reason = 'IMAGE_UNAVAILABLE: image x is not to be had';
+  const reason = 'IMAGE_UNAVAILABLE: image x is unavailable';
   node.setInstances('h1', [{ instance: 'site-0', containerId: '', state: 'failed', reason }]);
   expect(await ask({ attempt: 1 })).toEqual([11, 12, -15]);
 });

@@ -155,29 +155,33 @@ test("--all revokes the caller's current login last, so that the revocations it 
   signed(h2);
   refusal = new ClusterError('HOST_UNREACHABLE', { host: 'h2', state: 'dead', ago: '1 h ago' });
   await call(h1, 'logout', { all: true }, h1.logins.current('ada'));
-  expect(h1.roster.endOf(ada.id)).toMatchObject({ reason: 'ended by ada' });
+  expect(h1.roster.endOf(ada.id)).toMatchObject({ reason: 'revoked by ada' });
 });
 
 test('the list of logins shows which hosts did not respond, and why', async () => {
   await h2.logins.login({ operator: 'anna', passphrase: annas, isKept: true });
   refusal = new ClusterError('FORBIDDEN', { operator: 'anna', action: 'look' });
   const closed = await call<LoginsAnswer>(h1, 'logins');
-  expect(closed.unheard).toEqual([{ host: 'h2', reason: 'is in an environment closed to you' }]);
+  expect(closed.unheard).toEqual([
+    { host: 'h2', reason: 'is in an environment that you cannot access' },
+  ]);
   expect(shown('operatorLogins', closed)).not.toContain('does not answer');
   refusal = new ClusterError('CALL_REFUSED', { host: 'h2', reason: 'clocks', todo: 'set them' });
-  expect(shown('operatorLogins', await call(h1, 'logins'))).toContain('h2 refused with CALL_REF');
+  expect(shown('operatorLogins', await call(h1, 'logins'))).toContain(
+    'h2 refused the request with CALL_REF',
+  );
   h2.liveness = 'dead';
   expect(shown('operatorLogins', await call(h1, 'logins'))).toContain('h2 does not answer');
   h1.logins.logout(null);
   const nobody = shown('operatorLogins', await call(h1, 'logins'));
-  expect(nobody).toContain('nobody is logged in here');
-  expect(nobody).toContain('Only this host was looked at; run `trellis login`');
+  expect(nobody).toContain('no operators are logged in on this host');
+  expect(nobody).toContain('Only this host was checked; run `trellis login`');
 });
 
 test('logout reports whose login is used next, and rejects an operator who is not logged in', async () => {
   const out = await call(h1, 'logout', { operator: 'anna' });
   expect(out).toEqual({ operators: ['anna'], next: 'ada' });
-  expect(shown('logout', out)).toContain('commands on this host now use the login of ada');
+  expect(shown('logout', out)).toContain('commands on this host now run as operator ada');
   await expect(call(h1, 'logout', { operator: 'admni' })).rejects.toMatchObject({
     code: 'NOT_FOUND',
   });

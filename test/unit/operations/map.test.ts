@@ -66,7 +66,7 @@ test('keeps an unreachable host in its position and marks it as absent', async (
   const after = boxOf(await run(), 'host/h2');
   expect([after?.x, after?.y, after?.height]).toEqual([before?.x, before?.y, before?.height]);
   expect(after).toMatchObject({ isAbsent: true, address: '10.0.0.2' });
-  expect(after?.state).toMatch(/^dead: not heard since \d\d:\d\d UTC$/);
+  expect(after?.state).toMatch(/^dead: last seen \d\d:\d\d UTC$/);
 });
 
 test('renders the map as SVG or PDF', async () => {
@@ -85,7 +85,7 @@ test('rejects unknown and ambiguous names with a reason', async () => {
   await expect(run({ select: 'nobody' })).rejects.toMatchObject({ code: 'NOT_FOUND' });
   await expect(run({ by: 'floor' })).rejects.toMatchObject({
     code: 'INVALID',
-    message: expect.stringContaining('no host has metadata floor') as string,
+    message: expect.stringContaining('no host has the metadata key floor') as string,
   });
   await expect(run({ format: 'pdf', select: 'db' })).rejects.toMatchObject({ code: 'INVALID' });
   node.host('h2').name = 'db';

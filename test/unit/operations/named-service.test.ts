@@ -37,7 +37,7 @@ test('finds a Compose service by its short name or alias if only one project has
   expect(findService(node, 'my.page').name).toBe('blog-page');
   expect(findService(node, 'shop-db').name).toBe('shop-db');
   expect(refusal(node, 'db')).toBe(
-    'CONFLICT several projects have a service db: blog-db, shop-db; say which by that name',
+    'CONFLICT several projects have a service db: blog-db, shop-db; use one of these full names',
   );
   expect(serviceNamed(node, 'page')).toBe('blog-page');
   // An unknown name is returned unchanged, because instances of a deleted service may still exist.
@@ -56,7 +56,7 @@ test('finds a host-network service by its name in the Compose file', async () =>
 test('suggests a similar name for an unknown service', async () => {
   const node = await withProjects();
   expect(refusal(node, 'shop')).toContain(
-    'NOT_FOUND shop is a project, and its services are shop-db, shop-web; name one of them',
+    'NOT_FOUND shop is a project with the services shop-db, shop-web; specify one of them',
   );
   expect(refusal(node, 'shop-wbe')).toBe(
     'NOT_FOUND no service named shop-wbe, did you mean shop-web?; list them with `trellis service ls`',

@@ -11,11 +11,11 @@ test('reports the status of an exclusive service on an unreachable host as unkno
   cluster.hold('db', 'h2');
   for (const name of ['h2', 'h3', 'h4', 'h5']) node.kill(name);
   for (const name of ['h2', 'h3']) leases.unreachableVoters.add(node.host(name).id);
-  const said = 'nobody here can say whether db runs: too few voters answer';
+  const said = 'cannot determine whether db is running: no quorum';
   const told = cluster.look();
   expect(told.services.find(({ row }) => row.name === 'db')?.row.cause).toBe(said);
   const texts = findingsIn(told).map(({ text }) => text);
-  expect(texts.join()).not.toMatch(/nobody runs/);
+  expect(texts.join()).not.toMatch(/not running: /);
   const rows = await runOperation(serviceOperations, 'service/ls', {}, { node, leases });
   expect(rows).toContainEqual(expect.objectContaining({ name: 'db', cause: said }));
 });
@@ -28,7 +28,7 @@ test('does not guess whether an exclusive service runs without a quorum, and eva
   const rows = new Map(cluster.look().services.map(({ row }) => [row.name, row]));
   expect(rows.get('db')).toMatchObject({
     condition: 'unknown',
-    cause: 'nobody here can say whether db runs: too few voters answer',
+    cause: 'cannot determine whether db is running: no quorum',
   });
-  expect(rows.get('site')?.cause).toContain('does not answer');
+  expect(rows.get('site')?.cause).toContain('is unreachable');
 });

@@ -170,11 +170,11 @@ describe('an operator name', () => {
 test('rm withdraws an unused code, and grant explains how to change its permission', async () => {
   const code = await addBen();
   await expect(call('grant', { name: 'ben', right: 'admin' })).rejects.toMatchObject({
-    message: expect.stringContaining('trellis operator add ben --right RIGHT'),
+    message: expect.stringContaining('trellis operator add ben --permission PERMISSION'),
   });
   expect(await call('rm', { name: 'ben' })).toMatchObject({
     wasInvited: true,
-    plan: ['withdraw the code for ben'],
+    plan: ['revoke the invitation code for ben'],
   });
   await expect(call('enter', { code, passphrase: bens })).rejects.toMatchObject({
     message: expect.stringContaining('trellis operator add'),
@@ -202,7 +202,7 @@ test('tells an operator who is not an admin how to get a new key', async () => {
   const asked = call('passwd', { passphrase: bens, newKey: true }, logins.current('ben'));
   await expect(asked).rejects.toMatchObject({
     message:
-      'only an admin can make a new key for himself; ask one to run `trellis operator rm ben`, then `trellis operator add ben`',
+      'only an admin can replace their own key; ask an admin to run `trellis operator rm ben` and then `trellis operator add ben`',
   });
 });
 
@@ -220,7 +220,7 @@ test('removing an operator revokes their logins and codes, and the last admin ca
   const [ada, ben] = [logins.current('ada'), logins.current('ben')];
   await call('add', { name: 'carl' }, ben);
   const { plan } = await call<{ plan: string[] }>('rm', { name: 'ben', dryRun: true }, ada);
-  expect(plan).toContain('end the code for carl');
+  expect(plan).toContain('revoke the invitation code for carl');
   expect(names()).toEqual(['ada', 'ben']);
   await call('rm', { name: 'ben' }, ada);
   expect(names()).toEqual(['ada']);

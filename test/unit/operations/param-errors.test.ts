@@ -24,7 +24,7 @@ const schema = z.strictObject({
 test.each<[z.input<typeof schema> | object, string]>([
   [{ service: 'abcdef' }, 'must have at most 5 characters'],
   [{ service: '' }, 'is empty'],
-  [{ service: 7 }, 'must be a text'],
+  [{ service: 7 }, 'must be a string'],
   [{ count: 10 }, 'must be at most 9'],
   [{ count: 1.5 }, 'must be a whole number'],
   [{ how: 'never' }, 'must be now or later'],
@@ -35,7 +35,7 @@ test.each<[z.input<typeof schema> | object, string]>([
   [{ wait: 'yes' }, 'must be true or false'],
 ])('rejects the parameters %j with the message: %s', (params, words) => {
   const [issue] = schema.safeParse(params).error?.issues ?? [];
-  if (issue === undefined) throw new Error('nothing is wrong with it');
+  if (issue === undefined) throw new Error('expected a validation error');
   expect(formatIssue(issue, valueAt(params, issue.path))).toBe(words);
 });
 
@@ -44,12 +44,12 @@ test('join with a code but no certificate names the missing flag and suggests --
   const join = operations.find(({ command }) => command === 'join');
   const given = { code: 'c', peers: ['10.0.0.1'] };
   const [issue] = join?.params.safeParse(given).error?.issues ?? [];
-  if (issue === undefined) throw new Error('nothing is wrong with it');
+  if (issue === undefined) throw new Error('expected a validation error');
   const words = formatIssue(issue, valueAt(given, issue.path));
-  expect(words).toMatch(/^is missing: .*--ca-file FILE; easier: .*--code-file FILE$/);
+  expect(words).toMatch(/^is required: .*--ca-file FILE; or save .*--code-file FILE$/);
 });
 
 test('lists the allowed characters when a name is rejected', () => {
   const [issue] = nameSchema.safeParse('Carl').error?.issues ?? [];
-  expect(issue && formatIssue(issue, 'Carl')).toContain('small letters, digits and dashes');
+  expect(issue && formatIssue(issue, 'Carl')).toContain('lowercase letters, digits and hyphens');
 });

@@ -57,8 +57,8 @@ describe('lease switch for storage whose primary data is lost', () => {
   test('shows the age of the newest replica in a dry run, without contacting other hosts', async () => {
     const { plan } = await run<MoveAnswer>('lease/switch', { name: 'shop', dryRun: true });
     expect(plan).toEqual([
-      'the original on h2 is gone; the newest copy, on h3, is of 45 s before it was last written: it goes on with that',
-      'stop pg on h2, and start on h3',
+      'the primary data on h2 is missing; the most recent replica, on h3, is 45 s behind the last write and becomes the primary',
+      'stop pg on h2 and start it on h3',
     ]);
     expect(calls).toEqual([]);
   });
@@ -77,7 +77,7 @@ describe('lease switch for storage whose primary data is lost', () => {
   test('uses an older replica if its host is named, and notes that a newer one exists', async () => {
     const to = { name: 'shop', to: 'h1' };
     const { plan } = await run<MoveAnswer>('lease/switch', { ...to, dryRun: true });
-    expect(plan?.[0]).toContain('the copy, on h1, is of 60 s before');
+    expect(plan?.[0]).toContain('the replica, on h1, is 60 s behind');
     expect(plan?.[0]).toContain('the one on h3 is newer');
     leases.lease(lease, { title: 'storage shop' });
     leases.answer = () => ({ isOk: true, epoch: 4 });
@@ -100,7 +100,7 @@ describe('lease switch for storage whose primary data is lost', () => {
   test('changes nothing if no other host has a replica, and explains how to start over', async () => {
     for (const host of ['h1', 'h3']) reportStorage(host, { state: 'absent', epoch: 0, version: 0 });
     await expect(run('lease/switch', { name: 'shop' })).rejects.toThrow(
-      /the original on h2 is gone.*put \/srv\/shop back on h2, or begin with nothing there: `mkdir \/srv\/shop`/,
+      /the primary data on h2 is missing.*restore \/srv\/shop on h2, or run `mkdir \/srv\/shop` there to start with empty storage/,
     );
     expect(calls).toEqual([]);
   });
@@ -124,7 +124,7 @@ test("storage ls reports that the primary's directory is missing", async () => {
   const storage = storageOperations({} as HostTools);
   const rows = (await runOperation(storage, 'storage/ls', {}, { node, leases })) as StorageRow[];
   const original = rows[0]?.hosts.find(({ host }) => host === 'h2');
-  expect(original).toMatchObject({ state: 'active', reason: 'its directory is gone' });
+  expect(original).toMatchObject({ state: 'active', reason: 'its directory is missing' });
 });
 
 describe('lease force-active', () => {
@@ -133,13 +133,15 @@ describe('lease force-active', () => {
 
   test('suggests lease switch while the primary that lost its data still holds the lease', async () => {
     await expect(force()).rejects.toThrow(
-      /h2 answers and holds storage shop, though its original is gone.*`trellis lease switch shop`/,
+      /h2 is online and holds storage shop, although its primary data is missing.*`trellis lease switch shop`/,
     );
   });
 
   test('never treats a lost primary as newer than a replica', async () => {
     leases.setFact('h2', { held: [] });
-    await expect(force({ host: 'h2' })).rejects.toThrow(/h2 has nothing of it.*`--host h3`/);
+    await expect(force({ host: 'h2' })).rejects.toThrow(
+      /h2 has none of the storage's data.*`--host h3`/,
+    );
     const { plan } = await force({ host: 'h3' });
     expect(plan?.join()).not.toContain('h2 has');
   });
@@ -149,10 +151,10 @@ describe('lease force-active', () => {
     leases.answer = () => ({
       isOk: false,
       code: 'LEASE_BUSY',
-      details: { name: lease, reason: `${node.host('h2').id} renews it` },
+      details: { name: lease, reason: `${node.host('h2').id} is still renewing it` },
     });
     await expect(force({ host: 'h1', dryRun: false, confirm: 'shop' })).rejects.toThrow(
-      /h2 renews it; a host that answers hands it over: `trellis lease switch shop`/,
+      /h2 is still renewing it; to move the lease from a host that is online, run `trellis lease switch shop`/,
     );
   });
 });

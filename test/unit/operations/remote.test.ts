@@ -280,10 +280,10 @@ test('accepts a call only once, on its target host, within the time limit, and s
     call: { group: 'g', params: { a: 1 } },
     caller: { via: 'peer' },
   });
-  expect(why(callBytes(), guard)).toContain('ran here already');
+  expect(why(callBytes(), guard)).toContain('duplicate of an earlier call');
   const file = join(mkdtempSync(join(tmpdir(), 'trellis-calls-')), 'past-calls');
   expect(why(callBytes(), guardAt(systemClock, file))).toBe('ada');
-  expect(why(callBytes(), guardAt(systemClock, file))).toContain('ran here already');
+  expect(why(callBytes(), guardAt(systemClock, file))).toContain('duplicate of an earlier call');
   expect(why(callBytes({ nonce: new Uint8Array(16) }), guard)).toBe('ada');
   expect(why(callBytes({ target: '2'.repeat(32) }))).toContain('another host');
   expect(why(callBytes({ clusterId: '2'.repeat(32) }))).toContain('another cluster');
@@ -300,7 +300,7 @@ test('accepts a call only once, on its target host, within the time limit, and s
     encode([1, 2]),
     encode([]),
   ]) {
-    expect(why(garbage)).toContain('not a call');
+    expect(why(garbage)).toContain('not a valid call');
   }
   const [signed] = decode(callBytes()) as [Uint8Array];
   for (let at = 0; at < signed.length; at += 5) {

@@ -104,9 +104,9 @@ services:
 
   test('suggests a next command if there is no previous version', async () => {
     await expect(run('service/rollback', { service: 'site' })).rejects.toThrow(
-      'there is no former version of site; look at what was changed with `trellis history service site`',
+      'site has no previous version to roll back to; list its changes with `trellis history service site`',
     );
-    await expect(run('service/rollback', {})).rejects.toThrow('no service has a former version');
+    await expect(run('service/rollback', {})).rejects.toThrow('no service has a previous version');
     await run('service/restart', { service: 'site' });
     await expect(run('service/rollback', { service: 'site' })).rejects.toMatchObject({
       code: 'CONFLICT',

@@ -115,7 +115,9 @@ describe('a rollout in progress', () => {
       ['starting', true],
       ['outdated', true],
     ]);
-    expect(rows[2]?.cause).toMatch(/^site-2 on h\d runs as before until its turn comes$/);
+    expect(rows[2]?.cause).toMatch(
+      /^site-2 on h\d is running the old version and waiting for its rollout step$/,
+    );
     expect(statusOf(world.node, 0).differences[0]).toContain('1 of 3 is done');
     const [trouble] = watchedServices(world.node, null);
     expect(trouble).toMatchObject({
@@ -131,7 +133,7 @@ describe('a rollout in progress', () => {
       '1 instance, new before old; the change halts if it does not serve; 2 stay as they are',
     );
     runs('demo/site:1', 'demo/site:1', 'demo/site:1');
-    expect(await how()).toBe('without a stop');
+    expect(await how()).toBe('without a restart');
   });
 
   test('is sped up by --now, whose plan shows the instances replaced at once', async () => {
@@ -181,7 +183,7 @@ describe('a rollout in progress', () => {
   test('keeps --wait waiting if an old instance crash-loops, but fails it if a new one does', async () => {
     const serviceId = world.node.envView().services.get('site')!.id;
     const lastEnd = { atMs: 1, exitCode: 1, text: 'exit code 1', runsMs: [5, 5, 5, 5] };
-    const reason = 'CRASH_LOOP: exit code 1; the engine starts it again';
+    const reason = 'CRASH_LOOP: exit code 1; the container engine is restarting it';
     const waitWith = (image: string): Promise<unknown> => {
       const ending = { serviceId, state: 'exited', restarts: 4, reason, lastEnd } as const;
       runs('demo/site:2', 'demo/site:2', { ...ending, revision: revision(image) });
@@ -222,11 +224,7 @@ describe('a rollout in progress', () => {
   });
 
   test.each([
-    [
-      'there is no coordinator',
-      () => world.node.setFact('turns', 'h1', null),
-      'most of the voters',
-    ],
+    ['there is no coordinator', () => world.node.setFact('turns', 'h1', null), 'no quorum'],
     [
       'an instance is missing',
       () => runs('demo/site:2', 'demo/site:1', { state: 'exited' }),
@@ -239,14 +237,14 @@ describe('a rollout in progress', () => {
         world.node.hostList.push({ ...world.node.hostList[0], ...gone } as never);
         world.node.setFact('turns', gone.name, { v: 1, heeds: [3, 1], ticket: '9', busy });
       },
-      'h9 stopped answering while it replaced an instance',
+      'h9 became unreachable while replacing an instance',
     ],
     [
       'the coordinator is dead',
       () => (world.node.host('h1').liveness = 'dead'),
-      'h1 gave the turns and does not',
+      'its coordinator h1 is unreachable',
     ],
-    ['no specific cause is known', () => undefined, 'the next turn has yet to come'],
+    ['no specific cause is known', () => undefined, 'the next step has not started yet'],
   ])('explains why it is waiting when %s', async (_what, happens, words) => {
     turns(null);
     happens();
@@ -301,14 +299,14 @@ describe('a version that fails to become ready', () => {
     expect(change).toMatchObject({ state: 'back', turnsFrom: null });
     const others = [world.homeOf('site-1'), world.homeOf('site-2')].join(' and ');
     expect(change?.cause).toBe(
-      `site is back on :1: :2 did not serve on ${home} (500 for /); ${others} never had it`,
+      `site was rolled back to :1: :2 did not become ready on ${home} (500 for /); the new version never ran on ${others}`,
     );
     expect(change?.todo).toContain('`trellis service rollback site`');
-    expect(statusOf(world.node, 0).differences[0]).toContain('site is back on :1');
+    expect(statusOf(world.node, 0).differences[0]).toContain('site was rolled back to :1');
     expect(watchedServices(world.node, null)).toMatchObject([{ service: 'site', isLasting: true }]);
     const waiting = run('desired/apply', { text: text('demo/site:2'), wait: true });
     await expect(waiting).rejects.toMatchObject({ code: 'SERVICE_FAILED' });
-    await expect(waiting).rejects.toThrow('site is back on :1');
+    await expect(waiting).rejects.toThrow('site was rolled back to :1');
   });
 
   test('is not reported as having skipped any host if all hosts tried it at once', async () => {
@@ -316,7 +314,7 @@ describe('a version that fails to become ready', () => {
     runs(refused(), 'demo/site:1', 'demo/site:1');
     record({ isBack: true, isNow: true });
     dateLastEdit();
-    expect((await progress())?.cause).toMatch(/did not serve on h\d \(500 for \/\)$/);
+    expect((await progress())?.cause).toMatch(/did not become ready on h\d \(500 for \/\)$/);
   });
 
   test('fails a waiting apply immediately, even if all instances have been up for a long time', async () => {
@@ -325,7 +323,7 @@ describe('a version that fails to become ready', () => {
     runs({ ...refused(), sinceMs: 1 }, old, old);
     markRolledBack();
     const given = { text: text('demo/site:2'), wait: true, watchMs: 0 };
-    await expect(run('desired/apply', given)).rejects.toThrow('site is back on :1');
+    await expect(run('desired/apply', given)).rejects.toThrow('site was rolled back to :1');
   });
 
   test('halts the rollout with `onFailure: halt`', async () => {
@@ -369,7 +367,7 @@ test('fails with the reason when neither the new version nor any earlier one was
     timeoutMs: 30_000,
   });
   await expect(waiting).rejects.toThrow(
-    /the new one did not serve \(404 for \/\).*no version is known/s,
+    /the new container did not become ready \(404 for \/\).*there is no working version/s,
   );
 });
 

@@ -94,7 +94,7 @@ test('apply warns about hosts with too little space for a replica', async () => 
   const row = { name: 'dbdata', id, epoch: 1, version: 1, bytes: 4e10, reason: null };
   node.setFact('storage', 'h1', { v: 1, storage: [{ ...row, state: 'active' }] });
   expect(await apply()).toEqual([
-    'h2 has too little space to replicate dbdata: rsync needs up to 80 GB more in /srv, and 3.9 GB is available; free some space there',
+    'h2 does not have enough space to replicate dbdata: rsync needs up to 80 GB more in /srv, but only 3.9 GB is available; free up space there',
   ]);
 });
 
@@ -119,14 +119,16 @@ test('restores quarantined data on its host once nothing writes to the storage',
   };
   leases.setFact('h2', { held: [{ name: `storage/prod/${id}`, epoch: 4, state: 'active' }] });
   expect(await refusal()).toBe(
-    'do all of this in turn: `trellis lease switch dbdata --to h1`, `trellis service stop pg --wait`, `trellis storage restore dbdata aside-copy-3-41 --host h1`, `trellis service start pg`; what was written since is set aside then, and not lost',
+    'run these commands in order: `trellis lease switch dbdata --to h1`, `trellis service stop pg --wait`, `trellis storage restore dbdata aside-copy-3-41 --host h1`, `trellis service start pg`; newer writes are then quarantined, not lost',
   );
   leases.setFact('h2', { held: [] });
   leases.hold(`storage/prod/${id}`, 5, { title: 'storage dbdata' });
   expect(await refusal()).toContain('`trellis service stop pg --wait`');
   await run('service/stop', { service: 'pg' });
   const { plan } = (await run('storage/restore', { ...given, dryRun: true })) as EditAnswer;
-  expect(plan?.[0]).toMatch(/^h1 goes on with \/srv\/db: aside-copy-3-41.* now is set aside$/);
+  expect(plan?.[0]).toMatch(
+    /^restore \/srv\/db: aside-copy-3-41.* on h1, and quarantine the current contents of \/srv\/db$/,
+  );
   expect(asked).toEqual([]);
   await run('storage/restore', given);
   expect(asked).toEqual([`restore ${id} aside-copy-3-41`]);
@@ -162,8 +164,8 @@ describe('a service whose data is on a dead host', () => {
       // With only two hosts, neither can tell whether the other is down or partitioned.
       condition: 'unknown',
       cause:
-        'pg-0 waits for h1, which does not answer and has its files (/srv/db); the newest copy elsewhere is on h2: a copy of epoch 3, 3 min behind',
-      todo: 'bring h1 back, or go on with that copy: `trellis lease force-active dbdata --host h2`',
+        'pg-0 is waiting for h1, which is unreachable and has its data (/srv/db); the most recent replica is on h2: a replica at epoch 3, 3 min behind',
+      todo: 'bring h1 back, or continue from that replica: `trellis lease force-active dbdata --host h2`',
     });
     expect(rows).toMatchObject([{ instance: 'pg-0', host: 'h1', cause: service?.cause }]);
     expect(troubles).toMatchObject([{ text: service?.cause, todo: service?.todo }]);
@@ -174,12 +176,12 @@ describe('a service whose data is on a dead host', () => {
     expect(copied.service?.todo).toContain('force-active dbdata --host HOST --empty');
     const { service: local } = await says('local', { lagMs: null, hasFiles: false });
     expect(local?.cause).toContain('no other host has a copy');
-    expect(local?.todo).toContain('`trellis storage begin dbdata --on HOST`');
+    expect(local?.todo).toContain('`trellis storage init dbdata --on HOST`');
   });
 
   test('is not reported as waiting if a replica can take over', async () => {
     const { service, rows } = await says('sync', { lagMs: 300, isInSync: true });
-    expect(service?.cause).toContain('no other host has taken it over');
+    expect(service?.cause).toContain('no other host has taken over');
     expect(rows).toEqual([]);
   });
 });
@@ -237,7 +239,7 @@ storage: { data: { role: db, path: /srv/pg${more} } }
 
   test('make apply fail if several hosts have files, until one host is named', async () => {
     await expect(run('desired/apply', { text: yaml() }, having('h1', 'h3'))).rejects.toThrow(
-      'h1 and h3 have files in /srv/pg, where storage data is to begin; say whose files count with `--begin-on HOST`',
+      "h1 and h3 have files in /srv/pg, where storage data would be initialized; choose which host's files to use with `--init-on HOST`",
     );
     expect(node.envView().storage.size).toBe(0);
     await run('desired/apply', { text: yaml(), beginOn: 'h3' }, having('h1', 'h3'));
@@ -270,7 +272,7 @@ storage: { data: { role: db, path: /srv/pg${more} } }
     await expect(
       run('desired/apply', { text: yaml(), beginOn: 'h2' }, having('h3')),
     ).rejects.toThrow(
-      'h2 has no files in /srv/pg, where storage data is to begin, and h3 has; begin there with `--begin-on h3`',
+      'h2 has no files in /srv/pg, where storage data would be initialized, but there are files on h3; use those files with `--init-on h3`',
     );
     await run('desired/apply', { text: yaml(), beginOn: 'h3' }, having('h3', 'h1'));
     expect(node.envView().storage.get('data')?.begin).toEqual({ host: node.host('h3').id, use: 5 });
@@ -282,7 +284,7 @@ storage: { data: { role: db, path: /srv/pg${more} } }
       /the files of pg \(\/srv\/pg\) are on h2 alone; stop it while h2 is away \(`trellis service stop pg`\), or leave it there with --partly; .*`driver: sync`.*`shared: true`/,
     );
     await expect(run('role/rm', { roles: ['db'], hosts: ['h2'] })).rejects.toThrow(
-      /pg runs on h2, and its files are in \/srv\/pg there alone/,
+      /pg runs on h2, and its data in \/srv\/pg exists only on that host/,
     );
     await run('host/drain', { host: 'h1' });
     await run('host/drain', { host: 'h2', partly: true });
@@ -330,14 +332,14 @@ services: { pg: { role: db, image: x } }
       `the files of pg (/data, a volume of its image) are on ${host} alone; stop it while`,
     );
     await expect(run('role/rm', { roles: ['db'], hosts: [host] })).rejects.toThrow(
-      `pg runs on ${host}, and its files are in /data, a volume of its image there alone`,
+      `pg runs on ${host}, and its data in the anonymous volume /data exists only on that host`,
     );
     // If that host dies, the service is reported as waiting for it.
     node.host(host).liveness = 'dead';
     const [row] = await run<{ cause: string; todo: string }[]>('service/ls');
     expect(row).toMatchObject({
-      cause: `pg-0 waits for ${host}, which does not answer and has its files (/data, a volume of its image); no other host has a copy of them`,
-      todo: `bring ${host} back, or give them up: \`trellis host remove ${host}\``,
+      cause: `pg-0 is waiting for ${host}, which is unreachable and has its data (the anonymous volume /data); no other host has a replica`,
+      todo: `bring ${host} back, or abandon the data: \`trellis host remove ${host}\``,
     });
   });
 
@@ -368,10 +370,10 @@ services: { pg: { role: db, image: x } }
     });
     expect(plan).toEqual([
       'pg begins on h1, in /srv/pg, with the files that are there',
-      'what h2 has in /srv/pg stays there, and is not used',
-      'change storage data on all hosts of role db: changed: host with the files that count',
-      'move pg-0 from h2 to h1: the files that count are on h1',
-      '1 instance moves, 1 storage changes; nothing stands still',
+      'the files in /srv/pg on h2 are kept but not used',
+      'change storage data on all hosts of role db: changed: host with the initial files',
+      'move pg-0 from h2 to h1: its storage was initialized from the files on h1',
+      '1 instance moves, 1 storage changes; no downtime',
     ]);
     expect(placeOf()).toBe('h2');
     const unseen = run('storage/begin', { name: 'data', on: 'h1', seenPlan: '0'.repeat(12) });
@@ -409,7 +411,9 @@ services: { pg: { role: db, image: x } }
       host: 'h1',
       dryRun: true,
     });
-    expect(plan?.[0]).toMatch(/delete from h1 what may be nowhere else, \/srv\/pg: aside-3.*5 MB/);
+    expect(plan?.[0]).toMatch(
+      /permanently delete \/srv\/pg: aside-3.*5 MB.* from h1; this data may exist nowhere else/,
+    );
     expect(asked).toEqual([]);
     await run('storage/discard', { ...given, host: 'h1' });
     await run('storage/discard', { name: '/srv/old', aside: 'aside-3' });
@@ -440,7 +444,7 @@ services: { pg: { role: db, image: x } }
     expect(left()).toEqual([]);
     node.host('h2').liveness = 'dead';
     expect(left()).toEqual([
-      'no other host has storage data: it stays in /srv/pg, and runs nowhere',
+      'no other host has storage data: its files stay in /srv/pg, and its services cannot run',
     ]);
   });
 
@@ -453,15 +457,15 @@ services: { pg: { role: db, image: x } }
     const force = (given: object) =>
       run<MoveAnswer>('lease/force-active', { name: 'pg', ...given });
     await expect(force({ dryRun: true })).rejects.toThrow(
-      'h1 has nothing of it; h3 has a copy of epoch 4, 30 s behind, h2 has a copy of epoch 4, 25 h behind; name one: `--host h3`, or begin with nothing: `--empty`',
+      "h1 has none of the storage's data; h3 has a replica at epoch 4, 30 s behind, h2 has a replica at epoch 4, 25 h behind; choose one of those hosts with `--host h3`, or start with empty storage using `--empty`",
     );
     const { plan } = await force({ dryRun: true, host: 'h2' });
     expect(plan?.slice(-2)).toEqual([
-      'it begins with what h2 has: a copy of epoch 4, 25 h behind',
-      'h3 has a copy of epoch 4, 30 s behind; what is not in the other is set aside there',
+      'the storage starts from the data on h2: a replica at epoch 4, 25 h behind',
+      'h3 has a replica at epoch 4, 30 s behind; data that exists only there will be quarantined on that host',
     ]);
     says('h1', { ...copy, epoch: 4, version: 8, lagMs: 60_000 });
-    await expect(force({ dryRun: true })).rejects.toThrow(/h3 has a newer copy than h1/);
+    await expect(force({ dryRun: true })).rejects.toThrow(/h3 has a newer replica than h1/);
     await force({ confirm: 'pg', empty: true });
     expect(leases.commands).toMatchObject([{ kind: 'force-active' }]);
   });

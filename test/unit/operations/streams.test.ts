@@ -98,7 +98,7 @@ test('logs and exec fail with the cause from `status` if the container cannot st
   const file = (more: string) =>
     `apiVersion: trellis/v1\nservices: { talk: { role: web, image: x${more} } }\n`;
   await runOperation(applyOperations, 'desired/apply', { text: file('') }, { node });
-  const reason = 'IMAGE_UNAVAILABLE: image x is not to be had: no such host';
+  const reason = 'IMAGE_UNAVAILABLE: image x is unavailable: no such host';
   const says = (changes: object): void => {
     for (const name of ['h1', 'h2'])
       node.setInstances(name, [{ instance: 'talk-0', containerId: '', ...changes }]);
@@ -106,7 +106,8 @@ test('logs and exec fail with the cause from `status` if the container cannot st
   const ask = (command: string, more = {}) =>
     runOperation(logsOperations, `service/${command}`, { service: 'talk', ...more }, { node });
   says({ state: 'failed', reason });
-  const words = /no instance of talk runs: talk-0 on h\d cannot start: image x is not to be had/;
+  const words =
+    /no instance of talk is running: talk-0 on h\d cannot start: image x is unavailable/;
   await expect(ask('logs')).rejects.toThrow(words);
   await expect(ask('exec', { cmd: ['ls'] })).rejects.toThrow(words);
   await runOperation(
@@ -116,7 +117,7 @@ test('logs and exec fail with the cause from `status` if the container cannot st
     { node },
   );
   says({ state: 'exited', containerId: 'c', isDone: true });
-  await expect(ask('exec', { cmd: ['ls'] })).rejects.toThrow('talk is a job, and done');
+  await expect(ask('exec', { cmd: ['ls'] })).rejects.toThrow('talk is a job that has finished');
 });
 
 test('follows logs across restarts, recreated containers and moves without repeating lines', async () => {
@@ -175,7 +176,7 @@ test('follows logs across restarts, recreated containers and moves without repea
   end();
   started = 'two';
   await hears(2);
-  expect(said).toEqual(['talk-0 on h1 was started again']);
+  expect(said).toEqual(['talk-0 on h1 restarted']);
   // An update creates a new container.
   started = null;
   end();
@@ -347,8 +348,8 @@ test('logs and ps accept a project name for all of its services', async () => {
   expect(await logs({ project: 'shop.yaml' })).toEqual(['id-site-0', 'id-talk-0']);
   expect(await logs({ service: 'talk' })).toEqual(['id-talk-0']);
   await expect(logs({ project: 'none' })).rejects.toMatchObject({ code: 'NOT_FOUND' });
-  await expect(logs({})).rejects.toThrow('name either a service or a project');
-  await expect(logs({ project: 'other', service: 'site' })).rejects.toThrow('name either');
+  await expect(logs({})).rejects.toThrow('specify either a service or a project');
+  await expect(logs({ project: 'other', service: 'site' })).rejects.toThrow('specify either');
   const rows = (await runOperation(
     psOperations,
     'service/ps',
@@ -441,7 +442,7 @@ test('exec runs on the host of the named instance', async () => {
     { ...given, user: 'root' },
     { node, remote: older },
   );
-  await expect(asUser).rejects.toThrow('h2 runs an earlier release');
+  await expect(asUser).rejects.toThrow('h2 runs an older release');
   const stopped = { service: 'site', cmd: ['ls'], host: 'h2' };
   node.setInstances('h2', [{ instance: 'site-1', state: 'exited' }]);
   await expect(
@@ -526,7 +527,7 @@ test('doctor lists the failed checks, each with a remedy', async () => {
     detail: expect.stringMatching(
       /; the disk of \/srv\/shop\/db is full: 0 MiB of 24 MiB are free, .*; 20 MiB free for \/srv\/wiki$/,
     ) as string,
-    todo: 'make room there, or move its files to a larger disk',
+    todo: 'free up space on it, or move its files to a larger disk',
   });
   const alone = (await runOperation(
     operations,

@@ -40,8 +40,8 @@ function caller(has: Right, node = new FakeNode(['h1'])) {
 }
 
 test.each([
-  ['lb/try', { adopted: '/etc/shadow' }, 'have haproxy read files as root'],
-  ['lb/try', { sites: [{ name: 'a.test', include: 'retries 1' }] }, 'have haproxy read files'],
+  ['lb/try', { adopted: '/etc/shadow' }, 'make haproxy read files as root'],
+  ['lb/try', { sites: [{ name: 'a.test', include: 'retries 1' }] }, 'make haproxy read files'],
   ['lb/adopt', { file: '/srv/mine/haproxy.cfg' }, 'run a configuration file as root'],
   ['lb/adopt', { dryRun: true }, 'run a configuration file as root'],
   ['storage/look', { path: '/root/.ssh' }, 'list the system directory /root/.ssh'],

@@ -72,19 +72,16 @@ async function cluster(hosts = 1, level = knownLevel) {
 }
 
 const privileged: [string, LeafPut[]][] = [
-  ['hub has all rights', service({ '/privileged': true })],
-  ['write to files of its host: /root/.ssh', service({ '/hostPaths/~1x': '/root/.ssh' })],
-  [
-    'reads system files of its host: /run/trellis',
-    service({ '/hostPaths/~1x': '/run/trellis:ro' }),
-  ],
+  ['hub has full access', service({ '/privileged': true })],
+  ['write to host files: /root/.ssh', service({ '/hostPaths/~1x': '/root/.ssh' })],
+  ['can read host system files: /run/trellis', service({ '/hostPaths/~1x': '/run/trellis:ro' })],
   [
     'hub can replace with a link',
     service({ '/hostPaths/~1a': '/srv/a', '/hostPaths/~1b': '/srv/a/b:ro' }),
   ],
-  ['mounts shares', service({ '/networkVolumes/~1x': ':/export nfs addr=192.0.2.3' })],
+  ['mounts network shares', service({ '/networkVolumes/~1x': ':/export nfs addr=192.0.2.3' })],
   ['fence command as root: /bin/sh', service({ '/lease/fenceCommand': ['/bin/sh', '-c', 'id'] })],
-  ['may reboot its host', service({ '/lease/fence': 'panic' })],
+  ['can reboot its host', service({ '/lease/fence': 'panic' })],
   [
     'storage hub runs a fence command',
     named('storage', { '/role': 'web', '/path': '/srv/a', '/lease/fenceCommand': ['x'] }),
@@ -96,7 +93,7 @@ const privileged: [string, LeafPut[]][] = [
   ['file hub writes a system file: /etc/cron.d/x', file('/etc/cron.d/x')],
   ['writes a system file: /home/ann/.profile', file('/home/ann/.profile')],
   [
-    'site a.test has lines for haproxy',
+    'site a.test adds configuration to haproxy',
     named('site', { '/service': 'x', '/include': 'http-request return file /etc/shadow' }),
   ],
   ['runs a program as root: /srv/x', put({ '/acme/dnsHook': '/srv/x' }, 'settings')],
@@ -122,7 +119,7 @@ describe('the host that makes an edit', () => {
     await admin(service({ '/privileged': true }));
     expect(await operator(put({ '/image': 'demo/hub:2' }))).toMatchObject({ changed: 1 });
     expect(await operator(put({ '/deleted': true }))).toMatchObject({ changed: 1 });
-    expect(await operator(put({ '/deleted': null }))).toMatchObject(refusal('has all rights'));
+    expect(await operator(put({ '/deleted': null }))).toMatchObject(refusal('has full access'));
     expect(await admin(put({ '/deleted': null }))).toMatchObject({ changed: 1 });
     expect(await operator(put({ '/privileged': null }))).toMatchObject({ changed: 1 });
   });
@@ -132,7 +129,7 @@ describe('the host that makes an edit', () => {
     expect(await operator(file('/srv/shop/motd'))).toMatchObject(accepted);
     expect(await operator(put({ '/path': '/etc/motd' }))).toMatchObject(refusal('/etc/motd'));
     expect(await operator(put({ '/privileged': true }))).toMatchObject(accepted);
-    expect(await operator(put({ '/kind': 'service' }))).toMatchObject(refusal('has all rights'));
+    expect(await operator(put({ '/kind': 'service' }))).toMatchObject(refusal('has full access'));
   });
 
   test('denies an operator a path inside a container-writable directory, in either order', async () => {

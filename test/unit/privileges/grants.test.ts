@@ -10,46 +10,46 @@ const hostPrivileges = (settings: ContainerSettings) =>
   describeGrants(grantsOf('service', settings));
 const addedPrivileges = (after: Service[], before: Service[]) =>
   newPrivileges({ services: after }, { services: before });
-const engine = 'controls the engine of its host, and so every container there';
+const engine = "controls the host's container engine, and therefore every container on it";
 
 test.each<[ContainerSettings, readonly string[]]>([
   [{ hostPaths: { '/s': '/var/run/docker.sock:ro' } }, [engine]],
   [{ hostPaths: { '/s': '/var/../run/docker.sock' } }, [engine]],
   [
     { hostPaths: { '/s': '/run:ro' } },
-    [engine, 'controls the system services of its host', 'reads system files of its host: /run'],
+    [engine, "controls the host's system services", 'can read host system files: /run'],
   ],
-  [{ hostPaths: { '/x': '/etc/cron.d' } }, ['may write to files of its host: /etc/cron.d']],
-  [{ hostPaths: { '/x': '/etc:ro' } }, ['reads system files of its host: /etc']],
-  [{ privileged: true }, ['has all rights over its host']],
-  [{ networkMode: 'host' }, ['uses the network of its host']],
-  [{ pidMode: 'host' }, ['sees the processes of its host, and may end them']],
-  [{ ipcMode: 'host' }, ['shares the memory of programs on its host']],
-  [{ userMode: 'host' }, ['has the users of its host, root as well']],
-  [{ cgroupMode: 'host' }, ['sees the control groups of its host']],
-  [{ devices: ['/dev/ttyUSB0:/dev/modem'] }, ['uses devices of its host: /dev/ttyUSB0']],
-  [{ deviceRules: ['c 189:* rmw'] }, ['may use devices of its host by number: c 189:* rmw']],
+  [{ hostPaths: { '/x': '/etc/cron.d' } }, ['can write to host files: /etc/cron.d']],
+  [{ hostPaths: { '/x': '/etc:ro' } }, ['can read host system files: /etc']],
+  [{ privileged: true }, ['has full access to its host']],
+  [{ networkMode: 'host' }, ["uses the host's network"]],
+  [{ pidMode: 'host' }, ["can see and kill the host's processes"]],
+  [{ ipcMode: 'host' }, ["shares memory with the host's processes"]],
+  [{ userMode: 'host' }, ["uses the host's user IDs, including root"]],
+  [{ cgroupMode: 'host' }, ["can see the host's cgroups"]],
+  [{ devices: ['/dev/ttyUSB0:/dev/modem'] }, ['uses host devices: /dev/ttyUSB0']],
+  [{ deviceRules: ['c 189:* rmw'] }, ['can access host devices by number: c 189:* rmw']],
   [
     { capAdd: ['SYS_ADMIN', 'NET_ADMIN'] },
-    ['has rights that reach beyond its container: SYS_ADMIN'],
+    ['has capabilities that reach beyond its container: SYS_ADMIN'],
   ],
   [
     { capAdd: ['NET_ADMIN'], networkMode: 'host' },
-    ['has rights that reach beyond its container: NET_ADMIN', 'uses the network of its host'],
+    ['has capabilities that reach beyond its container: NET_ADMIN', "uses the host's network"],
   ],
   [
     { securityOptions: ['apparmor=unconfined', 'seccomp=unconfined'] },
-    ['runs without what confines containers: apparmor, seccomp'],
+    ['runs with weakened container isolation: apparmor, seccomp'],
   ],
   [
     { capAdd: ['OF_A_LATER_KERNEL'] },
-    ['has rights that reach beyond its container: OF_A_LATER_KERNEL'],
+    ['has capabilities that reach beyond its container: OF_A_LATER_KERNEL'],
   ],
-  [{ securityOptions: ['label=type:spc_t'] }, ['runs without what confines containers: label']],
-  [{ runtime: 'io.containerd.x.v2' }, ['is started by another runtime: io.containerd.x.v2']],
+  [{ securityOptions: ['label=type:spc_t'] }, ['runs with weakened container isolation: label']],
+  [{ runtime: 'io.containerd.x.v2' }, ['uses a custom container runtime: io.containerd.x.v2']],
   [
     { subnets: { a: '192.168.0.0/8' } },
-    ["receives its host's traffic to public addresses: 192.168.0.0/8"],
+    ["receives the host's traffic to public addresses: 192.168.0.0/8"],
   ],
 ])('describes the privileges of %j', (settings, words) => {
   expect(hostPrivileges(settings)).toEqual(words);
@@ -73,10 +73,10 @@ test.each([
   '/run/trellis',
 ])('requires an admin to mount %s, even read-only', (path) => {
   expect(hostPrivileges({ hostPaths: { '/x': `/srv/..${path}/` } })).toEqual([
-    `may write to files of its host: ${path}`,
+    `can write to host files: ${path}`,
   ]);
   expect(hostPrivileges({ hostPaths: { '/x': `${path}:ro` } })).toEqual([
-    `reads system files of its host: ${path}`,
+    `can read host system files: ${path}`,
   ]);
 });
 
@@ -88,7 +88,7 @@ test('detects a replaced path in a long list as a new privilege', () => {
       ),
     });
   expect(addedPrivileges([withLast('sudoers.d')], [withLast('h')])).toEqual([
-    's0 may write to files of its host: /etc/sudoers.d',
+    's0 can write to host files: /etc/sudoers.d',
   ]);
 });
 
@@ -117,9 +117,7 @@ test('grants no privileges for harmless settings', () => {
 test('lists only new privileges in a plan', () => {
   const before = serviceOf(0, { privileged: true });
   const after = { ...before, networkMode: 'host' };
-  expect(addedPrivileges([after], [before])).toEqual([
-    `${before.name} uses the network of its host`,
-  ]);
+  expect(addedPrivileges([after], [before])).toEqual([`${before.name} uses the host's network`]);
   expect(addedPrivileges([before], [before])).toEqual([]);
-  expect(addedPrivileges([before], [])).toEqual([`${before.name} has all rights over its host`]);
+  expect(addedPrivileges([before], [])).toEqual([`${before.name} has full access to its host`]);
 });
