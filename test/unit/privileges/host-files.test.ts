@@ -41,7 +41,7 @@ test('does not run a DNS hook that other users can modify', async () => {
   writeFileSync(hook, '#!/bin/sh\n');
   chmodSync(hook, 0o777);
   await expect(runHook(hook, 'present', record)).rejects.toThrow(
-    'users other than root can change',
+    'is writable by users other than root',
   );
   await expect(runHook('/usr/bin/true', 'present', record)).resolves.toBeUndefined();
 });

@@ -110,7 +110,7 @@ describe("a host below its environment's feature level", () => {
       false,
       true,
     ]);
-    expect(obstaclesOf([])(more, old)).toContain('earlier release');
+    expect(obstaclesOf([])(more, old)).toContain('older release');
     const inputs = { ...emptyInputs([]), hosts: [old, fresh], services: [plain, more] };
     const { placements } = plan(inputs, () => new Uint8Array(32));
     expect(placements.filter(({ service }) => service === more.id).map(({ host }) => host)).toEqual(
