@@ -74,7 +74,7 @@ describe.each(tried)('on $name', { timeout: 600_000 }, (machine) => {
     expect(pageMs).toBeGreaterThan(0);
     const total = cluster.installedInMs + Math.round(pageMs);
     console.log(
-      `${machine.name}: installed in ${cluster.installedInMs} ms, the page after ${total} ms`,
+      `${machine.name}: installed in ${cluster.installedInMs} ms, first page served after ${total} ms`,
     );
     await cluster.json(0, ['down', 'sample', '--yes']);
   });
@@ -111,7 +111,7 @@ describe.each(tried)('on $name', { timeout: 600_000 }, (machine) => {
       const seen = async (): Promise<boolean> =>
         (await cluster.trellis(0, ['exec', instance, '--', 'wget', '-qO-', 'http://site/']))
           .stdout === 'site\n';
-      await eventually(seen, { withinMs: 30_000, everyMs: 250, what: `${instance} reaches it` });
+      await eventually(seen, { withinMs: 30_000, everyMs: 250, what: `${instance} reaches the service` });
     }
   });
 
@@ -141,7 +141,7 @@ describe.each(tried)('on $name', { timeout: 600_000 }, (machine) => {
     await host.mustExec('kill $(cat /run/trellis/daemon.pid)');
     await eventually(async () => (await host.exec('pgrep -f [d]aemon.mjs')).code === 1, {
       withinMs: 30_000,
-      what: 'the daemon has ended',
+      what: 'the daemon has exited',
     });
     await host.mustExec('cd /tmp && tar -xzf next.tar.gz && sh trellis/share/install.sh', {
       timeoutMs: 120_000,
@@ -154,7 +154,7 @@ describe.each(tried)('on $name', { timeout: 600_000 }, (machine) => {
   it('an exclusive service fails over with its files after a power cut, and never runs twice', async () => {
     tenures = new Tenures(cluster.bed.hosts);
     const held = async () => (await cluster.holders('storage numbers'))[0];
-    const victim = (await eventually(held, { withinMs: 60_000, what: 'it is held' })).index;
+    const victim = (await eventually(held, { withinMs: 60_000, what: 'a host holds the lease' })).index;
     const observer = (victim + 1) % 3;
     const isCopied = async (): Promise<boolean> => {
       const [row] = await cluster.ask<StorageRow[]>(observer, 'storage/ls');
@@ -163,12 +163,12 @@ describe.each(tried)('on $name', { timeout: 600_000 }, (machine) => {
           .length === 2
       );
     };
-    await eventually(isCopied, { withinMs: 90_000, everyMs: 250, what: 'two copies' });
+    await eventually(isCopied, { withinMs: 90_000, everyMs: 250, what: 'two replicas are in sync' });
     await cluster.bed.host(victim).powerCut();
     const before = tenures.look().at(-1);
     const next = await eventually(
       () => tenures.look().find(({ epoch }) => epoch > (before?.epoch ?? 0)),
-      { withinMs: 60_000, everyMs: 100, what: 'it counts elsewhere' },
+      { withinMs: 60_000, everyMs: 100, what: 'the counter runs on another host' },
     );
     expect(next.host).not.toBe(before?.host);
     expect(next.from).toBeGreaterThan(1);
@@ -188,19 +188,19 @@ describe.each(tried)('on $name', { timeout: 600_000 }, (machine) => {
       const hasBalancer = (await host.exec('pgrep -x haproxy')).code === 0;
       return containers === '' && !/trellis/i.test(rules) && !hasBalancer;
     };
-    await eventually(isClean, { withinMs: 60_000, everyMs: 250, what: 'nothing of it is left' });
+    await eventually(isClean, { withinMs: 60_000, everyMs: 250, what: 'the host is cleaned up' });
     const others = [0, 1, 2].filter((one) => one !== index);
     await cluster.waitReady(2, others);
   });
 
   it('uninstalling stops the load balancer even if the daemon is dead', async () => {
     const host = cluster.bed.host(0);
-    const hasEnded = async (pattern: string) => (await host.exec(`pgrep ${pattern}`)).code === 1;
-    await eventually(async () => !(await hasEnded('-x haproxy')), { withinMs: 60_000 });
+    const hasExited = async (pattern: string) => (await host.exec(`pgrep ${pattern}`)).code === 1;
+    await eventually(async () => !(await hasExited('-x haproxy')), { withinMs: 60_000 });
     await host.mustExec("pkill -KILL -f '[d]aemon.mjs'");
     await host.mustExec('sh /usr/local/lib/trellis/*/share/install.sh uninstall', {
       timeoutMs: 120_000,
     });
-    await eventually(() => hasEnded('-x haproxy'), { withinMs: 30_000, what: 'haproxy has ended' });
+    await eventually(() => hasExited('-x haproxy'), { withinMs: 30_000, what: 'haproxy has exited' });
   });
 });

@@ -46,7 +46,7 @@ describe('twenty daemons on one machine', { timeout: 300_000 }, () => {
       );
     }
     console.log(
-      `all ${count} were asked and had seen the edit after ${Math.round(performance.now() - start)} ms`,
+      `all ${count} daemons reported the edit after ${Math.round(performance.now() - start)} ms`,
     );
   });
 

@@ -378,7 +378,7 @@ describe.each(['iptables-nft', 'iptables-legacy'])('service addresses with %s', 
     const second = await open();
     const contested = await callNames(h1, { action: 'reconcile', view, config });
     // The service keeps the port, and the other process is the one that is unreachable.
-    const reason = expect.stringMatching(/busybox \(process \d+\) listens there too/) as string;
+    const reason = expect.stringMatching(/busybox \(process \d+\), which also listens on it, is unreachable/) as string;
     expect(contested.outcomes[0]?.failures).toMatchObject([
       { item: 'site/http', code: 'CONFLICT', details: { reason } },
     ]);
@@ -435,7 +435,7 @@ describe.each(['iptables-nft', 'iptables-legacy'])('service addresses with %s', 
         async () => (await h1.exec(`busybox nc -w 1 ${address} 5400 </dev/null`)).code === 0,
         {
           withinMs: 10_000,
-          what: `somebody listens on ${address}`,
+          what: `the server listens on ${address}`,
         },
       );
     // A client that sends requests continuously without a timeout, and reconnects when its connection closes.
@@ -483,7 +483,7 @@ describe.each(['iptables-nft', 'iptables-legacy'])('service addresses with %s', 
     expect(said()).toContain('20003 ECONNABORTED');
     await eventually(() => waiters.every((waiter) => waiter.log() === 'ECONNABORTED\n'), {
       withinMs: 10_000,
-      what: 'whoever only waits hears of it, on the host and in a container',
+      what: 'idle clients on the host and in a container are disconnected',
     });
     const before = said().length;
     await h1.mustExec('ip link set vc1 up');

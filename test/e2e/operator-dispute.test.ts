@@ -59,7 +59,7 @@ it('when two admins remove each other, the recovery key decides whose later chan
   await cluster.bed.switch.healAll();
   const isDisputed = async (): Promise<boolean> =>
     (await cluster.ask<AlertRow[]>(0, 'alert/ls')).some(({ id }) => id.startsWith('disputed'));
-  await eventually(isDisputed, { withinMs: 60_000, what: 'h1 says that it has to be decided' });
+  await eventually(isDisputed, { withinMs: 60_000, what: 'h1 reports the dispute' });
 
   cluster.bed.host(0).writeFile('/run/recovery', `${recovery}\n`, 0o600);
   cluster.bed.host(0).writeFile('/run/new', `${bens}\n`, 0o600);
@@ -72,11 +72,11 @@ it('when two admins remove each other, the recovery key decides whose later chan
   for (const index of [0, 1])
     await eventually(async () => (await roles(index)).join() === 'admins,chiefs', {
       withinMs: 60_000,
-      what: `h${index + 1} has what counts`,
+      what: `h${index + 1} has only the valid changes`,
     });
   // The other host may keep reporting the alert until its next check.
   await eventually(async () => !(await isDisputed()), {
     withinMs: 10_000,
-    what: 'nobody says any more that it has to be decided',
+    what: 'the dispute alert is cleared',
   });
 }, 240_000);

@@ -152,7 +152,7 @@ describe('a partition', { timeout: 120_000 }, () => {
           expect(await runningOn(index)).toEqual(wanted);
           return true;
         },
-        { withinMs: 30_000, everyMs: 250, what: `h${index + 1} sees what both sides want` },
+        { withinMs: 30_000, everyMs: 250, what: `h${index + 1} sees the services of both sides` },
       );
     }
     timings['healed to both running'] = Math.round(performance.now() - startMs);

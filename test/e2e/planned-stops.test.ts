@@ -60,13 +60,13 @@ async function saidDuring(
   const look = async (): Promise<boolean> => {
     for (const index of indexes) {
       const { differences } = await cluster.ask<StatusAnswer>(index, 'cluster/status');
-      for (const one of differences) if (one.includes('has ended')) said.add(one);
+      for (const one of differences) if (/ has exited | exited: /.test(one)) said.add(one);
     }
     return isOver;
   };
   await Promise.all([
     act().finally(() => (isOver = true)),
-    eventually(look, { withinMs: 120_000, everyMs: 50, what: 'it is done' }),
+    eventually(look, { withinMs: 120_000, everyMs: 50, what: 'the action finishes' }),
   ]);
   return [...said];
 }
@@ -107,7 +107,7 @@ it.each(['shop-db', 'site'])(
       await cluster.json(0, ['host', 'drain', host, '--wait']);
       await eventually(async () => !['', host].includes(await runsOn(service)), {
         withinMs: 60_000,
-        what: 'it runs elsewhere',
+        what: 'the service runs on another host',
       });
       await cluster.waitAsDesired(0);
       await cluster.json(0, ['host', 'undrain', host]);

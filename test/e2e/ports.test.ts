@@ -216,9 +216,9 @@ describe('published ports', { timeout: 240_000 }, () => {
     await h2.spawn(['busybox', 'httpd', '-f', '-p', '7777', '-h', '/etc']);
     const out = `${await inNetworkOf(h1, 'open')} curl -s -m 2 http://${h2.ip}:7777/hostname`;
     const isOut = async () => (await h1.exec(out)).stdout.trim() !== '';
-    await eventually(isOut, { withinMs: 20_000, what: 'the way out' });
+    await eventually(isOut, { withinMs: 20_000, what: 'outbound traffic works' });
     await h1.mustExec('nft flush ruleset');
-    await eventually(isOut, { withinMs: 20_000, what: 'the way out, again' });
+    await eventually(isOut, { withinMs: 20_000, what: 'outbound traffic works again' });
     await reached(h2, `${h1.ip}:8081`, 20_000);
     await reached(h1, '127.0.0.1:8082', 20_000);
   });
@@ -236,7 +236,7 @@ describe('published ports', { timeout: 240_000 }, () => {
       (await h1.exec(`${enter} ${process.execPath} -e "${ask}"`)).stdout.trim();
     await eventually(async () => (await answer()) === '10.1.1.1', {
       withinMs: 60_000,
-      what: 'the first server',
+      what: 'the first DNS server',
     });
     await first.signal('KILL');
     await h2.mustExec('ip addr add 10.44.0.53/24 dev eth0');
@@ -244,7 +244,7 @@ describe('published ports', { timeout: 240_000 }, () => {
     h1.writeFile('/etc/resolv.conf', 'nameserver 10.44.0.53\n');
     await eventually(async () => (await answer()) === '10.2.2.2', {
       withinMs: 60_000,
-      what: 'the server that the host asks now',
+      what: "the host's new DNS server",
     });
   });
 

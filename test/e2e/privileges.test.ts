@@ -37,11 +37,11 @@ test.each([
   ['writes a system file: /etc/cron.d/job', cron('# empty')],
   ['/root/.ssh', service('hostPaths: { /x: /root/.ssh }')],
   ['/run/trellis', compose("volumes: ['/run/trellis:/x:ro']")],
-  ['has all rights', compose('privileged: true')],
+  ['has full access to its host', compose('privileged: true')],
   ['/var/spool/cron', native('storage: { data: { role: web, path: /var/spool/cron } }')],
   ['fence command', service('exclusive: true, lease: { fence: command, fenceCommand: [id] }')],
   [
-    'lines for haproxy',
+    'adds configuration to haproxy',
     `${service('ports: [{ name: http, container: 80 }]')}sites: { a.test: { service: app, tls: 'off', include: 'http-request return file /etc/shadow' } }\n`,
   ],
 ])(
@@ -53,7 +53,7 @@ test.each([
       '-f',
       '/root/mine/tried.yaml',
     ]);
-    expect([code, stderr.slice(stderr.indexOf('may not'))]).toEqual([
+    expect([code, stderr.slice(stderr.indexOf('is not allowed to'))]).toEqual([
       3,
       expect.stringContaining(reason),
     ]);
@@ -62,7 +62,7 @@ test.each([
 );
 
 test.each([
-  ['lb adopt /etc/shadow --yes', 'have haproxy run a configuration file as root'],
+  ['lb adopt /etc/shadow --yes', 'make haproxy run a configuration file as root'],
   ['env set acme.dnsHook /srv/mine/hook', 'runs a program as root'],
 ])(
   '`trellis %s` is rejected with a reason',
@@ -93,7 +93,7 @@ test('a file in a data directory is not written through a symlink to a system di
   const file = native("files: { ben: { role: web, path: /srv/mine/conf/ben, content: '# ben' } }");
   await cluster.apply(operator, file, ['--source', 'link']);
   await eventually(
-    async () => (await host.exec('trellis status')).stdout.includes('through a link'),
+    async () => (await host.exec('trellis status')).stdout.includes('through a symbolic link'),
     { withinMs: 60_000, everyMs: 500, what: 'status to name the link' },
   );
   expect(existsSync(`${host.rootPath}/etc/sudoers.d/ben`)).toBe(false);

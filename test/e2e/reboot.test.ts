@@ -115,7 +115,7 @@ describe('a disconnected host', { timeout: 120_000 }, () => {
     const start = performance.now();
     await cutAndReboot();
     await expectWork();
-    timings['power back to work, no daemon'] = Math.round(performance.now() - start);
+    timings['power cut to recovery, no daemon'] = Math.round(performance.now() - start);
     // The other host is unreachable, so all requests must go to the local instance.
     const loop = await requestLoop(h2, { url, everyMs: 20, timeoutMs: longTimeoutMs });
     await eventually(() => loop.peek().samples.length > 50, { withinMs: 20_000 });
@@ -131,7 +131,7 @@ describe('a disconnected host', { timeout: 120_000 }, () => {
     const loop = await requestLoop(h2, { url, everyMs: 50, timeoutMs: longTimeoutMs });
     await cluster.startDaemon(1);
     await expectWork();
-    timings['power back to work, with daemon'] = Math.round(performance.now() - start);
+    timings['power cut to recovery, with daemon'] = Math.round(performance.now() - start);
     await eventually(
       async () => {
         const rows = await cluster.ps(1);
@@ -233,7 +233,7 @@ describe('a disconnected host', { timeout: 120_000 }, () => {
         expect(await state()).toEqual(then);
         return true;
       },
-      { withinMs: 20_000, everyMs: 250, what: 'everything is as it was' },
+      { withinMs: 20_000, everyMs: 250, what: 'the state is unchanged' },
     );
     const results = await Promise.all(loops.map((loop) => loop.stop()));
     expect(results.map(({ lost }) => lost)).toEqual([0, 0]);

@@ -121,7 +121,7 @@ async function expectSameContainers(before: Record<string, string>): Promise<voi
 async function notes(): Promise<number> {
   const [row] = await cluster.ps(0, 'notes');
   const index = indexes.find((one) => `h${one + 1}` === row?.host);
-  if (index === undefined) throw new Error('the notes run nowhere');
+  if (index === undefined) throw new Error('the notes service is not running on any host');
   return index;
 }
 

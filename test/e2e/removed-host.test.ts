@@ -45,7 +45,7 @@ it('a removed host that returns stops its services, keeps its storage and report
   await two.boot();
   await two.startEngine();
   const isAtWork = async (): Promise<boolean> => (await workOn(1)).length > 0;
-  await eventually(isAtWork, { withinMs: 60_000, what: 'the engine of h2 starts its old work' });
+  await eventually(isAtWork, { withinMs: 60_000, what: 'Docker on h2 starts the old containers' });
   await cluster.startDaemon(1);
   const isIdle = async (): Promise<boolean> => (await workOn(1)).length === 0;
   await eventually(isIdle, { withinMs: 60_000, everyMs: 250, what: 'nothing runs on h2' });
@@ -55,7 +55,7 @@ it('a removed host that returns stops its services, keeps its storage and report
   const status = await cluster.trellis(1, ['status']);
   expect([status.code, status.stdout]).toEqual([
     1,
-    expect.stringContaining('this host is no member of cluster testbed any more'),
+    expect.stringContaining('this host is no longer a member of cluster testbed'),
   ]);
   const doctor = await cluster.trellis(1, ['doctor', '--json']);
   expect((doctor.data as DoctorAnswer).checks).toContainEqual(

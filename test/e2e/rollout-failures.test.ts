@@ -42,7 +42,7 @@ describe('a half-finished rollout of ten instances', { timeout: 900_000 }, () =>
       complaints: [],
       fewest: instances,
     });
-    console.log(`the change went on after ${Math.round(pausedMs)} ms`);
+    console.log(`the rollout resumed after ${Math.round(pausedMs)} ms`);
     await cluster.powerOn(driver);
     await cluster.waitReady(cluster.bed.hosts.length);
   });
@@ -74,7 +74,7 @@ describe('a half-finished rollout of ten instances', { timeout: 900_000 }, () =>
           JSON.stringify(rows.map((row) => [row.instance, row.host, row.condition, row.image])),
         );
       },
-      { withinMs: 600_000, everyMs: 500, what: 'ten new instances where the majority is' },
+      { withinMs: 600_000, everyMs: 500, what: 'ten new instances on the majority side' },
     );
     const since = Object.keys(await site.serving([lone])).filter((id) => !there.has(id));
     expect(since.length).toBeLessThanOrEqual(1);

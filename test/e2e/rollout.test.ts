@@ -60,7 +60,7 @@ describe('an image', { timeout: 900_000 }, () => {
         await eventually(() => backs() > said, {
           withinMs: 600_000,
           everyMs: 250,
-          what: 'it goes back',
+          what: 'the rollback starts',
         });
         await eventually(async () => Object.keys(await site.serving()).length === instances, {
           withinMs: 120_000,

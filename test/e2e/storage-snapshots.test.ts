@@ -171,7 +171,7 @@ it('status and findings report when no replica could take over', async () => {
   const failing = 'mount --bind /bin/false "$(command -v btrfs)"';
   for (const host of standbys) await host.mustExec(failing);
   for (const command of ['status', 'findings'])
-    await eventually(async () => /no host could take|no replica/.test(await said(0, command)), {
+    await eventually(async () => /no host could take over/.test(await said(0, command)), {
       withinMs: 30_000,
       everyMs: 500,
       what: command,

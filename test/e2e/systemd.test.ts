@@ -155,7 +155,7 @@ describe('no write is lost', () => {
     await expectCleanStops(await counter.settledPrimary());
     const journal = await shutdownJournal(primary);
     expect(journal).toContain('Stopped trellis-lb.service');
-    expect(journal).not.toMatch(/Start(ing|ed) trellis-lb|balancer fails/);
+    expect(journal).not.toMatch(/Start(ing|ed) trellis-lb|load balancer error/);
     expect(journal.indexOf('Stopping trellis-lb.service')).toBeGreaterThan(
       journal.indexOf('Stopped trellis.service'),
     );

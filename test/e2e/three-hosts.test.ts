@@ -104,7 +104,7 @@ describe('three hosts', { timeout: 180_000 }, () => {
           expect(status.code, status.stdout).toBe(0);
           return true;
         },
-        { withinMs: 15_000, everyMs: 250, what: `h${index + 1} sees it all` },
+        { withinMs: 15_000, everyMs: 250, what: `h${index + 1} sees all instances` },
       );
     }
   });
@@ -122,7 +122,7 @@ describe('three hosts', { timeout: 180_000 }, () => {
           (await cluster.bed.host(index).mustExec(`curl -fsS --max-time 5 ${url}`)).includes(
             'site',
           ),
-        { withinMs: 20_000, everyMs: 250, what: `h${index + 1} reaches it` },
+        { withinMs: 20_000, everyMs: 250, what: `h${index + 1} reaches the service` },
       );
     }
   });
@@ -242,7 +242,7 @@ describe('three hosts', { timeout: 180_000 }, () => {
     await eventually(async () => (await running(successor, 'api')).length === 2, {
       withinMs: 30_000,
       everyMs: 100,
-      what: 'a successor whose daemon was restarted knows what it runs',
+      what: 'the new host reports its instances after a daemon restart',
     });
     expect(await idsOf(successor, 'api')).toBe(taken);
     await cluster.bed.host(victim).boot();

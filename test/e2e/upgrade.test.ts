@@ -74,7 +74,7 @@ describe('an upgrade to another release', { timeout: 240_000 }, () => {
           expect(details.state).toBe('active');
           return details;
         },
-        { withinMs: 30_000, what: 'it is held' },
+        { withinMs: 30_000, what: 'the lease is active' },
       );
     const storyBefore = await story();
     const offset = rig.size;
@@ -94,7 +94,7 @@ describe('an upgrade to another release', { timeout: 240_000 }, () => {
       await cluster.signalGuard(index, 'TERM');
       await eventually(() => guardOf(index)?.version === releases.new, {
         withinMs: 30_000,
-        what: 'the guard is new too',
+        what: 'the guard is upgraded',
       });
       await rig.waitReady();
     }

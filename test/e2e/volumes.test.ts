@@ -47,29 +47,29 @@ it('a service with data in a volume stays on its host, and this is reported both
   expect(wrote.code, wrote.stderr).toBe(0);
   const warned = async (): Promise<boolean> =>
     (await cluster.ask<PlanAnswer>(1, 'plan/show')).warnings.includes(
-      'db: only h1 has the files (/data, a volume of its image); nothing takes over when that host is gone',
+      'db: only h1 has the files (/data, a volume declared by its image); no other host can take over if it fails',
     );
   await eventually(warned, { withinMs: 20_000, everyMs: 200, what: 'the plan warns' });
 
   const following = await cluster.bed.host(1).spawn(['trellis', 'logs', 'plain', '-f']);
   const begun = (): number => following.log().match(/begins/g)?.length ?? 0;
-  await eventually(() => begun() === 1, { withinMs: 20_000, what: 'its output is followed' });
+  await eventually(() => begun() === 1, { withinMs: 20_000, what: 'the log shows the first start' });
   await cluster.json(1, ['service', 'restart', 'plain', '--wait']);
-  await eventually(() => begun() === 2, { withinMs: 30_000, what: 'it is followed on' });
+  await eventually(() => begun() === 2, { withinMs: 30_000, what: 'the log shows the restart' });
 
   await cluster.bed.switch.cut(0);
   const moved = async (): Promise<boolean> => (await placeOf('plain')).some((at) => at !== 'h1');
-  await eventually(moved, { withinMs: 60_000, everyMs: 250, what: 'what kept nothing moves' });
-  await eventually(() => begun() === 3, { withinMs: 30_000, what: 'also to another host' });
+  await eventually(moved, { withinMs: 60_000, everyMs: 250, what: 'the service without data moves' });
+  await eventually(() => begun() === 3, { withinMs: 30_000, what: 'the log shows the start on another host' });
   expect(await placeOf('db')).toEqual([]);
   const { services } = await cluster.ask<StatusAnswer>(1, 'cluster/status');
   expect(services.find(({ name }) => name === 'db')?.cause).toBe(
-    'db-0 waits for h1, which does not answer and has its files (/data, a volume of its image); no other host has a copy of them',
+    'db-0 is waiting for h1, which is unreachable and has its data (the anonymous volume /data); no other host has a replica',
   );
 
   await cluster.bed.switch.healAll();
   const back = async (): Promise<boolean> => (await placeOf('db')).join() === 'h1';
-  await eventually(back, { withinMs: 60_000, everyMs: 250, what: 'it is there again' });
+  await eventually(back, { withinMs: 60_000, everyMs: 250, what: 'db runs on h1 again' });
   const kept = await cluster.trellis(1, ['exec', 'db', '--', 'cat', '/data/f']);
   expect(kept.stdout).toBe('kept\n');
   await following.signal('INT');

@@ -136,9 +136,9 @@ describe('three hosts', { timeout: 300_000 }, () => {
     const leave = await cluster.bed
       .host(2)
       .spawn(['trellis', 'leave', '--yes'], { label: 'leave' });
-    await eventually(() => leave.log().includes('handing over its vote'), {
+    await eventually(() => leave.log().includes("handing this host's vote over"), {
       withinMs: 60_000,
-      what: 'it hands its vote over',
+      what: 'the vote handover starts',
     });
     await leave.signal('INT');
     expect(await leave.exited, leave.log()).not.toBe(0);
@@ -183,7 +183,7 @@ describe('the last remaining host of three', { timeout: 300_000 }, () => {
         const { voters } = await cluster.json<EnvDetails>(0, ['env', 'show']);
         return voters.length === 1 ? [0, 2].find((index) => nameOf(index) === voters[0]) : null;
       },
-      { withinMs: 120_000, everyMs: 250, what: 'one of the two votes alone' },
+      { withinMs: 120_000, everyMs: 250, what: 'only one voter remains' },
     );
     const last = voter === 0 ? 2 : 0;
     const before = (await epochOn(last)) ?? 0;

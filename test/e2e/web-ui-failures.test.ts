@@ -53,31 +53,33 @@ it('a host that loses power produces one finding within seconds, and the Hosts p
   const page = await sitAt(laptop, [0]);
   await page.goto(addressOf(0));
   await logIn(page);
-  await page.getByText('sees 3 of 3').waitFor();
+  await page.getByText('3 of 3 hosts reachable').waitFor();
   await cluster.bed.host(2).powerCut();
-  await page.getByText('sees 2 of 3').waitFor({ timeout: 15_000 });
-  const findings = page.getByRole('region', { name: /Needs you/ }).getByRole('listitem');
+  await page.getByText('2 of 3 hosts reachable').waitFor({ timeout: 15_000 });
+  const findings = page.getByRole('region', { name: /Needs attention/ }).getByRole('row');
   await findings.filter({ hasText: 'h3' }).first().waitFor({ timeout: 15_000 });
   expect(await findings.filter({ hasText: 'h3' }).count()).toBe(1);
   await page.getByRole('navigation').getByRole('link', { name: 'Hosts' }).click();
-  await page.getByRole('link', { name: /h3 dead: not heard for/ }).waitFor();
+  await page.getByRole('heading', { name: 'Hosts', level: 1 }).waitFor();
+  const row = page.getByRole('row').filter({ has: page.getByRole('link', { name: 'h3' }) });
+  await row.filter({ hasText: /Offline\s*Last seen/ }).waitFor();
   await cluster.powerOn(2);
-  await page.getByRole('link', { name: /h3 ready/ }).waitFor({ timeout: 60_000 });
+  await row.getByText('Online', { exact: true }).waitFor({ timeout: 60_000 });
 });
 
 it('when the serving host dies, the web UI offers another host and keeps a half-filled form', async () => {
   const page = await sitAt(laptop, [0, 1]);
   await page.goto(addressOf(0, 'hosts/invite'));
   await logIn(page);
-  await page.getByLabel('Roles it gets').fill('web, cache');
+  await page.getByLabel('Roles', { exact: true }).fill('web, cache');
   await cluster.bed.host(0).powerCut();
-  await page.getByText('h1 does not answer').waitFor({ timeout: 30_000 });
-  expect(await page.getByLabel('Roles it gets').inputValue()).toBe('web, cache');
+  await page.getByText('h1 is not responding').waitFor({ timeout: 30_000 });
+  expect(await page.getByLabel('Roles', { exact: true }).inputValue()).toBe('web, cache');
   await page.getByRole('link', { name: 'Open h2' }).click();
   await page.waitForURL(addressOf(1, 'hosts/invite'));
   await logIn(page);
-  await page.getByText('Live from h2').waitFor();
-  expect(await page.getByLabel('Roles it gets').inputValue()).toBe('web, cache');
+  await page.getByText('Connected to h2').waitFor();
+  expect(await page.getByLabel('Roles', { exact: true }).inputValue()).toBe('web, cache');
   // Form values that were passed in the URL are removed from it.
   expect(page.url()).not.toContain('cache');
   await cluster.powerOn(0);
@@ -88,13 +90,13 @@ it('an expired session loses no form input, and entering the passphrase restores
   const page = await sitAt(laptop, [1]);
   await page.goto(addressOf(1, 'hosts/invite'));
   await logIn(page);
-  await page.getByLabel('Roles it gets').fill('mail');
+  await page.getByLabel('Roles', { exact: true }).fill('mail');
   await cluster.login(1);
   await cluster.json(1, ['logout', '--all']);
   await page.getByRole('heading', { name: 'Session ended' }).waitFor({ timeout: 15_000 });
   await logIn(page);
   await page.getByRole('heading', { name: 'Session ended' }).waitFor({ state: 'detached' });
-  expect(await page.getByLabel('Roles it gets').inputValue()).toBe('mail');
+  expect(await page.getByLabel('Roles', { exact: true }).inputValue()).toBe('mail');
 });
 
 it('both sides report a partition and accept changes, and one click resolves the conflict afterwards', async () => {
@@ -104,14 +106,14 @@ it('both sides report a partition and accept changes, and one click resolves the
   await right.goto(addressOf(1));
   for (const page of [left, right]) await logIn(page);
   await cluster.bed.switch.partition([[0], [1, 2]]);
-  await left.getByText('sees 1 of 3 · no majority').waitFor({ timeout: 30_000 });
-  await right.getByText('sees 2 of 3 · majority').waitFor({ timeout: 30_000 });
+  await left.getByText('No quorum on h1 (1 of 3 hosts reachable)').waitFor({ timeout: 30_000 });
+  await right.getByText('2 of 3 hosts reachable · Quorum OK').waitFor({ timeout: 30_000 });
   for (const index of [0, 1]) await cluster.login(index);
   await cluster.json(0, ['host', 'set', 'h3', 'dc=east']);
   await cluster.json(1, ['host', 'set', 'h3', 'dc=west']);
   await cluster.bed.switch.partition([]);
   await cluster.bed.switch.healAll();
-  await left.getByText('sees 3 of 3').waitFor({ timeout: 60_000 });
+  await left.getByText('3 of 3 hosts reachable').waitFor({ timeout: 60_000 });
 
   await left.getByRole('navigation').getByRole('link', { name: 'Changes' }).click();
   const conflict = left.getByRole('region', { name: /Conflict: host h3/ });
@@ -122,7 +124,7 @@ it('both sides report a partition and accept changes, and one click resolves the
     async () => (await cluster.json<unknown[]>(1, ['conflicts', 'ls'])).length === 0,
     {
       withinMs: 15_000,
-      what: 'the other side hears of the choice',
+      what: 'the conflict is resolved on the other side',
     },
   );
 });

@@ -42,7 +42,7 @@ afterAll(async () => {
 it('the URL that a host prints logs in only once, and its token is not kept', async () => {
   const { url } = await cluster.json<{ url: string }>(0, ['ui']);
   await page.goto(url);
-  await page.getByRole('heading', { name: 'First steps' }).waitFor();
+  await page.getByRole('heading', { name: 'Getting started' }).waitFor();
   expect(page.url()).toBe(`https://${cluster.bed.host(0).ip}:8443/ui/`);
   const again = await openPage(browser);
   await again.page.goto(url);
@@ -57,12 +57,12 @@ it('a service created with four form fields runs, and its page opens', async () 
   await page.getByRole('button', { name: 'Show plan' }).click();
   await page.getByRole('button', { name: /^Apply/ }).click({ timeout: 30_000 });
   await page.getByRole('heading', { name: /Services \/ site/ }).waitFor({ timeout: 60_000 });
-  await page.getByText('1 of 1 run').waitFor({ timeout: 60_000 });
+  await page.getByText('1 of 1 running').waitFor({ timeout: 60_000 });
 });
 
 it('an invited host is shown while it joins', async () => {
   await page.getByRole('navigation').getByRole('link', { name: 'Invite host' }).click();
-  await page.getByRole('button', { name: 'Show the line' }).click();
+  await page.getByRole('button', { name: 'Create join command' }).click();
   const line = await page.locator('pre.line').textContent({ timeout: 30_000 });
   await page.getByText('Waiting for the new host').waitFor();
   const joined = second.exec(['sh', '-c', line ?? ''], { timeoutMs: 240_000 });
@@ -81,7 +81,7 @@ services:
   const role = (await cluster.json<{ role: string }[]>(0, ['service', 'ls']))[0]?.role ?? '';
   await cluster.mustApply(0, file.replace('role: site', `role: ${role}`), ['--source', 'mail']);
   await page.getByRole('navigation').getByRole('link', { name: 'Overview' }).click();
-  const needed = page.getByRole('region', { name: /Needs you/ });
+  const needed = page.getByRole('region', { name: /Needs attention/ });
   await needed.getByText('smtp: cannot bind port 25').first().waitFor({ timeout: 60_000 });
 });
 
