@@ -9,7 +9,7 @@ import {
   friend,
   friends,
   manyRules,
-  stranger,
+  outsider,
 } from '../conformance/firewall/desired.ts';
 import { both, Rig, dropTimeoutMs } from '../conformance/firewall/rig.ts';
 import { measureWithRetry, type Measured, type BenchGroup } from './context.ts';
@@ -43,7 +43,7 @@ async function measure(rounds: number): Promise<Measured> {
     );
     for (const way of both(friend, 8080))
       await rig.lan.ask('hammer', way.from, way, 10, lostAfterMs);
-    for (const way of both(stranger, 8080))
+    for (const way of both(outsider, 8080))
       await rig.lan.ask('hammer', way.from, way, 10, dropTimeoutMs);
     const samples: number[] = [];
     for (let round = 1; round <= rounds; round++) {
@@ -55,7 +55,7 @@ async function measure(rounds: number): Promise<Measured> {
     }
     const rest = async ({ v4, v6 }: typeof friend) =>
       (await Promise.all([v4, v6].map((from) => rig.lan.ask('rest', from)))).flat();
-    const [welcome, unwelcome] = await Promise.all([rest(friend), rest(stranger)]);
+    const [welcome, unwelcome] = await Promise.all([rest(friend), rest(outsider)]);
     const lost = welcome.filter((outcome) => outcome !== 'open').length;
     const slipped = unwelcome.filter((outcome) => outcome !== 'silent').length;
     const back = await backAfterFlush(rig, () =>

@@ -16,7 +16,7 @@ import {
   host,
   memberId,
   selfId,
-  stranger,
+  outsider,
 } from './desired.ts';
 import { expectConnections } from './expect-connections.ts';
 import { both, responseTimeoutMs, Rig, dropTimeoutMs, connection } from './rig.ts';
@@ -68,11 +68,11 @@ test('adopts listening ports and closes the rest, and lets operators allow or cl
   const daemon = await rig.start();
   expect((await daemon.want(closed())).failures).toEqual([]);
   await expectConnections(rig.lan, {
-    open: [3000, 3001, 8080].flatMap((port) => both(stranger, port)),
-    closed: both(stranger, 9000),
+    open: [3000, 3001, 8080].flatMap((port) => both(outsider, port)),
+    closed: both(outsider, 9000),
   });
   await expectConnections(rig.host, {
-    open: [connection(host.v4, 80, stranger.v4), connection(host.v6, 80, stranger.v6)],
+    open: [connection(host.v4, 80, outsider.v4), connection(host.v6, 80, outsider.v6)],
   });
   rig.lan.sh(
     `ip neigh flush all; busybox ping -c 1 -W 10 ${host.v4}; busybox ping -c 1 -W 10 ${host.v6}`,
@@ -81,7 +81,7 @@ test('adopts listening ports and closes the rest, and lets operators allow or cl
   await daemon.want(closed(said(3001, false), range));
   await expectConnections(rig.lan, {
     open: [...both(friend, 9000), ...both(friend, 9001), connection(friend.v4, 3000)],
-    closed: [...both(stranger, 9001), ...both(friend, 3001)],
+    closed: [...both(outsider, 9001), ...both(friend, 3001)],
   });
   const report = await daemon.plugin.describe();
   expect(report?.state).toBe('in-force');
@@ -102,7 +102,7 @@ test('adopts listening ports and closes the rest, and lets operators allow or cl
     },
   ]);
   await daemon.want(desired({ rules: [fixedRule(8080, friends)] }));
-  await expectConnections(rig.lan, { open: [...both(stranger, 9000), ...both(stranger, 3001)] });
+  await expectConnections(rig.lan, { open: [...both(outsider, 9000), ...both(outsider, 3001)] });
 });
 
 test.each([
@@ -112,7 +112,7 @@ test.each([
   'B05: keeps the Trellis ports and the SSH port reported by %s open, even if an operator closes them',
   async (tool, script) => {
     rig.tool(tool, script);
-    await rig.lan.ask('hold', tool, connection(stranger.v4, sshPort));
+    await rig.lan.ask('hold', tool, connection(outsider.v4, sshPort));
     const all = [sshPort, 3000, 7440, 7441, 8444];
     const daemon = await rig.start();
     await daemon.want({
@@ -121,8 +121,8 @@ test.each([
     });
     expect(await stateOf(daemon)).toBe('in-force');
     await expectConnections(rig.lan, {
-      open: [sshPort, 7440, 7441, 8444].flatMap((port) => both(stranger, port)),
-      closed: both(stranger, 3000),
+      open: [sshPort, 7440, 7441, 8444].flatMap((port) => both(outsider, port)),
+      closed: both(outsider, 3000),
     });
     expect(await rig.lan.ask('answers', tool, responseTimeoutMs)).toBe(true);
   },
@@ -133,18 +133,18 @@ test('expires trial rules in the kernel when the daemon is down, and never loads
   const daemon = await rig.start({ trialMs: 6_000, ports: mute });
   await daemon.want({ ...closed(), rules: [fixedRule(3000, friends)] });
   await daemon.plugin.stop();
-  await expectConnections(rig.lan, { closed: both(stranger, 9000) });
-  await expectConnections(rig.lan, { open: both(stranger, 9000), closed: both(stranger, 3000) });
+  await expectConnections(rig.lan, { closed: both(outsider, 9000) });
+  await expectConnections(rig.lan, { open: both(outsider, 9000), closed: both(outsider, 3000) });
   expect(atBoot()).not.toMatch(/^goto shut$/m);
 });
 
 test('confirms trial rules once a member connects, and only then terminates existing connections', async () => {
   rig.host.sh('iptables -A INPUT -m conntrack --ctstate INVALID');
-  await rig.lan.ask('hold', 'struck', connection(stranger.v4, 3000));
+  await rig.lan.ask('hold', 'struck', connection(outsider.v4, 3000));
   let fact: unknown = { reached: { [selfId]: 'an earlier trial' } };
   const daemon = await rig.start({ ports: { ...mute, said: () => [{ host: memberId, fact }] } });
   expect((await daemon.want(closed(said(3000, false)))).failures).toEqual([]);
-  await expectConnections(rig.lan, { closed: both(stranger, 3000) });
+  await expectConnections(rig.lan, { closed: both(outsider, 3000) });
   expect(await stateOf(daemon)).toBe('trial');
   expect(await rig.lan.ask('answers', 'struck', responseTimeoutMs)).toBe(true);
   const { trial } = daemon.fact as { trial: { id: string; asks: string[] } };
@@ -155,7 +155,7 @@ test('confirms trial rules once a member connects, and only then terminates exis
   expect(await rig.lan.ask('answers', 'struck', dropTimeoutMs)).toBe(false);
   await daemon.plugin.stop();
   rig.host.sh(`nft flush ruleset; sh ${rig.stateDir}/restore.sh`);
-  await expectConnections(rig.lan, { open: both(stranger, 3001), closed: both(stranger, 3000) });
+  await expectConnections(rig.lan, { open: both(outsider, 3001), closed: both(outsider, 3000) });
 });
 
 test("confirms another member's trial only after connecting to it successfully", async () => {
@@ -170,24 +170,24 @@ test("confirms another member's trial only after connecting to it successfully",
 test('B05: reverts rules that would lock out an SSH session, names the port and lets an operator keep them', async () => {
   rig.tool('sshd', `echo port ${sshPort}`);
   rig.host.sh(`iptables -t nat -A PREROUTING -p tcp --dport 443 -j REDIRECT --to ${sshPort}`);
-  await rig.lan.ask('hold', 'ssh', connection(stranger.v4, 443));
+  await rig.lan.ask('hold', 'ssh', connection(outsider.v4, 443));
   const daemon = await rig.start({ trialMs: 5_000 });
   const { failures } = await daemon.want(closed());
-  expect(failures[0]?.message).toContain(`${stranger.v4} has an SSH session by port 443/tcp`);
-  await expectConnections(rig.lan, { closed: [connection(stranger.v4, 443)] });
+  expect(failures[0]?.message).toContain(`${outsider.v4} has an SSH session by port 443/tcp`);
+  await expectConnections(rig.lan, { closed: [connection(outsider.v4, 443)] });
   await eventually(
     () => /taken back.*port 443\/tcp/.test(daemon.outcome.failures[0]?.message ?? ''),
     soon,
   );
   expect(await stateOf(daemon)).toBe('taken-back');
-  await expectConnections(rig.lan, { open: [connection(stranger.v4, 443)] });
+  await expectConnections(rig.lan, { open: [connection(outsider.v4, 443)] });
   expect(await rig.lan.ask('answers', 'ssh', responseTimeoutMs)).toBe(true);
   expect(await daemon.plugin.keep()).toBe('again');
   await expect(daemon.plugin.keep()).rejects.toThrow('every SSH session here came by a port');
-  await rig.lan.ask('hold', 'anew', connection(stranger.v4, sshPort));
+  await rig.lan.ask('hold', 'anew', connection(outsider.v4, sshPort));
   expect([await daemon.plugin.keep(), await daemon.plugin.keep()]).toEqual(['kept', 'nothing']);
   expect(atBoot()).toMatch(/^goto shut$/m);
-  await expectConnections(rig.lan, { closed: [connection(stranger.v4, 443)] });
+  await expectConnections(rig.lan, { closed: [connection(outsider.v4, 443)] });
 });
 
 test('keeps rules on trial if they close a tunnel that may carry an SSH session', async () => {
@@ -195,7 +195,7 @@ test('keeps rules on trial if they close a tunnel that may carry an SSH session'
   const daemon = await rig.start();
   await daemon.want(closed());
   await rig.lan.ask('hold', 'tunnelled', connection(friend.v4, sshPort));
-  await expectConnections(rig.lan, { open: [{ ...connection(stranger.v4, 51_820), isUdp: true }] });
+  await expectConnections(rig.lan, { open: [{ ...connection(outsider.v4, 51_820), isUdp: true }] });
   const { failures } = await daemon.want(closed(said(51_820, false, 'udp')));
   expect(failures[0]?.message).toContain('port 51820/udp');
   expect(await stateOf(daemon)).toBe('trial');

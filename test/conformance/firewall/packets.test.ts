@@ -21,7 +21,7 @@ import {
   memberId,
   numberRule,
   other,
-  stranger,
+  outsider,
   virtualAddress,
 } from './desired.ts';
 import { expectConnections } from './expect-connections.ts';
@@ -57,10 +57,10 @@ const tables = (): string => rig.host.sh('nft list tables');
 test('with policy own, limits assigned ports to members, blocks service addresses from outside and ignores unmanaged ports', async () => {
   rig.publish(20_003, 5432);
   const sneaking = [
-    connection(stranger.v4, 20_003, virtualAddress),
+    connection(outsider.v4, 20_003, virtualAddress),
     connection(member.v4, 20_003, dbAddress),
   ];
-  await expectConnections(rig.lan, { open: [connection(stranger.v4, 20_003), ...sneaking] });
+  await expectConnections(rig.lan, { open: [connection(outsider.v4, 20_003), ...sneaking] });
   const daemon = await rig.start();
   const wanted = desired({
     rules: [numberRule(20_003)],
@@ -68,8 +68,8 @@ test('with policy own, limits assigned ports to members, blocks service addresse
   });
   expect((await daemon.want(wanted)).failures).toEqual([]);
   await expectConnections(rig.lan, {
-    open: [connection(member.v4, 20_003), connection(other.v4, 20_003), ...both(stranger, 3000)],
-    closed: [connection(stranger.v4, 20_003), ...sneaking],
+    open: [connection(member.v4, 20_003), connection(other.v4, 20_003), ...both(outsider, 3000)],
+    closed: [connection(outsider.v4, 20_003), ...sneaking],
   });
   const report = await daemon.plugin.describe();
   expect(report?.state).toBe('in-force');
@@ -81,7 +81,7 @@ test('with policy own, limits assigned ports to members, blocks service addresse
     askedBy: 'db/sql',
     letIn: 2,
     refused: 3,
-    lastRefused: stranger.v4,
+    lastRefused: outsider.v4,
   });
   expect(report?.rows.find(({ port }) => port === '3000/tcp')).toMatchObject({
     kind: 'foreign',
@@ -93,24 +93,24 @@ test('restricts an assigned port only on its address, or on all addresses if tha
   const daemon = await rig.start();
   await daemon.want(desired({ rules: [numberRule(5000)] }));
   await expectConnections(rig.lan, {
-    open: [connection(stranger.v6, 5000)],
-    closed: [connection(stranger.v4, 5000)],
+    open: [connection(outsider.v6, 5000)],
+    closed: [connection(outsider.v4, 5000)],
   });
   const advertise = '203.0.113.7';
   await daemon.want(desired({ advertise, rules: [{ ...numberRule(5000), at: advertise }] }));
-  await expectConnections(rig.lan, { open: both(member, 5000), closed: both(stranger, 5000) });
+  await expectConnections(rig.lan, { open: both(member, 5000), closed: both(outsider, 5000) });
 });
 
 test('B01: allows only permitted clients on a published port over IPv4 and IPv6, even after it is republished', async () => {
   rig.publish(8080, 443);
-  await expectConnections(rig.lan, { open: both(stranger, 8080) });
+  await expectConnections(rig.lan, { open: both(outsider, 8080) });
   const udp = { ...fixedRule(5353, friends), protocol: 'udp' } as const;
   await (await rig.start()).want(desired({ rules: [fixedRule(8080, friends), udp] }));
   const datagrams = (from: typeof friend) =>
     both(from, 5353).map((one) => ({ ...one, isUdp: true as const }));
   const ways = {
     open: [...both(friend, 8080), ...both(member, 8080), ...datagrams(friend)],
-    closed: [...both(stranger, 8080), ...datagrams(stranger)],
+    closed: [...both(outsider, 8080), ...datagrams(outsider)],
   };
   await expectConnections(rig.lan, ways);
   rig.host.sh('iptables -t nat -F; ip6tables -t nat -F; iptables -I FORWARD -j ACCEPT');
@@ -126,7 +126,7 @@ test('B02: applies a rule to the published port, not the container port', async 
   ).want(desired({ rules: [fixedRule(8443, friends), fixedRule(9443, [])] }));
   await expectConnections(rig.lan, {
     open: both(friend, 8443),
-    closed: [...both(friend, 9443), ...both(stranger, 8443)],
+    closed: [...both(friend, 9443), ...both(outsider, 8443)],
   });
 });
 
@@ -143,7 +143,7 @@ test("B03: restores the table after a flush or a deleted rule, and keeps the adm
     daemon.changes.length = 0;
     rig.host.sh('nft -f -', command);
     await eventually(() => daemon.changes.some((one) => one.includes('brought back')), soon);
-    await expectConnections(rig.lan, { open: both(friend, 5000), closed: both(stranger, 5000) });
+    await expectConnections(rig.lan, { open: both(friend, 5000), closed: both(outsider, 5000) });
   }
   expect(rig.host.sh('nft list table inet theirs')).toContain('policy drop');
   expect((await daemon.plugin.describe())?.others).toEqual(['table inet theirs, chain input']);
@@ -160,16 +160,16 @@ test('B04: keeps a guest on a separate bridge connected before, during and after
     );
     await guest.ask('listen', 5000);
     const works = async (): Promise<void> => {
-      guest.sh(`busybox ping -c 1 -W 10 ${stranger.v4}`);
-      await expectConnections(guest, { open: [connection('10.97.0.2', 20_003, stranger.v4)] });
-      await expectConnections(rig.lan, { open: [connection(stranger.v4, 5000, '10.97.0.2')] });
+      guest.sh(`busybox ping -c 1 -W 10 ${outsider.v4}`);
+      await expectConnections(guest, { open: [connection('10.97.0.2', 20_003, outsider.v4)] });
+      await expectConnections(rig.lan, { open: [connection(outsider.v4, 5000, '10.97.0.2')] });
     };
     await works();
     const before = rig.host.sh('nft list ruleset');
     const daemon = await rig.start();
     const rules = [fixedRule(5000, []), numberRule(20_003)];
     await daemon.want(desired({ policy: 'closed', rules, inside: { instances: {}, callees: [] } }));
-    await expectConnections(rig.lan, { closed: both(stranger, 5000) });
+    await expectConnections(rig.lan, { closed: both(outsider, 5000) });
     await works();
     await daemon.plugin.purge(new AbortController().signal);
     await works();
@@ -203,7 +203,7 @@ test('with policy declared, allows only the hosts and containers of declared cal
     connection(from, 5432, dbAddress),
     ...[virtualAddress, host.v4, member.v4].map((to) => connection(from, 20_003, to)),
   ];
-  const direct = connection(stranger.v4, 5432, boxes.db);
+  const direct = connection(outsider.v4, 5432, boxes.db);
   await expectConnections(rig.box, { open: calls(boxes.blog) });
   await expectConnections(rig.lan, { open: [direct] });
   let containers = [
@@ -224,10 +224,10 @@ test('with policy declared, allows only the hosts and containers of declared cal
   await daemon.want(wanted);
   await expectConnections(rig.lan, {
     open: [connection(member.v4, 20_003)],
-    closed: [connection(other.v4, 20_003), connection(stranger.v4, 20_003), direct],
+    closed: [connection(other.v4, 20_003), connection(outsider.v4, 20_003), direct],
   });
   await expectConnections(rig.box, {
-    open: [...calls(boxes.shop), connection(boxes.blog, 20_003, stranger.v4)],
+    open: [...calls(boxes.shop), connection(boxes.blog, 20_003, outsider.v4)],
     closed: calls(boxes.blog),
   });
   expect((await daemon.plugin.describe())?.refused).toEqual([
@@ -245,7 +245,7 @@ test('terminates only the connections that a change forbids, even if the server 
   await daemon.want(
     desired({ rules: ports.map((port) => fixedRule(port, ['10.98.0.0/24', 'fd98::/64'])) }),
   );
-  const [ended, kept] = [stranger, friend].map((from) => ports.flatMap((port) => both(from, port)));
+  const [ended, kept] = [outsider, friend].map((from) => ports.flatMap((port) => both(from, port)));
   const name = JSON.stringify;
   for (const one of [...ended!, ...kept!]) await rig.lan.ask('hold', name(one), one);
   await daemon.want(desired({ rules: ports.map((port) => fixedRule(port, friends)) }));
@@ -270,11 +270,11 @@ test("allows a member's observed source address across restarts, and only its ne
   await second.want(at([]));
   await expectConnections(rig.lan, {
     open: [connection(member.v4, 5000), connection(friend.v4, 5000)],
-    closed: [connection(stranger.v4, 5000), connection(other.v4, 5000)],
+    closed: [connection(outsider.v4, 5000), connection(other.v4, 5000)],
   });
-  await second.want(at([stranger.v4]));
+  await second.want(at([outsider.v4]));
   await expectConnections(rig.lan, {
-    open: [connection(stranger.v4, 5000)],
+    open: [connection(outsider.v4, 5000)],
     closed: [connection(member.v4, 5000), connection(friend.v4, 5000)],
   });
 });
@@ -300,13 +300,13 @@ test('loads the rules at boot without the daemon, which changes nothing if they 
   await first.want(wanted);
   await first.plugin.stop();
   rig.host.sh(`nft flush ruleset; sh ${rig.stateDir}/restore.sh; sh ${rig.stateDir}/restore.sh`);
-  await expectConnections(rig.lan, { open: both(friend, 5000), closed: both(stranger, 5000) });
+  await expectConnections(rig.lan, { open: both(friend, 5000), closed: both(outsider, 5000) });
   const second = await rig.start();
   expect(await second.want(wanted)).toEqual({ changes: [], failures: [] });
   await second.plugin.stop();
   rig.host.sh('nft flush ruleset');
   await (await rig.start()).want(desired(), true);
-  await expectConnections(rig.lan, { open: both(friend, 5000), closed: both(stranger, 5000) });
+  await expectConnections(rig.lan, { open: both(friend, 5000), closed: both(outsider, 5000) });
 });
 
 test("keeps another daemon's table on the same machine until it is known to belong to a previous membership", async () => {
@@ -316,12 +316,12 @@ test("keeps another daemon's table on the same machine until it is known to belo
   const daemon = await rig.start();
   await daemon.want(desired({ rules: [fixedRule(5000, friends)] }));
   await expectConnections(rig.lan, {
-    closed: [connection(stranger.v4, 3000), connection(stranger.v4, 5000)],
+    closed: [connection(outsider.v4, 3000), connection(outsider.v4, 5000)],
   });
   daemon.plugin.forget(previous);
   await expectConnections(rig.lan, {
-    open: [connection(stranger.v4, 3000)],
-    closed: [connection(stranger.v4, 5000)],
+    open: [connection(outsider.v4, 3000)],
+    closed: [connection(outsider.v4, 5000)],
   });
 });
 
@@ -400,8 +400,8 @@ test('names the package if nft is missing, keeps the previous rules if nft rejec
     { code: 'COMMAND_FAILED' },
   ]);
   await expectConnections(rig.lan, {
-    open: [connection(stranger.v4, 3000)],
-    closed: [connection(stranger.v4, 5000)],
+    open: [connection(outsider.v4, 3000)],
+    closed: [connection(outsider.v4, 5000)],
   });
   expect(readFileSync(join(rig.stateDir, 'kept.nft'), 'utf8')).not.toContain('3000');
 });
@@ -415,7 +415,7 @@ test(
     const wanted = (round: number) =>
       desired({ rules: [fixedRule(8080, friends), ...manyRules(9_999, round)] });
     await daemon.want(desired({ rules: [fixedRule(8080, friends)] }));
-    const [welcome, unwelcome] = [both(friend, 8080), both(stranger, 8080)];
+    const [welcome, unwelcome] = [both(friend, 8080), both(outsider, 8080)];
     for (const one of welcome) await rig.lan.ask('hammer', one.from, one, 10, responseTimeoutMs);
     for (const one of unwelcome) await rig.lan.ask('hammer', one.from, one, 5, dropTimeoutMs);
     await measureFor(200);
@@ -432,7 +432,7 @@ test(
     );
     expect(new Set(passed)).toEqual(new Set(['open']));
     expect(new Set(tried)).toEqual(new Set(['silent']));
-    await expectConnections(rig.lan, { closed: both(stranger, 39_998) });
+    await expectConnections(rig.lan, { closed: both(outsider, 39_998) });
     // A dropped first packet would have been retransmitted, and would show up in one of these counters.
     const row = (await daemon.plugin.describe())?.rows.find(({ port }) => port === '8080/tcp');
     expect(row?.letIn).toBe(passed?.length);

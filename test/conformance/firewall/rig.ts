@@ -26,7 +26,7 @@ import {
   member,
   other,
   selfId,
-  stranger,
+  outsider,
   virtualAddress,
 } from './desired.ts';
 import type { DualStackAddress } from './desired.ts';
@@ -140,7 +140,7 @@ export class Rig {
       ip addr add ${host.v4}/24 dev eth0; ip addr add ${host.v6}/64 dev eth0; ip link set eth0 up
       ip addr add 10.99.0.1/24 dev ${bridge}; ip addr add fd99::1/64 dev ${bridge}; ip link set ${bridge} up
       ip addr add ${virtualAddress}/32 dev lo scope host; ip route add local ${dbAddress} dev lo`);
-    const lan = [member, other, friend, stranger].flatMap(({ v4, v6 }) => [
+    const lan = [member, other, friend, outsider].flatMap(({ v4, v6 }) => [
       `${v4}/24`,
       `${v6}/64 nodad`,
     ]);
