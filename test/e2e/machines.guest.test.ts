@@ -111,7 +111,11 @@ describe.each(tried)('on $name', { timeout: 600_000 }, (machine) => {
       const seen = async (): Promise<boolean> =>
         (await cluster.trellis(0, ['exec', instance, '--', 'wget', '-qO-', 'http://site/']))
           .stdout === 'site\n';
-      await eventually(seen, { withinMs: 30_000, everyMs: 250, what: `${instance} reaches the service` });
+      await eventually(seen, {
+        withinMs: 30_000,
+        everyMs: 250,
+        what: `${instance} reaches the service`,
+      });
     }
   });
 
@@ -154,7 +158,8 @@ describe.each(tried)('on $name', { timeout: 600_000 }, (machine) => {
   it('an exclusive service fails over with its files after a power cut, and never runs twice', async () => {
     tenures = new Tenures(cluster.bed.hosts);
     const held = async () => (await cluster.holders('storage numbers'))[0];
-    const victim = (await eventually(held, { withinMs: 60_000, what: 'a host holds the lease' })).index;
+    const victim = (await eventually(held, { withinMs: 60_000, what: 'a host holds the lease' }))
+      .index;
     const observer = (victim + 1) % 3;
     const isCopied = async (): Promise<boolean> => {
       const [row] = await cluster.ask<StorageRow[]>(observer, 'storage/ls');
@@ -163,7 +168,11 @@ describe.each(tried)('on $name', { timeout: 600_000 }, (machine) => {
           .length === 2
       );
     };
-    await eventually(isCopied, { withinMs: 90_000, everyMs: 250, what: 'two replicas are in sync' });
+    await eventually(isCopied, {
+      withinMs: 90_000,
+      everyMs: 250,
+      what: 'two replicas are in sync',
+    });
     await cluster.bed.host(victim).powerCut();
     const before = tenures.look().at(-1);
     const next = await eventually(
@@ -201,6 +210,9 @@ describe.each(tried)('on $name', { timeout: 600_000 }, (machine) => {
     await host.mustExec('sh /usr/local/lib/trellis/*/share/install.sh uninstall', {
       timeoutMs: 120_000,
     });
-    await eventually(() => hasExited('-x haproxy'), { withinMs: 30_000, what: 'haproxy has exited' });
+    await eventually(() => hasExited('-x haproxy'), {
+      withinMs: 30_000,
+      what: 'haproxy has exited',
+    });
   });
 });

@@ -378,7 +378,9 @@ describe.each(['iptables-nft', 'iptables-legacy'])('service addresses with %s', 
     const second = await open();
     const contested = await callNames(h1, { action: 'reconcile', view, config });
     // The service keeps the port, and the other process is the one that is unreachable.
-    const reason = expect.stringMatching(/busybox \(process \d+\), which also listens on it, is unreachable/) as string;
+    const reason = expect.stringMatching(
+      /busybox \(process \d+\), which also listens on it, is unreachable/,
+    ) as string;
     expect(contested.outcomes[0]?.failures).toMatchObject([
       { item: 'site/http', code: 'CONFLICT', details: { reason } },
     ]);

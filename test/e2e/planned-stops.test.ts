@@ -60,7 +60,7 @@ async function saidDuring(
   const look = async (): Promise<boolean> => {
     for (const index of indexes) {
       const { differences } = await cluster.ask<StatusAnswer>(index, 'cluster/status');
-      for (const one of differences) if (/ has exited | exited: /.test(one)) said.add(one);
+      for (const one of differences) if (/ has exited \d+ times| exited: /.test(one)) said.add(one);
     }
     return isOver;
   };

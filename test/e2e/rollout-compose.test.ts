@@ -63,7 +63,10 @@ describe('a Compose service without `restart`', { timeout: 300_000 }, () => {
         expect(good.code, said(good)).toBe(0);
         for (const version of ['exits', 'done']) {
           const bad = await up('pair', version, more);
-          expect([bad.code, said(bad)]).toEqual([1, expect.stringMatching(/roll(ed|ing) back to :2/)]);
+          expect([bad.code, said(bad)]).toEqual([
+            1,
+            expect.stringMatching(/roll(ed|ing) back to :2/),
+          ]);
           await until('pair-web', ['demo/site:2', 'demo/site:2']);
         }
       },
@@ -78,7 +81,9 @@ describe('a Compose service without `restart`', { timeout: 300_000 }, () => {
     const bad = await up('one', 'exits', more);
     expect([bad.code, said(bad)]).toEqual([1, expect.stringMatching(/roll(ed|ing) back to :2/)]);
     await until('one-web', ['demo/site:2']);
-    expect((await progressOf('one-web'))?.cause).toMatch(/:exits did not become ready on h\d \(exit code/);
+    expect((await progressOf('one-web'))?.cause).toMatch(
+      /:exits did not become ready on h\d \(exit code/,
+    );
     const back = await cluster.trellis(0, ['service', 'rollback', 'one-web', '--wait']);
     expect(back.code, said(back)).toBe(0);
     expect(await imagesOf('one-web')).toEqual(['demo/site:2']);
@@ -139,7 +144,8 @@ services:
     expect((await apply('1', 0)).code).toBe(0);
     expect((await apply('2', 7)).code).toBe(1);
     await eventually(
-      async () => (await progressOf('front'))?.cause?.includes('its dependency api was rolled back'),
+      async () =>
+        (await progressOf('front'))?.cause?.includes('its dependency api was rolled back'),
       {
         withinMs: 30_000,
         everyMs: 250,

@@ -31,7 +31,11 @@ afterAll(() => cluster?.destroy());
 const counted = (): number => tenures.look().at(-1)?.to ?? 0;
 
 it('a service whose data exists on only one host cannot be drained or switched away, and the error says what to do', async () => {
-  await eventually(() => counted() > 5, { withinMs: 120_000, everyMs: 200, what: 'the counter runs' });
+  await eventually(() => counted() > 5, {
+    withinMs: 120_000,
+    everyMs: 200,
+    what: 'the counter runs',
+  });
   const [holder] = await cluster.holders('storage numbers');
   if (holder === undefined) throw new Error('no host holds the storage lease');
   const here = `h${holder.index + 1}`;

@@ -53,14 +53,24 @@ it('a service with data in a volume stays on its host, and this is reported both
 
   const following = await cluster.bed.host(1).spawn(['trellis', 'logs', 'plain', '-f']);
   const begun = (): number => following.log().match(/begins/g)?.length ?? 0;
-  await eventually(() => begun() === 1, { withinMs: 20_000, what: 'the log shows the first start' });
+  await eventually(() => begun() === 1, {
+    withinMs: 20_000,
+    what: 'the log shows the first start',
+  });
   await cluster.json(1, ['service', 'restart', 'plain', '--wait']);
   await eventually(() => begun() === 2, { withinMs: 30_000, what: 'the log shows the restart' });
 
   await cluster.bed.switch.cut(0);
   const moved = async (): Promise<boolean> => (await placeOf('plain')).some((at) => at !== 'h1');
-  await eventually(moved, { withinMs: 60_000, everyMs: 250, what: 'the service without data moves' });
-  await eventually(() => begun() === 3, { withinMs: 30_000, what: 'the log shows the start on another host' });
+  await eventually(moved, {
+    withinMs: 60_000,
+    everyMs: 250,
+    what: 'the service without data moves',
+  });
+  await eventually(() => begun() === 3, {
+    withinMs: 30_000,
+    what: 'the log shows the start on another host',
+  });
   expect(await placeOf('db')).toEqual([]);
   const { services } = await cluster.ask<StatusAnswer>(1, 'cluster/status');
   expect(services.find(({ name }) => name === 'db')?.cause).toBe(
