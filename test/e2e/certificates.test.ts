@@ -53,11 +53,11 @@ describe('a site that is added with a domain and an image', { timeout: 400_000 }
     ]);
     expect(code).toBe(3);
     expect(stderr).toContain(
-      'shop.test: new service shop, port 80 (the only one that the image names)',
+      'shop.test: new service shop, port 80 (the only one that the image exposes)',
     );
-    expect(stderr).toMatch(/h1 h2 +run shop +one on each, role web/);
+    expect(stderr).toMatch(/h1 h2 +run shop +one per host, role web/);
     expect(stderr).toContain(
-      `shop.test leads nowhere yet. Records to set: A ${h1!.ip}, A ${h2!.ip}`,
+      `shop.test does not resolve yet. Set these DNS records: A ${h1!.ip}, A ${h2!.ip}`,
     );
     expect(await cluster.ask(0, 'service/ls')).toEqual([]);
   });
@@ -66,7 +66,7 @@ describe('a site that is added with a domain and an image', { timeout: 400_000 }
     const { site } = await add('--domain', 'shop.test', '--image', 'demo/site:1');
     expect(site).toMatchObject({
       state: 'serving',
-      certificate: { state: 'waiting', reason: 'shop.test leads nowhere yet' },
+      certificate: { state: 'waiting', reason: 'shop.test has no DNS address record yet' },
     });
     for (const at of [h1, h2]) expect(await isServed('http://shop.test/', at)).toBe(true);
     expect(outside.issued).toBe(0);
@@ -166,7 +166,7 @@ describe('wildcard and uploaded certificates', { timeout: 400_000 }, () => {
     expect((await upload('admin.test')).code).toBe(0);
     expect([await isShown(h1!), await isShown(h2!)]).toEqual([true, true]);
     expect((await upload('wrong.test')).stderr).toContain(
-      'serves admin.test, and this one is for wrong.test',
+      'is used for admin.test, but the new one covers only wrong.test',
     );
     await eventually(() => !h3!.exists(`${keys}/own.office.pem`), soon);
     await h3!.mustExec(
@@ -192,8 +192,10 @@ describe('certificates that are valid for one minute', { timeout: 400_000 }, () 
       await eventually(() => isServed(`https://${name}/`, h2), soon);
     const serial = await outside.serial('two.test', h2!);
     await outside.point('shop.test', [h3!]);
-    const alert = await alertWith('the certificate of shop.test');
-    expect(alert.text).toMatch(/is not renewed: the authority says: .*connection refused/);
+    const alert = await alertWith('the certificate for shop.test');
+    expect(alert.text).toMatch(
+      /could not be renewed: the certificate authority reported: .*connection refused/,
+    );
     await eventually(async () => (await outside.serial('two.test', h2!)) !== serial, soon);
     expect(await isServed('https://two.test/', h2)).toBe(true);
     await outside.point('shop.test', [h1!]);
@@ -231,7 +233,7 @@ backend old
     expect(refused.stderr).toMatch(/port 80 is in use by haproxy .*trellis lb adopt --host h3/);
     const adopted = await cluster.trellis(0, ['lb', 'adopt', '--host', 'h3', '--yes']);
     expect(adopted.code).toBe(0);
-    expect(adopted.stdout + adopted.stderr).toContain('port 80 for IPv4 alone');
+    expect(adopted.stdout + adopted.stderr).toContain('port 80 for IPv4 only');
     await theirs.exited;
     await add(...words);
     expect(await isServed('http://edge.test/', h3)).toBe(true);
@@ -264,7 +266,9 @@ backend old
     h3!.writeFile(path, '');
     await eventually(
       async () =>
-        /is refused, .*: it is empty/.test((await cluster.trellis(0, ['lb', 'show'])).stdout),
+        /was rejected, .*: the file is empty/.test(
+          (await cluster.trellis(0, ['lb', 'show'])).stdout,
+        ),
       soon,
     );
     expect((await outside.visit('http://old.test/', h3)).body).toBe('edited');

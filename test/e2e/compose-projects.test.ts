@@ -55,7 +55,7 @@ describe.each(rounds.map((names) => ({ names, title: names.join(', ') })))(
       async (name) => {
         await applied.get(name);
         expect(await projects.differences(name)).toEqual([]);
-        expect(await projects.apply(name)).toContain('nothing had to change');
+        expect(await projects.apply(name)).toContain('no changes needed');
       },
     );
 

@@ -150,7 +150,7 @@ describe('Compose projects with unusual requirements', { timeout: 240_000 }, () 
     expect((await inside('blog-db', 'cat /data/kept')).trim()).toBe('blog');
     expect((await inside('news-db', 'cat /data/kept')).trim()).toBe('news');
     const again = await cluster.trellis(0, ['apply', '-f', '/root/blog', '--wait']);
-    expect(again.stdout + again.stderr).toContain('nothing had to change');
+    expect(again.stdout + again.stderr).toContain('no changes needed');
   });
 
   it('a process that keeps exiting until its database responds does not stop the other services', async () => {
@@ -174,7 +174,7 @@ describe('Compose projects with unusual requirements', { timeout: 240_000 }, () 
         const rows = await cluster.ps(0, 'broken-app');
         return rows.some(({ restarts }) => restarts > 4);
       },
-      { withinMs: 120_000, everyMs: 500, what: 'it has ended several times' },
+      { withinMs: 120_000, everyMs: 500, what: 'the process has exited several times' },
     );
     expect(await running('broken-db')).toMatchObject({ host: db.host, restarts: 0 });
     expect((await cluster.trellis(0, ['status'])).stdout).toContain('broken-app');
@@ -190,7 +190,7 @@ describe('Compose projects with unusual requirements', { timeout: 240_000 }, () 
     await eventually(setup, { withinMs: 60_000, everyMs: 250, what: 'it is done' });
     expect((await running('search-node')).restarts).toBe(0);
     const again = await cluster.trellis(0, ['apply', '-f', '/root/search', '--wait']);
-    expect(again.stdout + again.stderr).toContain('nothing had to change');
+    expect(again.stdout + again.stderr).toContain('no changes needed');
     const starts = (await inside('search-node', 'cat /certs/starts')).trim().split('\n');
     expect(starts).toEqual(['search-setup-0', 'search-node-0']);
   });
@@ -208,7 +208,7 @@ describe('Compose projects with unusual requirements', { timeout: 240_000 }, () 
     await applied('home');
     // The warning goes to stderr before anything is changed, and is not repeated afterwards.
     const { stdout, stderr } = (await said.get('home')) as CliResult;
-    const power = 'home-hub uses the network of its host';
+    const power = "home-hub uses the host's network";
     expect([stderr.includes(power), stdout.includes(power)]).toEqual([true, false]);
     await applied('office');
     const hosts = [await running('home-hub'), await running('office-hub')].map(({ host }) => host);
@@ -221,13 +221,21 @@ describe('Compose projects with unusual requirements', { timeout: 240_000 }, () 
     const host = cluster.bed.host(0);
     const answers = async (): Promise<boolean> =>
       (await host.mustExec('curl -fsS -m 5 http://127.0.0.1:8080/cgi-bin/login')).includes('web');
-    await eventually(answers, { withinMs: 90_000, everyMs: 250, what: 'port 8080 leads to it' });
+    await eventually(answers, {
+      withinMs: 90_000,
+      everyMs: 250,
+      what: 'port 8080 reaches the client',
+    });
     const { containerId } = await running('media-vpn');
     const changed = files.media.replace('container_name', 'environment: { A: b }, container_name');
     host.writeFile('/root/media/compose.yaml', changed);
     await cluster.json(0, ['apply', '-f', '/root/media', '--wait']);
     expect((await running('media-vpn')).containerId).not.toBe(containerId);
-    await eventually(answers, { withinMs: 60_000, everyMs: 250, what: 'it does so again' });
+    await eventually(answers, {
+      withinMs: 60_000,
+      everyMs: 250,
+      what: 'port 8080 reaches the client again',
+    });
     host.writeFile('/root/media/compose.yaml', files.media.replace(':my-vpn', ':other'));
     const refused = await cluster.trellis(0, ['apply', '-f', '/root/media']);
     expect([refused.code, refused.stderr]).toEqual([2, expect.stringContaining('other')]);
@@ -243,7 +251,7 @@ describe('Compose projects with unusual requirements', { timeout: 240_000 }, () 
       timeoutMs: 120_000,
     });
     expect(code, stderr).toBe(0);
-    expect(stdout + stderr).toContain('agent controls the engine of its host');
+    expect(stdout + stderr).toContain("agent controls the host's container engine");
   });
 
   it('mounted files are copied to the host, directories next to them are treated as data, and a service name may contain a dot', async () => {
@@ -339,11 +347,11 @@ describe(
       const host = cluster.bed.host(0);
       const gone = await cluster.trellis(0, ['down', 'shop', '--yes']);
       const [, keeper = ''] =
-        /(h\d) keeps the files in \/srv\/trellis\/shop/.exec(gone.stderr) ?? [];
+        /the data in \/srv\/trellis\/shop is kept on (h\d)/.exec(gone.stderr) ?? [];
       expect([gone.code, keeper]).toEqual([0, expect.stringMatching(/^h\d$/)]);
       const isGone = async (): Promise<boolean> =>
         !(await cluster.ps(0)).some(({ service }) => service.startsWith('shop-'));
-      await eventually(isGone, { withinMs: 60_000, what: 'nothing of it runs' });
+      await eventually(isGone, { withinMs: 60_000, what: 'all instances have stopped' });
       await cluster.json(0, ['apply', '-f', '/root/shop', '--wait', '--begin-on', keeper]);
       const database = await host.mustExec(['curl', '-fsS', 'http://127.0.0.1:8080/database']);
       expect(database).toBe('started\nstarted\n');
@@ -387,10 +395,14 @@ describe(
         (await cluster.json<HostRow[]>(from, ['host', 'ls'])).some(
           ({ name, state }) => name === cluster.bed.host(at).name && state === 'dead',
         );
-      await eventually(isAway, { withinMs: 30_000, everyMs: 250, what: 'it is known to be off' });
+      await eventually(isAway, {
+        withinMs: 30_000,
+        everyMs: 250,
+        what: 'the host is reported as dead',
+      });
       host.writeFile('/root/shop/compose.yaml', shop);
       const said = await cluster.trellis(from, ['apply', '-f', '/root/shop', '--wait']);
-      expect([said.code, said.stderr]).toEqual([0, expect.stringContaining('shop ran before')]);
+      expect([said.code, said.stderr]).toEqual([0, expect.stringContaining('shop existed before')]);
       expect(await database()).toBe(`${before}started\n`);
     });
   },

@@ -69,10 +69,10 @@ describe('a daemon in a container', { timeout: 120_000 }, () => {
         const { checks } = (await cluster.trellis(0, ['doctor', '--json'])).data as DoctorAnswer;
         const gate = checks.find(({ name }) => name === 'gate');
         expect(gate).toMatchObject({ result: 'warn' });
-        expect(gate?.detail).toMatch(/cannot be written.*container/);
+        expect(gate?.detail).toMatch(/is not writable.*container/);
         return true;
       },
-      { withinMs: 30_000, everyMs: 250, what: 'doctor says so' },
+      { withinMs: 30_000, everyMs: 250, what: 'doctor reports the fault' },
     );
     const locked = await cluster.trellis(0, ['lock', 'job', '--', 'true']);
     expect([locked.code, locked.stderr]).toEqual([1, expect.stringContaining('GATE_FAULT')]);
@@ -90,9 +90,9 @@ describe('a daemon in a container', { timeout: 120_000 }, () => {
         const kinds = rows.map(({ kind }) => kind);
         return kinds.includes('gate-fault') && kinds.includes('all-failed') ? rows : null;
       },
-      { withinMs: 60_000, everyMs: 250, what: 'alerts say so' },
+      { withinMs: 60_000, everyMs: 250, what: 'alerts report the fault' },
     );
-    expect(alerts.map(({ text }) => text).join()).toContain('cannot be written');
+    expect(alerts.map(({ text }) => text).join()).toContain('is not writable');
     const { holder, candidates } = await cluster.json<LeaseDetails>(0, ['lease', 'show', 'one']);
     expect([holder, candidates]).toMatchObject([null, [{ mayTake: false }]]);
     expect(candidates[0]?.reasons).toMatchObject([{ code: 'gate-fault' }]);

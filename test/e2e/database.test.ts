@@ -108,7 +108,7 @@ async function holder(withinMs = 30_000): Promise<{ index: number; epoch: number
       expect(others).toEqual([]);
       return one ?? null;
     },
-    { withinMs, everyMs: 50, what: 'somebody holds it' },
+    { withinMs, everyMs: 50, what: 'a host holds the lease' },
   );
 }
 
@@ -140,7 +140,7 @@ async function waitInSync(withinMs = 60_000): Promise<StorageRow> {
         throw new Error(`${active}: ${JSON.stringify(row.hosts)}`);
       return row;
     },
-    { withinMs, everyMs: 250, what: 'all copies are in sync' },
+    { withinMs, everyMs: 250, what: 'all replicas are in sync' },
   );
 }
 
@@ -208,7 +208,7 @@ describe('a database on replicated storage', { timeout: 240_000 }, () => {
     await eventually(() => rowsIn(cluster.bed.host(0), server), {
       withinMs: 60_000,
       everyMs: 250,
-      what: 'it answers under its name',
+      what: 'the database is reachable by name',
     });
     const row = await waitInSync();
     report['first copies after, ms'] = Math.round(performance.now() - beganMs);
@@ -242,7 +242,7 @@ describe('a database on replicated storage', { timeout: 240_000 }, () => {
         if (!others.every(isNewer)) throw new Error(JSON.stringify(others));
         return true;
       },
-      { withinMs: 90_000, everyMs: 250, what: 'all copies move on' },
+      { withinMs: 90_000, everyMs: 250, what: 'all replicas advance' },
     );
     const { gapMs, failed } = gapOf(loop.inserts(), beganMs);
     report['while copying'] = {
@@ -328,7 +328,7 @@ describe('a database on replicated storage', { timeout: 240_000 }, () => {
         expect(held.length).toBeLessThanOrEqual(1);
         return performance.now() > endMs && held.length === 1;
       },
-      { withinMs: partitionMs + 40_000, everyMs: 100, what: 'one side goes on' },
+      { withinMs: partitionMs + 40_000, everyMs: 100, what: 'one side holds the lease' },
     );
     await cluster.bed.switch.healAll();
     await cluster.waitReady(4);
@@ -360,7 +360,7 @@ describe('a database on replicated storage', { timeout: 240_000 }, () => {
         if (copyOf(row, stale)?.isInSync === false) return true;
         throw new Error(JSON.stringify([row, loop?.inserts().at(-1)]));
       },
-      { withinMs: 60_000, everyMs: 250, what: 'the copy counts as stale' },
+      { withinMs: 60_000, everyMs: 250, what: 'the replica is reported as stale' },
     );
     const order = ['lease', 'switch', 'database', '--to', nameOf(stale), '--yes', '--json'];
     const refused = await cluster.trellis(client, order);

@@ -38,7 +38,7 @@ it(
     await eventually(() => existsSync(join(place, 'dev/h2/upper')), { withinMs: 30_000 });
     expect(await run(['dev', 'status'])).toMatchObject({
       code: 1,
-      stdout: expect.stringContaining('not up yet'),
+      stdout: expect.stringContaining('is still starting'),
     });
     const up = await making;
     expect(up.code, up.stderr).toBe(0);
@@ -79,7 +79,7 @@ it(
     const good = readFileSync(settings);
     writeFileSync(settings, 'no settings');
     expect((await run(['dev', 'up'])).stderr).toMatch(
-      /ENGINE_UNREACHABLE.* it has ended, and said last: unable to configure.*try again/s,
+      /ENGINE_UNREACHABLE.* dockerd exited, and its last output was: unable to configure.*try again/s,
     );
     expect(await isOff()).toBe(true);
     writeFileSync(settings, good);

@@ -94,17 +94,17 @@ it('undrain cancels a move whose new instance never becomes ready, and the old i
   await cluster.ask(0, 'host/drain', { host: home });
   const differences = async (): Promise<string> =>
     (await cluster.ask<StatusAnswer>(0, 'cluster/status', {})).differences.join('\n');
-  const hint = `\`trellis host undrain ${home}\` calls the move off`;
+  const hint = `\`trellis host undrain ${home}\` cancels the move`;
   await eventually(async () => (await differences()).includes(hint), {
     withinMs: 60_000,
     everyMs: 250,
-    what: 'status to name the failing successor',
+    what: 'status to name the failing new instance',
   });
   await cluster.json(0, ['host', 'undrain', home]);
   await eventually(async () => (await instances()).length === 1, {
     withinMs: 60_000,
     everyMs: 250,
-    what: 'the successor to end',
+    what: 'the new instance to stop',
   });
   expect(await instances()).toEqual(before);
 }, 300_000);

@@ -163,7 +163,7 @@ describe('three hosts', { timeout: 120_000 }, () => {
         expect(await damagesTold(cluster, 2)).toContainEqual(expect.stringMatching(told));
         return true;
       },
-      { withinMs: 15_000, everyMs: 200, what: 'the damage is told' },
+      { withinMs: 15_000, everyMs: 200, what: 'the damage is reported' },
     );
     await cluster.waitReady(3);
     await expectAll(cluster, [2], acknowledged);
@@ -178,12 +178,16 @@ describe('three hosts', { timeout: 120_000 }, () => {
         tearTail(path('logs/envelopes.log'));
         tearTail(path('logs/envelopes-copy.log'));
       },
-      /^envelopes: cut off/,
+      /^envelopes: truncated/,
     );
   });
 
   it('a corrupted byte in both copies of a log is repaired from a peer and reported', async () => {
-    await survives('KILL', flipInBoth, /^envelopes: .*edits wait for lost ones/);
+    await survives(
+      'KILL',
+      flipInBoth,
+      /^envelopes: .*edits depend on earlier edits that were lost/,
+    );
     expect(await doctorsState(cluster, 2)).toMatchObject({
       result: 'warn',
       todo: expect.stringContaining('other hosts'),
@@ -202,25 +206,29 @@ describe('three hosts', { timeout: 120_000 }, () => {
         expect(snapshots(path).length).toBeGreaterThan(0);
         for (const file of snapshots(path)) rmSync(file);
       },
-      /^document-env-prod: it was written before and is gone/,
+      /^document-env-prod: the file was written earlier but is now missing/,
     );
     await survives(
       'TERM',
       (path) => {
         for (const file of snapshots(path)) flipInMiddle(file);
       },
-      /^document-env-prod: the checksum/,
+      /^document-env-prod: checksum mismatch/,
     );
   });
 
   it('a missing roster is restored from its copy, or from a peer if both are missing', async () => {
-    await survives('KILL', (path) => rmSync(path('logs/roster.log')), /^roster: .*from its copy/);
+    await survives(
+      'KILL',
+      (path) => rmSync(path('logs/roster.log')),
+      /^roster: .*from its backup copy/,
+    );
     await survives(
       'KILL',
       (path) => {
         for (const name of ['logs', 'files']) rmSync(path(name), { recursive: true });
       },
-      /^roster: its \d+ records were fetched again/,
+      /^roster: recovered its \d+ records from other members/,
     );
     expect(await doctorsState(cluster, 2)).toMatchObject({ result: 'warn' });
   });
@@ -307,7 +315,7 @@ describe('a single-host cluster', { timeout: 120_000 }, () => {
       `${lost.length} of ${edits.length}`;
     expect(lost.length).toBeLessThan(edits.length);
     const told = (await damagesTold(cluster, 0)).join();
-    expect(told).toMatch(/edits wait for lost ones before them \(.*h1/);
+    expect(told).toMatch(/edits depend on earlier edits that were lost \(.*h1/);
     expect(await doctorsState(cluster, 0)).toMatchObject({
       result: 'warn',
       todo: expect.stringContaining('no other host has a copy'),

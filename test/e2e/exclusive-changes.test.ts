@@ -43,7 +43,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   await cluster?.destroy();
-  console.log('changes of exclusive work, ms:', timings);
+  console.log('changes to exclusive services, ms:', timings);
 });
 
 /** Returns the container's state and ID, such as 'running <id>', or null if there is no container. */
@@ -125,7 +125,7 @@ describe('an exclusive service', { timeout: 120_000 }, () => {
     await cluster.json(0, ['host', 'set', `h${before.index + 1}`, 'broken=yes']);
     await cluster.mustApply(0, desired, []);
     await eventually(async () => (await runningOn()).index !== before.index, { withinMs: 90_000 });
-    timings['gives up a host where it does not come up'] = Math.round(performance.now() - beganMs);
+    timings['moves off a host where it fails to start'] = Math.round(performance.now() - beganMs);
     const status = await cluster.leaseStatus(before.index);
     const lease = status.leases.find(({ title }) => title === 'service one');
     expect(lease).toMatchObject({ mayAcquire: false });
@@ -154,7 +154,7 @@ describe('an exclusive service', { timeout: 120_000 }, () => {
     await eventually(async () => (await alert()) === null, {
       withinMs: 30_000,
       everyMs: 250,
-      what: 'the alert is over',
+      what: 'the alert has cleared',
     });
   });
 

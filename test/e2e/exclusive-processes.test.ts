@@ -100,7 +100,7 @@ describe("on the lease holder's host", { timeout: 600_000 }, () => {
       await rig.cluster.signalGuard(index, 'KILL');
       await eventually(async () => (await rig.cluster.leaseStatus(index)).pid !== before, {
         withinMs: 20_000,
-        what: 'the guard answers again',
+        what: 'the guard responds again',
       });
       await rig.waitWriting();
       rig.expectNoOverlap();

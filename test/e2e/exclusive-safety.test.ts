@@ -106,10 +106,10 @@ describe('an exclusive workload', { timeout: 240_000 }, () => {
     let isAnswered = false;
     void moving.finally(() => (isAnswered = true));
     // The switchover must be aborted long before the three minutes that a target is given to get ready.
-    await eventually(() => isAnswered, { withinMs: 30_000, what: 'the switch is given up' });
+    await eventually(() => isAnswered, { withinMs: 30_000, what: 'the switchover is aborted' });
     const { code, data, stderr } = await moving;
     expect([code, data], stderr).toMatchObject([1, { error: { code: 'HANDOVER_ABORTED' } }]);
-    expect(JSON.stringify(data)).toContain(`no answer from ${nameOf(target)}`);
+    expect(JSON.stringify(data)).toContain(`no response from ${nameOf(target)}`);
     const later = await rig.waitWriting();
     expect([later.host, later.epoch]).toEqual([before.host, before.epoch]);
     await rig.cluster.signalGuard(target, 'CONT');

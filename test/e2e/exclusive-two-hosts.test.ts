@@ -110,7 +110,7 @@ describe('a workload with no quorum and no other candidate host', { timeout: 120
     await eventually(async () => !(await alertIds()).includes(id), {
       withinMs: 30_000,
       everyMs: 250,
-      what: 'the alert is over',
+      what: 'the alert has cleared',
     });
     await rig.waitReady();
     expect((await leaseOn(first))?.state).toBe('active');

@@ -80,7 +80,7 @@ async function holder(): Promise<{ index: number; epoch: number }> {
       expect(others).toEqual([]);
       return one ?? null;
     },
-    { withinMs: 30_000, everyMs: 100, what: 'somebody holds it' },
+    { withinMs: 30_000, everyMs: 100, what: 'a host holds the lease' },
   );
 }
 
@@ -124,7 +124,7 @@ describe('an exclusive service', { timeout: 180_000 }, () => {
     expect(await startedOn(before.index)).toBe(started);
     await eventually(async () => (await epochFrom(before.index)) === before.epoch, {
       withinMs: 10_000,
-      what: 'it answers there',
+      what: 'it responds there',
     });
   });
 
@@ -151,7 +151,7 @@ describe('an exclusive service', { timeout: 180_000 }, () => {
           hasQuorum && leases.find(({ title }) => title === 'service one')?.mayAcquire === true
         );
       },
-      { withinMs: 30_000, everyMs: 50, what: 'it hears its voters and its daemon' },
+      { withinMs: 30_000, everyMs: 50, what: 'the guard reaches its voters and its daemon' },
     );
     const after = await eventually(
       async () => {
@@ -199,7 +199,7 @@ describe('an exclusive service', { timeout: 180_000 }, () => {
           .data as DoctorAnswer;
         return checks.find(({ name }) => name === 'guard')?.result === 'ok';
       },
-      { withinMs: 20_000, everyMs: 250, what: 'the daemon speaks with its guard' },
+      { withinMs: 20_000, everyMs: 250, what: 'the daemon is connected to its guard' },
     );
     const to = (before.index + 1) % 3;
     const beganMs = performance.now();
@@ -227,7 +227,7 @@ describe('an exclusive service', { timeout: 180_000 }, () => {
         const answer = await epochFrom(from);
         return answer !== null && answer > before.epoch && answer;
       },
-      { withinMs: 30_000, everyMs: 10, what: 'it answers again' },
+      { withinMs: 30_000, everyMs: 10, what: 'it responds again' },
     );
     timings['power cut to first answer'] = Math.round(performance.now() - beganMs);
     timings['of that the cut itself'] = Math.round(cutMs - beganMs);
@@ -262,7 +262,7 @@ describe('an exclusive service', { timeout: 180_000 }, () => {
     const guards = `ps -eo args | grep '[g]uard.mjs'`;
     await eventually(async () => (await leaving.exec(guards)).stdout === '', {
       withinMs: 10_000,
-      what: 'its guard has ended',
+      what: 'its guard has exited',
     });
     // With two hosts left, only one of them votes until an operator chooses otherwise. During the transition, both
     // vote.
@@ -271,7 +271,7 @@ describe('an exclusive service', { timeout: 180_000 }, () => {
         const status = await cluster.leaseStatus(after.index);
         return status.chosen?.config.voters.length === 1 && status.hasQuorum ? status : null;
       },
-      { withinMs: 60_000, everyMs: 250, what: 'one of the two votes' },
+      { withinMs: 60_000, everyMs: 250, what: 'one of the two remaining hosts is the voter' },
     );
     expect(left.chosen?.config.voters.some((voter) => voter.startsWith(id))).toBe(false);
     expect(left.hasQuorum).toBe(true);
@@ -294,7 +294,7 @@ describe('a guard process', { timeout: 120_000 }, () => {
       // The guard was told to exit before its daemon stopped, but it saves its state first.
       await eventually(async () => (await guards(0)) === '', {
         withinMs: 10_000,
-        what: 'the guard has ended',
+        what: 'the guard has exited',
       });
     } finally {
       await pair.destroy();

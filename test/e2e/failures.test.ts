@@ -35,17 +35,17 @@ afterAll(() => cluster?.destroy());
 
 describe('a failing service', { timeout: 120_000 }, () => {
   it.each([
-    ['crash', 'image: demo/crash:1', /^crash-0 on h1 has ended .*exit code 3$/, 'no such file'],
+    ['crash', 'image: demo/crash:1', /^crash-0 on h1 has exited .*exit code 3$/, 'no such file'],
     [
       'sick',
       'image: demo/site:1, ports: [{ name: http, container: 80 }], health: { http: { port: http, path: /missing }, interval: 1s, timeout: 1s, retries: 2, startPeriod: 1s }',
-      /^the check of sick-0 on h1 fails: 404 for \/missing$/,
+      /^the health check of sick-0 on h1 is failing: HTTP 404 for \/missing$/,
       '',
     ],
     [
       'lost',
       'image: demo/nowhere:1',
-      /^lost-0 on h1 cannot start: image demo\/nowhere:1 is not/,
+      /^lost-0 on h1 cannot start: image demo\/nowhere:1 is unavailable/,
       '',
     ],
     [
@@ -89,14 +89,14 @@ describe('a failing service', { timeout: 120_000 }, () => {
   });
 
   it('is recreated when its image is rebuilt under the same name', async () => {
-    await webImage(h1, 'demo/site:1', 'built anew');
+    await webImage(h1, 'demo/site:1', 'rebuilt');
     // Simulate a host that loads iptables rules slowly. `--wait` must not return while the rules still point to the old
     // container.
     const slow = '#!/bin/sh\nsleep 1\nexec /usr/sbin/iptables-restore "$@"\n';
     h1.writeFile('/usr/local/sbin/iptables-restore', slow, 0o755);
     const same = `  site: { role: web, image: demo/site:1, stopGrace: 1s, ports: [{ name: http, container: 80, host: 8092 }] }\n`;
     expect((await apply(same)).code).toBe(0);
-    expect(await page(8092)).toBe('built anew');
+    expect(await page(8092)).toBe('rebuilt');
   });
 });
 
@@ -116,11 +116,11 @@ it("an alert suggests the command to run when Docker's firewall rules have been 
     todo: expect.stringContaining('systemctl restart docker') as string,
   });
   // Trellis has restored its own rules automatically.
-  await eventually(async () => (await page(8092)) === 'built anew', { withinMs: 20_000 });
+  await eventually(async () => (await page(8092)) === 'rebuilt', { withinMs: 20_000 });
   await h1.stopEngine('kill');
   await h1.startEngine();
   await eventually(async () => (await isTold()) === undefined, {
     withinMs: 60_000,
-    what: 'its end',
+    what: 'the alert has cleared',
   });
 }, 180_000);

@@ -115,7 +115,7 @@ const until = (what: string, isSo: () => Promise<boolean>): Promise<unknown> =>
   eventually(isSo, { withinMs: 90_000, everyMs: 1_000, what });
 
 const untilSettled = (): Promise<unknown> =>
-  until('no change is under way', async () => {
+  until('no rollout is in progress', async () => {
     const changes = await cluster.ask<ChangeAnswer[]>(0, 'service/progress');
     return changes.every(({ slots }) =>
       slots.every(({ state }) => state === 'there' || state === 'refused'),
@@ -155,7 +155,7 @@ describe('a service with values and files', { timeout: 600_000 }, () => {
     cluster.bed.host(0).writeFile('/run/ours.yaml', text);
     const apply = ['apply', '-f', '/run/ours.yaml', '--wait', '--yes'];
     expect((await cluster.trellis(0, apply)).stderr).toContain(
-      'h2: /var/lib/shop/theirs is there already',
+      'h2: cannot write file ours because /var/lib/shop/theirs already exists',
     );
     await cluster.bed.host(1).mustExec('rm /var/lib/shop/theirs');
     cluster.bed.host(0).writeFile('/run/ours.yaml', text.replace('content: x', 'content: y'));
@@ -167,7 +167,7 @@ describe('a service with values and files', { timeout: 600_000 }, () => {
     const before = await containers();
     const dry = (await cluster.apply(0, yaml('two'), ['--dry-run'])).data as ApplyAnswer;
     expect(dry.plan?.services).toEqual([
-      { name: 'shop', what: 'file live.conf', how: 'without a stop: reloaded, one at a time' },
+      { name: 'shop', what: 'file live.conf', how: 'without a restart: reloaded, one at a time' },
       { name: 'file live.conf', what: 'content', how: '- "one, and a tail"; + "two"' },
     ]);
     await cluster.mustApply(0, yaml('two'));
@@ -188,8 +188,8 @@ describe('a service with values and files', { timeout: 600_000 }, () => {
       (await everywhere('wc -l < /www/signals')).map(Number);
     const told = await count();
     const failed = await cluster.apply(0, yaml('bad'));
-    expect(failed.stdout).toMatch(/did not serve.*404/);
-    await until('the former content is loaded', async () =>
+    expect(failed.stdout).toMatch(/did not become ready.*404/);
+    await until('the previous content is loaded', async () =>
       (await everywhere('cat /www/loaded')).every((text) => text === 'two\npart b\n'),
     );
     expect(
@@ -211,7 +211,7 @@ describe('a service with values and files', { timeout: 600_000 }, () => {
         .map(({ text }) => text)
         .join();
       return (
-        /restored file live\.conf of shop-.*: it had other content/.test(texts) &&
+        /restored file live\.conf of shop-.*: it had different content/.test(texts) &&
         texts.includes('restored file motd at /var/lib/shop/motd: it had mode 666')
       );
     });
@@ -320,7 +320,7 @@ describe('an exclusive service with files', { timeout: 600_000 }, () => {
     await cluster.mustApply(0, exclusive, ['--source', 'db', '--wait']);
     expect(await set('word', 'two')).toMatchObject({ code: 0 });
     expect(await inDb('cat /tmp/loaded')).toBe('two\n');
-    expect((await set('word', 'bad')).stderr).toContain('sh ended with 3: no such word');
+    expect((await set('word', 'bad')).stderr).toContain('sh exited with code 3: no such word');
     expect(await inDb('cat /etc/db.conf')).toBe('two\n');
     expect(await set('word', 'three')).toMatchObject({ code: 0 });
     const next = ((await holder()) + 1) % all.length;

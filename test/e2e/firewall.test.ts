@@ -134,9 +134,9 @@ describe('the firewall', { timeout: 300_000 }, () => {
     );
     const { stdout } = await cluster.trellis(0, ['firewall', 'show', '--host', h2.name]);
     expect(stdout).toMatch(
-      new RegExp(`${dbNumber}/tcp at ${h2.ip} +members +db/http .*refused, last ${out.ip}`),
+      new RegExp(`${dbNumber}/tcp at ${h2.ip} +members +db/http .*refused, last from ${out.ip}`),
     );
-    expect(stdout).toMatch(/9090\/tcp +everybody +not ours/);
+    expect(stdout).toMatch(/9090\/tcp +everybody +not managed by Trellis/);
   });
 
   it('still applies when the container is recreated, and follows changes to `allow`', async () => {
@@ -165,7 +165,7 @@ describe('the firewall', { timeout: 300_000 }, () => {
       '--dry-run',
     ]);
     // The other host may also warn about the unmanaged container that connected to db.
-    expect(warnings?.[0]).toMatch(/^h1 .* refuses then: blog to db\/http;/);
+    expect(warnings?.[0]).toMatch(/^h1 .* would block: blog to db\/http;/);
     await cluster.json(0, ['env', 'set', 'firewall', 'declared']);
     await isKeptFrom(h1, db, await inside(h1, 'blog'));
     await isKeptFrom(h1, `${h2.ip}:${dbNumber}`, await inside(h1, 'blog'));
@@ -186,7 +186,7 @@ describe('the firewall', { timeout: 300_000 }, () => {
     await serve(h2, 3000);
     const { warnings } = await cluster.json<EditAnswer>(0, ['env', 'set', 'firewall', 'closed']);
     expect(warnings?.join()).toMatch(
-      /leaves open what listens now: 3000\/tcp \(busybox\), 9090\/tcp/,
+      /will leave these listening ports open: 3000\/tcp \(busybox\), 9090\/tcp/,
     );
     for (const index of [0, 1])
       await eventually(async () => {

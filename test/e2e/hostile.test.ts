@@ -160,7 +160,7 @@ describe('the peer port', { timeout: 120_000 }, () => {
     const flood = attack({ attack: 'flood', connections: 1_000 });
     await eventually(async () => (await grown('trellis_connections_limited_total')) > 0, {
       withinMs: 15_000,
-      what: 'the flood has begun',
+      what: 'the flood has started',
     });
     timings['edit under a flood, ms'] = await editSpreads('flood');
     expect(await flood).toMatchObject({ closed: 1_000 });
@@ -249,7 +249,7 @@ describe('invalid invitation codes', { timeout: 120_000 }, () => {
     const words = new Set<string>();
     for (const [given, word] of [
       [expired, 'expired'],
-      [ticket, 'used as often'],
+      [ticket, 'maximum number of uses'],
       [revoked, 'revoked'],
       [{ code: elsewhere.code, peers, caPem }, 'another cluster'],
     ] as const) {

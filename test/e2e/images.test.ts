@@ -216,8 +216,8 @@ services: { ${name}: { role: web, image: '${image}', stopGrace: 1s, count: { per
     // Both Docker builders must work: first the legacy builder, then the CLI's default builder.
     const apply = (env = '') =>
       host.mustExec(`cd /root/shop && ${env} trellis apply --wait 2>&1`, { timeoutMs: 120_000 });
-    expect(await apply('DOCKER_BUILDKIT=0')).toContain('image shop-web is in the cluster');
-    expect(await apply('DOCKER_BUILDKIT=0')).toContain('nothing had to change');
+    expect(await apply('DOCKER_BUILDKIT=0')).toContain('pushed image shop-web to the cluster');
+    expect(await apply('DOCKER_BUILDKIT=0')).toContain('no changes needed');
     const images = await cluster.json<ImageRow[]>(0, ['image', 'ls']);
     const { manifest = '' } = images.find(({ reference }) => reference === 'shop-web') ?? {};
     expect(holdersOf(manifest).length).toBeGreaterThanOrEqual(2);
@@ -225,7 +225,7 @@ services: { ${name}: { role: web, image: '${image}', stopGrace: 1s, count: { per
     const before = await sinceOf('shop-api');
     source('web', 'two');
     const said = await apply('DOCKER_BUILDKIT=0');
-    expect(said).toContain('shop-web was built anew');
+    expect(said).toContain('shop-web was rebuilt');
     expect(await sinceOf('shop-api')).toEqual(before);
     const at = (await cluster.ps(0, 'shop-web')).find(({ state }) => state === 'running')?.host;
     const index = cluster.bed.hosts.findIndex(({ name }) => name === at);
@@ -233,7 +233,7 @@ services: { ${name}: { role: web, image: '${image}', stopGrace: 1s, count: { per
     source('web', 'three');
     await apply('PATH=/usr/bin:$PATH');
     expect(await textOn(index, 'shop-web', '/text')).toBe('three');
-    expect(await apply('PATH=/usr/bin:$PATH')).toContain('nothing had to change');
+    expect(await apply('PATH=/usr/bin:$PATH')).toContain('no changes needed');
   });
 
   it('an image that is rebuilt under the same tag replaces the old one on all hosts', async () => {
@@ -258,7 +258,9 @@ services: { ${name}: { role: web, image: '${image}', stopGrace: 1s, count: { per
     const failed = await cluster.apply(0, service('text', 'demo/text:1'));
     expect([failed.code, failed.stdout]).toEqual([
       1,
-      expect.stringContaining('exec format error: /bin/app is for another processor'),
+      expect.stringContaining(
+        'exec format error: /bin/app was built for a different CPU architecture',
+      ),
     ]);
     const other = process.arch === 'x64' ? 'arm64' : 'amd64';
     // A host that is itself a container may have CPU emulators that cannot be detected from inside it.
@@ -269,7 +271,7 @@ services: { ${name}: { role: web, image: '${image}', stopGrace: 1s, count: { per
     const refused = await cluster.apply(0, service('other', 'demo/other:1'));
     expect([refused.code, refused.stdout]).toEqual([
       3,
-      expect.stringMatching(new RegExp(`other is for ${other}; h1, h2, h3 are `)),
+      expect.stringMatching(new RegExp(`other needs ${other}, but h1, h2, h3 are `)),
     ]);
     expect(await cluster.ps(0)).not.toContainEqual(expect.objectContaining({ service: 'other' }));
   });
@@ -291,7 +293,7 @@ services: { ${name}: { role: web, image: '${image}', stopGrace: 1s, count: { per
       (await cluster.ps(0, 'wide')).find(({ host }) => host === name);
     await eventually(
       async () => (await rowOn('h2'))?.cause?.includes('no space is left for it') === true,
-      { withinMs: 90_000, everyMs: 500, what: 'h2 says that it has no room' },
+      { withinMs: 90_000, everyMs: 500, what: 'h2 reports that it has no disk space' },
     );
     for (const name of ['h1', 'h3'])
       await eventually(async () => (await rowOn(name))?.state === 'running', {

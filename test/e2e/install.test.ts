@@ -116,7 +116,7 @@ describe('machines without Trellis', { timeout: 240_000 }, () => {
     const before = written(bed.host(2));
     const { code, stderr } = await paste(bed.host(2), command);
     expect(code).toBe(3);
-    expect(stderr).toContain('the invitation code was refused');
+    expect(stderr).toContain('the invitation code was rejected');
     expect(stderr).toContain('Nothing was installed');
     expect(written(bed.host(2))).toEqual(before);
   });
@@ -126,10 +126,10 @@ describe('machines without Trellis', { timeout: 240_000 }, () => {
     const before = written(bed.host(1)).filter((file) => file.startsWith('usr/local'));
     const { code, stderr } = await paste(bed.host(1), command);
     expect(code).toBe(3);
-    expect(stderr).toContain('already belongs to a cluster, and that is shop');
+    expect(stderr).toContain('already belongs to cluster shop');
     const used = await invite(bed.host(0));
     await bed.host(0).mustExec(['trellis', 'invite', 'revoke', used.id, '--yes']);
-    expect((await paste(bed.host(1), used.command)).stderr).toContain('and that is shop');
+    expect((await paste(bed.host(1), used.command)).stderr).toContain('belongs to cluster shop');
     expect(written(bed.host(1)).filter((file) => file.startsWith('usr/local'))).toEqual(before);
     expect((await states(bed.host(1))).sort()).toEqual(['h1 ready', 'h2 ready']);
   });
@@ -138,11 +138,14 @@ describe('machines without Trellis', { timeout: 240_000 }, () => {
     const install = (host: LocalHost, file: string) =>
       host.exec(['sh', `${repoDir}/bootstrap/install.sh`, '--bundle', file]);
     const again = await install(bed.host(0), bundle);
-    expect([again.code, again.stderr]).toEqual([3, expect.stringContaining('stop the daemon and')]);
+    expect([again.code, again.stderr]).toEqual([
+      3,
+      expect.stringContaining('stop the daemon (containers keep running) and'),
+    ]);
     const wrong = await install(bed.host(2), '/etc/hostname');
     expect([wrong.code, wrong.stderr]).toEqual([
       2,
-      expect.stringContaining('/etc/hostname is no whole bundle of Trellis'),
+      expect.stringContaining('/etc/hostname is not a complete Trellis bundle'),
     ]);
   });
 
@@ -170,8 +173,8 @@ describe('machines without Trellis', { timeout: 240_000 }, () => {
     const before = written(host);
     const { code, stderr } = await paste(host, command);
     expect(code).not.toBe(0);
-    expect(stderr).toContain('a host named h1 exists already');
-    expect(stderr).toContain('nothing of this installation is left');
+    expect(stderr).toContain('a host named h1 already exists');
+    expect(stderr).toContain('the installation was rolled back');
     expect(written(host)).toEqual(before);
     expect((await host.exec('pgrep -f [d]aemon.mjs')).stdout).toBe('');
   });

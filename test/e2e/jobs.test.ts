@@ -70,7 +70,7 @@ async function over(index: number, count: number): Promise<readonly RunRow[]> {
       const ended = runs.filter(({ state }) => state !== 'running');
       return ended.length >= count ? ended : null;
     },
-    { withinMs: (count + 2) * minuteMs, everyMs: 1_000, what: `${count} runs are over` },
+    { withinMs: (count + 2) * minuteMs, everyMs: 1_000, what: `${count} runs have finished` },
   );
 }
 
@@ -113,7 +113,7 @@ describe('a job that runs every minute on three hosts', { timeout: 1_200_000 }, 
     await eventually(async () => !(await alerts()).includes('service-down:tick'), {
       withinMs: minuteMs,
       everyMs: 500,
-      what: 'the alert is over',
+      what: 'the alert has cleared',
     });
   });
 });
@@ -141,7 +141,7 @@ services:
         (await cluster.json<AlertRow[]>(on(), ['alert', 'ls'])).some(
           ({ subject }) => subject === job,
         ),
-      { ...soon, what: `an alert tells of ${job}` },
+      { ...soon, what: `an alert about ${job}` },
     );
   const speaking = async (job: string): Promise<RunRow> => {
     const run = await last(job, 'running');
@@ -194,15 +194,15 @@ services:
     const { host } = await speaking('slow');
     await drain(host, true);
     expect((await last('slow', 'failed')).why).toBe(
-      'Trellis ended it: its host was drained with --now',
+      'Trellis stopped the run: its host was drained with --now',
     );
     await alerted('slow');
     const { stdout } = await eventually(
       async () => {
         const said = await cluster.trellis(0, ['logs', 'slow']);
-        return said.stderr.includes(`was on ${host} and is gone`) ? said : null;
+        return said.stderr.includes(`is no longer available on ${host}`) ? said : null;
       },
-      { ...soon, what: 'the output is said to be gone' },
+      { ...soon, what: 'the output is reported as unavailable' },
     );
     expect(stdout).toBe('begin\n');
     await cluster.json(0, ['host', 'undrain', host]);

@@ -110,7 +110,7 @@ describe('inspecting leases', { timeout: 180_000 }, () => {
         expect(data.quorum.voters.filter(({ isReachable }) => isReachable).length).toBe(3);
         return data;
       },
-      { withinMs: 60_000, everyMs: 250, what: 'three voters answer' },
+      { withinMs: 60_000, everyMs: 250, what: 'three voters respond' },
     );
     expect(shown.quorum).toMatchObject({
       mode: 'majority',
@@ -305,7 +305,7 @@ describe('alerts and voters', { timeout: 180_000 }, () => {
     // Only one of the hosts that detect the problem reports it, and not necessarily the first, so wait for the event.
     await eventually(async () => (await told()) > toldBefore, {
       withinMs: 10_000,
-      what: 'it is told',
+      what: 'the alert event is recorded',
     });
     expect(await told()).toBe(toldBefore + 1);
     expect(await cluster.holders('service db')).toMatchObject([
@@ -320,7 +320,7 @@ describe('alerts and voters', { timeout: 180_000 }, () => {
     await eventually(
       async () =>
         !(await cluster.json<AlertRow[]>(other, ['alert', 'ls'])).some((row) => row.id === id),
-      { withinMs: 60_000, everyMs: 250, what: 'the alert is over' },
+      { withinMs: 60_000, everyMs: 250, what: 'the alert has cleared' },
     );
   });
 

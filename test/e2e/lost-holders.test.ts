@@ -32,7 +32,7 @@ async function isOver(id: string, from: number): Promise<void> {
   await eventually(async () => (await alertOf(id, from)) === null, {
     withinMs: 60_000,
     everyMs: 250,
-    what: `${id} is over`,
+    what: `${id} has cleared`,
   });
 }
 
@@ -81,7 +81,11 @@ describe('an exclusive workload', { timeout: 240_000 }, () => {
       await rig.cluster.bed.switch.healAll();
       await rig.waitReady();
     }
-    await eventually(() => alertOf(id, 0), { withinMs: 20_000, everyMs: 250, what: 'it is told' });
+    await eventually(() => alertOf(id, 0), {
+      withinMs: 20_000,
+      everyMs: 250,
+      what: 'the alert is listed',
+    });
     expect((await rig.cluster.trellis(0, ['status'])).stdout).toContain(`alert ${id}`);
     await rig.cluster.json(0, ['alert', 'ack', id]);
     expect((await alertOf(id, 0))?.acknowledged?.operator).not.toBe(null);

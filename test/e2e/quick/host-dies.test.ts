@@ -57,7 +57,8 @@ beforeAll(async () => {
   await applyAndWait(cluster, 0, objects);
   await cluster.waitVoters(3);
   const held = async () => (await cluster.holders('storage numbers'))[0];
-  victim = (await eventually(held, { withinMs: 30_000, everyMs: 100, what: 'a lease holder' })).index;
+  victim = (await eventually(held, { withinMs: 30_000, everyMs: 100, what: 'a lease holder' }))
+    .index;
   observer = (victim + 1) % 3;
 });
 afterAll(() => console.log('a host dies, ms:', timings));
