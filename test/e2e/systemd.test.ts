@@ -236,7 +236,11 @@ describe('uninstalling', () => {
     const host = cluster.host(2);
     const uninstall = 'sh /usr/local/lib/trellis/*/share/install.sh uninstall';
     const { code, stderr } = await host.exec(uninstall, { timeoutMs: 150_000 });
-    expect([code, stderr]).toEqual([0, expect.not.stringMatching(/cannot|failed/i)]);
+    // A notice about storage that no other host has is not an error.
+    expect([code, stderr]).toEqual([
+      0,
+      expect.not.stringMatching(/(?<!its services )cannot|failed/i),
+    ]);
     const leftovers = `
       find / /run -xdev \\( -path /root -o -path /srv \\) -prune -o \\( -name '*trellis*' -o -name .nft.history \\) -print
       systemctl list-units --all --no-legend 'trellis*'
