@@ -138,7 +138,7 @@ async function longestTask({ browser, world, base }: Opened): Promise<number> {
       .observe({ type: 'longtask', buffered: true });
   `);
   await go('services');
-  await page.getByLabel('Find services').pressSequentially('service-01', { delay: 30 });
+  await page.getByLabel('Filter services').pressSequentially('service-01', { delay: 30 });
   for (const view of ['Hosts', 'Overview', 'Map', 'Services']) {
     await page.getByRole('navigation').getByRole('link', { name: view }).first().click();
     await page.getByRole('heading', { name: view, level: 1 }).waitFor({ state: 'attached' });

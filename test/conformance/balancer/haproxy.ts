@@ -109,7 +109,7 @@ export async function startHaproxy(
   );
   const ended = once(child, 'exit');
   const control = new Control(dir);
-  await eventually(() => control.running(), { withinMs: 30_000, what: 'haproxy answers' });
+  await eventually(() => control.running(), { withinMs: 30_000, what: 'haproxy responds' });
   return {
     control,
     port,

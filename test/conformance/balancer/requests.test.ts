@@ -52,7 +52,7 @@ test('loses no request when instances are replaced under load, and closes all co
     entries = next.entries;
     await eventually(() => [...versions.values()].every((one) => one === version), {
       withinMs: 60_000,
-      what: 'no connection is left to the one before',
+      what: 'all connections to the old instance are closed',
     });
   }
   isOver = true;

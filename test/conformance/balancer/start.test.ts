@@ -44,7 +44,7 @@ frontend web
     await balancer.remove();
     await eventually(() => spawnSync('pgrep', ['-f', runDir]).status === 1, {
       withinMs: 30_000,
-      what: 'nothing of the balancer runs',
+      what: 'all load balancer processes have exited',
     });
   },
 );

@@ -128,7 +128,7 @@ describe('containers', { timeout: 60_000 }, () => {
       instance({ service: 'web', env: { MODE: 'new' } }),
       other,
     ]);
-    expect(changes).toEqual([`recreated ${prefix}-web-0 (its description changed)`]);
+    expect(changes).toEqual([`recreated ${prefix}-web-0 (its configuration changed)`]);
     const after = await Promise.all(['web-0', 'other-0'].map(inspect));
     expect(after[0]?.Id).not.toBe(before[0]?.Id);
     expect(after[0]?.Config.Env).toContain('MODE=new');
@@ -380,7 +380,7 @@ describe('containers', { timeout: 60_000 }, () => {
     const expected = 'deaf unhealthy, exec healthy, http healthy, ill unhealthy, tcp healthy';
     await eventually(async () => expect(await health()).toBe(expected), { withinMs: 8_000 });
     const answerOf = async (name: string) => (await plugin.fact(name)).healthAnswer;
-    expect(await answerOf('deaf-0')).toMatch(/^refused at [\d.]+:80$/);
+    expect(await answerOf('deaf-0')).toMatch(/^connection refused at [\d.]+:80$/);
     expect(await answerOf('http-0')).toBeUndefined();
     expect(await answerOf('ill-0')).toBe('exit code 3: no such table');
     const { Id } = await inspect('http-0');
@@ -388,7 +388,7 @@ describe('containers', { timeout: 60_000 }, () => {
     await eventually(async () => (await plugin.fact('http-0')).health === 'unhealthy', {
       withinMs: 5_000,
     });
-    expect(await answerOf('http-0')).toBe('404 for /healthz');
+    expect(await answerOf('http-0')).toBe('HTTP 404 for /healthz');
     await plugin.call.exec(Id, { command: ['touch', '/tmp/healthz'], isTty: false });
     await eventually(async () => (await plugin.fact('http-0')).health === 'healthy', {
       withinMs: 5_000,
@@ -448,9 +448,9 @@ describe('containers', { timeout: 60_000 }, () => {
       return facts.instances.map(({ lastEnd }) => lastEnd?.text ?? '').join('\n');
     };
     const expected =
-      /^program not found: \/no\/such\/program.*\nkilled for lack of memory \(its limit is 16 MiB\)$/;
+      /^executable not found: the image does not contain \/no\/such\/program.*\nout of memory \(limit 16 MiB\)$/;
     await eventually(async () => expect(await ends()).toMatch(expected), { withinMs: 15_000 });
-    const reason = 'EXITED: killed for lack of memory (its limit is 16 MiB)';
+    const reason = 'EXITED: out of memory (limit 16 MiB)';
     await eventually(async () => (await plugin.fact('greedy-0')).reason === reason, {
       withinMs: 15_000,
     });
@@ -682,7 +682,7 @@ describe('container engine failures', () => {
     await host.docker.getContainer(`${prefix}-web-0`).kill();
     await eventually(async () => (await plugin.fact('web-0')).state === 'exited', {
       withinMs: 5_000,
-      what: 'events are heard again',
+      what: 'engine events are received again',
     });
     expect((await plugin.call.reconcile(view(h1, wanted))).changes).toEqual([
       `started ${prefix}-web-0`,

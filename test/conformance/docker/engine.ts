@@ -56,7 +56,7 @@ export async function createTestHost(name: string): Promise<TestHost> {
   await new Promise<void>((resolve, reject) => {
     holder.stdout.once('data', () => resolve());
     holder.once('exit', (code) =>
-      reject(new Error(`no namespace: unshare ended with ${String(code)}`)),
+      reject(new Error(`cannot create namespaces: unshare exited with code ${String(code)}`)),
     );
   });
   const init = await onlyChild(holder);
@@ -108,7 +108,7 @@ class NamespacedHost implements TestHost {
       return true;
     };
     await eventually(isUp, { withinMs: 30_000, everyMs: 50, what: `dockerd of ${this.#name}` });
-    if (starter.exitCode !== null) throw new Error(`dockerd of ${this.#name} ended at once`);
+    if (starter.exitCode !== null) throw new Error(`dockerd of ${this.#name} exited immediately`);
   }
 
   async killEngine(): Promise<void> {

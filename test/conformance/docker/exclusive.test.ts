@@ -147,7 +147,7 @@ describe('exclusive containers', () => {
     // Being killed by the guard process does not count as a failure.
     expect((await plugin.fact('db-0')).lastEnd).toBeUndefined();
     expect((await reconcile(changed)).changes).toEqual([
-      `recreated ${name} (its description changed)`,
+      `recreated ${name} (its configuration changed)`,
     ]);
     expect(await stateOf()).toBe('created');
   });
@@ -198,7 +198,7 @@ describe('exclusive containers', () => {
     expect([await idOf(), await stateOf()]).toEqual([before, 'running']);
     // When the spec changes while the lease is held, the container is replaced in place and the gate stays open.
     const { changes, failures } = await reconcile(db({ env: { NEW: '1' } }));
-    expect([changes, failures]).toEqual([[`recreated ${name} (its description changed)`], []]);
+    expect([changes, failures]).toEqual([[`recreated ${name} (its configuration changed)`], []]);
     expect(await stateOf()).toBe('running');
   });
 
@@ -211,7 +211,7 @@ describe('exclusive containers', () => {
         expect((await reconcile(broken)).failures).toEqual([]);
         return (await plugin.fact('db-0')).restarts >= 4;
       },
-      { withinMs: 20_000, everyMs: 50, what: 'it has ended four times' },
+      { withinMs: 20_000, everyMs: 50, what: 'the container has exited four times' },
     );
     await whenFact('exited');
   });

@@ -183,7 +183,7 @@ test("uses a network's configured subnet and addresses, and rejects a subnet tha
   expect(await run('app', 'wget', '-qO-', 'http://names:53/')).toBe('names');
   // The test host already uses 10.99.0.0/24.
   expect(await failuresOf(app('app', settings('app', '10.99.0.0/24')))).toEqual([
-    'h1 has a route for 10.99.0.0/24',
+    'h1 already has a route for 10.99.0.0/24',
   ]);
 }, 60_000);
 

@@ -98,6 +98,6 @@ test('creates a missing host directory if it is local to each host, but not if i
   symlinkSync('/run', `${parent}/link`);
   expect(await mounting(`${parent}/link/new`, 'local')).toEqual([
     false,
-    expect.stringContaining('it leads to /run/new, which belongs to the system'),
+    expect.stringContaining('it resolves to /run/new, which belongs to the system'),
   ]);
 }, 60_000);

@@ -57,7 +57,7 @@ export async function startPlugin(
     },
   );
   child.on('exit', () => {
-    for (const { reject } of waiting.values()) reject(new Error('the plugin process has ended'));
+    for (const { reject } of waiting.values()) reject(new Error('the plugin process has exited'));
   });
   let id = 0;
   const call = new Proxy({} as HostCalls, {

@@ -137,7 +137,7 @@ describe('container replacement', { timeout: 600_000 }, () => {
     await plugin.call.reconcile(view(h1, [later]));
     await eventually(async () => (await plugin.call.counts()).requested > requested, {
       withinMs: 30_000,
-      what: 'another look is asked for',
+      what: 'another reconciliation is requested',
     });
     await reconcile(later, ({ state, health }) => state === 'running' && health === 'none');
   });
@@ -176,7 +176,7 @@ describe('container replacement', { timeout: 600_000 }, () => {
       containerId,
       state: 'running',
       revision: '1',
-      reason: 'waits for its turn',
+      reason: 'is waiting for its rollout step',
     });
     await host.docker.getContainer(containerId).remove({ force: true });
     await keep(site('2', { replacement: waits }));
@@ -185,8 +185,8 @@ describe('container replacement', { timeout: 600_000 }, () => {
 
   test.each([
     ['its process exits', 'ends', { EXIT: '1' }, 'exit code 1: cannot find config'],
-    ['it starts returning errors', 'bad', { BAD_AFTER_MS: '700' }, '500 for /'],
-    ['it never becomes ready', 'mute', { START_MS: '600000' }, /^refused at /],
+    ['it starts returning errors', 'bad', { BAD_AFTER_MS: '700' }, 'HTTP 500 for /'],
+    ['it never becomes ready', 'mute', { START_MS: '600000' }, /^connection refused at /],
   ])(
     'sends no traffic to a failing new container and does not retry it: %s',
     async (_, revision, env, reason) => {
@@ -213,7 +213,7 @@ describe('container replacement', { timeout: 600_000 }, () => {
           const fact = await plugin.fact('web-0');
           return fact.refused?.revision === revision && fact;
         },
-        { withinMs, what: 'the new one is refused' },
+        { withinMs, what: 'the new container is rejected' },
       );
       expect(refused).toEqual({
         revision,
@@ -237,8 +237,8 @@ describe('container replacement', { timeout: 600_000 }, () => {
     const bad = site('same', { command: ['/bin/false'] });
     await keep(bad);
     await eventually(
-      async () => (await plugin.fact('web-0')).reason?.includes('did not serve') === true,
-      { withinMs, what: 'the old one waits' },
+      async () => (await plugin.fact('web-0')).reason?.includes('did not become ready') === true,
+      { withinMs, what: 'the failed replacement is reported' },
     );
     expect(await plugin.fact('web-0')).toMatchObject({ containerId, state: 'running' });
     await keep(site('same', { env: { CORRECTED: 'yes' } }));
@@ -276,7 +276,7 @@ describe('container replacement', { timeout: 600_000 }, () => {
         const fact = await plugin.fact('web-0');
         return fact.refused !== undefined && fact;
       },
-      { withinMs, what: 'the new one is refused' },
+      { withinMs, what: 'the new container is rejected' },
     );
     expect(refused).toEqual({ revision: 'ends', reason: 'exit code 7: cannot find config' });
     await both(site('2', { replacement: oldFirst }), site('2'));
@@ -301,7 +301,7 @@ describe('container replacement', { timeout: 600_000 }, () => {
       await keep(site(previousState, { ...once, replacement, env: { EXIT: '7' } }));
       const refused = await eventually(async () => (await plugin.fact('web-0')).refused, {
         withinMs: 60_000,
-        what: 'the new one is refused',
+        what: 'the new container is rejected',
       });
       expect(refused).toEqual({
         revision: previousState,

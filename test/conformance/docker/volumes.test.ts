@@ -149,7 +149,7 @@ test('migrates the data of a container created by the first release', async () =
   await run('echo mine >/uploads/a; echo rows >/srv/pg/data/rows');
   expect(readdirSync(join(storage, 'data'))).toEqual([]);
   expect(await reconcile([inStorage()])).toContain(
-    `recreated ${prefix}-db-0 (its description changed)`,
+    `recreated ${prefix}-db-0 (its configuration changed)`,
   );
   const read = 'cat /uploads/a /srv/pg/data/rows';
   expect(await run(read)).toBe('mine\nrows\n');

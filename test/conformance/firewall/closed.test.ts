@@ -150,7 +150,7 @@ test('confirms trial rules once a member connects, and only then terminates exis
   const { trial } = daemon.fact as { trial: { id: string; asks: string[] } };
   expect(trial.asks).toEqual([memberId]);
   fact = { reached: { [selfId]: trial.id } };
-  await eventually(() => daemon.changes.includes('connections of 1 refused clients ended'), soon);
+  await eventually(() => daemon.changes.includes('closed the connections of 1 blocked clients'), soon);
   expect(await stateOf(daemon)).toBe('in-force');
   expect(await rig.lan.ask('answers', 'struck', dropTimeoutMs)).toBe(false);
   await daemon.plugin.stop();
@@ -173,17 +173,17 @@ test('B05: reverts rules that would lock out an SSH session, names the port and 
   await rig.lan.ask('hold', 'ssh', connection(outsider.v4, 443));
   const daemon = await rig.start({ trialMs: 5_000 });
   const { failures } = await daemon.want(closed());
-  expect(failures[0]?.message).toContain(`${outsider.v4} has an SSH session by port 443/tcp`);
+  expect(failures[0]?.message).toContain(`${outsider.v4} has an SSH session on port 443/tcp`);
   await expectConnections(rig.lan, { closed: [connection(outsider.v4, 443)] });
   await eventually(
-    () => /taken back.*port 443\/tcp/.test(daemon.outcome.failures[0]?.message ?? ''),
+    () => /were reverted.*port 443\/tcp/.test(daemon.outcome.failures[0]?.message ?? ''),
     soon,
   );
   expect(await stateOf(daemon)).toBe('taken-back');
   await expectConnections(rig.lan, { open: [connection(outsider.v4, 443)] });
   expect(await rig.lan.ask('answers', 'ssh', responseTimeoutMs)).toBe(true);
   expect(await daemon.plugin.keep()).toBe('again');
-  await expect(daemon.plugin.keep()).rejects.toThrow('every SSH session here came by a port');
+  await expect(daemon.plugin.keep()).rejects.toThrow('every SSH session on this host uses a port');
   await rig.lan.ask('hold', 'anew', connection(outsider.v4, sshPort));
   expect([await daemon.plugin.keep(), await daemon.plugin.keep()]).toEqual(['kept', 'nothing']);
   expect(atBoot()).toMatch(/^goto shut$/m);

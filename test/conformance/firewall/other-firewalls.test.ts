@@ -48,7 +48,7 @@ test("opens and closes site ports in ufw, and never changes the administrator's 
     desired({ rules: [80, 443, 5432, 6379].map((port) => site(port)) }),
   );
   expect(failures).toMatchObject([
-    { message: expect.stringContaining('ufw closes port 5432/tcp') },
+    { message: expect.stringContaining('ufw rule blocks port 5432/tcp') },
   ]);
   expect(rules()).toEqual([
     ...own,

@@ -142,7 +142,7 @@ test("B03: restores the table after a flush or a deleted rule, and keeps the adm
   ]) {
     daemon.changes.length = 0;
     rig.host.sh('nft -f -', command);
-    await eventually(() => daemon.changes.some((one) => one.includes('brought back')), soon);
+    await eventually(() => daemon.changes.some((one) => one.includes('ports restored')), soon);
     await expectConnections(rig.lan, { open: both(friend, 5000), closed: both(outsider, 5000) });
   }
   expect(rig.host.sh('nft list table inet theirs')).toContain('policy drop');
@@ -249,7 +249,7 @@ test('terminates only the connections that a change forbids, even if the server 
   const name = JSON.stringify;
   for (const one of [...ended!, ...kept!]) await rig.lan.ask('hold', name(one), one);
   await daemon.want(desired({ rules: ports.map((port) => fixedRule(port, friends)) }));
-  expect(daemon.changes).toContain('connections of 6 refused clients ended');
+  expect(daemon.changes).toContain('closed the connections of 6 blocked clients');
   for (const one of kept!)
     expect(await rig.lan.ask('answers', name(one), responseTimeoutMs), name(one)).toBe(true);
   const answering = await Promise.all(
@@ -384,7 +384,7 @@ test('names the package if nft is missing, keeps the previous rules if nft rejec
   expect(hostFaults({ failures, disabled: new Map() })).toEqual([
     {
       subject: 'firewall',
-      text: 'the firewall rules are not in force: nft is missing',
+      text: 'the firewall rules are not active: nft is not installed',
       todo: expect.stringMatching(/ nftables$/),
     },
   ]);

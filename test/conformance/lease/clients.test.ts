@@ -115,7 +115,7 @@ describe('invalid client messages', () => {
     expect(client.lease('planner/later')).toMatchObject({
       state: 'idle',
       mayAcquire: false,
-      why: expect.stringContaining('does not know profile slow') as unknown,
+      why: expect.stringContaining('does not support the slow profile') as unknown,
     });
     client.say({ kind: 'desired', desired: guard.desired([held]) });
   });

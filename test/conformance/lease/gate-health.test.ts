@@ -38,7 +38,7 @@ test.each(cgroupRoots())(
 
     rmdirSync(place);
     await proof.run(null);
-    expect(proof.fault).toContain('could not be made');
+    expect(proof.fault).toContain('cannot create and thaw');
     const triedAtS: number[] = [];
     for (let second = 0; second < 4_000; second += 1) {
       const before = tries;
@@ -81,8 +81,8 @@ test('a guard whose gate self-test failed at startup acquires its leases once th
   const daemon = guard.daemon([guard.lease(name, { gate: guard.gate() })]);
   await eventually(
     () => {
-      expect(daemon.status?.gateFault).toBe('a busy gate could not be frozen');
-      expect(daemon.lease(name)?.why).toContain('cannot be fenced here');
+      expect(daemon.status?.gateFault).toBe('cannot freeze a cgroup that has busy processes');
+      expect(daemon.lease(name)?.why).toContain('cannot be fenced on this host');
       return true;
     },
     { withinMs: 30_000 },

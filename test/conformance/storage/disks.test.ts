@@ -55,7 +55,7 @@ describe('replication without enough disk space', () => {
     const b = await rig.add('bbbb');
     await rig.hold(a, 1);
     fill(a, 40);
-    await until(() => expect(b.row()?.reason).toMatch(/DISK_FULL: a copy needs 41.9 MB/), 20_000);
+    await until(() => expect(b.row()?.reason).toMatch(/DISK_FULL: not enough disk space at .*: 41.9 MB needed/), 20_000);
     expect(b.row()).toMatchObject({ state: 'failed', isInSync: false });
     expect(existsSync(join(workOf(b), 'next'))).toBe(false);
   });
@@ -74,7 +74,7 @@ describe('replication without enough disk space', () => {
       }
     })();
     try {
-      await until(() => expect(b.row()?.reason).toMatch(/where it is active a copy needs/), 60_000);
+      await until(() => expect(b.row()?.reason).toMatch(/on the primary: not enough disk space at .* needed/), 60_000);
       expect(existsSync(join(workOf(a), 'snapshot'))).toBe(false);
     } finally {
       isRunning = false;
@@ -112,7 +112,7 @@ describe('an unmounted disk', () => {
       execFileSync('mount', ['--move', disk, away()]);
       await a.restart();
       await rig.hold(a, 2);
-      expect(a.failures[0]?.message).toMatch(/was on the disk of .*\/disk, which is not mounted/);
+      expect(a.failures[0]?.message).toMatch(/was on the disk at .*\/disk, which is not mounted/);
       await expect(a.running?.activate(storageId, 2)).rejects.toThrow(/not mounted/);
       expect(a.running?.fitness(storageId)).toMatchObject({ isFit: false });
       expect(readdirSync(disk)).toEqual([]);
@@ -142,7 +142,7 @@ describe('an unmounted disk', () => {
     unmount(disk);
     mount(disk, 17);
     await rig.hold(a, 1);
-    expect(a.failures[0]?.message).toMatch(/was on another disk than the one that is mounted/);
+    expect(a.failures[0]?.message).toMatch(/was on a different disk than the one now mounted/);
     expect(await a.running?.accept(storageId)).toBe(true);
     await rig.hold(a, 1);
     expect(a.failures).toEqual([]);
@@ -158,7 +158,7 @@ test('does not recreate a missing storage directory automatically', async () => 
   rmSync(a.path, { recursive: true });
   await a.restart();
   await rig.hold(a, 1);
-  expect(a.failures[0]?.message).toMatch(/is gone: put it back, or begin with nothing: `mkdir /);
+  expect(a.failures[0]?.message).toMatch(/is gone: restore it, or start empty with `mkdir /);
   expect(existsSync(a.path)).toBe(false);
   mkdirSync(a.path);
   await rig.hold(a, 1);
@@ -204,7 +204,7 @@ describe('a storage path that is a symlink', () => {
     mkdirSync(dirname(a.path), { recursive: true });
     symlinkSync('/nowhere/at/all', a.path);
     await rig.hold(a, 1);
-    expect(a.failures[0]?.message).toMatch(/is a link to \/nowhere\/at\/all, which is not there/);
+    expect(a.failures[0]?.message).toMatch(/is a symbolic link to \/nowhere\/at\/all, which does not exist/);
   });
 });
 
@@ -243,8 +243,8 @@ test('rejects a storage with a mount below its path immediately, not at the firs
   const wal = join(a.path, 'wal');
   mount(wal, 16);
   await rig.hold(a, 1);
-  expect(a.failures[0]?.message).toMatch(/has .*\/db\/wal mounted below it/);
-  await expect(a.running?.activate(storageId, 1)).rejects.toThrow(/mounted below it/);
+  expect(a.failures[0]?.message).toMatch(/contains the mount point .*\/db\/wal,/);
+  await expect(a.running?.activate(storageId, 1)).rejects.toThrow(/contains the mount point/);
   a.driver = 'local';
   await rig.hold(a, 1);
   expect(a.failures).toEqual([]);

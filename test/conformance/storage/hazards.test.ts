@@ -75,7 +75,7 @@ describe('a stale replica', () => {
     for (const gone of [a, b]) rig.cut.add(gone.id);
     await c.restart();
     await passive(c, b, 2);
-    expect(c.running?.fitness(storageId).why).toMatch(/epoch 1, the newest is 2/);
+    expect(c.running?.fitness(storageId).why).toMatch(/epoch 1, but the newest epoch is 2/);
     // Host a restarts with even older data, and learns the newest epoch from c.
     rig.cut.delete(a.id);
     rig.cut.add(b.id);

@@ -76,7 +76,7 @@ describe("when the primary's directory is deleted and recreated", () => {
       expect(readFileSync(join(workOf(a), 'copy', 'row'), 'utf8')).toBe('precious'),
     );
     expect([quarantinedRows(a), quarantinedRows(b)]).toEqual([[], ['begun anew']]);
-    await expect(b.running?.restoreAside(storageId, aside)).rejects.toThrow(`no ${aside} beside`);
+    await expect(b.running?.restoreAside(storageId, aside)).rejects.toThrow(`quarantined data ${aside} not found`);
   });
 
   test("quarantines the replica if it happened while the primary's host was down, under another epoch", async () => {
@@ -142,7 +142,7 @@ test('keeps using a primary directory that was moved away and back, and quaranti
   renameSync(a.path, `${a.path}.away`);
   await reconcileWhenAsked(a, 1, before);
   expect(a.failures[0]?.message).toMatch(
-    /is gone: `trellis lease switch dbdata` goes on with the newest copy/,
+    /is gone: `trellis lease switch dbdata` continues with the newest replica/,
   );
   renameSync(`${a.path}.away`, a.path);
   await rig.hold(a, 1);

@@ -39,7 +39,7 @@ export class MappedWriter {
   /** Maps the file at `path`, which must be at least one page long. Each write overwrites its first `bytes` bytes. */
   static async open(path: string, bytes: number): Promise<MappedWriter> {
     const call = calls[process.arch];
-    if (call === undefined) throw new Error(`no numbers of calls for ${process.arch}`);
+    if (call === undefined) throw new Error(`unknown system call numbers for ${process.arch}`);
     const args = [path, ...call, bytes].map(String);
     const child = spawn('/usr/bin/perl', ['-e', program, ...args], {
       stdio: ['pipe', 'pipe', 'inherit'],
@@ -51,7 +51,7 @@ export class MappedWriter {
 
   /** Writes the text and resolves once it is in the mapped page. */
   async write(text: string): Promise<void> {
-    if (Buffer.byteLength(text) !== this.#bytes) throw new Error('of another length');
+    if (Buffer.byteLength(text) !== this.#bytes) throw new Error('the text has the wrong length');
     const written = once(this.#lines, 'line');
     this.#child.stdin!.write(text);
     await written;

@@ -196,7 +196,7 @@ describe('replicated storage', () => {
       () => expect(c.running?.fitness(storageId)).toMatchObject({ isFit: false }),
       10_000,
     );
-    expect(c.running?.fitness(storageId).why).toMatch(/epoch 1, the newest is 2/);
+    expect(c.running?.fitness(storageId).why).toMatch(/epoch 1, but the newest epoch is 2/);
   });
 
   test('does not become active on a host without a complete replica', async () => {
@@ -208,7 +208,7 @@ describe('replicated storage', () => {
     await c.desire({ epoch: null, active: a.id, activeEpoch: 1 });
     expect(c.running?.fitness(storageId)).toEqual({
       isFit: false,
-      why: 'it has no complete copy',
+      why: 'it has no complete replica',
     });
   });
 
@@ -278,14 +278,14 @@ describe('replicated storage', () => {
         reasons.add(b.row()?.reason ?? '');
         expect(b.row()).toMatchObject({ state: 'replica', reason: null });
       }, 40_000);
-      expect([...reasons].join()).not.toMatch(/read errors|ended with/);
+      expect([...reasons].join()).not.toMatch(/read errors|exited with/);
       await b.running?.activate(storageId, 2);
       expect([0, bytes]).toContain(get(b, 'large').length);
     });
 
     test('reports a failure and creates no replica if the workload cannot be paused', async () => {
       a.pauseWorks = false;
-      await until(() => expect(b.row()?.reason).toMatch(/could not be paused/), 40_000);
+      await until(() => expect(b.row()?.reason).toMatch(/cannot pause the storage's services/), 40_000);
       expect(b.row()).toMatchObject({ state: 'failed', isInSync: false });
       // The replication failure no longer applies, because b is now the primary.
       await b.running?.activate(storageId, 2);
@@ -403,7 +403,7 @@ exec ${real} "$@"
   process.env['PATH'] = `${tools}:${PATH}`;
   onTestFinished(() => void (process.env['PATH'] = PATH));
   put(a, 'row', 'written once more');
-  await until(() => expect(b.row()?.reason).toContain('could not be copied within'), 60_000);
+  await until(() => expect(b.row()?.reason).toContain('cannot copy the changes within'), 60_000);
   await until(() => expect(b.row()).toMatchObject({ isInSync: true, reason: null }), 60_000);
 }, 150_000);
 
@@ -593,7 +593,7 @@ test("rejects a storage path inside Trellis's own files, and starts nothing on i
   const c = await rig.add('cccc', 'state/plugins/db');
   await c.desire({ epoch: null, active: a.id, activeEpoch: 1 });
   expect(c.failures).toMatchObject([{ item: 'storage dbdata', isTransient: false }]);
-  expect(c.failures[0]?.message).toMatch(/belongs to the system or to us/);
+  expect(c.failures[0]?.message).toMatch(/belongs to the system or to Trellis/);
   await expect(c.running?.activate(storageId, 2)).rejects.toThrow(/belongs to/);
   expect(c.running?.fitness(storageId)).toMatchObject({ isFit: false });
   expect(existsSync(c.path)).toBe(false);
