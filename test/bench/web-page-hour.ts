@@ -101,7 +101,9 @@ class Hour {
     const [name, row] = services[number % services.length] as [string, LiveService];
     const isUnhealthy = Math.floor(number / services.length) % 2 === 0;
     const condition = isUnhealthy ? 'unhealthy' : 'running';
-    const cause = isUnhealthy ? `the health check of ${name}-0 is failing: HTTP 503 for / (${number})` : null;
+    const cause = isUnhealthy
+      ? `the health check of ${name}-0 is failing: HTTP 503 for / (${number})`
+      : null;
     const marks = row.marks.map((mark) => ({ ...mark, condition }));
     const event: EventRow = {
       at,

@@ -150,7 +150,10 @@ test('confirms trial rules once a member connects, and only then terminates exis
   const { trial } = daemon.fact as { trial: { id: string; asks: string[] } };
   expect(trial.asks).toEqual([memberId]);
   fact = { reached: { [selfId]: trial.id } };
-  await eventually(() => daemon.changes.includes('closed the connections of 1 blocked clients'), soon);
+  await eventually(
+    () => daemon.changes.includes('closed the connections of 1 blocked clients'),
+    soon,
+  );
   expect(await stateOf(daemon)).toBe('in-force');
   expect(await rig.lan.ask('answers', 'struck', dropTimeoutMs)).toBe(false);
   await daemon.plugin.stop();

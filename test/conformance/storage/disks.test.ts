@@ -55,7 +55,11 @@ describe('replication without enough disk space', () => {
     const b = await rig.add('bbbb');
     await rig.hold(a, 1);
     fill(a, 40);
-    await until(() => expect(b.row()?.reason).toMatch(/DISK_FULL: not enough disk space at .*: 41.9 MB needed/), 20_000);
+    await until(
+      () =>
+        expect(b.row()?.reason).toMatch(/DISK_FULL: not enough disk space at .*: 41.9 MB needed/),
+      20_000,
+    );
     expect(b.row()).toMatchObject({ state: 'failed', isInSync: false });
     expect(existsSync(join(workOf(b), 'next'))).toBe(false);
   });
@@ -74,7 +78,10 @@ describe('replication without enough disk space', () => {
       }
     })();
     try {
-      await until(() => expect(b.row()?.reason).toMatch(/on the primary: not enough disk space at .* needed/), 60_000);
+      await until(
+        () => expect(b.row()?.reason).toMatch(/on the primary: not enough disk space at .* needed/),
+        60_000,
+      );
       expect(existsSync(join(workOf(a), 'snapshot'))).toBe(false);
     } finally {
       isRunning = false;
@@ -204,7 +211,9 @@ describe('a storage path that is a symlink', () => {
     mkdirSync(dirname(a.path), { recursive: true });
     symlinkSync('/nowhere/at/all', a.path);
     await rig.hold(a, 1);
-    expect(a.failures[0]?.message).toMatch(/is a symbolic link to \/nowhere\/at\/all, which does not exist/);
+    expect(a.failures[0]?.message).toMatch(
+      /is a symbolic link to \/nowhere\/at\/all, which does not exist/,
+    );
   });
 });
 

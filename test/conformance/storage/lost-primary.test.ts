@@ -76,7 +76,9 @@ describe("when the primary's directory is deleted and recreated", () => {
       expect(readFileSync(join(workOf(a), 'copy', 'row'), 'utf8')).toBe('precious'),
     );
     expect([quarantinedRows(a), quarantinedRows(b)]).toEqual([[], ['begun anew']]);
-    await expect(b.running?.restoreAside(storageId, aside)).rejects.toThrow(`quarantined data ${aside} not found`);
+    await expect(b.running?.restoreAside(storageId, aside)).rejects.toThrow(
+      `quarantined data ${aside} not found`,
+    );
   });
 
   test("quarantines the replica if it happened while the primary's host was down, under another epoch", async () => {

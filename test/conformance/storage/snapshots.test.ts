@@ -80,7 +80,9 @@ test('replicates manual snapshots, keeps them during pruning and can undo a roll
   put(a, 'mark', 'good');
   const good = await a.running!.takeSnapshot(storageId, 'good');
   await expect(a.running!.takeSnapshot(storageId, 'good')).rejects.toThrow('already exists');
-  await expect(b.running!.takeSnapshot(storageId, 'x')).rejects.toThrow("not the storage's primary");
+  await expect(b.running!.takeSnapshot(storageId, 'x')).rejects.toThrow(
+    "not the storage's primary",
+  );
   put(a, 'mark', 'bad');
   await until(() => expect(a.row()?.version).toBeGreaterThan(good.version));
   a.isServing = true;

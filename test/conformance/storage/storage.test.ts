@@ -285,7 +285,10 @@ describe('replicated storage', () => {
 
     test('reports a failure and creates no replica if the workload cannot be paused', async () => {
       a.pauseWorks = false;
-      await until(() => expect(b.row()?.reason).toMatch(/cannot pause the storage's services/), 40_000);
+      await until(
+        () => expect(b.row()?.reason).toMatch(/cannot pause the storage's services/),
+        40_000,
+      );
       expect(b.row()).toMatchObject({ state: 'failed', isInSync: false });
       // The replication failure no longer applies, because b is now the primary.
       await b.running?.activate(storageId, 2);
