@@ -37,10 +37,10 @@ test.each([
     'Failing',
   ],
   [
-    'services/mail',
+    'services/cache',
     'Instances',
     'Instance, Status, Host, Details, Since, Restarts, Last exit',
-    'mail-0',
+    'cache-0',
     'Running',
   ],
   ['hosts', 'Hosts', 'Host, Status, Roles, Instances, CPU, Memory, Disk', 'h4', 'Offline'],
