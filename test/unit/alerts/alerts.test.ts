@@ -254,7 +254,7 @@ storage: { data: { role: db, driver: sync, exclusive: true, path: /srv/db } }
     expect(copies()).toMatchObject([
       {
         id: 'no-copy:data',
-        text: 'no host could take data over from h1: h2 has no copy that is in sync: more than 200000 files in /srv/db; h3 does not answer',
+        text: 'no host could take over data from h1: h2 has no in-sync replica: more than 200000 files in /srv/db; h3 is unreachable',
       },
     ]);
     says('h2', { state: 'replica', lagMs: 200, isInSync: true });
@@ -375,7 +375,7 @@ describe('alert watcher', () => {
     watching.look();
     const [found] = findingsOf(node, clock.wallMs(), leases);
     expect(found).toMatchObject({ id: 'host-fault:disk of /srv/shop on h1', subject: 'h1' });
-    expect(found?.text).toMatch(/^the disk of \/srv\/shop is full: /);
+    expect(found?.text).toMatch(/^the disk containing \/srv\/shop is full \(/);
     const status = statusOf(node, clock.wallMs(), leases);
     expect(status.differences.join()).toContain('disk of /srv/shop on h1');
   });
@@ -523,7 +523,7 @@ describe('alert watcher', () => {
       const all = await runOperation(leaseOperations, 'lease/ls', {}, { node, leases });
       return (all as LeaseRow[]).find((row) => row.name === name)?.trouble;
     };
-    expect(await rows()).toEqual(['nobody holds it', 'no eligible host']);
+    expect(await rows()).toEqual(['nobody holds it', 'no host is eligible to take over']);
     await runOperation(serviceOperations, 'service/stop', { service: 'db' }, { node, leases });
     expect(found()).toEqual([]);
     expect(await rows()).toEqual([]);
@@ -538,11 +538,11 @@ describe('alert watcher', () => {
     node.setInstances('h1', [crash]);
     const list = () =>
       runOperation(alertOperations, 'alert/ls', {}, { node, leases, clock }) as Promise<AlertRow[]>;
-    const cause = 'crash-0 on h1 has ended 2 times, last with exit code 1';
+    const cause = 'crash-0 on h1 has exited 2 times, most recently with exit code 1';
     // The host that detects the failure lists the alert immediately, before publishing it.
     expect(await list()).toMatchObject([{ id: 'service-down:crash', text: cause }]);
     const { differences } = statusOf(node, clock.wallMs(), leases);
-    expect(differences).toEqual([`service crash: 0 of 1 instances run (${cause})`]);
+    expect(differences).toEqual([`service crash: 0 of 1 instances running (${cause})`]);
     const watching = watch();
     watching.look();
     expect(emittedEvents()).toEqual([{ kind: 'alert.service-down', severity: 'alarm' }]);

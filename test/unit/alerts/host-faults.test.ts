@@ -22,7 +22,7 @@ test('reports a failure that belongs to no service as a host problem, with a rem
   expect(found(missing)).toEqual([
     {
       subject: 'rules',
-      text: 'iptables is missing',
+      text: 'iptables is not installed',
       todo: 'install it: apt-get install iptables',
       holdsUp: true,
     },
@@ -40,7 +40,7 @@ test('reports that a disabled plugin is retried automatically, and treats only t
     ['docker', 'no room'],
   ]);
   const [names, docker] = hostFaults({ failures: [], disabled });
-  expect(names?.text).toBe('plugin names is off: no room');
+  expect(names?.text).toBe('plugin names is disabled: no room');
   expect(names?.todo).toMatch(/^Trellis retries at least every 5 minutes; /);
   expect([names?.holdsUp, docker?.holdsUp]).toEqual([undefined, true]);
 });
@@ -104,7 +104,7 @@ test('reports a full disk once when it contains both daemon state and service fi
   const full = { ...disk, hasState: true, freeBytes: 0 };
   const [first, ...others] = diskFaults(0, 256, [full]);
   expect([first?.subject, others]).toEqual(['disk', []]);
-  expect(first?.text).toContain('for state, images and /srv/shop: ');
+  expect(first?.text).toContain('for state, images and /srv/shop; ');
 });
 
 test('reports missing Docker iptables rules only while Docker is reachable', () => {

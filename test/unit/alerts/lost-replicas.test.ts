@@ -17,7 +17,7 @@ test("suggests `lease switch` for out-of-sync replicas only if the primary's dat
     },
   ]);
   const [slow] = replicaProblems([copies]);
-  expect(slow?.text).toBe('no host could take shop over from h2: h1 is 45 s behind');
+  expect(slow?.text).toBe('no host could take over shop from h2: h1 is 45 s behind');
   expect(slow?.todo).not.toContain('switch');
 });
 

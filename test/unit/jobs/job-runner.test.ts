@@ -139,7 +139,7 @@ test('a run starts on time on the lease holder, and finishes when its container 
   await host.look();
   expect(host.runs()[0]).toMatchObject({ state: 'failed', exitCode: 7, why: 'exit code 7' });
   expect(host.runner.turns().get(job.id)?.mayStart).toBe(false);
-  expect(host.events).toEqual([`job ${job.name} has failed: exit code 7`]);
+  expect(host.events).toEqual([`job ${job.name} failed: exit code 7`]);
 });
 
 test('a new lease holder without the run history does not start the same run again', async () => {
@@ -205,7 +205,7 @@ test('a run that Trellis stops fails immediately and keeps its last lines, even 
   expect(host.runner.isBusy(leaseOfJob())).toBe(true);
   host.runner.endRuns(leaseOfJob(), 'its host was drained with --now');
   const why = 'Trellis stopped the run: its host was drained with --now';
-  expect(host.events).toEqual([`job ${job.name} has failed: ${why}`]);
+  expect(host.events).toEqual([`job ${job.name} failed: ${why}`]);
   host.container({ run, state: 'exited', lastEnd: { atMs: wallMs, exitCode: 0, text: '' } });
   await host.look();
   expect(host.runs()).toMatchObject([{ state: 'failed', why, output: [lastLine] }]);

@@ -66,10 +66,9 @@ test('a one-time job counts as starting until its run has finished', () => {
 
 test('a container that cannot be created is reported before the next run is due', () => {
   const cause = 'backup-0 on h2 cannot start: there is no such image';
-  const seen = jobStatus(nightly, serviceStatus('failing', cause), {
-    runs: [run(9, 'done')],
-    hosts,
-  });
+  const failing = serviceStatus('failing', cause);
+  const status = { ...failing, judged: { ...failing.judged, cannotStart: true as const } };
+  const seen = jobStatus(nightly, status, { runs: [run(9, 'done')], hosts });
   expect(seen.row.cause).toBe(cause);
 });
 

@@ -97,7 +97,7 @@ describe('a dead host', () => {
     expect(host).toMatchObject({ subject: home, kind: 'host', since: '1970-01-12T13:46:26.000Z' });
     expect(names(host, 'service')).toContain('site');
     expect(host?.text).toContain('site');
-    expect(host?.text).toContain('taken over');
+    expect(host?.text).toContain('site is failing over');
   });
 
   test('is reported with the services that failed over and those that are down', () => {
@@ -126,7 +126,7 @@ describe('a dead host', () => {
     world.node.hostList.splice(1, 1);
     world.node.formerList.push({ id: gone.id, name: 'h2' });
     expect(finding('no-quorum:prod')?.todo).toBe(
-      'make others the voters: `trellis env force-voters --voters h1,h3,h4`',
+      'replace the voters with `trellis env force-voters --voters h1,h3,h4`',
     );
   });
 
@@ -190,7 +190,7 @@ describe('service findings', () => {
         severity: 'bad',
         rank: 3,
         subject: 'site',
-        text: `2 of 3 stay up · site-1 on ${world.homeOf('site-1')} has ended 6 times, last with exit code 1`,
+        text: `2 of 3 stable · site-1 on ${world.homeOf('site-1')} has exited 6 times, most recently with exit code 1`,
         todo: 'check `trellis logs site`',
         since: new Date(world.node.wallMs - 120_000).toISOString(),
       },
@@ -273,7 +273,7 @@ describe('a process that listens on none of its declared ports', () => {
     expect(statusIn(seen)).toMatchObject({ ok: true, differences: [] });
     const row = seen.services.find((one) => one.row.name === 'site')?.row;
     expect(row).toMatchObject({ condition: 'running', running: 3, healthy: 3 });
-    expect(row?.cause).toMatch(/^site-\d on h\d runs, but nothing listens on port 8081/);
+    expect(row?.cause).toMatch(/^site-\d on h\d is running, but nothing listens on port 8081/);
     expect(findings()).toMatchObject([
       { id: 'idle-port:site', severity: 'warn', rank: 7, subject: 'site', text: row?.cause },
     ]);
@@ -307,7 +307,7 @@ test('keeps one finding for a process that exits every 20 s, and clears it when 
     }
   }
   expect([...seen]).toEqual(['service-down:site']);
-  expect(findings()[0]?.text).toMatch(/^0 of 3 stay up · .* has ended 7 times, last after 20 s, /);
+  expect(findings()[0]?.text).toMatch(/^0 of 3 stable · .* has exited 7 times, most recently after 20 s, /);
   world.node.runEverything();
   expect(ids()).toEqual([]);
 });
@@ -409,7 +409,7 @@ services: { ${work('caddy')}, ${work('traefik')} }
   world.hold('caddy', null);
   const unfit = [{ name: world.leaseOf('caddy'), why: 'this host is no candidate' }];
   world.leases.setFact(other, { leasePort: 7441, unfit });
-  const why = `${other}: it gives port 443 of caddy to traefik`;
+  const why = `${other}: it already uses port 443, which caddy needs, for traefik`;
   const { differences } = statusIn(world.look());
   expect(differences.find((line) => line.startsWith('service caddy:'))).toContain(why);
   const said: string[] = [];
@@ -430,7 +430,7 @@ services:
   world.say('db', { state: 'failed', reason: 'IMAGE_UNAVAILABLE: image x is unavailable: no' });
   world.say('shop', { state: 'waiting' });
   const { differences } = statusIn(world.look());
-  expect(differences).toContain('service shop: 0 of 1 instances run (shop waits for db)');
+  expect(differences).toContain('service shop: 0 of 1 instances running (shop is waiting for db)');
 });
 
 describe('an acknowledgment', () => {

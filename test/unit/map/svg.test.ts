@@ -40,7 +40,7 @@ test("the SVG shows the cluster's status, and when and by which host it was gene
   const texts = textsOf(renderSvg(layoutMap(clusterOf(12))));
   expect(texts).toContain('shop / prod');
   expect(texts).toContain('as seen by h1 on 2026-12-20 at 14:02:03 UTC');
-  expect(texts).toContain('12 hosts: 10 ready, 1 dead, 1 drained · 4 services: 3 right, 1 wrong');
+  expect(texts).toContain('12 hosts: 10 ready, 1 dead, 1 drained · 4 services: 3 healthy, 1 failing');
   for (const state of ['ready', 'drained', 'dead: last seen 14:01 UTC', '1 of 2 running, failing'])
     expect(texts).toContain(state);
 });
@@ -69,8 +69,8 @@ test('boxes linked to the selected one are labeled, and the rest are dimmed', ()
   const svg = renderSvg(map, { selected: 'service/db' });
   const texts = textsOf(svg);
   expect(texts.filter((text) => text === 'failover host')).toHaveLength(2);
-  expect(texts).toContain('runs it, holds it');
-  expect(texts).toContain('needs it');
+  expect(texts).toContain('runs it, holds its lease');
+  expect(texts).toContain('depends on it');
   expect(svg).toContain('<g data-id="host/web-1" opacity="0.4">');
   expect(svg).toContain('<g data-id="host/database-1">');
   // No links are drawn without a selection.

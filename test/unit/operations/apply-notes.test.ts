@@ -65,7 +65,7 @@ test.each([
     for (const name of ['desired/apply', 'plan/show']) {
       const refused = call(name, text);
       await expect(refused).rejects.toMatchObject({ code: 'CONFLICT' });
-      await expect(refused).rejects.toThrow(/\/srv\/shop.* beside db, which .*`--prune`/);
+      await expect(refused).rejects.toThrow(/\/srv\/shop.*, which db also writes to; .*`--prune`/);
     }
     expect(node.doc.heads()).toEqual(before);
     expect((await apply(text, { prune: true })).pruned).toContain('service db');

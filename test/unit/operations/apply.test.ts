@@ -191,7 +191,7 @@ storage:
     await expect(withSsh([22, 2222])).rejects.toThrow(
       /line 7: services\.git\.ports\[0\]\.host: port 22 belongs to SSH on h3; .*sshd_config/,
     );
-    await expect(withSsh('offline')).rejects.toThrow('which h3 did not confirm');
+    await expect(withSsh('offline')).rejects.toThrow('h3 did not confirm that SSH uses another port');
     expect((await withSsh([2222])).hash).not.toBe(null);
     expect((await withSsh('offline')).hash).toBe(null);
   });
@@ -305,7 +305,7 @@ storage: { ${source}: { role: web, path: /srv/trellis/${source}, driver: sync, e
     const before = heads();
     const gone = apply(file(), { prune: true });
     await expect(gone).rejects.toThrow('services/old (which would be removed)');
-    await expect(gone).rejects.toThrow('run `trellis history services/old --values`');
+    await expect(gone).rejects.toThrow('review the change with `trellis history services/old --values`');
     expect(heads()).toBe(before);
   });
 
@@ -500,7 +500,7 @@ services:
     const lines = desiredViews['applied']?.(dry as never, { style: makeStyle(false), params: {} });
     expect(lines).toContain('image here:1 would be pushed to the cluster from this host\n');
     expect(lines).toContain(
-      'image nowhere:1 is not in the cluster or on this host (registries were not checked): cache starts once a host has the image; job waits for cache; late waits for job\n',
+      'image nowhere:1 is not in the cluster or on this host (registries were not checked): cache starts once a host has the image; job is waiting for cache; late is waiting for job\n',
     );
     // With --no-push, the plan must not list any image as pushed.
     const { pushed, plan } = await apply(text, { dryRun: true, noPush: true }, { runtime });
@@ -553,7 +553,7 @@ services:
     expect(node.envView().images.get('r.test/site:2')?.imageId).toBe('sha256:1');
     expect((await apply(file('r.test/site:2'), {}, options)).pushed).toEqual([]);
     expect((await apply(file('demo/none:1'), {}, options)).pushed).toEqual([]);
-    expect(said.join()).toContain('the hosts that run it will try to pull it themselves');
+    expect(said.join()).toContain('the hosts that run the image will try to pull it themselves');
     expect(asked).toEqual([
       ['r.test/site:2', true],
       ['demo/none:1', true],
@@ -704,14 +704,14 @@ services:
       const again = (more: object = {}) =>
         apply(file('x:1'), more, { runtime, onProgress: (text) => said.push(text) });
       await again();
-      const hint = 'x:1 is for amd64, and h2 is arm64; with `--pull`';
+      const hint = 'x:1 is built for amd64, but h2 is arm64; run `trellis apply` with `--pull`';
       expect(said.join()).not.toContain('--pull');
       kinds('x64', 'arm64');
       node.host('h2').processors = ['arm64', 'arm'];
       const plan = (await run('plan/show', {})) as PlanAnswer;
       expect(plan.warnings).toContainEqual(
         expect.stringContaining(
-          'h2 is arm64 and cannot run x:1, which is built for amd64: `trellis',
+          'h2 is arm64 and cannot run x:1, which is built for amd64: run `trellis',
         ),
       );
       expect(await again()).toMatchObject({ hash: null });
@@ -731,7 +731,7 @@ services:
       const before = heads();
       for (const dryRun of [true, false])
         await expect(apply(file('x:1'), { dryRun }, { runtime })).rejects.toThrow(
-          'site is built for arm64; h1, h2 are amd64; build or choose an image for these hosts, or check the registry again',
+          'site needs arm64, but h1, h2 are amd64; build or choose an image for these hosts, or check the registry again',
         );
       expect(heads()).toBe(before);
       // The image with this name is about to be rebuilt, so its current platform is ignored.
@@ -779,7 +779,7 @@ services:
     const again = await apply(file(), {}, options);
     expect(again.pushed).toEqual(['demo/site:1']);
     expect(steps(again)).toContain(anew);
-    expect(said.join()).toContain('demo/site:1 was rebuilt: 1 becomes 2');
+    expect(said.join()).toContain('demo/site:1 was rebuilt: 2 replaces 1');
     expect(node.envView().images.get('demo/site:1')?.imageId).toBe('sha256:2');
     expect((await apply(file(), {}, options)).pushed).toEqual([]);
     // Applying from a host that has an older image does not downgrade the running services.
@@ -846,7 +846,7 @@ services:
     await eventually(() => node.committed?.plan.placements.length === 1, { withinMs: 5_000 });
     for (const { name } of node.hostList) node.setFact('names', name, { open: [] });
     node.runEverything();
-    expect((await waiting).plan?.warnings.join()).not.toContain('has not said');
+    expect((await waiting).plan?.warnings.join()).not.toContain('has not confirmed');
   });
 
   test('warns that no other host has the edit yet when this host is isolated', async () => {
@@ -906,7 +906,7 @@ services:
       await reportInstance({ state: 'failed', restarts: 2, lastEnd });
       await failed;
       await expect(waiting).rejects.toThrow(
-        /^the change was applied, but crash-0 on h\d has exited 2 times, last with exit code 1; check/,
+        /^the change was applied, but crash-0 on h\d has exited 2 times, most recently with exit code 1; check/,
       );
       expect(asked).toMatchObject([{ command: 'logs', params: { instance: 'crash-0', tail: 10 } }]);
     });
@@ -944,7 +944,7 @@ services:
       const text = only.replace('crash: { role: web, image: x } }', more);
       const waiting = apply(text, { wait: true, timeoutMs: 10_000, watchMs: 1_000 });
       const failed = expect(waiting).rejects.toThrow(
-        /last with exit code 1; job waits for crash; check `trellis logs crash`$/,
+        /last with exit code 1; job is waiting for crash; check `trellis logs crash`$/,
       );
       await reportInstance({ state: 'failed', restarts: 2, lastEnd });
       await failed;

@@ -40,14 +40,14 @@ describe('instance condition', () => {
       'was restarted a moment ago',
       { lastEnd: end('exit code 1'), restarts: 1, steadyMs: 400 },
       'failing',
-      'site-0 on h1 has ended: exit code 1',
+      'site-0 on h1 exited: exit code 1',
       false,
     ],
     [
       'is crash-looping and briefly running',
       { lastEnd: end('exit code 1'), restarts: 4, steadyMs: 400 },
       'failing',
-      'site-0 on h1 has ended 4 times, last with exit code 1',
+      'site-0 on h1 has exited 4 times, most recently with exit code 1',
       true,
     ],
     [
@@ -58,7 +58,7 @@ describe('instance condition', () => {
         steadyMs: 19_000,
       },
       'failing',
-      'site-0 on h1 has ended 9 times, last after 20 s, with exit code 1',
+      'site-0 on h1 has exited 9 times, most recently after 20 s, with exit code 1',
       true,
     ],
     [
@@ -86,7 +86,7 @@ describe('instance condition', () => {
       'is crash-looping, as reported by an older release',
       { lastEnd: end('exit code 1'), restarts: 4, steadyMs: 19_000 },
       'failing',
-      'site-0 on h1 has ended 4 times, last with exit code 1',
+      'site-0 on h1 has exited 4 times, most recently with exit code 1',
       true,
     ],
     [
@@ -98,7 +98,7 @@ describe('instance condition', () => {
         restarts: 2,
       },
       'failing',
-      'site-0 on h1 has ended 2 times, last with exit code 1',
+      'site-0 on h1 has exited 2 times, most recently with exit code 1',
       true,
     ],
     [
@@ -198,7 +198,7 @@ describe('instance condition', () => {
       'is a failed one-time job',
       { state: 'exited', lastEnd: end('exit code 1'), isOnce: true },
       'failing',
-      'site-0 on h1 has ended: exit code 1',
+      'site-0 on h1 exited: exit code 1',
       true,
     ],
     [
@@ -208,13 +208,13 @@ describe('instance condition', () => {
       'site-0 on h1 waits for db',
       false,
     ],
-    ['is being stopped', { isStopped: true }, 'stopping', 'site-0 on h1 is being stopped', false],
+    ['is being stopped', { isStopped: true }, 'stopping', 'site-0 on h1 is stopping', false],
     ['waits for a lease', { state: 'standby' }, 'standby', null, false],
     [
       'is on an unresponsive engine',
       { state: 'unknown', reason: 'no answer within 10 s' },
       'unknown',
-      'nobody can say whether site-0 on h1 runs: no answer within 10 s',
+      'the status of site-0 on h1 is unknown: no answer within 10 s',
       'perhaps',
     ],
   ])('evaluates an instance that %s', (_, changes, state, cause, isLasting) => {
@@ -236,7 +236,7 @@ describe('instance condition', () => {
     const todo = (changes: Partial<SeenInstance>) =>
       evaluateInstance(seen({ state: 'failed', ...changes })).todo;
     const failed = 'START_FAILED: site-0 did not start: ';
-    const show = 'run `trellis service show site`';
+    const show = 'check `trellis service show site`';
     expect(todo({ reason: `${failed}no such device` })).toBe(show);
     expect(todo({ lastEnd: { ...end('exit code unknown'), exitCode: null } })).toBe(show);
     const logs = 'check `trellis logs site`';
@@ -282,8 +282,8 @@ describe('service slots', () => {
       slot({ instances: [] }),
     ].map(evaluateSlot);
     expect(states.map(({ state, cause }) => `${state}: ${cause}`)).toEqual([
-      'down: h1, which ran site-0, does not answer, and no other host has taken it over',
-      'unknown: nobody can say whether site-0 runs: h1 does not answer, and no other host has taken it over',
+      'down: h1, which ran site-0, is unreachable, and no other host has taken over',
+      'unknown: the status of site-0 is unknown: h1 is unreachable, and no other host has taken over',
       'down: site-0 cannot be placed on any host: no host has the role web',
       'starting: null',
     ]);

@@ -137,7 +137,7 @@ test('a plan warns when it would leave only instances that are not ready', async
   node.setInstances(homeOf('sd'), [{ instance: 'sd-0', health: 'unhealthy' }]);
   const { warnings, summary } = await fewer();
   expect(warnings).toEqual([expect.stringContaining('the remaining ones are not ready (sd-0)')]);
-  expect(summary).toContain('sd stands still');
+  expect(summary).toContain('sd is down');
 });
 
 describe('an exclusive service', () => {
@@ -145,7 +145,7 @@ describe('an exclusive service', () => {
     const without = await applyExclusive();
     const { steps, summary } = await run<PlanAnswer>('plan/show', { without });
     expect(steps).toMatchObject([{ service: 'ex', effect: 'move', from: without }]);
-    expect(summary).toContain('ex stands still');
+    expect(summary).toContain('ex is down');
   });
 
   test('stays on a drained host during a freeze, as drain, status and findings all report', async () => {
@@ -153,13 +153,13 @@ describe('an exclusive service', () => {
     await run('env/set', { key: 'frozen', value: 'on' });
     const { plan = [] } = await run<EditAnswer>('host/drain', { host, dryRun: true });
     expect(plan.join('\n')).toMatch(
-      /not while the environment is frozen.*ex-0 moves only after the freeze/s,
+      /blocked while the environment is frozen.*ex-0 moves only after the freeze/s,
     );
     const { left } = await run<DrainAnswer>('host/drain', { host, follow: true });
     const reason = 'stays while the environment is frozen';
-    const todo = 'end that with `trellis env set frozen off`';
+    const todo = 'unfreeze it with `trellis env set frozen off`';
     expect(left).toEqual([{ instance: 'ex-0', stays: true, reason, todo }]);
-    expect(status().drains).toEqual([`left on ${host}: ex-0 ${reason}; ${todo}`]);
+    expect(status().drains).toEqual([`remaining on ${host}: ex-0 ${reason}; ${todo}`]);
     expect(findings()).toMatchObject([{ subject: host, todo }]);
     await expect(run('host/drain', { host, wait: true })).rejects.toThrow(todo);
   });
@@ -173,7 +173,7 @@ describe('an exclusive service', () => {
     expect(await said(true)).not.toContain('window');
     await run('host/drain', { host });
     expect(presentPlan(node, mondayMs).warnings).toContain(
-      `ex-0 on ${host} waits for Sun 02:00 UTC (--now)`,
+      `ex-0 on ${host} is waiting for Sun 02:00 UTC (--now)`,
     );
   });
 

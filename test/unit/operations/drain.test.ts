@@ -95,7 +95,7 @@ describe('draining a host', () => {
       },
     ]);
     expect(said).toEqual([
-      expect.stringMatching(/^1 left on h2: site-\d serves until h[13] does$/),
+      expect.stringMatching(/^1 remaining on h2: site-\d keeps running until its replacement on h[13] is ready$/),
     ]);
   });
 
@@ -123,7 +123,7 @@ describe('draining a host', () => {
     const stays = [{ instance: slotOnH2(), stays: true, reason: 'stays: it is not relocatable' }];
     expect((await drain({ follow: true })).left).toEqual(stays);
     expect(remarks()).toEqual([
-      `host h2 is drained, and ${slotOnH2()} stays: it is not relocatable`,
+      `host h2 is drained, but ${slotOnH2()} stays: it is not relocatable`,
     ]);
   });
 
@@ -132,7 +132,7 @@ describe('draining a host', () => {
     const instance = slotOnH2();
     await run('env/set', { key: 'window', value: 'Sun 02:00-05:00' });
     const { left } = await drain({ follow: true });
-    expect(left).toEqual([{ instance, stays: true, reason: 'waits for Sun 02:00 UTC (--now)' }]);
+    expect(left).toEqual([{ instance, stays: true, reason: 'is waiting for Sun 02:00 UTC (--now)' }]);
     await drain({ now: true });
     expect(drainSettings()?.drain?.isNow).toBe(true);
     await run('host/undrain', { host: 'h2' });
@@ -153,7 +153,7 @@ test('status mentions a host that has been drained for more than a day', async (
   const sinceMs = drainSettings()?.drain?.sinceMs ?? Number.NaN;
   expect(remarks(sinceMs + dayMs - 1)).toBeUndefined();
   const [line] = remarks(sinceMs + 3 * dayMs) ?? [];
-  expect(line).toContain('host h2 has been drained for 3 days: `trellis host undrain h2`');
+  expect(line).toContain('host h2 has been drained for 3 days; run `trellis host undrain h2`');
   // Draining the host again does not reset the start time.
   await drain();
   expect(drainSettings()?.drain?.sinceMs).toBe(sinceMs);

@@ -52,7 +52,7 @@ services: { wiki: { role: web, image: x, placement: { where: { disk: fast } } } 
   await run('desired/apply', { text });
   node.host('h2').liveness = 'dead';
   const lines = await dryRunLines('host/remove', { host: 'h2' });
-  expect(lines.at(-1)).toMatch(/; wiki cannot be placed on any host, no other downtime$/);
+  expect(lines.at(-1)).toMatch(/; wiki does not fit on any host, no other downtime$/);
 });
 
 describe('a dry run', () => {
@@ -82,7 +82,7 @@ describe('a dry run', () => {
       { roles: ['web'], hosts: ['h3'] },
       [
         'role add web on h3',
-        'add site-333333-0 on h3: the host has role web now',
+        'add site-333333-0 on h3: the host now has the role web',
         '1 instance is new; no downtime',
       ],
     ],
@@ -117,7 +117,7 @@ describe('a dry run', () => {
     const rm = { roles: ['web'], hosts: ['h1'] };
     const lines = await dryRunLines('role/rm', rm);
     expect(lines.slice(-2)).toEqual([
-      'mail-0 fits on no host; h1: has no role web; h2: has no role web; h3: has no role web',
+      'mail-0 cannot be placed on any host; h1: has no role web; h2: has no role web; h3: has no role web',
       '2 instances are removed; mail and site stop, no other downtime',
     ]);
     await run('role/rm', rm);
@@ -136,7 +136,7 @@ describe('a dry run', () => {
     });
     expect(await dryRunLines('conflicts/pick', { id: 'abcdef', choice: 2 })).toEqual([
       'pick "mail:2" for service mail /image',
-      'make anew mail-0 on h1: changed: image',
+      'recreate mail-0 on h1: changed: image',
       '1 instance is recreated; no downtime',
     ]);
     expect(node.picked).toEqual([]);
@@ -153,7 +153,7 @@ describe('a dry run', () => {
       changed: 1,
       plan: [
         'push image mail:1',
-        'make anew mail-0 on h1: the cluster has mail:1 now',
+        'recreate mail-0 on h1: mail:1 was pushed to the cluster',
         '1 instance is recreated; no downtime',
       ],
     });

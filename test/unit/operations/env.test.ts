@@ -80,12 +80,12 @@ describe('env set voters', () => {
     expect((await set('voters', 'h1,h2')).warnings?.join()).toContain(
       'there is no automatic failover',
     );
-    expect((await set('voters', 'h1')).warnings?.join()).toContain('without h1');
+    expect((await set('voters', 'h1')).warnings?.join()).toContain('if h1 fails');
     node.host('h3').liveness = 'dead';
     expect((await set('voters', 'h1,h2,h3')).warnings?.join()).toContain('h3 is dead');
     node.host('h3').liveness = 'alive';
     node.host('h3').roles = ['web'];
-    expect((await set('voters', 'witness h3')).warnings?.join()).toContain('h3 carries web');
+    expect((await set('voters', 'witness h3')).warnings?.join()).toContain('h3 has roles (web)');
   });
 
   test.each([
@@ -122,7 +122,7 @@ describe('env set voters', () => {
     };
     const given = { key: 'voters', value: 'h1,h2,h3', wait: true, timeoutMs: 5_000 };
     await run('env/set', given, { onProgress });
-    expect(said).toEqual(['voters are h1', 'voters are h1, h2, h3']);
+    expect(said).toEqual(['current voters: h1', 'current voters: h1, h2, h3']);
     const late = { ...given, value: 'h1,h2', timeoutMs: 50 };
     await expect(run('env/set', late)).rejects.toMatchObject({ code: 'TIMED_OUT' });
   });
@@ -184,7 +184,7 @@ describe('env show', () => {
     leases.unreachableVoters.add(node.host('h3').id);
     const { quorum } = await run<EnvDetails>('env/show');
     expect(quorum).toMatchObject({ survives: 0, hasQuorum: true });
-    expect(quorum.ifOneMoreGoes).toContain('if one of h1, h2 goes too');
+    expect(quorum.ifOneMoreGoes).toContain('if any of h1, h2 fails');
     leases.unreachableVoters.add(node.host('h2').id);
     expect((await run<EnvDetails>('env/show')).quorum).toMatchObject({
       survives: -1,
@@ -233,7 +233,7 @@ describe('env force-voters', () => {
   test('explains the risk, and requires the environment name as confirmation', async () => {
     const given = { voters: ['h1'], dead: ['h2,h3'] };
     const { plan } = (await force({ ...given, dryRun: true })) as { plan: string[] };
-    expect(plan.join(' ')).toContain('two hosts may run the same workload at once');
+    expect(plan.join(' ')).toContain('two hosts could run it at the same time');
     await expect(force(given)).rejects.toMatchObject({ code: 'CONFIRMATION_NEEDED' });
     await expect(force({ ...given, confirm: 'uat' })).rejects.toMatchObject({
       code: 'CONFIRMATION_NEEDED',
@@ -356,7 +356,7 @@ describe('the only voter', () => {
     expect([told, voters]).toEqual([remedy, ['h3']]);
     const given = { voters: ['h1'], dead: deadOf(id) };
     const { plan } = await run<{ plan: string[] }>('env/force-voters', { ...given, dryRun: true });
-    expect(plan.join()).toContain('first make sure that h3 is powered off');
+    expect(plan.join()).toContain('first make sure that you have powered off h3');
     expect(leases.commands).toEqual([]);
     await run('env/force-voters', { ...given, confirm: 'prod' });
     expect(leases.commands).toEqual([
@@ -462,7 +462,7 @@ describe('doctor', () => {
   test('reports a guard that is unreachable, outdated or unresponsive', async () => {
     expect(await check('guard')).toMatchObject({ result: 'ok' });
     leases.silentMs = 4_200;
-    expect((await check('guard'))?.detail).toContain('silent for 5 s');
+    expect((await check('guard'))?.detail).toContain('not voting for another 5 s');
     leases.silentMs = 0;
     leases.version = '0.0.9';
     expect(await check('guard')).toMatchObject({ result: 'warn' });
@@ -476,7 +476,7 @@ describe('doctor', () => {
   test('reports that this host was removed, as status and host show do', async () => {
     node.excluded = { how: 'removed', reason: 'removed by ada while dead' };
     node.hostList.splice(0, 1);
-    const words = 'no member of cluster shop any more: removed by ada while dead';
+    const words = 'no longer a member of cluster shop: removed by ada while dead';
     const { ok, checks } = await run<DoctorAnswer>('cluster/doctor');
     expect([ok, checks.find(({ name }) => name === 'cluster')]).toMatchObject([
       false,
@@ -511,7 +511,7 @@ describe('doctor', () => {
     expect(row?.todo).toContain('a lease holder keeps running');
     await set('voters', 'pair');
     leases.chosen = createChosenConfig(ids('h1', 'h2'));
-    expect((await check('voters'))?.todo).not.toContain('whichever');
+    expect((await check('voters'))?.todo).not.toContain('a lease holder keeps running');
     leases.chosen = createChosenConfig(ids('h1', 'h2', 'h3'));
     for (const id of ids('h2', 'h3')) leases.unreachableVoters.add(id);
     expect(await check('voters')).toMatchObject({ result: 'fail' });
@@ -533,7 +533,7 @@ describe('doctor', () => {
       name: 'programs',
       result: 'warn',
       detail:
-        'no conntrack: clients hang after a service moves to another host; no rsync: storage cannot be replicated',
+        'conntrack is missing: clients hang after a service moves to another host; rsync is missing: storage cannot be replicated',
       todo: 'apt-get install conntrack rsync',
     });
     await run('desired/apply', {
@@ -555,7 +555,7 @@ describe('env set window', () => {
   });
 
   test.each([
-    ['Sun', 'must be a time such as'],
+    ['Sun', 'must be a time range such as'],
     ['Sun 02:00-05:00 Europe/Berlim', 'unknown time zone Europe/Berlim'],
   ])('rejects %s', async (text, words) => {
     await expect(set('window', text)).rejects.toThrow(words);

@@ -171,8 +171,8 @@ describe('values', () => {
     expect(await get()).toMatch(/^EUR\ndefault value from .*site\.yaml/);
     const { stdout } = await cli(['config', 'set', 'shop.currency', 'USD']);
     expect(stdout).toMatch(/shop +value shop\.currency +2 instances, one at a time/);
-    expect(stdout).toMatch(/value shop\.currency +"EUR" \(default\) → "USD" +for shop/);
-    expect(await get()).toMatch(/^USD\nthis environment's own.*; the default is EUR/);
+    expect(stdout).toMatch(/value shop\.currency +"EUR" \(default\) → "USD" +used by shop/);
+    expect(await get()).toMatch(/^USD\nspecific to this environment.*; the default is EUR/);
     await apply(example);
     expect(contentOn('h2')).toEqual({ text: 'west USD\n' });
     await cli(['config', 'unset', 'shop.currency']);
@@ -305,7 +305,7 @@ describe('files', () => {
     const service = '{ role: web, image: "demo/a:1", files: [{ file: one, mount: /one }] }';
     const services = Array.from({ length: 60 }, (_, i) => `s${i}: ${service}`).join(', ');
     const text = `files: { one: { content: ${'a'.repeat(60_000)} } }\nservices: { ${services} }`;
-    expect((await apply(text)).stderr).toContain('more than 3 MB');
+    expect((await apply(text)).stderr).toContain('exceed 3 MB');
   });
 
   test('notes in a Compose export that files cannot be represented', async () => {
@@ -316,7 +316,7 @@ describe('files', () => {
 
   test('help covers both the file commands and the fields of the desired-state file', async () => {
     expect((await cli(['help', 'file', 'put'])).stdout).toContain('Usage: trellis file put');
-    expect((await cli(['help', 'file', 'files.drift'])).stdout).toContain('drift policy');
+    expect((await cli(['help', 'file', 'files.drift'])).stdout).toContain('manual changes');
   });
 
   test('refuses to prune a file that a service from another source uses', async () => {
@@ -332,28 +332,28 @@ test.each(
   [
     [
       withFile('{ template: "a\\n{{ config.x }}" }'),
-      'line 2: files.one.template: in its line 2: there is no value named x',
+      'line 2: files.one.template: template line 2: there is no value named x',
     ],
     [withFile('{ template: "{{ .Name }} {{ title }}" }'), 'line 2: files.one.template'],
     [withFile('{ template: "{% include \'/etc/passwd\' %}" }'), 'there is no tag "include"'],
     [withFile('{ template: "{{ secret.a }}" }'), 'NOT_SUPPORTED'],
     [
       withFile('{ template: "{{ host.meta.dc }}" }'),
-      'for h1, in its line 1: there is no host.meta.dc',
+      'for h1, at template line 1: variable host.meta.dc is not defined',
     ],
     [withFile('{ template: "{{ services.shop.ports.a }}" }'), 'has no port named a'],
     [withFile('{ variants: [{ when: { dc: west }, content: a }] }'), 'has no variant for h1'],
     [withFile('{ template: a, content: b }'), 'has both template and content'],
     [withFile('{ mode: 644 }'), 'template or content is missing'],
     [withFile('{ content: a, mode: 4755 }'), 'three octal digits'],
-    [withFile('{ content: a, owner: www-data }'), 'its owner must be a number'],
-    [withFile('{ content: a, path: /etc/one }'), 'path needs role'],
+    [withFile('{ content: a, owner: www-data }'), 'its owner must be a numeric ID'],
+    [withFile('{ content: a, path: /etc/one }'), 'path requires role'],
     [
       withFile('{ content: a, path: /var/lib/trellis/key, role: web }'),
       'belongs to the system or to Trellis',
     ],
     [withFile(`{ content: ${'a'.repeat(70_000)} }`), 'is larger than 64 kB'],
-    [withFile('{ content: { from: west.inn } }'), 'line 2: there is no file'],
+    [withFile('{ content: { from: west.inn } }'), '/west.inn does not exist; did you mean'],
     [withFile('{ content: { from: /etc/passwd } }'), 'is outside'],
     [withFile('{ content: { from: ../../etc/passwd } }'), 'is outside'],
     [withFile('{ content: { from: link } }'), 'is outside'],

@@ -99,7 +99,7 @@ test('a rule for all hosts replaces earlier per-host rules, and a rule without e
   expect((await run('firewall/strike', { port: '9100/tcp' })).warnings).toEqual([]);
   expect(portRules()).toEqual([['all', 9100, false]]);
   expect((await run('firewall/strike', { port: '2222', dryRun: true })).warnings).toEqual([
-    'ports of SSH and of Trellis itself are never closed',
+    'the ports of SSH and of Trellis itself are never closed',
   ]);
   await run('firewall/allow', { port: '7000-8000' });
   expect((await run('firewall/strike', { port: '7440' })).warnings).toEqual([
@@ -126,11 +126,11 @@ test('firewall show lists each port with its allowed sources, its origin and its
       '\n',
     ),
   ).toEqual([
-    'h1: firewall closed, on trial for 42 s more',
+    'h1: firewall closed, on trial for another 42 s',
     'PORT      OPEN TO    REQUIRED BY',
-    '443/tcp   everybody  site shop.example.com  12,031 let in',
+    '443/tcp   everybody  site shop.example.com  12,031 allowed',
     '3306/tcp  everybody  taken over: mysqld',
-    '111/udp   nobody     not ours: rpcbind      17 refused, last 198.51.100.9',
+    '111/udp   nobody     not ours: rpcbind      17 refused, last from 198.51.100.9',
     'blog has connected to db/sql and would be blocked',
     'another firewall drops traffic by default: table ip filter, chain INPUT; its rules for this host do not apply to service ports',
   ]);

@@ -11,10 +11,10 @@ import {
 const conditions = ['running', 'stopped', 'done', 'stopping', 'starting', 'failing', 'unheard-of'];
 
 test('counts stopped services separately from healthy and failing ones, on the map and in `status`', () => {
-  const totals = '2 right, 2 under way, 1 stopped, 2 wrong';
+  const totals = '2 healthy, 2 updating, 1 stopped, 2 failing';
   expect(totalsText(conditions.map(workClass))).toBe(totals);
   const services = conditions.map((condition) => ({ condition, hostsMax: 1 }) as KnownService);
-  expect(workCounts(services.slice(0, 6))).toBe('2 right, 2 under way, 1 stopped, 1 wrong');
+  expect(workCounts(services.slice(0, 6))).toBe('2 healthy, 2 updating, 1 stopped, 1 failing');
   const style = { good: String, bad: String, warn: String, dim: String, bold: String };
   const data = { hosts: [{ state: 'ready' }], services, conflicts: 0, differences: [], ok: true };
   const text = monitoringViews['status']?.(data as never, { style, params: {} } as never) ?? '';

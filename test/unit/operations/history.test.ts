@@ -208,7 +208,7 @@ describe('undo', () => {
     expect(done.planned?.steps).toMatchObject([{ kind: 'update', service: 'mail' }]);
     const [newest] = await history({ max: 1 });
     expect(newest).toMatchObject({ hash: done.hash, standing: 1 });
-    expect(newest?.message).toMatch(/^take back [0-9a-f]{12} of admin: apply site.yaml/);
+    expect(newest?.message).toMatch(/^revert [0-9a-f]{12} by admin: apply site.yaml/);
     expect((await history()).find((row) => row.hash === hash)?.standing).toBe(0);
     await undo(String(done.hash));
     expect(view().services.get('mail')?.image).toBe('mail:3.2');

@@ -225,7 +225,7 @@ describe('roles', () => {
 
   test('can be assigned before they are created, with a warning', async () => {
     const answer = await run<EditAnswer>('role/add', { roles: ['web'], hosts: ['h1'] });
-    expect(answer.warnings?.join()).toContain('no role web');
+    expect(answer.warnings?.join()).toContain('role web does not exist yet');
     await expect(run('role/rm', { roles: ['wbe'], hosts: ['h1'] })).rejects.toMatchObject({
       code: 'NOT_FOUND',
     });
@@ -258,7 +258,7 @@ describe('status and ps', () => {
     for (const name of ['h1', 'h2', 'h3']) node.host(name).roles = ['web'];
     expect(status()).toMatchObject({ ok: true, differences: [] });
     await applySite();
-    expect(status().differences).toEqual(['service site: 0 of 2 instances run']);
+    expect(status().differences).toEqual(['service site: 0 of 2 instances running']);
     node.runEverything();
     expect(status()).toMatchObject({
       ok: true,
@@ -278,7 +278,7 @@ describe('status and ps', () => {
     const reason = 'no answer within 10 s';
     node.setInstances('h1', [{ instance: 'site-0', state: 'unknown', reason }]);
     expect(status().differences[0]).toMatch(
-      /^service site: 0 of \d instances are known to run \(nobody can say whether site-0 on h1 runs: no answer within 10 s\)$/,
+      /^service site: 0 of \d instances known to be running \(the status of site-0 on h1 is unknown: no answer within 10 s\)$/,
     );
   });
 
@@ -294,7 +294,7 @@ describe('status and ps', () => {
     if (dead === undefined || spare === undefined) throw new Error('no such hosts');
     dead.liveness = 'dead';
     expect(status().differences).toContain(
-      `service site: 1 of 2 instances are known to run (nobody can say whether site-0 runs: ${dead.name} does not answer, and no other host has taken it over)`,
+      `service site: 1 of 2 instances known to be running (the status of site-0 is unknown: ${dead.name} is unreachable, and no other host has taken over)`,
     );
     node.setInstances(spare.name, [{ instance: 'site-0' }]);
     const [difference, ...others] = status().differences;
@@ -319,8 +319,8 @@ describe('status and ps', () => {
     const lastEnd = { atMs: 60_900, exitCode: 127, text: 'executable not found: httpdd' };
     const crash = { instance: 'crash-0', restarts: 3, lastEnd, sinceMs: 60_950 };
     node.setInstances('h1', [crash]);
-    const cause = 'crash-0 on h1 has exited 3 times, last with executable not found: httpdd';
-    expect(status().differences).toEqual([`service crash: 0 of 1 instances run (${cause})`]);
+    const cause = 'crash-0 on h1 has exited 3 times, most recently with executable not found: httpdd';
+    expect(status().differences).toEqual([`service crash: 0 of 1 instances running (${cause})`]);
     expect((await run<InstanceRow[]>('service/ps'))[0]).toMatchObject({
       state: 'running',
       condition: 'failing',
@@ -361,7 +361,7 @@ describe('status and ps', () => {
     const faults = [{ item: 'site/http', code: 'PORT_TAKEN', message }, null];
     node.setFact('names', 'h1', { faults });
     expect(status().differences).toEqual([
-      `service site: outdated (site-0 on h1 runs, but ${message})`,
+      `service site: outdated (site-0 on h1 is running, but ${message})`,
     ]);
     node.setFact('names', 'h1', { faults: 'none' });
     expect(status().ok).toBe(true);
@@ -396,12 +396,12 @@ describe('status and ps', () => {
     // Ignore the difference about the lease holder, because this test gives `status` no lease API.
     const differences = () =>
       status().differences.filter((text) => !text.startsWith('exclusive service'));
-    expect(differences()).toEqual(['service db: 0 of 1 instances run']);
+    expect(differences()).toEqual(['service db: 0 of 1 instances running']);
     // If the service failed to start and has no holder, `ps` shows the same cause as `status`.
     const lastEnd = { atMs: 1, exitCode: 3, text: 'exit code 3' };
     node.setInstances('h1', [{ ...made, state: 'exited', lastEnd }]);
-    const cause = 'db-0 on h1 has ended: exit code 3';
-    expect(differences()).toEqual([`service db: 0 of 1 instances run (${cause})`]);
+    const cause = 'db-0 on h1 exited: exit code 3';
+    expect(differences()).toEqual([`service db: 0 of 1 instances running (${cause})`]);
     expect((await run<InstanceRow[]>('service/ps', { service: 'db' }))[0]).toMatchObject({
       state: 'standby',
       condition: 'failing',
@@ -409,7 +409,7 @@ describe('status and ps', () => {
     });
     node.setInstances('h1', [made]);
     node.holders.set(lease, { host: node.host('h2').id, epoch: 7 });
-    expect(differences()).toEqual(['service db: 0 of 1 instances run']);
+    expect(differences()).toEqual(['service db: 0 of 1 instances running']);
     node.setInstances('h2', [{ instance: 'db-0' }]);
     expect(differences()).toEqual([]);
     expect(status()).toMatchObject({
@@ -423,7 +423,7 @@ describe('status and ps', () => {
     ]);
     node.holders.set(lease, { host: node.host('h1').id, epoch: 8 });
     expect(differences()).toEqual([
-      'service db: 0 of 1 instances run',
+      'service db: 0 of 1 instances running',
       'db-0 on h2 is running but is not part of the plan',
     ]);
     await expect(run('service/scale', { service: 'db', count: '2' })).rejects.toMatchObject({
@@ -442,15 +442,15 @@ storage: { shop: { role: web, driver: sync, exclusive: true, path: /srv/shop } }
       return planLines(plan!, makeStyle(false)).filter((line) => !line.startsWith('warning'));
     };
     expect(await steps('x')).toEqual([
-      'db            starts on the host that takes storage shop  the service is new',
-      'storage shop  starts on the host that takes storage shop  the storage is new',
+      'db            starts on the host that acquires storage shop  the service is new',
+      'storage shop  starts on the host that acquires storage shop  the storage is new',
     ]);
     const home = node.committed?.plan.placements[0]?.host;
     const holder = node.hostList.find(({ id }) => id !== home)!;
     const id = node.envView().storage.get('shop')?.id ?? '';
     node.holders.set(`storage/prod/${id}`, { host: holder.id, epoch: 1 });
     expect(await steps('y')).toEqual([
-      'db  image x → y  away while it starts: it is exclusive; back to x if it does not serve',
+      'db  image x → y  down while it restarts: it is exclusive; rolls back to x if it does not become ready',
     ]);
   });
 
@@ -472,8 +472,8 @@ storage: { shop: { role: web, driver: sync, exclusive: true, path: /srv/shop } }
     const cause = 'web-0 on h1 cannot start: image nginx:alpin is unavailable: manifest unknown';
     const told = (): readonly string[] => status().differences;
     expect(told()).toEqual([
-      'service db: 0 of 1 instances run (db starts together with web, which cannot start)',
-      `service web: 0 of 1 instances run (${cause})`,
+      'service db: 0 of 1 instances running (db starts together with web, which cannot start)',
+      `service web: 0 of 1 instances running (${cause})`,
     ]);
     expect(serviceProblems(node, null)).toMatchObject([{ service: 'web', text: cause }]);
     expect(serviceProblems(node, null)[0]?.todo).toContain('trellis image push nginx:alpin`');
@@ -483,7 +483,7 @@ storage: { shop: { role: web, driver: sync, exclusive: true, path: /srv/shop } }
     expect(serviceProblems(node, null)[0]?.todo).toContain('trellis image push nginx:alpin`');
     // No cause is shown while one host is still pulling the image, because that pull may succeed.
     node.setInstances('h2', [db, { ...web, state: 'pulling' }]);
-    expect(told()[1]).toBe('service web: 0 of 1 instances run');
+    expect(told()[1]).toBe('service web: 0 of 1 instances running');
   });
 
   test('show storage without a holder as a difference, and storage in use cannot be deleted', async () => {
@@ -616,7 +616,7 @@ test('rejects member operations before the host is in a cluster, and for another
   await expect(run('host/ls', {}, { node: null })).rejects.toMatchObject({
     code: 'NOT_INITIALISED',
   });
-  await expect(run('host/ls', { env: 'uat' })).rejects.toThrow('no host is in an environment uat');
+  await expect(run('host/ls', { env: 'uat' })).rejects.toThrow('environment uat has no hosts');
   node.host('h3').env = 'uat';
   await expect(run('host/ls', { env: 'uat' })).rejects.toThrow(
     'run the command on a host in that environment',

@@ -165,7 +165,7 @@ storage:
     text: project('wiki'),
     source: 'wiki',
   });
-  const why = 'gives port 8080 of wiki to cloud';
+  const why = 'already uses port 8080, which wiki needs, for cloud';
   expect(plan?.unplaceable[0]?.perHost[0]).toEqual({ host: 'h1', reason: why });
   const { trouble } = await run<LeaseDetails>('lease/show', { name: 'wiki' });
   expect(trouble.join()).toContain(`wiki-0 cannot be placed on any host: h1: ${why}`);

@@ -310,7 +310,7 @@ describe('moving a lease', () => {
     expect(leases.commands).toEqual([
       { kind: 'switch', name: db, to: h2, reason: 'switched by ada' },
     ]);
-    expect(said).toEqual(['service db: h1 handing-over, epoch 7, gate open here']);
+    expect(said).toEqual(['service db: handing-over on h1, epoch 7, local gate open']);
   });
 
   test('is forwarded to the holder at most once', async () => {
@@ -485,10 +485,10 @@ describe('moving a lease', () => {
       await clock.advance(step === 'settling' ? 20_000 : 100);
     }
     expect(said).toEqual([
-      'service db: h2 gets ready, h1 goes on',
+      'service db: preparing h2; still running on h1',
       'service db: h2 is ready; stopping on h1',
       'service db: copying the latest writes to h2',
-      'service db: copying the latest writes to h2, for 20 s',
+      'service db: copying the latest writes to h2 (20 s so far)',
     ]);
     answer.resolve({ isOk: true, epoch: 8, holder: node.host('h2').id });
     expect(await moved).toMatchObject({ to: 'h2', epoch: 8 });
@@ -498,7 +498,7 @@ describe('moving a lease', () => {
   test('with lease release first shows which services will stop', async () => {
     holdDb();
     const { plan } = await run<MoveAnswer>('lease/release', { name: 'db', dryRun: true });
-    expect(plan?.[0]).toBe('stop db on h1 and give service db up');
+    expect(plan?.[0]).toBe('stop db on h1 and release service db');
     expect(leases.commands).toEqual([]);
     expect(await run('lease/release', { name: 'db' })).toMatchObject({
       from: 'h1',
@@ -566,7 +566,7 @@ describe('parking and forcing leases', () => {
   test('force-active requires the lease name as confirmation, and explains the risk', async () => {
     leases.setFact('h2', { held: [{ name: db, epoch: 4, state: 'parked' }] });
     const plan = (await run<MoveAnswer>('lease/force-active', { name: 'db', dryRun: true })).plan;
-    expect(plan?.join(' ')).toContain('if h2 still runs db, two hosts run it at once');
+    expect(plan?.join(' ')).toContain('if h2 is still running db, two hosts will run it at the same time');
     for (const confirm of [undefined, 'yes', 'service']) {
       const given = confirm === undefined ? {} : { confirm };
       await expect(run('lease/force-active', { name: 'db', ...given })).rejects.toMatchObject({
@@ -603,12 +603,12 @@ describe('status', () => {
     holdDb();
     expect(status().differences.join('\n')).not.toContain('has no holder');
     leases.unreachableVoters.add(node.host('h2').id).add(node.host('h3').id);
-    expect(status().differences.join('\n')).toContain('no majority of 3 voters answers');
+    expect(status().differences.join('\n')).toContain('no quorum among the 3 voters');
   });
 
   test('with --redundancy counts the host failures that both voters and candidates tolerate', () => {
     const row = () => status().exclusive[0];
-    expect(row()).toMatchObject({ service: 'db', survives: -1, limit: 'nobody holds it' });
+    expect(row()).toMatchObject({ service: 'db', survives: -1, limit: 'no host holds the lease' });
     holdDb();
     expect(row()).toMatchObject({ survives: 1, limit: '2 of 3 voters must be online' });
     leases.unreachableVoters.add(node.host('h2').id);

@@ -165,13 +165,13 @@ test('the list of logins shows which hosts did not respond, and why', async () =
   expect(closed.unheard).toEqual([
     { host: 'h2', reason: 'is in an environment that you cannot access' },
   ]);
-  expect(shown('operatorLogins', closed)).not.toContain('does not answer');
+  expect(shown('operatorLogins', closed)).not.toContain('is not responding');
   refusal = new ClusterError('CALL_REFUSED', { host: 'h2', reason: 'clocks', todo: 'set them' });
   expect(shown('operatorLogins', await call(h1, 'logins'))).toContain(
     'h2 refused the request with CALL_REF',
   );
   h2.liveness = 'dead';
-  expect(shown('operatorLogins', await call(h1, 'logins'))).toContain('h2 does not answer');
+  expect(shown('operatorLogins', await call(h1, 'logins'))).toContain('h2 is not responding');
   h1.logins.logout(null);
   const nobody = shown('operatorLogins', await call(h1, 'logins'));
   expect(nobody).toContain('no operators are logged in on this host');

@@ -37,7 +37,7 @@ test('finds a Compose service by its short name or alias if only one project has
   expect(findService(node, 'my.page').name).toBe('blog-page');
   expect(findService(node, 'shop-db').name).toBe('shop-db');
   expect(refusal(node, 'db')).toBe(
-    'CONFLICT several projects have a service db: blog-db, shop-db; use one of these full names',
+    'CONFLICT several projects have a service named db: blog-db, shop-db; use one of these full names',
   );
   expect(serviceNamed(node, 'page')).toBe('blog-page');
   // An unknown name is returned unchanged, because instances of a deleted service may still exist.

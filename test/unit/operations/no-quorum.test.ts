@@ -15,7 +15,7 @@ test('reports the status of an exclusive service on an unreachable host as unkno
   const told = cluster.look();
   expect(told.services.find(({ row }) => row.name === 'db')?.row.cause).toBe(said);
   const texts = findingsIn(told).map(({ text }) => text);
-  expect(texts.join()).not.toMatch(/not running: /);
+  expect(texts.join()).not.toMatch(/not running: |is down/);
   const rows = await runOperation(serviceOperations, 'service/ls', {}, { node, leases });
   expect(rows).toContainEqual(expect.objectContaining({ name: 'db', cause: said }));
 });

@@ -26,7 +26,7 @@ test.each<[z.input<typeof schema> | object, string]>([
   [{ service: '' }, 'is empty'],
   [{ service: 7 }, 'must be a string'],
   [{ count: 10 }, 'must be at most 9'],
-  [{ count: 1.5 }, 'must be a whole number'],
+  [{ count: 1.5 }, 'must be an integer'],
   [{ how: 'never' }, 'must be now or later'],
   [{ image: 'A:1' }, 'cannot be "A:1"'],
   [{ name: 'A' }, 'letters only'],
@@ -51,5 +51,5 @@ test('join with a code but no certificate names the missing flag and suggests --
 
 test('lists the allowed characters when a name is rejected', () => {
   const [issue] = nameSchema.safeParse('Carl').error?.issues ?? [];
-  expect(issue && formatIssue(issue, 'Carl')).toContain('lowercase letters, digits and hyphens');
+  expect(issue && formatIssue(issue, 'Carl')).toContain('lowercase letters, digits and dashes');
 });

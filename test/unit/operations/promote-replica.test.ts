@@ -57,7 +57,7 @@ describe('lease switch for storage whose primary data is lost', () => {
   test('shows the age of the newest replica in a dry run, without contacting other hosts', async () => {
     const { plan } = await run<MoveAnswer>('lease/switch', { name: 'shop', dryRun: true });
     expect(plan).toEqual([
-      'the primary data on h2 is missing; the most recent replica, on h3, is 45 s behind the last write and becomes the primary',
+      'the primary data on h2 is missing; the newest replica, on h3, is 45 s behind the last write and becomes the primary',
       'stop pg on h2 and start it on h3',
     ]);
     expect(calls).toEqual([]);

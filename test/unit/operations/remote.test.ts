@@ -289,7 +289,7 @@ test('accepts a call only once, on its target host, within the time limit, and s
   expect(why(callBytes({ clusterId: '2'.repeat(32) }))).toContain('another cluster');
   expect(why(callBytes({ at: Date.now() - 11 * 60_000 }))).toContain('11 min');
   expect(why(callBytes({ at: Date.now() + 11 * 60_000 }))).toContain('11 min');
-  expect(why(callBytes({ session: '2'.repeat(32) }))).toContain('not known');
+  expect(why(callBytes({ session: '2'.repeat(32) }))).toContain('session is unknown');
   expect(why(callBytes({}, (bytes) => newHost().keys.sign(bytes)))).toContain('signature');
   const later = { ...systemClock, wallMs: () => Date.now() + 13 * 3_600_000 };
   expect(why(callBytes({ at: later.wallMs() }), guardAt(later))).toContain('expired');

@@ -67,7 +67,7 @@ test.each([
 
 test('status and info report that the host was removed, and omit the other hosts', async () => {
   removeLocalHost();
-  const words = expect.stringContaining('no member of cluster shop any more') as string;
+  const words = expect.stringContaining('no longer a member of cluster shop') as string;
   const status = (await run('cluster/status')) as StatusAnswer;
   expect(status).toMatchObject({ ok: false, hosts: [], differences: [words] });
   expect(await run('cluster/info')).toMatchObject({ isMember: false, trouble: words });

@@ -101,7 +101,7 @@ describe('a rollout in progress', () => {
         { instance: 'site-1', state: 'replacing', version: ':1' },
         { instance: 'site-2', state: 'waiting', version: ':1' },
       ],
-      cause: `site goes from :1 to :2: 1 of 3 is done, site-1 on ${world.homeOf('site-1')} is next`,
+      cause: `site is updating from :1 to :2: 1 of 3 done, replacing site-1 on ${world.homeOf('site-1')}`,
       back: 'trellis service rollback site',
     });
     const { change } = await run<ServiceDetails>('service/show', { service: 'site' });
@@ -118,7 +118,7 @@ describe('a rollout in progress', () => {
     expect(rows[2]?.cause).toMatch(
       /^site-2 on h\d is running the old version and waiting for its rollout step$/,
     );
-    expect(statusOf(world.node, 0).differences[0]).toContain('1 of 3 is done');
+    expect(statusOf(world.node, 0).differences[0]).toContain('1 of 3 done');
     const [trouble] = watchedServices(world.node, null);
     expect(trouble).toMatchObject({
       isTrying: true,
@@ -130,7 +130,7 @@ describe('a rollout in progress', () => {
     const how = async (): Promise<string | undefined> =>
       (await run<EditAnswer>('service/rollback', { dryRun: true })).planned?.services?.[0]?.how;
     expect(await how()).toBe(
-      '1 instance, new before old; the change halts if it does not serve; 2 stay as they are',
+      '1 instance, start-first; the rollout halts if it does not become ready; 2 are unchanged',
     );
     runs('demo/site:1', 'demo/site:1', 'demo/site:1');
     expect(await how()).toBe('without a restart');
@@ -170,7 +170,7 @@ describe('a rollout in progress', () => {
       run('desired/apply', { text: text('demo/site:2'), wait: true, watchMs: 0, timeoutMs: 1_000 });
     expect(await progress()).toMatchObject({
       state: 'going',
-      cause: 'site goes from :1 to :2: 3 of 3 are done, and watched a moment longer',
+      cause: 'site is updating from :1 to :2: 3 of 3 done, monitoring for failures',
     });
     await expect(wait()).rejects.toThrow('site (3/3 replaced)');
     record({ isDone: true });
@@ -331,7 +331,7 @@ describe('a version that fails to become ready', () => {
     runs(refused(), 'demo/site:1', 'demo/site:1');
     expect(await progress()).toMatchObject({
       state: 'halted',
-      cause: expect.stringContaining('site stands still between :1 and :2'),
+      cause: expect.stringContaining('rollout of site from :1 to :2 stopped'),
     });
   });
 });
@@ -367,7 +367,7 @@ test('fails with the reason when neither the new version nor any earlier one was
     timeoutMs: 30_000,
   });
   await expect(waiting).rejects.toThrow(
-    /the new container did not become ready \(404 for \/\).*there is no working version/s,
+    /the new version did not become ready \(404 for \/\).*there is no working version/s,
   );
 });
 

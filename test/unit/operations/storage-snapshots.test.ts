@@ -155,7 +155,7 @@ describe('storage snapshots', () => {
 describe('storage snapshot', () => {
   test('takes the snapshot on the primary, and passes on errors', async () => {
     expect(shown('storageSnapshot', await run('snapshot', { label: 'v2' }))).toBe(
-      'took snapshot 20260105T150000.000Z (v2) of shop on h2',
+      'created snapshot 20260105T150000.000Z (v2) of shop on h2',
     );
     await expect(run('snapshot', { label: 'twice' })).rejects.toThrow('already exists');
     await expect(run('snapshot', { label: '../x' })).rejects.toThrow('letters');
@@ -167,7 +167,7 @@ describe('storage snapshot', () => {
     expect(calls).toEqual([]);
     const answer = await run('snapshot', { rm: 'v1' });
     expect(calls).toEqual(['h2 remove 123000', 'h1 remove 123000']);
-    expect(shown('storageSnapshot', answer)).toMatch(/from h2, h1\nh3 does not answer and may/);
+    expect(shown('storageSnapshot', answer)).toMatch(/from h2, h1\nh3 is not responding and may/);
   });
 
   test('--rm waits until a standby has a newer replica', async () => {
@@ -290,7 +290,7 @@ describe('plan', () => {
     };
     expect(await warnings(1)).toBe('');
     reportStorage('h3', { state: 'absent', epoch: 0, bytes: 0 });
-    expect(await warnings(4.5)).toContain('snapshots need 5 GB more in /, and 4.5 GB is available');
+    expect(await warnings(4.5)).toContain('snapshots need 5 GB more in /, but only 4.5 GB is available');
     expect([await warnings(6), await warnings(4.5, 2)]).toEqual(['', '']);
     reportStorage('h2', { method: 'rsync' });
     expect(await warnings(6)).toContain('rsync needs up to 8 GB more');

@@ -127,7 +127,7 @@ test('restores quarantined data on its host once nothing writes to the storage',
   await run('service/stop', { service: 'pg' });
   const { plan } = (await run('storage/restore', { ...given, dryRun: true })) as EditAnswer;
   expect(plan?.[0]).toMatch(
-    /^restore \/srv\/db: aside-copy-3-41.* on h1, and quarantine the current contents of \/srv\/db$/,
+    /^restore aside-copy-3-41 of \/srv\/db .* on h1, and quarantine the current contents of \/srv\/db$/,
   );
   expect(asked).toEqual([]);
   await run('storage/restore', given);
@@ -165,7 +165,7 @@ describe('a service whose data is on a dead host', () => {
       condition: 'unknown',
       cause:
         'pg-0 is waiting for h1, which is unreachable and has its data (/srv/db); the most recent replica is on h2: a replica at epoch 3, 3 min behind',
-      todo: 'bring h1 back, or continue from that replica: `trellis lease force-active dbdata --host h2`',
+      todo: 'bring h1 back online, or continue from that replica: `trellis lease force-active dbdata --host h2`',
     });
     expect(rows).toMatchObject([{ instance: 'pg-0', host: 'h1', cause: service?.cause }]);
     expect(troubles).toMatchObject([{ text: service?.cause, todo: service?.todo }]);
@@ -175,7 +175,7 @@ describe('a service whose data is on a dead host', () => {
     const copied = await says('sync', null);
     expect(copied.service?.todo).toContain('force-active dbdata --host HOST --empty');
     const { service: local } = await says('local', { lagMs: null, hasFiles: false });
-    expect(local?.cause).toContain('no other host has a copy');
+    expect(local?.cause).toContain('no other host has a replica');
     expect(local?.todo).toContain('`trellis storage init dbdata --on HOST`');
   });
 
@@ -239,7 +239,7 @@ storage: { data: { role: db, path: /srv/pg${more} } }
 
   test('make apply fail if several hosts have files, until one host is named', async () => {
     await expect(run('desired/apply', { text: yaml() }, having('h1', 'h3'))).rejects.toThrow(
-      "h1 and h3 have files in /srv/pg, where storage data would be initialized; choose which host's files to use with `--init-on HOST`",
+      "h1 and h3 have files in /srv/pg, where storage data would be initialized; choose whose files to use with `--init-on HOST`",
     );
     expect(node.envView().storage.size).toBe(0);
     await run('desired/apply', { text: yaml(), beginOn: 'h3' }, having('h1', 'h3'));
@@ -281,7 +281,7 @@ storage: { data: { role: db, path: /srv/pg${more} } }
   test('block a drain with advice on what to do, unless --partly is given', async () => {
     await run('desired/apply', { text: yaml() }, having('h2'));
     await expect(run('host/drain', { host: 'h2' })).rejects.toThrow(
-      /the files of pg \(\/srv\/pg\) are on h2 alone; stop it while h2 is away \(`trellis service stop pg`\), or leave it there with --partly; .*`driver: sync`.*`shared: true`/,
+      /the data of pg \(\/srv\/pg\) exists only on h2; stop it while h2 is offline \(`trellis service stop pg`\), or leave it there with --partly; .*`driver: sync`.*`shared: true`/,
     );
     await expect(run('role/rm', { roles: ['db'], hosts: ['h2'] })).rejects.toThrow(
       /pg runs on h2, and its data in \/srv\/pg exists only on that host/,
@@ -308,10 +308,10 @@ storage: { data: { role: db, path: /srv/pg${more} } }
       answer.plan?.warnings.join() ?? '';
     const only = 'pg: only h2 has the files';
     expect(warns(await run<ApplyAnswer>('desired/apply', { text: yaml() }))).toContain(only);
-    const other = 'apiVersion: trellis/v1\nservices: { other: { role: db, image: x } }\n';
+    const other = 'apiVersion: trellis/v1\nservices: { wiki: { role: db, image: x } }\n';
     const answer = await run<ApplyAnswer>('desired/apply', { text: other, source: 'other' });
     expect(warns(answer)).not.toContain(only);
-    expect((await run<EditAnswer>('service/restart', { service: 'other' })).warnings).toEqual([]);
+    expect((await run<EditAnswer>('service/restart', { service: 'wiki' })).warnings).toEqual([]);
   });
 
   test('also block a drain if they are in a volume declared by the image', async () => {
@@ -329,7 +329,7 @@ services: { pg: { role: db, image: x } }
       ],
     });
     await expect(run('host/drain', { host })).rejects.toThrow(
-      `the files of pg (/data, a volume of its image) are on ${host} alone; stop it while`,
+      `the data of pg (the anonymous volume /data) exists only on ${host}; stop it while`,
     );
     await expect(run('role/rm', { roles: ['db'], hosts: [host] })).rejects.toThrow(
       `pg runs on ${host}, and its data in the anonymous volume /data exists only on that host`,
@@ -339,7 +339,7 @@ services: { pg: { role: db, image: x } }
     const [row] = await run<{ cause: string; todo: string }[]>('service/ls');
     expect(row).toMatchObject({
       cause: `pg-0 is waiting for ${host}, which is unreachable and has its data (the anonymous volume /data); no other host has a replica`,
-      todo: `bring ${host} back, or abandon the data: \`trellis host remove ${host}\``,
+      todo: `bring ${host} back online, or abandon the data: \`trellis host remove ${host}\``,
     });
   });
 
@@ -351,7 +351,7 @@ services: { pg: { role: db, image: x } }
     says('h1', { use: 2, hasFiles: true, state: 'active' });
     for (const host of ['h2', 'h3']) says(host, { use: 0, hasFiles: false });
     await expect(run('lease/switch', { name: 'data', to: 'h2' })).rejects.toThrow(
-      /it has no files of data: they are on h1; .*`driver: sync`/,
+      /it does not have the files of data: they are on h1; .*`driver: sync`/,
     );
     await expect(run('lease/switch', { name: 'data' })).rejects.toMatchObject({
       code: 'NO_CANDIDATE',
@@ -369,9 +369,9 @@ services: { pg: { role: db, image: x } }
       dryRun: true,
     });
     expect(plan).toEqual([
-      'pg begins on h1, in /srv/pg, with the files that are there',
+      'pg will start on h1 in /srv/pg, with the existing files',
       'the files in /srv/pg on h2 are kept but not used',
-      'change storage data on all hosts of role db: changed: host with the initial files',
+      'change storage data on all hosts with the role db: changed: host with the initial files',
       'move pg-0 from h2 to h1: its storage was initialized from the files on h1',
       '1 instance moves, 1 storage changes; no downtime',
     ]);
@@ -412,7 +412,7 @@ services: { pg: { role: db, image: x } }
       dryRun: true,
     });
     expect(plan?.[0]).toMatch(
-      /permanently delete \/srv\/pg: aside-3.*5 MB.* from h1; this data may exist nowhere else/,
+      /permanently delete aside-3 of \/srv\/pg .*5 MB.* from h1; this data may exist nowhere else/,
     );
     expect(asked).toEqual([]);
     await run('storage/discard', { ...given, host: 'h1' });
@@ -428,7 +428,7 @@ services: { pg: { role: db, image: x } }
     ]);
     const style = { good: String, bad: String, warn: String, dim: String, bold: String };
     const text = storageViews['storageLs']?.(rows as never, { style, params: {} }) ?? '';
-    expect(text).toMatch(/\/srv\/pg +h1 +left +its files stay there/);
+    expect(text).toMatch(/\/srv\/pg +h1 +unused +the data is kept but no longer used/);
     expect(text).toContain('`rm -r /srv/pg` on its host');
     await run('desired/apply', { text: yaml() }, having());
     expect((await run<StorageRow[]>('storage/ls')).map(({ name }) => name)).toEqual(['data']);

@@ -525,7 +525,7 @@ test('doctor lists the failed checks, each with a remedy', async () => {
   expect(full.checks.find(({ name }) => name === 'disk')).toMatchObject({
     result: 'fail',
     detail: expect.stringMatching(
-      /; the disk of \/srv\/shop\/db is full: 0 MiB of 24 MiB are free, .*; 20 MiB free for \/srv\/wiki$/,
+      /; the disk containing \/srv\/shop\/db is full \(0 MiB of 24 MiB free\): .*; 20 MiB free for \/srv\/wiki$/,
     ) as string,
     todo: 'free up space on it, or move its files to a larger disk',
   });

@@ -94,17 +94,17 @@ test('lists events, edits and process exits from all hosts around a given time, 
   expect(rows.map(({ what, host, severity, text }) => [what, host, severity, text])).toEqual([
     ['event', 'h1', 'info', 'event -10'],
     ['edit', null, 'info', 'edit -5'],
-    ['end', 'h1', 'info', 'site-0 ended: stopped by Trellis'],
-    ['end', 'h1', 'warn', 'site-0 ended: exit code 1'],
-    ['end', 'h3', 'warn', 'site-2 ended: exit code 7'],
-    ['end', 'h2', 'warn', 'site-1 ended: exit code 1'],
+    ['end', 'h1', 'info', 'site-0 exited: stopped by Trellis'],
+    ['end', 'h1', 'warn', 'site-0 exited: exit code 1'],
+    ['end', 'h3', 'warn', 'site-2 exited: exit code 7'],
+    ['end', 'h2', 'warn', 'site-1 exited: exit code 1'],
     ['event', 'h2', 'info', 'event 10'],
   ]);
   expect(rest).toEqual({
     from: at(-30),
     until: at(30),
     leftOut: 0,
-    unheard: [{ host: 'h3', reason: 'does not answer' }],
+    unheard: [{ host: 'h3', reason: 'is not responding' }],
   });
   const { unheard } = await ask({ isLoggedOut: true });
   expect(unheard.map(({ reason }) => reason)).toEqual(['was not asked', 'was not asked']);
@@ -118,7 +118,7 @@ test('lists events, edits and process exits from all hosts around a given time, 
     },
   };
   const late = await ask({ clock, remote: () => new Promise(() => undefined) });
-  expect(late.unheard.map(({ reason }) => reason)).toEqual(['does not answer', 'does not answer']);
+  expect(late.unheard.map(({ reason }) => reason)).toEqual(['is not responding', 'is not responding']);
   const many = Array.from({ length: 1_500 }, (_, i) => ended((i - 750) / 50));
   const bounded = await ask({ runtime: { runs: () => many } });
   expect([bounded.rows.length, bounded.leftOut]).toEqual([1_000, 505]);

@@ -141,7 +141,7 @@ describe('env set level', () => {
       details: { hosts: ['h2', 'h3'] },
     });
     for (const name of ['h2', 'h3']) node.host(name).level = knownLevel;
-    expect((await raise(node, '2')).warnings?.join()).toContain('can go back');
+    expect((await raise(node, '2')).warnings?.join()).toContain('can no longer be downgraded');
     expect(node.envView().needs).toBe(2);
     expect(await run<EnvDetails>(node, 'env/show')).toMatchObject({
       level: 2,
