@@ -74,7 +74,8 @@ function tableOption(run: ModelRun): string {
 function readReport(run: ModelRun, report: string): ModelResult {
   const number = (pattern: RegExp) => {
     const found = pattern.exec(report)?.[1];
-    if (found === undefined) throw new Error(`the verifier's report lacks ${pattern}:\n${report}`);
+    if (found === undefined)
+      throw new Error(`the verifier's report does not match ${pattern}:\n${report}`);
     return Number(found);
   };
   const broken = /assertion violated (.*) \(at depth/.exec(report)?.[1] ?? null;

@@ -117,7 +117,7 @@ class Cluster {
 
   #login(): KitSession {
     const session = this.world.node(0).session();
-    if (session === null) throw new Error('nobody is logged in');
+    if (session === null) throw new Error('no operator is logged in');
     return session;
   }
 

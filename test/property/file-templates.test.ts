@@ -125,7 +125,7 @@ test.each([
     '{% assign s = "xx" %}{% for i in (1..60) %}{% capture s %}{{ s }}{{ s }}{% endcapture %}{% endfor %}',
     'there is no tag "capture"',
   ],
-  [`{% for i in (1..2000) %}${'x'.repeat(1_000)}{% endfor %}`, 'more than 1 MB'],
+  [`{% for i in (1..2000) %}${'x'.repeat(1_000)}{% endfor %}`, 'the output exceeds 1 MB'],
   ['{% if true %}'.repeat(5_000), /./],
   ['{{ "now" | date: "%s" }}', 'there is no filter date'],
   ['{{ "a,b" | split: "," | sample }}', 'there is no filter sample'],

@@ -140,7 +140,7 @@ beforeAll(async () => {
   const [plain, edited, frozen, stopped, tight] = await Promise.all(
     Array.from({ length: 5 }, () => FakeCluster.make()),
   );
-  if (!plain || !edited || !frozen || !stopped || !tight) throw new Error('five were made');
+  if (!plain || !edited || !frozen || !stopped || !tight) throw new Error('expected five clusters');
   const mail = 'apiVersion: trellis/v1\nservices: { mail: { role: web, image: demo/mail:1 } }\n';
   await edited.edit(mail);
   await frozen.freeze('db');

@@ -311,7 +311,7 @@ describe('placement policies', () => {
       'h4 is drained',
       'h5 has no role web',
       'h6 has a dedicated role',
-      'h7 gives port 8080 of s0 to s2',
+      'h7 already uses port 8080, which s0 needs, for s2',
       'h8 is frozen',
     ]);
   });

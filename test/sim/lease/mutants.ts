@@ -32,7 +32,7 @@ export interface Mutant {
 
 const acceptor = 'daemon/lease/voter/acceptor.ts';
 const answers = 'daemon/lease/voter/acceptor-responses.ts';
-const seat = 'daemon/lease/voter/voter-lease.ts';
+const voterLease = 'daemon/lease/voter/voter-lease.ts';
 const proposer = 'daemon/lease/holder/proposer.ts';
 const core = 'daemon/lease/core.ts';
 const agent = 'daemon/lease/holder/agent.ts';
@@ -94,7 +94,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'owner-by-host',
     breaks: '2.4: an owner is a session, not a host',
-    file: seat,
+    file: voterLease,
     edits: [
       {
         find: 'return a.session === b.session && a.host === b.host;',
@@ -108,7 +108,7 @@ export const mutants: readonly Mutant[] = [
     name: 'release-by-owner-only',
     breaks: '2.6 3: a release ends grants up to its ballot',
     file: acceptor,
-    edits: [{ find: 'compareBallots(seat.granted, ballot) <= 0;', replace: 'ballot !== null;' }],
+    edits: [{ find: 'compareBallots(lease.granted, ballot) <= 0;', replace: 'ballot !== null;' }],
     falls: safety,
     hunt: { script: 'releaseOfEarlierTenure' },
   },
@@ -152,8 +152,8 @@ export const mutants: readonly Mutant[] = [
     file: answers,
     edits: [
       {
-        find: 'if (seat === null || seat.pending === 0) turn.send(to, message);',
-        replace: 'if (seat === null || seat.pending >= 0) turn.send(to, message);',
+        find: 'if (lease === null || lease.pending === 0) turn.send(to, message);',
+        replace: 'if (lease === null || lease.pending >= 0) turn.send(to, message);',
       },
     ],
     falls: ['I8', 'I9', 'I18', 'I14'],
@@ -179,9 +179,9 @@ export const mutants: readonly Mutant[] = [
     file: acceptor,
     edits: [
       {
-        find: 'if (isParkedByOther) this.#watchers.hintPark(seat, turn);',
+        find: 'if (isParkedByOther) this.#watchers.hintPark(lease, turn);',
         replace:
-          'if (!seat.promised || compareBallots(ballot, seat.promised) > 0) seat.promised = ballot;',
+          'if (!lease.promised || compareBallots(ballot, lease.promised) > 0) lease.promised = ballot;',
       },
     ],
     falls: ['L3'],
@@ -191,7 +191,9 @@ export const mutants: readonly Mutant[] = [
     name: 'forgotten-park',
     breaks: 'a parked lease never expires',
     file: answers,
-    edits: [{ find: 'if (seat.savedParked !== parkedEpoch) {', replace: 'if (parkedEpoch < 0) {' }],
+    edits: [
+      { find: 'if (lease.savedParked !== parkedEpoch) {', replace: 'if (parkedEpoch < 0) {' },
+    ],
     falls: ['I18', 'I1', 'I2'],
     hunt: { script: 'parkedForHours' },
   },
@@ -201,9 +203,9 @@ export const mutants: readonly Mutant[] = [
     file: acceptor,
     edits: [
       {
-        find: 'const blockedMs = this.#blockedMs(seat, ballot, turn.monoMs);',
+        find: 'const blockedMs = this.#blockedMs(lease, ballot, turn.monoMs);',
         replace:
-          'const blockedMs = this.#blockedMs(seat, ballot, turn.monoMs);\n    if (turn.monoMs > seat.untilMs + 3_600_000) seat.parked = null;',
+          'const blockedMs = this.#blockedMs(lease, ballot, turn.monoMs);\n    if (turn.monoMs > lease.untilMs + 3_600_000) lease.parked = null;',
       },
     ],
     falls: ['I18', 'I1', 'I2'],
@@ -215,8 +217,8 @@ export const mutants: readonly Mutant[] = [
     file: acceptor,
     edits: [
       {
-        find: 'else if (seat.parked && endsPark(message)) seat.parked = null;',
-        replace: 'else if (seat.parked) seat.parked = null;',
+        find: 'else if (lease.parked && endsPark(message)) lease.parked = null;',
+        replace: 'else if (lease.parked) lease.parked = null;',
       },
     ],
     falls: ['I18', 'I1', 'I2'],
@@ -236,8 +238,8 @@ export const mutants: readonly Mutant[] = [
     file: acceptor,
     edits: [
       {
-        find: 'seat.untilMs = isSameTenure ? Math.max(seat.untilMs, untilMs) : untilMs;',
-        replace: 'seat.untilMs = untilMs;',
+        find: 'lease.untilMs = isSameTenure ? Math.max(lease.untilMs, untilMs) : untilMs;',
+        replace: 'lease.untilMs = untilMs;',
       },
     ],
     falls: safety,
@@ -395,9 +397,9 @@ export const mutants: readonly Mutant[] = [
     breaks: 'R1: a configuration changes only one voter',
     file: voterConfig,
     edits: [
-      { find: "if (changed > 1) return 'more than one voter at once';", replace: '' },
+      { find: "if (changed > 1) return 'more than one voter changes in one step';", replace: '' },
       {
-        find: "if (distance(electorate, config.voters) > 1) return 'more than one voter at once';",
+        find: "if (distance(electorate, config.voters) > 1) return 'more than one voter changes in one step';",
         replace: '',
       },
       {
@@ -521,12 +523,12 @@ export const mutants: readonly Mutant[] = [
     file: gate,
     edits: [
       {
-        find: "if (wish === 'open' && turn.authorityMs < untilMs - this.profile.freezeBeforeMs) {",
-        replace: "if (wish === 'open') {",
+        find: "if (desired === 'open' && turn.authorityMs < untilMs - this.profile.freezeBeforeMs) {",
+        replace: "if (desired === 'open') {",
       },
       {
-        find: 'if (isLoose) return this.untilMs - this.profile.freezeBeforeMs;',
-        replace: 'if (isLoose) return this.untilMs + 400;',
+        find: 'if (isUnfrozen) return this.untilMs - this.profile.freezeBeforeMs;',
+        replace: 'if (isUnfrozen) return this.untilMs + 400;',
       },
     ],
     falls: ['I1', 'I3', 'I15'],
@@ -538,7 +540,7 @@ export const mutants: readonly Mutant[] = [
     file: gate,
     edits: [
       {
-        find: "this.#close(turn, wish === 'open' ? 'authority ends' : 'not held');",
+        find: "this.#close(\n        turn,\n        desired === 'open' ? 'the lease is about to expire' : 'the lease is not held',\n      );",
         replace: '',
       },
     ],
@@ -601,8 +603,8 @@ export const mutants: readonly Mutant[] = [
     file: 'daemon/lease/voter/acceptor-watchers.ts',
     edits: [
       {
-        find: 'if (seat?.parked?.owner.host !== from || turn.monoMs < seat.parkPassedOnAtMs) return;',
-        replace: 'if (seat === null || seat.parked === null || from !== "") return;',
+        find: 'if (lease?.parked?.owner.host !== from || turn.monoMs < lease.parkPassedOnAtMs) return;',
+        replace: 'if (lease === null || lease.parked === null || from !== "") return;',
       },
     ],
     falls: ['L1', 'script'],
@@ -614,7 +616,7 @@ export const mutants: readonly Mutant[] = [
     file: chainVoter,
     edits: [
       {
-        find: 'const isAsked = partsOf(this.#state).includes(chosen.config.generation);',
+        find: 'const isAsked = forcedGenerations(this.#state).includes(chosen.config.generation);',
         replace: 'const isAsked = this.#state.force?.generation === chosen.config.generation;',
       },
     ],
@@ -718,7 +720,7 @@ export const mutants: readonly Mutant[] = [
       },
       {
         file: acceptor,
-        find: 'if (epoch > seat.maxEpoch || (epoch === seat.maxEpoch && isOfOwner)) return null;',
+        find: 'if (epoch > lease.maxEpoch || (epoch === lease.maxEpoch && isOfOwner)) return null;',
         replace: 'if (epoch >= 0) return null;',
       },
     ],

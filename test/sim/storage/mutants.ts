@@ -19,7 +19,7 @@ export const storageMutants: readonly Mutant[] = [
     name: 'back-and-not-heard',
     breaks: 'a returning host waits for the status of others',
     file: 'daemon/exclusive/catch-up.ts',
-    edits: [{ find: 'this.#sinceMs + hearingMs', replace: 'this.#sinceMs' }],
+    edits: [{ find: 'this.#sinceMs + catchUpMs', replace: 'this.#sinceMs' }],
     falls: ['S1'],
     hunt: { count: 200 },
   },

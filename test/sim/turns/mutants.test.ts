@@ -46,9 +46,9 @@ test('reports a violation when a rollout makes more instances unavailable than a
   const [stopFirst, newFirst] = [checkerOf(false), checkerOf(true)];
   const one = [[instance('0', missing)], [instance('1')]];
   expect(() => stopFirst.check(0, one)).not.toThrow();
-  expect(() => newFirst.check(0, one)).toThrow('T1: site misses 0');
+  expect(() => newFirst.check(0, one)).toThrow('T1: site is missing 0');
   const two = [[instance('0', missing)], [instance('1', missing)]];
-  expect(() => stopFirst.check(0, two)).toThrow('T1: site misses 0, 1');
+  expect(() => stopFirst.check(0, two)).toThrow('T1: site is missing 0, 1');
 });
 
 test('reports a violation when an unproven version runs in two slots before it has been ready for long enough', () => {

@@ -26,7 +26,10 @@ export const rolloutMutants: readonly Mutant[] = [
     breaks: 'a slot is reported as busy before its replacement starts',
     file: rolling,
     edits: [
-      { find: 'busy: [...revisionsOf(this.#own)]', replace: 'busy: [...revisionsOf(heedsNobody)]' },
+      {
+        find: 'busy: [...revisionsOf(this.#own)]',
+        replace: 'busy: [...revisionsOf(initialParticipantState)]',
+      },
     ],
     falls: ['T1', 'T2'],
     hunt: { count: 400 },

@@ -79,7 +79,9 @@ export class ReplacementChecker {
     const most = law.isNewFirst ? 0 : law.maxUnavailable;
     if (missing.size <= most) return;
     const which = [...missing].join(', ');
-    throw new Error(`T1: ${law.name} misses ${which} because of a change; at most ${most} may be`);
+    throw new Error(
+      `T1: ${law.name} is missing ${which} because of a rollout; the limit is ${most}`,
+    );
   }
 
   #checkTried(

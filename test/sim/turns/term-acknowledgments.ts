@@ -21,7 +21,7 @@ export class TermAcknowledgmentChecker {
     for (const [slot, revision, to] of gives.turns) {
       if (revision === '' || hostOf(to) === hostOf(ticket)) continue;
       if (this.#reported.has(`${to} ${gives.term.join()}`)) continue;
-      this.breach ??= `T3: ${slot} has a turn of term ${gives.term.join()}, which its host has not heeded`;
+      this.breach ??= `T3: ${slot} has a rollout step from term ${gives.term.join()}, which its host has not acknowledged`;
     }
   }
 }

@@ -42,7 +42,7 @@ test.each([
   ],
   [
     'standard_init_linux.go:228: exec user process caused: exec format error\n',
-    'exec format error: its program was built for a different CPU architecture or is not an executable',
+    'exec format error: the entrypoint was built for a different CPU architecture or is not an executable',
   ],
   [
     '/arm: line 1: \u007FELF\u0002\u0001\u0001: not found\n',

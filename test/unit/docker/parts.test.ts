@@ -239,10 +239,10 @@ test('reports a responding server as healthy, and an invalid path or closed port
     const answers = [...targets.keys()].map((name) => prober.of(name)?.answer);
     expect(answers).toEqual([
       null,
-      '500 for /bad',
+      'HTTP 500 for /bad',
       expect.stringContaining('cannot build a request for / '),
       null,
-      'refused at 127.0.0.1:1',
+      'connection refused at 127.0.0.1:1',
     ]);
     expect(changes).toBeGreaterThanOrEqual(5);
     prober.watch(new Map());

@@ -35,7 +35,7 @@ test('recreates a container whose ports are more widely exposed than configured'
   const faultOf = (publish: DesiredInstance['publish']) =>
     bindMismatch(at('10.0.0.1'), { bind, instance: instanceOf(publish) });
   expect(faultOf({ http: 'cluster' })).toBe(null);
-  expect(faultOf({ http: 'loopback' })).toContain('too many');
-  expect(faultOf({ all: 'loopback' })).toContain('too many');
+  expect(faultOf({ http: 'loopback' })).toContain('more widely than configured');
+  expect(faultOf({ all: 'loopback' })).toContain('more widely than configured');
   expect(bindMismatch('172.16.0.3', { bind, instance: instanceOf() })).toBe('its address changed');
 });

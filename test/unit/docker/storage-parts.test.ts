@@ -65,7 +65,7 @@ test('does not recreate a missing storage directory, and says what to do in the 
   };
   const parts = partsFor('');
   await expect(parts.prepare([mount], origin)).rejects.toThrow(
-    `missing: restore it, or start empty with \`mkdir ${storage}\``,
+    `gone: restore it, or start empty with \`mkdir ${storage}\``,
   );
   const hosts = ['a', 'b'];
   parts.follow([

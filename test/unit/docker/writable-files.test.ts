@@ -76,6 +76,6 @@ test("repeats a replacement that a daemon crash interrupted, and keeps the backu
 
 test('does not replace a directory with a file', async () => {
   mkdirSync(to);
-  await expect(deploy('one')).rejects.toThrow('it is no file');
+  await expect(deploy('one')).rejects.toThrow('is not a regular file');
   expect(existsSync(to)).toBe(true);
 });

@@ -401,7 +401,7 @@ describe("the guard's desired state", () => {
     ]);
     const lease = leaseIn({ inputs: wanted, storageFacts }, name);
     expect(lease).toMatchObject({ candidates: [h2], mayAcquire: false });
-    expect(lease?.why).toContain('in sync');
+    expect(lease?.why).toContain('no in-sync replica');
     // An operator may prefer a stale replica to an outage, so the host has a gate and is listed as forceable.
     expect(lease).toMatchObject({ gate: expect.stringContaining('trellis-x-') });
     expect(lease?.forceable).toContain(h1);

@@ -73,7 +73,9 @@ test('a lease is not acquired if its fencing method is unavailable or too slow',
   shown(10);
   const quick = watchdog();
   expect(why(quick, fenced())).toBeNull();
-  expect(why(quick, { fence: 'watchdog', profile: 'fast' })).toContain('profile fast leaves');
+  expect(why(quick, { fence: 'watchdog', profile: 'fast' })).toContain(
+    'the fast profile allows at most',
+  );
   shown(60);
   expect(why(watchdog(), fenced())).toContain(
     'is 60 s, but the fenced profile allows at most 10 s',

@@ -276,7 +276,7 @@ test('retries the version query of a tool that timed out', async () => {
 
 test('times out a check that hangs, but not one that was delayed by a blocked process', async () => {
   await expect(withinMs(50, new Promise(() => {}), 'disk')).rejects.toThrow(
-    'no answer within 50 ms',
+    'disk: timed out after 50 ms',
   );
   // The check is queued, but does not start until the next event loop tick.
   const answer = new Promise<{ blocks: number }>((resolve) =>

@@ -83,7 +83,7 @@ test("a replica host fetches an image's manifest and all its referenced blobs ex
       has: (hash: Hash) => here.has(hash),
       path: (hash: Hash) => (here.has(hash) ? join(dir, hash) : null),
       fetch: (hash: Hash) => {
-        if (!isReachable) return Promise.reject(new Error('nobody has it'));
+        if (!isReachable) return Promise.reject(new Error('no host has the blob'));
         fetched.push(hash);
         here.add(hash);
         return Promise.resolve(join(dir, hash));

@@ -58,7 +58,7 @@ test('a call fails with an error code if the host is disconnected, too slow or l
   // The error must identify the host by its name.
   const seen = expect(lost).rejects.toMatchObject({
     code: 'HOST_UNREACHABLE',
-    message: expect.stringMatching(/^host h\d does not answer/),
+    message: expect.stringMatching(/^host h\d is unreachable/),
   });
   await cluster.stop(b);
   await seen;

@@ -138,7 +138,7 @@ describe('edits', () => {
     const { node } = world.start(0);
     for (let n = 0; n < 5; n++) expect(valueOn(world, 0, `/env/K${n}`)).toBe('kept');
     expect(node.damages()).toMatchObject([
-      { name: 'envelopes', detail: expect.stringContaining('restored from its backup copy') },
+      { name: 'envelopes', detail: expect.stringContaining('restored from the backup copy') },
     ]);
     expect(node.events().map((event) => event.kind)).toContain('state.damaged');
     world.run({ forMs: 3_000 });

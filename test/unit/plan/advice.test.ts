@@ -66,7 +66,7 @@ test('moves running instances to free capacity only on request, and later plans 
   expect(now.plan.unplaceable).toHaveLength(1);
   expect(adviceToMove(now, makePlan)).toMatchObject({
     text: expect.stringMatching(
-      /^move s\d-0 from h\d to h\d: that frees capacity for s2-0$/,
+      /^move s\d-0 from h\d to h\d: this frees capacity for s2-0$/,
     ) as string,
     command: 'trellis plan make-room',
   });
@@ -88,10 +88,10 @@ test('suggests a move, or else a larger host, for an overcommitted host', () => 
   const now = planned(packed([1, 4]), hosts, { previous });
   expect(now.plan.warnings).toEqual([
     expect.stringMatching(
-      /although it needs 4 CPUs.*: it is only moved on request, see `trellis plan advise`$/,
+      /although that host needs 4 CPUs.*: it is only moved on request, see `trellis plan advise`$/,
     ),
   ]);
-  expect(adviceToMove(now, makePlan)?.text).toMatch(/that resolves the overcommitment on h\d$/);
+  expect(adviceToMove(now, makePlan)?.text).toMatch(/this resolves the overcommitment on h\d$/);
   expect(makePlan(movedForCapacity(now, makePlan) as PlanInputs).warnings).toEqual([]);
   expect(adviceToRelieve(now, makePlan)).toEqual([]);
   const [more] = adviceToRelieve(planned(packed([1, 9]), hosts, { previous }), makePlan);

@@ -36,7 +36,7 @@ test.each([
   ['networks: { n: [a] }, addresses: { n: 172.30.9.53 }', 'requires a subnet for n'],
   [
     'networks: { n: [a] }, subnets: { n: 172.30.9.0/24 }, addresses: { n: 172.30.8.53 }',
-    '172.30.8.53 is not in 172.30.9.0/24',
+    '172.30.8.53 is outside 172.30.9.0/24',
   ],
   ['subnets: { n: 172.30.9.0/24 }', 'refers to network n, which is not listed in `networks`'],
   ['networkMode: with:a', 'refers to the service itself'],
@@ -52,9 +52,11 @@ test("requires a service that shares another's network to be on the same host an
   expect(both('networkMode: with:vpn')).toEqual([
     'services.client.networkMode: vpn could run on a different host; set `follows` to the same storage in both services',
   ]);
-  expect(both(`${joined}, hostname: x`, 'follows: s').join()).toContain('what vpn says');
+  expect(both(`${joined}, hostname: x`, 'follows: s').join()).toContain('is inherited from vpn');
   const port = 'ports: [{ name: p, container: 80, host: 80 }]';
-  expect(both(`${joined}, ${port}`, 'follows: s').join()).toContain('publish 80 at vpn');
+  expect(both(`${joined}, ${port}`, 'follows: s').join()).toContain(
+    'publish port 80 on service vpn',
+  );
   expect(both(joined, 'follows: s, networkMode: host').join()).toContain('use the same value here');
   expect(both('follows: s, ipcMode: with:vpn', 'follows: s').join()).toContain('shareable');
 });

@@ -23,10 +23,10 @@ describe('desired-state file', () => {
   test('rejects an invalid image name with its line number, and suggests a correction', () => {
     const text = `${head}services:\n  x:\n    role: web\n    image: https://hub.docker.com/_/nginx\n`;
     expect(errorsOf(text)).toEqual([
-      '5 FILE_INVALID services.x.image must be an image name, not a URL; write nginx',
+      '5 FILE_INVALID services.x.image must be an image name, not a URL; use nginx',
     ]);
     expect(errorsOf(text.replace('https://hub.docker.com/_/nginx', 'demo//site'))).toEqual([
-      '5 FILE_INVALID services.x.image must not have an empty path component; write demo/site',
+      '5 FILE_INVALID services.x.image must not have an empty path component; use demo/site',
     ]);
   });
 
@@ -109,7 +109,7 @@ services:
     expect(errors.join('\n')).toContain(
       '7 FILE_INVALID unknown field services.site.health.http.prt; did you mean port?',
     );
-    expect(errors.join()).toContain('unknown field services.site.zzzzzzzz; known are role');
+    expect(errors.join()).toContain('unknown field services.site.zzzzzzzz; valid fields are role');
   });
 
   test('rejects each field that is not supported yet', () => {
@@ -212,15 +212,15 @@ storage:
     ],
     ['follows: far', '6 FILE_INVALID services.site.follows: storage far has role database'],
     ['follows: free\n    count: { perRole: 2 }', ''],
-    ['follows: free\n    lease: { onLoss: keep }', '7 FILE_INVALID services.site.lease: needs'],
+    ['follows: free\n    lease: { onLoss: keep }', '7 FILE_INVALID services.site.lease: requires'],
     [
       'follows: data\n    lease: { onLoss: keep }',
-      '7 FILE_INVALID services.site.lease: is not what',
+      '7 FILE_INVALID services.site.lease: differs from the setting of',
     ],
     ['follows: data\n    lease: { profile: wan }', ''],
     [
       'follows: data\n    placement: { policy: sticky }',
-      '7 FILE_INVALID services.site.placement: is not what storage data says',
+      '7 FILE_INVALID services.site.placement: differs from the setting of storage data',
     ],
     [
       'placement: { policy: order, hosts: [h1] }',
@@ -228,14 +228,14 @@ storage:
     ],
     [
       'exclusive: true\n    placement: { policy: order }',
-      '7 FILE_INVALID services.site.placement: policy order needs `hosts`',
+      '7 FILE_INVALID services.site.placement: policy order requires `hosts`',
     ],
     [
       'exclusive: true\n    placement: { hosts: [h1] }',
       '7 FILE_INVALID services.site.placement.hosts only applies to policy order or pinned',
     ],
-    ['exclusive: true\n    placement: { policy: score }', 'policy score needs `key`'],
-    ['exclusive: true\n    placement: { policy: pinned, hosts: [a, a] }', 'names a twice'],
+    ['exclusive: true\n    placement: { policy: score }', 'policy score requires `key`'],
+    ['exclusive: true\n    placement: { policy: pinned, hosts: [a, a] }', 'lists a twice'],
     ['exclusive: true\n    lease: { fence: command }', 'command requires fenceCommand'],
     ['exclusive: true\n    lease: { fenceCommand: [x] }', 'is only used with `fence: command`'],
     ['exclusive: true\n    lease: { fence: watchdog }', 'set `profile: fenced`'],
@@ -278,7 +278,7 @@ storage:
     ['driver: sync, path: /srv/db', 'set `exclusive: true`'],
     ['driver: zfs, path: /srv/db', 'must be local or sync'],
     ['path: /srv/db, lease: { profile: wan }', 'storage.db.lease requires `exclusive: true`'],
-    ['path: /srv/db, placement: { where: { dc: a } }', 'storage.db.placement needs'],
+    ['path: /srv/db, placement: { where: { dc: a } }', 'storage.db.placement requires'],
     ['path: /srv/db, size: 5', 'unknown field storage.db.size'],
     ['exclusive: true', 'storage.db.path is missing'],
   ])('validates storage settings: %s', (fields, words) => {
@@ -384,7 +384,7 @@ storage:
     expect(parseDesiredFile(text, 'f', existing([]))).toHaveProperty('ok');
     const circle = parseDesiredFile(text, 'f', existing([{ service: 'a' }]));
     expect(JSON.stringify(circle)).toContain(
-      'services.a.dependsOn: a needs b, b needs c, c needs a: this dependency cycle prevents any of them from starting',
+      'services.a.dependsOn: a depends on b, b depends on c, c depends on a: this dependency cycle prevents any of them from starting',
     );
   });
 
@@ -397,7 +397,7 @@ services:
 `;
     expect(errorsOf(text)).toEqual([
       expect.stringContaining(
-        'services.a.waitFor: a needs c, c needs b, b needs a: this dependency cycle prevents any of them from starting',
+        'services.a.waitFor: a depends on c, c depends on b, b depends on a: this dependency cycle prevents any of them from starting',
       ),
     ]);
     const existing = new Map(
@@ -542,7 +542,7 @@ services:
   test('leaves the template syntax of other tools unchanged', () => {
     expect(errorsOf(service('    command: [ps, --format, "{{.Names}} {{ .ID }}"]\n'))).toEqual([]);
     expect(errorsOf(service('    env: { A: "{{services.site.host" }\n')).join()).toContain(
-      'not closed',
+      'has no closing }}',
     );
   });
 });

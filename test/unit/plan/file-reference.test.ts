@@ -191,9 +191,9 @@ test('help lists the fields, explains one by path or name, and suggests correcti
   expect((await help('lease.profile')).out).toMatch(
     /^services\.lease\.profile, storage\.lease\.profile: /,
   );
-  expect((await help('restart')).out).toContain('level         2; ');
+  expect((await help('restart')).out).toContain('feature level  2; ');
   expect((await help('services.lease')).out).toContain(
-    'The command to run for `fence: command`. It runs without a shell.',
+    'The command to run for `fence: command`.\n',
   );
   expect((await help('compose')).out).toMatch(/depends_on.*Refused\n.* {2}volumes_from +write/s);
   const slip = await help('prots');

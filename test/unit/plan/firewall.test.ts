@@ -177,7 +177,7 @@ test('F1, F2: a dependency adds a rule at both ends, and removing it removes bot
   expect(callers({ db, shop })).toEqual(['shop']);
   const apart = { db, shop: { ...shop, dependsOn: [] } };
   expect(rulesOn('d1', { services: apart, settings: declared, running })).toEqual([
-    'N at 10.0.0.3 < d1 d2: db/sql, for itself alone',
+    'N at 10.0.0.3 < d1 d2: db/sql, for its own instances only',
   ]);
   expect(callers(apart)).toEqual([]);
   const network = { networks: { project: [] } };
@@ -243,7 +243,9 @@ test('sites: load balancers open their ports and can reach the service, and all 
     '443 < everybody: site a.example.com',
     '8080 at 10.0.0.5 < everybody: wiki/http, its fixed port',
   ]);
-  expect(rulesOn('w1', scene)).toContain('N at 10.0.0.1 < l1 w1 w2: shop/http, for balancers l1');
+  expect(rulesOn('w1', scene)).toContain(
+    'N at 10.0.0.1 < l1 w1 w2: shop/http, for load balancers l1',
+  );
   expect(rulesOn('d1', scene)).toContain('N at 10.0.0.3 < members: wiki/http');
 });
 
@@ -264,7 +266,7 @@ test('F6: a host rule overrides a role rule, which overrides a rule for all host
   expect([on('d1'), on('w1'), on('w2')]).toEqual([
     [[true, 'allowed for all hosts']],
     [[['10.0.0.0/8'], 'allowed for role web']],
-    [[false, 'struck out for this host']],
+    [[false, 'closed for this host']],
   ]);
 });
 

@@ -52,7 +52,7 @@ describe('port shorthands', () => {
 
   test.each([
     ["['8000-8010:8000-8010']", 'is a range; list each port separately'],
-    ["['10.0.0.700:80:80']", 'has 10.0.0.700, which is no address of a host'],
+    ["['10.0.0.700:80:80']", 'contains 10.0.0.700, which is not a host IP address'],
     ["['10.0.0.7:80:80', '80:81']", 'host port 80/tcp is used twice'],
     ['[http]', "is not a valid port; write '8080:80'"],
     ["['99999:80']", 'must be a whole number from 1 to 65535'],
@@ -115,7 +115,7 @@ test.each([
   ['environment: { A: 1 }', 'use `env` instead'],
   ['zzzzzz: 1', 'valid fields are role, image'],
   ['zzzzzz: 1', 'more: `trellis help file services`'],
-  ['follows: My_Data', 'write my-data'],
+  ['follows: My_Data', 'use my-data'],
 ])('rejects %s and suggests a correction', (fields, words) => {
   expect(service(fields)).toEqual([expect.stringContaining(words)]);
 });
@@ -128,7 +128,7 @@ test('rejects two storages with the same path, and suggests `mounts`', () => {
 
 test('rejects a health check on an unknown port, and lists the known ports', () => {
   expect(service('ports: [80, 90]\nhealth: { tcp: http }')).toEqual([
-    expect.stringContaining('no port named http; it has p80, p90'),
+    expect.stringContaining('no port named http; its ports are p80, p90'),
   ]);
 });
 
@@ -148,7 +148,10 @@ test.each([
   ['docker run -p 80:80 nginx\n', 'is a command line, not a service definition'],
   ['job "web" {\n  group "web" {}\n}\n', 'is a Nomad or Terraform file'],
   ['--- a/site.yaml\n+++ b/site.yaml\n', 'is a patch'],
-  ['apiVersion: v1\nkind: Service\n---\napiVersion: v1\nkind: Pod\n', 'Kubernetes (Service)'],
+  [
+    'apiVersion: v1\nkind: Service\n---\napiVersion: v1\nkind: Pod\n',
+    'Kubernetes manifest (Service)',
+  ],
   ['- hosts: all\n', 'defines no services: a Trellis file starts with'],
   ['Hello\n\nIt is a text.\n', 'defines no services: a Trellis file starts with'],
   [`${head}<<<<<<< HEAD\n  a: {}\n=======\n`, '3: contains merge conflict markers'],

@@ -117,7 +117,7 @@ describe('a plan', () => {
       's1 may be unable to use port 8123, which its image declares: that port routes to s0 on every host. Use `expose` to list the ports that s1 needs',
     ]);
     // Two services whose images both declare the port still never share a host.
-    expect(planned([open, hub, home], [hostOf(0)])[2]).toMatch(/^s2: has s1 on port 8123/);
+    expect(planned([open, hub, home], [hostOf(0)])[2]).toMatch(/^s2: already runs s1 on port 8123/);
     const previous = [
       { service: serviceOf(1, {}).id, serviceName: 's1', slot: '0', host: hostId(0) },
     ];
@@ -207,7 +207,9 @@ describe('under leases', () => {
       'h2',
     ]);
     const { passedOver } = may(first, inputs, { holders, lastHolder: hostId(0) });
-    expect(passedOver).toMatchObject([{ name: 'h1', reason: 'gives port 8123 of s0 to s1' }]);
+    expect(passedOver).toMatchObject([
+      { name: 'h1', reason: 'already uses port 8123, which s0 needs, for s1' },
+    ]);
   });
 
   test('one of two conflicting projects moves on if a host took over both at the same time', () => {

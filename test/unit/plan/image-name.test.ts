@@ -20,15 +20,15 @@ describe('image names', () => {
   });
 
   test.each([
-    ['https://hub.docker.com/_/nginx', 'must be an image name, not a URL; write nginx'],
-    ['https://hub.docker.com/r/grafana/loki/tags', 'not a URL; write grafana/loki'],
-    ['docker://ghcr.io/a/b:1', 'write ghcr.io/a/b:1'],
-    ['demo//site', 'must not have an empty path component; write demo/site'],
-    ['/site', 'write site'],
-    ['demo/Site:1', 'must be lowercase, except for the tag; write demo/site:1'],
-    ['Demo/site:RC1', 'write demo/site:RC1'],
+    ['https://hub.docker.com/_/nginx', 'must be an image name, not a URL; use nginx'],
+    ['https://hub.docker.com/r/grafana/loki/tags', 'not a URL; use grafana/loki'],
+    ['docker://ghcr.io/a/b:1', 'use ghcr.io/a/b:1'],
+    ['demo//site', 'must not have an empty path component; use demo/site'],
+    ['/site', 'use site'],
+    ['demo/Site:1', 'must be lowercase, except for the tag; use demo/site:1'],
+    ['Demo/site:RC1', 'use demo/site:RC1'],
     ['nginx:1:2', "must have at most one tag, such as 'demo/site:7.1'"],
-    ['docker pull nginx:1', 'without spaces; write nginx:1'],
+    ['docker pull nginx:1', 'without spaces; use nginx:1'],
     ['demo/../site', 'must be a valid image name'],
     ['site:', 'must be a valid image name'],
     ['site?x=1', 'must be a valid image name'],

@@ -163,7 +163,7 @@ test('stopping and starting a service recreates nothing', async () => {
   const next = 'services: { site: { role: web, image: demo/site:2, count: { perRole: 3 } } }';
   expect((await plan(next)).steps[0]).toMatchObject({
     effect: 'change',
-    reason: 'changed: image; it is stopped',
+    reason: 'changed: image; the service is stopped',
   });
   const start = await dryRun('start');
   expect(start.planned?.steps).toMatchObject(

@@ -37,7 +37,9 @@ test('never places two instances of a host-network service on the same host', ()
   const hub = serviceOf(0, { ...times(3), networkMode: 'host' });
   const { places, unplaceable } = planned([hub], [hostOf(0), hostOf(1)]);
   expect(places.toSorted()).toEqual(['s0@h0', 's0@h1']);
-  expect(unplaceable[0]?.perHost[0]?.reason).toBe('has its 1 of s0 already');
+  expect(unplaceable[0]?.perHost[0]?.reason).toBe(
+    'already runs the maximum number of s0 instances (1)',
+  );
 });
 
 test('never places two host-network services with the same image on one host, even if their ports are unknown', () => {

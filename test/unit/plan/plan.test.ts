@@ -68,9 +68,9 @@ describe('plan', () => {
         service: 's0',
         slot: '0',
         perHost: [
-          { host: 'h0', reason: 'needs 8 processors, has 4 left' },
-          { host: 'h2', reason: 'does not answer, and needs 8 processors, has 4 left' },
-          { host: 'h3', reason: 'is drained, and needs 8 processors, has 4 left' },
+          { host: 'h0', reason: 'needs 8 CPUs but has 4 available' },
+          { host: 'h2', reason: 'is unreachable, and needs 8 CPUs but has 4 available' },
+          { host: 'h3', reason: 'is drained, and needs 8 CPUs but has 4 available' },
           { host: 'h1', reason: 'has no role web' },
         ],
       },
@@ -288,7 +288,9 @@ describe('an exclusive service', () => {
       previous: planned([other], hosts(2)).placements,
     });
     expect(result.places).toHaveLength(3);
-    expect(result.warnings.join()).toMatch(/service s0 is on h\d although it needs 3 processors/);
+    expect(result.warnings.join()).toMatch(
+      /service s0 is placed on h\d although that host needs 3 CPUs/,
+    );
   });
 
   test('is unplaceable if no host is eligible, with a reason for every host', () => {
@@ -304,7 +306,7 @@ describe('an exclusive service', () => {
         service: 's0',
         slot: '0',
         perHost: [
-          { host: 'h1', reason: 'does not answer' },
+          { host: 'h1', reason: 'is unreachable' },
           { host: 'h0', reason: 'has no role web' },
           { host: 'h2', reason: 'is drained' },
           { host: 'h3', reason: 'does not have enough CPUs' },
@@ -333,7 +335,7 @@ describe('an exclusive service', () => {
     const joining: [Parameters<typeof serviceOf>[1], string][] = [
       [
         { resources: { cpu: 2 } },
-        'needs 5 CPUs, has 4 left for this service and the others that share its lease',
+        'needs 5 CPUs but has 4 available for this service and the others that share its lease',
       ],
       [{ placement: { where: { dc: 'east' } } }, 'dc is not set, not east'],
       [{ ports: [port] }, 'port 8080 is taken by s1'],
@@ -411,7 +413,7 @@ describe('an exclusive service', () => {
         object: 'storage',
         service: 'd1',
         slot: '',
-        host: 'all hosts of role web',
+        host: 'all hosts with the role web',
         reason: 'the storage is new',
       },
     ]);
@@ -419,7 +421,7 @@ describe('an exclusive service', () => {
       {
         kind: 'update',
         service: 'd0',
-        reason: expect.stringMatching(/^changed: path; its files stay in /) as string,
+        reason: expect.stringMatching(/^changed: path; existing files stay in /) as string,
       },
     ]);
     expect(diffPlans(at([named]), at())).toMatchObject([{ kind: 'stop', object: 'storage' }]);

@@ -25,7 +25,7 @@ const site = (more: string, image = 'demo/site:2'): string =>
 test('a plan has a line for each service, with what changes and how', async () => {
   const answer = await plan(site(''));
   expect(lines(answer)).toEqual([
-    'site: image demo/site:1 → :2 | 3 instances, one at a time, new before old; back to :1 if the first does not serve',
+    'site: image demo/site:1 → :2 | 3 instances, one at a time, start-first; rolls back to :1 if the first does not become ready',
   ]);
   expect(answer.unchanged).toBe(5);
 });
@@ -34,17 +34,17 @@ test.each([
   [
     'env: { LOG_LEVEL: debug }',
     'demo/site:1',
-    'env LOG_LEVEL | 3 instances, one at a time, new before old; back to the former version if the first does not serve',
+    'env LOG_LEVEL | 3 instances, one at a time, start-first; rolls back to the previous version if the first does not become ready',
   ],
   [
     'update: { maxUnavailable: 2, onFailure: halt }',
     'example.org/site@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef',
-    'image demo/site:1 → example.org/site@sha256:0123456789ab | 3 instances, 2 at a time, new before old; the change halts if the first does not serve',
+    'image demo/site:1 → example.org/site@sha256:0123456789ab | 3 instances, 2 at a time, start-first; the rollout halts if the first does not become ready',
   ],
   [
     'networkMode: host',
     'demo/site:1',
-    'whose network it is in | 3 instances, one at a time, old before new: it is in the network of its host; back to the former version if the first does not serve',
+    'network mode | 3 instances, one at a time, stop-first: it uses the host network; rolls back to the previous version if the first does not become ready',
   ],
   ['stopGrace: 40s', 'demo/site:1', 'stop grace period | without a restart'],
 ])('describes a service with %s and image %s as: %s', async (more, image, words) => {
@@ -54,7 +54,7 @@ test.each([
 test('does not show a version whose rollout is unfinished as the rollback target', async () => {
   await run('desired/apply', { text: `apiVersion: trellis/v1\n${site('')}` });
   expect(lines(await plan(site('', 'demo/site:3')))).toEqual([
-    'site: image demo/site:2 → :3 | 3 instances, one at a time, new before old; back to :1 if the first does not serve',
+    'site: image demo/site:2 → :3 | 3 instances, one at a time, start-first; rolls back to :1 if the first does not become ready',
   ]);
 });
 
@@ -62,7 +62,7 @@ test('shows that an exclusive service is unavailable while it restarts', async (
   expect(
     lines(await plan('services: { db: { role: db, image: demo/db:2, exclusive: true } }')),
   ).toEqual([
-    'db: image demo/db:1 → :2 | away while it starts: it is exclusive; back to :1 if it does not serve',
+    'db: image demo/db:1 → :2 | down while it restarts: it is exclusive; rolls back to :1 if it does not become ready',
   ]);
 });
 
@@ -70,12 +70,12 @@ test('shows the maintenance window only for changes that cause downtime', async 
   const db = (more: string): string =>
     `services: { db: { role: db, image: demo/db:2, exclusive: true, window: 'Sun 02:00-05:00'${more} } }`;
   expect(lines(await plan(db('')))[0]).toContain(
-    'it is exclusive; only Sun 02:00-05:00, or at once with --now; back to :1',
+    'it is exclusive; only during Sun 02:00-05:00, or immediately with --now; rolls back to :1',
   );
   const pointer = { object: 'settings' as const, pointer: '/window' };
   world.node.doc.edit(session.id, 'window', [{ ...pointer, value: 'Sat 02:00-05:00' }]);
   expect(lines(await plan(site('')))[0]).not.toContain('Sat');
-  expect(lines(await plan(site('update: { order: stop-first }')))[0]).toContain('only Sat');
+  expect(lines(await plan(site('update: { order: stop-first }')))[0]).toContain('only during Sat');
 });
 
 test('shows that all instances are replaced at once while a host runs an older release', async () => {

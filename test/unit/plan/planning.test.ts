@@ -615,7 +615,7 @@ describe('a service that has written to a volume declared by its image', () => {
       world.planning.compute(world.planning.inputs()).warnings;
     world.planning.evaluate(500);
     expect(warnings()).toContain(
-      's0: only h1 has the files (the anonymous volume /data); no other host can take over if it fails',
+      's0: only h1 has the files (/data, a volume declared by its image); no other host can take over if it fails',
     );
     world.hosts = world.hosts.map((host) => ({ ...host, isDrained: host.id === second }));
     expect(warnings()).toContain(

@@ -88,11 +88,11 @@ describe('the host on which a storage starts', () => {
     ];
     expect(initialHosts({ said: reported, awaited: hosts })).toBe('h1');
     expect(initialHosts({ said: reported.slice(2), remembered: 4 })).toMatch(
-      /^is not known to have the newest files .* is gone; h2 has files in \/srv\/d0: name one/,
+      /^is not known to have the latest files .* is gone; h2 has files in \/srv\/d0: choose a host/,
     );
     const empty: typeof reported = [[h2, 0, false]];
     expect(initialHosts({ said: empty, remembered: 4 })).toMatch(
-      /^has no files .* is gone: name one/,
+      /^does not have the files .* is gone: choose a host/,
     );
     expect(initialHosts({ said: reported, remembered: 4, begin: { host: h2, use: 5 } })).toBe('h2');
     // A later use on another host overrides the initial host that the operator named.
@@ -156,8 +156,8 @@ describe('a plan', () => {
     expect([after.places, after.reasons]).toEqual([
       [],
       [
-        'h0 has no files of d0: they are on h1',
-        'h2 has no files of d0: they are on h1',
+        'h0 does not have the files of d0: they are on h1',
+        'h2 does not have the files of d0: they are on h1',
         'h1 has no role web',
       ],
     ]);

@@ -48,7 +48,7 @@ describe('environment view', () => {
     expect([...buildEnvView('prod', doc).services.keys()]).toEqual(['db']);
     expect(problemsOf(doc)).toEqual([
       `poison: object ${idOf(9)} has no kind`,
-      'poison: service site: /relocatable holds "sometimes", which this version cannot use',
+      'poison: service site: /relocatable contains "sometimes", which this version cannot use',
     ]);
   });
 
@@ -56,7 +56,7 @@ describe('environment view', () => {
     const doc = docOf({ name: 'site' }, { name: 'web', image: 'https://hub.docker.com/_/nginx' });
     expect([...buildEnvView('prod', doc).services.keys()]).toEqual(['site']);
     expect(problemsOf(doc)).toEqual([
-      'poison: service web: image https://hub.docker.com/_/nginx must be an image name, not a URL; write nginx',
+      'poison: service web: image https://hub.docker.com/_/nginx must be an image name, not a URL; use nginx',
     ]);
   });
 
@@ -146,7 +146,7 @@ describe('environment view', () => {
       put(pointer, value, idOf(8));
     expect(problems(idOf(8))).toEqual([
       expect.stringMatching(
-        /^storage twin: \/srv\/data overlaps \/srv\/data of storage data on hosts of role web; keep/,
+        /^storage twin: \/srv\/data overlaps \/srv\/data of storage data on hosts of role web; use a different host path/,
       ),
     ]);
     put('/path', '/etc', idOf(8));
@@ -190,8 +190,8 @@ describe('environment view', () => {
       },
     );
     expect(problemsOf(doc)).toEqual([
-      'combined: service b needs port http of service a, which does not exist',
-      'combined: service b needs service gone, which does not exist',
+      'combined: service b refers to port http of service a, which does not exist',
+      'combined: service b refers to service gone, which does not exist',
       'combined: services a, b depend on each other in a cycle',
     ]);
   });

@@ -94,7 +94,7 @@ export function goldenDocuments(): { documents: Documents; entries: readonly Ent
       sign: (bytes) => session.keys.sign(bytes),
       wallMs: atMs,
     });
-    if (made === null) throw new Error('an edit changes something');
+    if (made === null) throw new Error('expected the edit to change something');
     return made.entry;
   });
   return { documents, entries };

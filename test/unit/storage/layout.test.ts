@@ -197,7 +197,7 @@ describe('crash recovery', () => {
     mkdirSync(work, { recursive: true });
     writeFileSync(join(work, 'state.json'), text);
     put(path, 'a database runs on this');
-    await expect(new Layout(path, 'x').open()).rejects.toThrow('state.json cannot be read');
+    await expect(new Layout(path, 'x').open()).rejects.toThrow(/cannot parse .*state\.json/);
     expect(rowOf(path)).toBe('a database runs on this');
     expect(readdirSync(work)).toEqual(['state.json']);
     expect(readFileSync(join(work, 'state.json'), 'utf8')).toBe(text);

@@ -132,7 +132,7 @@ test('detects a primary from an earlier release as replaced if it was missing at
   const layout = new Layout(path, id);
   await layout.write(active({}));
   rmSync(path, { recursive: true });
-  await expect(layout.open()).rejects.toThrow('is missing: restore it, or start empty with `mkdir');
+  await expect(layout.open()).rejects.toThrow('is gone: restore it, or start empty with `mkdir');
   mkdirSync(path);
   expect(await layout.promote(await layout.open(), 4)).toMatchObject({ from: { epoch: 0 } });
 });

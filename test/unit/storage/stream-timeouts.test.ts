@@ -21,6 +21,6 @@ test('aborts the stream when the peer stops responding', async () => {
 test('aborts the stream when a send never completes', async () => {
   const [near] = streamPair();
   const stuck = { ...near, send: () => new Promise<void>(() => undefined) };
-  await expect(withTimeouts(stuck, 20).send(word)).rejects.toThrow('silent');
+  await expect(withTimeouts(stuck, 20).send(word)).rejects.toThrow('did not respond for 20 ms');
   expect(near.ended.aborted).toBe(true);
 });

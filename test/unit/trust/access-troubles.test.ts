@@ -20,7 +20,9 @@ test('the advice for a late signature mentions a network partition first and sto
   expect(todo).toMatch(
     /^if ada was working on h2 while it was disconnected, log in again and repeat the change/,
   );
-  expect(todo.indexOf("the login's keys were stolen")).toBeGreaterThan(todo.indexOf('cut off'));
+  expect(todo.indexOf("the login's keys were stolen")).toBeGreaterThan(
+    todo.indexOf('disconnected'),
+  );
   expect(todo).toContain('`trellis host remove h2`, then `trellis operator passwd --new-key`');
 });
 

@@ -138,14 +138,14 @@ test('a rejected join shows the reason and next step, even for a code that is no
       host: 'web-1',
       step: 'refused',
       reason: 'it has expired',
-      todo: 'run `trellis invite` to create a new one',
+      todo: 'create a new invitation with `trellis invite`',
     },
   ]);
   const made = cluster.invite({ hostName: 'h1' });
   const request = joinRequest(made.code, made.id, newHost(), 'db');
   await expect(h1.join(request, '10.0.0.8')).rejects.toBeInstanceOf(ClusterError);
   expect(shown(made.id)).toMatchObject([
-    { step: 'refused', reason: 'a host named h1 exists already' },
+    { step: 'refused', reason: 'a host named h1 already exists' },
   ]);
   expect(shown(made.id)[0]?.todo).toContain('trellis host remove h1');
   // The installer gives up on that host and is then run again.

@@ -234,7 +234,7 @@ describe('the proof of possession of the code', () => {
     // An attacker who later finds the code and knows that host's IDs is rejected.
     const consent = Buffer.from(newHost().keys.sign(consentBytes(own))).toString('base64');
     const found = await failure(cluster.admission().join({ ...body, consent }, 'b'));
-    expect(found.message).toContain('did not prove');
+    expect(found.message).toContain('could not prove ownership of its key');
   });
 });
 
@@ -287,7 +287,9 @@ describe('mutual verification between joining hosts and members', () => {
       meta: {},
       addresses: [],
     };
-    expect((await failure(cluster.admission().join(body, 'a'))).message).toContain('did not prove');
+    expect((await failure(cluster.admission().join(body, 'a'))).message).toContain(
+      'could not prove ownership of its key',
+    );
     for (const bad of [
       null,
       7,

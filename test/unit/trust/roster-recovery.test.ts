@@ -87,14 +87,14 @@ test('a host that lost its roster waits for all members, because the first to re
   const isQuiet = (): boolean => [...timers.pending.values()].some(({ ms }) => ms < 1_000);
   await eventually(() => isQuiet() && late.length > 0, {
     withinMs: 10_000,
-    what: 'the removed host has answered, and the other one was asked',
+    what: 'the removed host has responded, and the other one was asked',
   });
   timers.runOut(1_000);
   await new Promise(setImmediate);
   // The short timeout after the removed host's response has expired, but the other member still has time to respond.
   expect(timers.pending.size).toBeGreaterThan(0);
   late[0]?.();
-  await eventually(isQuiet, { withinMs: 10_000, what: 'the other one has answered' });
+  await eventually(isQuiet, { withinMs: 10_000, what: 'the other one has responded' });
   timers.runOut(1_000);
   const records = await fetched;
   expect(records.map((signed) => openAs('removal', signed)?.record.id)).toContain(removed.node);

@@ -799,7 +799,10 @@ export class Checks {
     )
       tracker.parkedBy = null;
     if (tracker.parkedBy !== null && tracker.parkedBy !== host)
-      throw new Violation('I18', `h${host} takes ${name}, which h${tracker.parkedBy} has parked`);
+      throw new Violation(
+        'I18',
+        `h${host} acquires ${name}, which h${tracker.parkedBy} has parked`,
+      );
     if (last !== undefined && epoch <= last.epoch && !this.#isKept(name))
       throw new Violation(
         'I8',

@@ -689,7 +689,7 @@ function forcedWhileParked(): void {
   // The workload may be paused for storage replication at this point.
   world.runUntil(() => world.runningOn(name) !== null, {
     withinMs: 4_100,
-    what: 'somebody runs it',
+    what: 'a host runs the workload',
   });
 }
 
@@ -774,7 +774,7 @@ function handover(): void {
   });
   const gapMs = world.nowMs - releasedMs;
   assertInvariant(gapMs < 60, 'L4', `a gap of ${Math.round(gapMs)} ms`);
-  world.runUntil(() => isDone, { withinMs: 2_000, what: 'the answer to the operator' });
+  world.runUntil(() => isDone, { withinMs: 2_000, what: 'the response to the operator' });
 }
 
 /**
@@ -795,7 +795,7 @@ function targetLost(): void {
     untilNext(world, (message) => message.kind === 'handover' && message.step === step);
     cutOff(world, 1);
     // The holder first stops its workload gracefully, and then asks the target to fetch the final storage changes.
-    const tookMs = world.runUntil(() => code !== '', { withinMs: 5_000, what: 'an answer' });
+    const tookMs = world.runUntil(() => code !== '', { withinMs: 5_000, what: 'a response' });
     assertInvariant(code === 'HANDOVER_ABORTED', 'handover', `${step}: ${code} after ${tookMs} ms`);
     untilRunsOn(world, 0);
     assertInvariant(world.checks.activationsOf(name).length === 1, 'handover', `${step}: it moved`);
