@@ -195,7 +195,9 @@ test('help lists the fields, explains one by path or name, and suggests correcti
   expect((await help('services.lease')).out).toContain(
     'The command to run for `fence: command`.\n',
   );
-  expect((await help('compose')).out).toMatch(/depends_on.*Refused\n.* {2}volumes_from +write/s);
+  expect((await help('compose')).out).toMatch(
+    /depends_on.*Not supported\n.* {2}volumes_from +copy/s,
+  );
   const slip = await help('prots');
   expect([slip.exit, slip.out]).toEqual([2, '']);
   expect(slip.error).toContain('did you mean `trellis help file services.ports`?');
