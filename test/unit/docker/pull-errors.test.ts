@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { describePullError, withoutOwnPort } from '../../../plugins/docker/pull-errors.ts';
 
-const refused = 'the container engine failed to pull x:1: (HTTP code 500) server error - ⟧';
+const refused = 'the container engine failed to pull x:1: (HTTP code 500) server error - ';
 
 test.each([
   [
