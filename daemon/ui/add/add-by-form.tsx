@@ -185,8 +185,8 @@ function SameAsFile({ form }: { readonly form: Form }) {
       <summary>Show as YAML</summary>
       <pre class="log-text">{fileOfForm(form, { mayMove: true })}</pre>
       <p>
-        Save this as <code>{form.name}.yaml</code>, <code>trellis apply -f {form.name}.yaml</code>{' '}
-        to create the same service.
+        Save this as <code>{form.name}.yaml</code> and run{' '}
+        <code>trellis apply -f {form.name}.yaml</code> to create the same service.
       </p>
     </details>
   );

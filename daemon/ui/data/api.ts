@@ -1,4 +1,5 @@
 /** Calls the public API with the current session, using the same client (`client/api.ts`) that scripts can use. */
+import { readProgress } from '../../operations/wire.ts';
 import { ApiError, makeApi } from '../client/api.ts';
 import type { Answer, CallOptions, Message, OperationName, Params } from '../client/api.ts';
 import { root } from './place.ts';
@@ -23,7 +24,11 @@ export function call<Name extends OperationName>(
 export function call<Data>(name: string, params?: object, hooks?: Hooks): Promise<Data>;
 export async function call(name: string, params: object = {}, hooks: Hooks = {}): Promise<unknown> {
   const under = session.peek();
-  const messages = api.follow(name as OperationName, params as never, hooks);
+  const { onProgress } = hooks;
+  const messages = api.follow(name as OperationName, params as never, {
+    ...hooks,
+    onProgress: onProgress && ((text) => onProgress(readProgress({ text }).message)),
+  });
   try {
     for (;;) {
       const { done, value } = await messages.next();
