@@ -35,10 +35,12 @@ const compose = [
   'compose-hosts',
   'compose-ports',
   'compose-projects',
+  'guides',
 ];
 const commands = [
   'commands',
   'dev',
+  'guides',
   'lease-commands',
   'quick/operators',
   'quick/everyday',
@@ -47,6 +49,7 @@ const commands = [
 const joining = [
   'bare-debian.guest',
   'daemon-in-container',
+  'guides',
   'install',
   'machines.guest',
   'quick/joining',
@@ -60,7 +63,7 @@ export const areas: Readonly<Record<string, readonly string[]>> = {
   '.ci': [],
   bootstrap: joining,
   'bootstrap/local-cluster': ['dev', 'systemd', 'testbed', ...journeys],
-  'bootstrap/sample': ['quick/readme-tour'],
+  'bootstrap/sample': ['guides', 'quick/readme-tour'],
   'daemon/api': ['hostile', 'web-ui-failures', 'web-ui-first-steps', ...commands],
   'daemon/certificates': ['certificates'],
   'daemon/cli': commands,
@@ -73,7 +76,7 @@ export const areas: Readonly<Record<string, readonly string[]>> = {
   'daemon/exclusive': [...journeys, ...leases],
   'daemon/guard': [...journeys, ...leases],
   'daemon/lease': [...journeys, ...leases],
-  'plugins/balancer': ['certificates', 'site-options', 'sites', 'systemd'],
+  'plugins/balancer': ['certificates', 'guides', 'site-options', 'sites', 'systemd'],
   'plugins/inventory': ['commands'],
   'plugins/names': [
     'addresses',
@@ -93,6 +96,7 @@ export const areas: Readonly<Record<string, readonly string[]>> = {
     'compose',
     'database',
     'durability',
+    'guides',
     'power-cut.guest',
     'real-databases',
     'storage-snapshots',

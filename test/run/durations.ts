@@ -77,6 +77,7 @@ const e2eSeconds: Readonly<Record<string, number>> = {
   'compose-projects': 300,
   files: 270,
   'exclusive-safety': 240,
+  guides: 240,
   sites: 240,
   voters: 240,
   compose: 220,

@@ -42,6 +42,7 @@ export function testsSince(changed: readonly string[], sources: Sources, areas: 
 /** Returns the end-to-end tests that a file affects, or null if none of its parent folders is in the table. */
 function e2eOf(file: string, areas: Areas): string[] | null {
   if (file === 'README.md') return ['test/e2e/quick/readme-tour.test.ts'];
+  if (file.startsWith('daemon/docs/guides/')) return ['test/e2e/guides.test.ts'];
   if (file.startsWith('test/') || file.endsWith('.md')) return [];
   for (let dir = path.dirname(file); dir !== '.'; dir = path.dirname(dir)) {
     const names = areas[dir];

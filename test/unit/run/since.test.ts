@@ -71,6 +71,12 @@ describe('a changed file selects', () => {
     expect(testsSince(['README.md'], new Map([[tour, '']]), table)).toEqual([tour]);
   });
 
+  test('the guides test when a guide changes', () => {
+    const guides = 'test/e2e/guides.test.ts';
+    const changed = ['daemon/docs/guides/first-cluster.md'];
+    expect(testsSince(changed, new Map([[guides, '']]), table)).toEqual([guides]);
+  });
+
   test('the tests that scan every file in any case', () => {
     expect(testsSince([], sources, table)).toEqual(['test/unit/house/code.test.ts']);
   });
