@@ -123,5 +123,7 @@ function formatTemplateError(error: unknown): string {
     .replace(/^tag (".*") not found$/s, `there is no tag $1; there are ${tags.slice(2)}`)
     .replaceAll(/[\p{Cc}\s]+/gu, ' ')
     .slice(0, faultCharsMax);
-  return LiquidError.is(error) ? `at template line ${error.token.getPosition()[0]}: ${words}` : words;
+  return LiquidError.is(error)
+    ? `at template line ${error.token.getPosition()[0]}: ${words}`
+    : words;
 }

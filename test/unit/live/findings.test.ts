@@ -307,7 +307,9 @@ test('keeps one finding for a process that exits every 20 s, and clears it when 
     }
   }
   expect([...seen]).toEqual(['service-down:site']);
-  expect(findings()[0]?.text).toMatch(/^0 of 3 stable · .* has exited 7 times, most recently after 20 s, /);
+  expect(findings()[0]?.text).toMatch(
+    /^0 of 3 stable · .* has exited 7 times, most recently after 20 s, /,
+  );
   world.node.runEverything();
   expect(ids()).toEqual([]);
 });

@@ -183,7 +183,8 @@ describe('host load and service load', () => {
       throw new ClusterError('NOT_FOUND', { kind: 'operation', name: 'host load', list: 'help' });
     };
     await expect(runLoadOperation('host/load', { host: 'h2' }, remote)).rejects.toMatchObject({
-      message: 'h2 runs an older release that does not record resource usage; upgrade Trellis on that host',
+      message:
+        'h2 runs an older release that does not record resource usage; upgrade Trellis on that host',
     });
     const data = await runLoadOperation<ServiceLoadAnswer>(
       'service/load',

@@ -121,7 +121,10 @@ test("a host's box shows its roles and services, and when it was last seen", () 
   expect(h2?.facts.slice(1)).toEqual([['roles mail, web'], ['services unknown']]);
   expect(h3?.state).toBe('dead: last seen 2026-12-01');
   expect(site).toMatchObject({ id: 'service/site', lane: 'role web', state: '1 of 1 running' });
-  expect(map).toMatchObject({ hosts: '3 hosts: 1 ready, 2 dead', services: '1 service: 1 healthy' });
+  expect(map).toMatchObject({
+    hosts: '3 hosts: 1 ready, 2 dead',
+    services: '1 service: 1 healthy',
+  });
 });
 
 test('hosts of other environments are shown, even if their names are the same', () => {

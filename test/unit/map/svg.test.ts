@@ -40,7 +40,9 @@ test("the SVG shows the cluster's status, and when and by which host it was gene
   const texts = textsOf(renderSvg(layoutMap(clusterOf(12))));
   expect(texts).toContain('shop / prod');
   expect(texts).toContain('as seen by h1 on 2026-12-20 at 14:02:03 UTC');
-  expect(texts).toContain('12 hosts: 10 ready, 1 dead, 1 drained · 4 services: 3 healthy, 1 failing');
+  expect(texts).toContain(
+    '12 hosts: 10 ready, 1 dead, 1 drained · 4 services: 3 healthy, 1 failing',
+  );
   for (const state of ['ready', 'drained', 'dead: last seen 14:01 UTC', '1 of 2 running, failing'])
     expect(texts).toContain(state);
 });

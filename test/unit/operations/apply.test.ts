@@ -191,7 +191,9 @@ storage:
     await expect(withSsh([22, 2222])).rejects.toThrow(
       /line 7: services\.git\.ports\[0\]\.host: port 22 belongs to SSH on h3; .*sshd_config/,
     );
-    await expect(withSsh('offline')).rejects.toThrow('h3 did not confirm that SSH uses another port');
+    await expect(withSsh('offline')).rejects.toThrow(
+      'h3 did not confirm that SSH uses another port',
+    );
     expect((await withSsh([2222])).hash).not.toBe(null);
     expect((await withSsh('offline')).hash).toBe(null);
   });
@@ -305,7 +307,9 @@ storage: { ${source}: { role: web, path: /srv/trellis/${source}, driver: sync, e
     const before = heads();
     const gone = apply(file(), { prune: true });
     await expect(gone).rejects.toThrow('services/old (which would be removed)');
-    await expect(gone).rejects.toThrow('review the change with `trellis history services/old --values`');
+    await expect(gone).rejects.toThrow(
+      'review the change with `trellis history services/old --values`',
+    );
     expect(heads()).toBe(before);
   });
 
@@ -944,7 +948,7 @@ services:
       const text = only.replace('crash: { role: web, image: x } }', more);
       const waiting = apply(text, { wait: true, timeoutMs: 10_000, watchMs: 1_000 });
       const failed = expect(waiting).rejects.toThrow(
-        /last with exit code 1; job is waiting for crash; check `trellis logs crash`$/,
+        /most recently with exit code 1; job is waiting for crash; check `trellis logs crash`$/,
       );
       await reportInstance({ state: 'failed', restarts: 2, lastEnd });
       await failed;

@@ -95,7 +95,9 @@ describe('draining a host', () => {
       },
     ]);
     expect(said).toEqual([
-      expect.stringMatching(/^1 remaining on h2: site-\d keeps running until its replacement on h[13] is ready$/),
+      expect.stringMatching(
+        /^1 remaining on h2: site-\d keeps running until its replacement on h[13] is ready$/,
+      ),
     ]);
   });
 
@@ -132,7 +134,9 @@ describe('draining a host', () => {
     const instance = slotOnH2();
     await run('env/set', { key: 'window', value: 'Sun 02:00-05:00' });
     const { left } = await drain({ follow: true });
-    expect(left).toEqual([{ instance, stays: true, reason: 'is waiting for Sun 02:00 UTC (--now)' }]);
+    expect(left).toEqual([
+      { instance, stays: true, reason: 'is waiting for Sun 02:00 UTC (--now)' },
+    ]);
     await drain({ now: true });
     expect(drainSettings()?.drain?.isNow).toBe(true);
     await run('host/undrain', { host: 'h2' });

@@ -319,7 +319,8 @@ describe('status and ps', () => {
     const lastEnd = { atMs: 60_900, exitCode: 127, text: 'executable not found: httpdd' };
     const crash = { instance: 'crash-0', restarts: 3, lastEnd, sinceMs: 60_950 };
     node.setInstances('h1', [crash]);
-    const cause = 'crash-0 on h1 has exited 3 times, most recently with executable not found: httpdd';
+    const cause =
+      'crash-0 on h1 has exited 3 times, most recently with executable not found: httpdd';
     expect(status().differences).toEqual([`service crash: 0 of 1 instances running (${cause})`]);
     expect((await run<InstanceRow[]>('service/ps'))[0]).toMatchObject({
       state: 'running',

@@ -566,7 +566,9 @@ describe('parking and forcing leases', () => {
   test('force-active requires the lease name as confirmation, and explains the risk', async () => {
     leases.setFact('h2', { held: [{ name: db, epoch: 4, state: 'parked' }] });
     const plan = (await run<MoveAnswer>('lease/force-active', { name: 'db', dryRun: true })).plan;
-    expect(plan?.join(' ')).toContain('if h2 is still running db, two hosts will run it at the same time');
+    expect(plan?.join(' ')).toContain(
+      'if h2 is still running db, two hosts will run it at the same time',
+    );
     for (const confirm of [undefined, 'yes', 'service']) {
       const given = confirm === undefined ? {} : { confirm };
       await expect(run('lease/force-active', { name: 'db', ...given })).rejects.toMatchObject({

@@ -210,7 +210,9 @@ test('rejects a permission for an unknown environment, and lists the existing on
   await addBen();
   for (const command of ['add', 'grant'])
     await expect(call(command, { name: 'carl', env: 'stagin' })).rejects.toMatchObject({
-      message: expect.stringContaining('environment stagin does not exist; known environments: prod, staging'),
+      message: expect.stringContaining(
+        'environment stagin does not exist; known environments: prod, staging',
+      ),
     });
 });
 

@@ -290,7 +290,9 @@ describe('plan', () => {
     };
     expect(await warnings(1)).toBe('');
     reportStorage('h3', { state: 'absent', epoch: 0, bytes: 0 });
-    expect(await warnings(4.5)).toContain('snapshots need 5 GB more in /, but only 4.5 GB is available');
+    expect(await warnings(4.5)).toContain(
+      'snapshots need 5 GB more in /, but only 4.5 GB is available',
+    );
     expect([await warnings(6), await warnings(4.5, 2)]).toEqual(['', '']);
     reportStorage('h2', { method: 'rsync' });
     expect(await warnings(6)).toContain('rsync needs up to 8 GB more');

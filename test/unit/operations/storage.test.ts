@@ -239,7 +239,7 @@ storage: { data: { role: db, path: /srv/pg${more} } }
 
   test('make apply fail if several hosts have files, until one host is named', async () => {
     await expect(run('desired/apply', { text: yaml() }, having('h1', 'h3'))).rejects.toThrow(
-      "h1 and h3 have files in /srv/pg, where storage data would be initialized; choose whose files to use with `--init-on HOST`",
+      'h1 and h3 have files in /srv/pg, where storage data would be initialized; choose whose files to use with `--init-on HOST`',
     );
     expect(node.envView().storage.size).toBe(0);
     await run('desired/apply', { text: yaml(), beginOn: 'h3' }, having('h1', 'h3'));

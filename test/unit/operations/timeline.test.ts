@@ -118,7 +118,10 @@ test('lists events, edits and process exits from all hosts around a given time, 
     },
   };
   const late = await ask({ clock, remote: () => new Promise(() => undefined) });
-  expect(late.unheard.map(({ reason }) => reason)).toEqual(['is not responding', 'is not responding']);
+  expect(late.unheard.map(({ reason }) => reason)).toEqual([
+    'is not responding',
+    'is not responding',
+  ]);
   const many = Array.from({ length: 1_500 }, (_, i) => ended((i - 750) / 50));
   const bounded = await ask({ runtime: { runs: () => many } });
   expect([bounded.rows.length, bounded.leftOut]).toEqual([1_000, 505]);
