@@ -76,7 +76,7 @@ const alternatives: Readonly<Record<string, string>> = {
   stop_grace_period: 'use 1h, and run longer work as a job',
   volumes: 'mount a common parent directory',
 };
-const exceeded = / (more|longer) than \d| must be between \d| number from \d+ to /;
+const exceeded = / (more|longer) than \d| must be between \d| (number|integer) from \d+ to /;
 
 /**
  * Rewrites errors to use Compose field names and positions. An error that does not belong to any service gets line 0.
