@@ -121,7 +121,7 @@ test('returns 405 with the allowed methods for a wrong method, and 404 for an un
   const login = await https({ method: 'GET', path: '/api/v1/operator/login' });
   expect([login.status, errorOf(login).message]).toEqual([
     405,
-    '/api/v1/operator/login takes POST, not GET; see GET /openapi.json',
+    '/api/v1/operator/login does not support GET, only POST; see GET /openapi.json',
   ]);
   expect((await https({ method: 'GET', path: '/api/v1/host/ls' })).status).toBe(401);
 });

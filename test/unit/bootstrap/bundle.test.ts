@@ -110,7 +110,7 @@ test('refuses to serve an installation whose files were modified', async () => {
   const { home } = await installed();
   writeFileSync(path.join(home, 'a/one'), 'tampered');
   const source = new BundleSource(path.join(work, 'served'), home);
-  await expect(source.bundle()).rejects.toThrow('were changed');
+  await expect(source.bundle()).rejects.toThrow('have been modified');
 });
 
 test('a host that kept its original archive serves that file', async () => {
@@ -138,8 +138,10 @@ test('bundles an npm installation with the Node runtime that it runs on', async 
     node: process.versions.node,
     content: await contentHash(unpacked, ['bundle.json']),
   });
-  const says = execFileSync(path.join(unpacked, 'lib/node'), ['--version'], { encoding: 'utf8' });
-  expect(says).toBe(`${process.version}\n`);
+  const printed = execFileSync(path.join(unpacked, 'lib/node'), ['--version'], {
+    encoding: 'utf8',
+  });
+  expect(printed).toBe(`${process.version}\n`);
   accessSync(path.join(unpacked, 'bin/trellis'), constants.X_OK);
   expect(readdirSync(cache).filter((name) => !name.startsWith('trellis-'))).toEqual([]);
 });

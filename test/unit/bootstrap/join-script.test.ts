@@ -290,15 +290,15 @@ describe('the join script', () => {
   test('lists all unmet requirements at once and exits with 3', async () => {
     answer = { status: 200, body: '{}' };
     const { err, exit } = await check({ peers: [good.peer], minimums: needy });
-    expect(err).toMatch(/cpu: have \d+, need at least 9999/);
-    expect(err).toMatch(/memory: have \d+ MiB, need at least 1099511627776 MiB/);
-    expect(err).toMatch(/disk: have \d+ MiB free/);
-    expect(err).toMatch(/kernel: have \S+, need at least 99\.1/);
+    expect(err).toMatch(/cpu: found \d+, need at least 9999/);
+    expect(err).toMatch(/memory: found \d+ MiB, need at least 1099511627776 MiB/);
+    expect(err).toMatch(/disk: found \d+ MiB free/);
+    expect(err).toMatch(/kernel: found \S+, need at least 99\.1/);
     expect(exit).toBe(3);
     // The failure is also reported to the cluster, because the inviting operator may not see this host's terminal.
     const { trouble } = JSON.parse(good.seen.at(-1)?.body ?? '') as { trouble: string };
     expect(trouble).toMatch(
-      /^this host does not meet the minimum requirements; nothing was installed: cpu: have \d+, need at least 9999; memory: /,
+      /^this host does not meet the minimum requirements; nothing was installed: cpu: found \d+, need at least 9999; memory: /,
     );
     answer = { status: 403, body: '{}' };
     good.seen.length = 0;
@@ -317,7 +317,7 @@ describe('the join script', () => {
   test('sends nothing and exits with 1 if no server of the cluster responds', async () => {
     const before = foreign.seen.length;
     const { err, exit } = await check({ peers: [dead, foreign.peer] });
-    expect(err).toContain('no member of demo answered');
+    expect(err).toContain('no member of demo responded');
     expect(exit).toBe(1);
     expect(foreign.seen).toHaveLength(before);
   });
@@ -326,7 +326,7 @@ describe('the join script', () => {
     const { exit, err } = await check({ peers: [good.peer], given: "'a\"b'" });
     expect({ exit, err }).toMatchObject({
       exit: 2,
-      err: expect.stringContaining('not an invitation code'),
+      err: expect.stringContaining('the invitation code is not valid'),
     });
   });
 
@@ -466,7 +466,7 @@ test('the cloud-init user data runs the same join command', () => {
 });
 
 test.each([
-  [{ peers: [] }, 'no address'],
+  [{ peers: [] }, 'no cluster host has a known address'],
   [{ peers: ['10.0.0.1;reboot:1'] }, 'ADDRESS:PORT'],
   [{ clusterName: 'a b' }, 'DNS label'],
   [{ caPem: "'; reboot" }, 'PEM'],

@@ -30,7 +30,7 @@ test('rejects an unknown target and lists the known ones', () => {
   const { status, stderr } = run('tset');
   expect(status).toBe(1);
   expect(stderr).toContain(
-    "no target 'tset'; use one of start, test, test:full, check, sim, model, e2e, bench, shots, build",
+    "unknown target 'tset'; use one of start, test, test:full, check, sim, model, e2e, bench, shots, build",
   );
 });
 
@@ -84,7 +84,7 @@ test.each([
   [['guard', '--help'], /^trellis guard: /],
 ])(
   'the `trellis` command in a source checkout also starts under an older Node: %j',
-  (args, says) => {
+  (args, expected) => {
     const home = mkdtempSync(path.join(os.tmpdir(), 'home-'));
     const { stdout, status } = spawnSync(path.join(root, 'bootstrap', 'trellis.mjs'), args, {
       cwd: root,
@@ -92,7 +92,7 @@ test.each([
       env: { PATH: '/usr/local/bin:/usr/bin:/bin', HOME: home },
     });
     rmSync(home, { recursive: true });
-    expect({ stdout, status }).toEqual({ stdout: expect.stringMatching(says), status: 0 });
+    expect({ stdout, status }).toEqual({ stdout: expect.stringMatching(expected), status: 0 });
   },
 );
 

@@ -49,7 +49,7 @@ describe('argument parsing', () => {
       cmd: ['ls', '-l', '--json'],
     });
     expect(parse('exec site ls -l').params).toEqual({ service: 'site', cmd: ['ls', '-l'] });
-    expect(errorText(() => parse('exec site'))).toContain('CMD is missing');
+    expect(errorText(() => parse('exec site'))).toContain('CMD is required');
   });
 
   test('exec accepts a user, directory and variables like `docker exec`', () => {
@@ -82,15 +82,15 @@ describe('argument parsing', () => {
       'hst ls',
       'USAGE unknown command `trellis hst`, did you mean `trellis host`?; see `trellis help`',
     ],
-    ['host', 'a subcommand of `trellis host` is missing'],
+    ['host', 'a subcommand of `trellis host` is required'],
     ['host lss', 'did you mean `trellis host ls`?'],
     ['operator remove carl', 'did you mean `trellis operator rm`?'],
     ['host delete h3', 'did you mean `trellis host remove`?'],
     ['volume del x', 'did you mean `trellis volume rm`?'],
     ['plan aply x', 'did you mean `trellis plan apply`?'],
     ['status --al', 'did you mean --all?'],
-    ['status extra', 'does not take "extra"'],
-    ['host show h1 h2', 'does not take "h2"'],
+    ['status extra', 'does not accept the argument "extra"'],
+    ['host show h1 h2', 'does not accept the argument "h2"'],
     ['apply --file', '--file requires a value (FILE)'],
     ['apply --role a --role b', '--role can be given only once'],
     ['logs site --tail x', 'expected an integer'],
@@ -103,7 +103,7 @@ describe('argument parsing', () => {
     ['-v', 'did you mean --version?'],
     ['apply shop/compose.yaml', 'to pass a file, use -f: `trellis apply -f shop/compose.yaml`'],
     ['plan site.yaml', 'to pass a file, use -f: `trellis plan -f site.yaml`'],
-    ['invite h2', '`trellis invite` does not take "h2"'],
+    ['invite h2', '`trellis invite` does not accept the argument "h2"'],
     ['log web', 'did you mean `trellis logs`?'],
     ['hosts', '; use `trellis host ls`'],
     ['host list', 'did you mean `trellis host ls`?'],

@@ -142,7 +142,9 @@ test('a failed build reports its last output lines and changes nothing', async (
   };
   expect(error).toMatchObject({
     code: 'BUILD_FAILED',
-    message: expect.stringMatching(/^shop-web: image shop-web was not built: exit code 3; nothing/),
+    message: expect.stringMatching(
+      /^shop-web: failed to build image shop-web: exit code 3; nothing/,
+    ),
     details: { output: expect.arrayContaining(['no such file: app.js']) },
   });
   command('echo "the --mount option requires BuildKit." >&2; exit 1');

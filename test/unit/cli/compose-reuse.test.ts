@@ -169,7 +169,7 @@ test('--strict turns a warning into an error with its line number', async () => 
   expect((await apply([])).code).toBe(0);
   const { code, said, params } = await apply(['--strict']);
   expect([code, params]).toEqual([2, {}]);
-  expect(said).toContain('line 4: services.db.oom_score_adj is not used');
+  expect(said).toContain('line 4: services.db.oom_score_adj is ignored');
   write('compose.yaml', 'services: { db: { image: db } }');
   expect((await apply(['--strict'])).code).toBe(0);
   write('site.yaml', 'apiVersion: trellis/v1');
@@ -206,7 +206,7 @@ test('pins a project that mounts a host directory to this host, or to the reques
     (JSON.parse(params['text'] as string) as { storage: { shop: object } }).storage.shop;
   const made = await apply([]);
   expect(storage(made)).toMatchObject({ placement: { policy: 'pinned', hosts: ['h1'] } });
-  expect(made.said).toContain(`shop stays on h1, whose ${before} it mounts`);
+  expect(made.said).toContain(`shop stays on h1 because it mounts ${before} there`);
   const missing = path.join(path.dirname(dir), 'data/rows');
   write('compose.yaml', `services: { db: { image: db, volumes: ["${missing}:/x"] } }`);
   expect((await apply(['--dry-run'])).said).toContain(`\`apply\` creates ${missing} on h1`);
@@ -228,7 +228,7 @@ test('rejects --begin-on for a project that runs elsewhere, with the reason or t
   const there = { project, roles, hosts, applied: { storage: { shop: { placement } } } };
   const refused = await apply(['--begin-on', 'h2'], {}, there);
   expect([refused.code, refused.params]).toEqual([3, {}]);
-  expect(refused.said).toContain(`h2 has no ${before}, which project shop uses`);
+  expect(refused.said).toContain(`h2 does not have ${before}, which project shop uses`);
   expect((await apply([], {}, there)).code).toBe(0);
   write('compose.yaml', 'services: { db: { image: db } }');
   expect((await apply(['--begin-on', 'h2'], {}, there)).said).toContain(
@@ -241,7 +241,7 @@ test('omits settings that older hosts do not support until the feature level all
   const before = await apply([], {}, { ...bare, level: 3 });
   expect(before.services['shop-db']).not.toHaveProperty('pidsMax');
   expect(before.said).toContain(
-    '`trellis env set level 4` says so: pidsMax of shop-db, platform of',
+    'you run `trellis env set level 4`: pidsMax of shop-db, platform of',
   );
   const now = await apply([], {}, { ...bare, level: 4 });
   expect(now.services['shop-db']).toMatchObject({ pidsMax: 9, platform: 'linux/amd64' });

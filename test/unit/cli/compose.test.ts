@@ -146,7 +146,9 @@ test('does not report a health check as missing if the image defines one', async
     return made.said;
   };
   expect(await said()).toContain('no health check (unless its image defines one)');
-  expect(await said({ 'demo/db:1': false })).toContain('which has no health check: it counts');
+  expect(await said({ 'demo/db:1': false })).toContain(
+    'but that service has no health check: it counts',
+  );
   expect(await said({ 'demo/db:1': true })).not.toContain('health check');
 });
 
@@ -154,11 +156,11 @@ test('reports errors in .env and in the Compose file together', async () => {
   write('.env', "TAG='a'b");
   write('docker-compose.yml', 'services: { db: { image: "demo/db:$TAG", tyt: true } }');
   const both = await diff(bare);
-  expect(both.said).toContain('2 places');
+  expect(both.said).toContain('2 errors');
   expect(both.said).toContain('.env, line 1: TAG: unexpected "b" after the closing quote');
   expect(both.said).toContain('line 1: unknown field services.db.tyt; did you mean tty?');
   write('docker-compose.yml', 'services: { db: { image: "demo/db:$TAG" } }');
-  expect((await diff(bare)).said).toContain('.env is not valid: line 1: TAG: "b" stands behind');
+  expect((await diff(bare)).said).toContain('.env is not valid: line 1: TAG: unexpected "b" after');
 });
 
 test("shows the Compose file's directory as `.` in messages, as the user wrote it", async () => {
@@ -272,7 +274,10 @@ test('rejects a variable that would become empty, unless it is explicitly set to
   const apply = () =>
     sentBy('diff', 'desired/diff', ground, [], { 'desired/export': () => ({ services }) });
   const refused = await apply();
-  expect([refused.code, refused.said]).toEqual([3, expect.stringContaining('applied: PASSWORD')]);
+  expect([refused.code, refused.said]).toEqual([
+    3,
+    expect.stringContaining('applied are not set: PASSWORD'),
+  ]);
   expect(refused.params).toEqual({});
   write('.env', 'PASSWORD=');
   expect((await apply()).params).toMatchObject({ source: 'shop' });
@@ -305,7 +310,7 @@ test('lists every missing variable if .env is empty, and uploads no file before 
   };
   const refused = await apply({ ports, env: { PASSWORD: 'secret' } });
   expect([refused.code, refused.sent]).toEqual([3, []]);
-  expect(refused.said).toContain('when shop was last applied: WEB_PORT, PASSWORD');
+  expect(refused.said).toContain('when shop was last applied are not set: WEB_PORT, PASSWORD');
   expect((await apply({})).sent).toHaveLength(1);
 });
 
@@ -364,13 +369,13 @@ test('reports removed services, unused data and stopped services with the comman
   ]);
   expect(await runCli(['apply', '-f', dir], terminal, () => client)).toBe(0);
   const said = terminal.stdout();
-  expect(said).toContain(`still there: \`trellis apply -f ${dir} --prune\` takes it away`);
-  expect(said).toContain(`the files in ${path} are neither copied nor deleted`);
+  expect(said).toContain(`still deployed: run \`trellis apply -f ${dir} --prune\` to remove it`);
+  expect(said).toContain(`without the data in ${path}`);
   expect(said).toContain('`trellis service start shop-db`');
   expect(said).toContain('once, shop-db and shop-web share network back but may run on different');
   expect(said).toContain('once and shop-web share network front but may run on different hosts');
   expect(said.split('on different hosts')).toHaveLength(3);
-  expect(said).toContain('all of it that is not stopped runs');
+  expect(said).toContain('all services except stopped ones are running');
 });
 
 test('down deletes what the file created, after confirmation', async () => {
@@ -385,7 +390,7 @@ test('down deletes what the file created, after confirmation', async () => {
   };
   const client = fakeClient(answers);
   expect(await runCli(['down', '-f', dir], terminal, () => client)).toBe(3);
-  expect(terminal.stderr()).toContain('delete storage shop; its files stay in /srv/trellis/shop');
+  expect(terminal.stderr()).toContain('delete storage shop; its data is kept in /srv/trellis/shop');
   expect(await runCli(['down', 'shop', '--dry-run', '--json'], terminal, () => client)).toBe(0);
   expect(client.asked.at(-1)?.params).toMatchObject({ source: 'shop', dryRun: true });
   expect(await runCli(['down', 'shop', '--yes', '--json'], terminal, () => client)).toBe(0);
@@ -526,7 +531,7 @@ describe('a second directory with the same name', () => {
     });
     expect(terminal.stderr()).toContain(`last applied from ${path.dirname(dir)} on h1`);
     expect(terminal.stderr()).toContain(
-      'keeping shop-blog, which this file does not define: `trellis down',
+      'keeping shop-blog, which this file does not define: run `trellis down',
     );
   });
 });
@@ -575,13 +580,13 @@ describe('a renamed directory', () => {
   test('is a new project, with a note, if its only service or most of its services match another project', async () => {
     write('docker-compose.yml', 'services: { db: { image: "redis:7" } }');
     const one = await applied(`${dir}-before`, { db: 'redis' });
-    expect(one).toContain('shop is a new project; old, whose directory');
+    expect(one).toContain('shop is a new project; it resembles old, whose directory');
     expect(one).toContain('use `--project old` to keep its data');
-    expect(one).not.toContain('refused');
+    expect(one).not.toContain('would fail');
     write('docker-compose.yml', two);
     const most = await applied(`${dir}-before`, { ...whole, cache: 'redis' });
     expect(most).toContain('shop is a new project');
-    expect(most).not.toContain('refused');
+    expect(most).not.toContain('would fail');
   });
 
   test('makes `down` suggest the original project if the services match', async () => {
@@ -635,7 +640,7 @@ test('reports a field that is invalid because of an unset variable, naming the v
   expect([code, params]).toEqual([2, {}]);
   expect(said).toContain('line 3: services.db.image must be a valid image name');
   expect(said).toContain('line 3: variable TAG is not set and defaults to an empty string');
-  expect(said).toContain(`there is no .env in ${dir}`);
+  expect(said).toContain(`there is no .env file in ${dir}`);
   write('.env', 'TAG=$VERSION');
   const half = (await diff(bare)).said;
   expect(half).toContain('.env, line 1: TAG: variable VERSION is not set');
@@ -660,7 +665,7 @@ test('lists the paths that containers write to only when the project is first ap
   write('docker-compose.yml', 'services: { job: { image: x, volumes: ["./backups:/backups"] } }');
   mkdirSync(path.join(dir, 'backups'));
   const first = await diff(bare);
-  expect(first.said).toContain('./backups is in /srv/trellis/shop/files/backups on the host');
+  expect(first.said).toContain('./backups go to /srv/trellis/shop/files/backups on the host');
   const ground = { ...bare, project: { role: 'main', mayMove: true, source: 'shop' } };
   const { services } = first.sent;
   const again = () =>
@@ -692,9 +697,7 @@ test('uploads a writable mounted file again only if it has changed locally', asy
   // A host with an older release would mount the file read-only.
   const older = await again(services, { ...bare, level: 3, project });
   expect(older.sent.services['shop-db']).not.toHaveProperty('keeps');
-  expect(older.said).toContain(
-    '`trellis env set level 4` says so: writing to /app.conf of shop-db',
-  );
+  expect(older.said).toContain('you run `trellis env set level 4`: writes to /app.conf in shop-db');
 });
 
 test('reports an unset variable as a note, and a missing file as an error with its line before sending anything', async () => {

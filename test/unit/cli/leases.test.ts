@@ -32,7 +32,7 @@ const quorum: QuorumAnswer = {
   hasQuorum: true,
   needed: 2,
   survives: 0,
-  ifOneMoreGoes: 'if one of h1, h2 goes too, it stops',
+  ifOneMoreGoes: 'it stops if one of h1, h2 also fails',
   note: '',
 };
 
@@ -94,7 +94,7 @@ test('lease ls prints a table, or the raw rows with --json', async () => {
   const rows = [row, { ...nobody, frozen: true, trouble: ['nobody holds it'] }];
   const { stdout } = await cli(['lease', 'ls'], { 'lease/ls': () => rows });
   expect(stdout).toMatch(/service db +h1 +7 +active +1\.2 s +h1,h2/);
-  expect(stdout).toMatch(/lock x +nobody +free +h1,h2 +nobody holds it; frozen by an operator/);
+  expect(stdout).toMatch(/lock x +none +free +h1,h2 +nobody holds it; frozen by an operator/);
   const json = await cli(['lease', 'ls', '--json'], { 'lease/ls': () => rows });
   expect(JSON.parse(json.stdout)).toEqual(rows);
   expect((await cli(['lease', 'ls'], { 'lease/ls': () => [] })).stdout).toBe('no leases\n');
@@ -130,11 +130,11 @@ test('lease show prints the holder, timing, candidates with reasons, voters and 
     'h1, active, epoch 7 since 2026-11-20 08:00:00Z',
     'renewed every 400 ms, expires after 1500 ms (workload is frozen 300 ms and killed 150 ms before expiry)',
     'it is drained',
-    'may take over',
-    'does not answer',
-    'silent',
-    'configuration 4, generation 1; survives: 0 more losses',
-    'if one of h1, h2 goes too, it stops',
+    ' eligible',
+    'unreachable',
+    'not voting',
+    'configuration 4, generation 1; quorum tolerates 0 more host failures',
+    'it stops if one of h1, h2 also fails',
     'acquired',
   ])
     expect(stdout).toContain(text);
@@ -148,14 +148,14 @@ test('switch and release show their plan and ask for confirmation, unless --yes 
         : { title: 'service db', from: 'h1', to: 'h2', epoch: 8, tookMs: 312 },
     'lease/release': (params) =>
       params['dryRun'] === true
-        ? { plan: ['stop db on h1 and give service db up'] }
+        ? { plan: ['stop db on h1 and release service db'] }
         : { title: 'service db', from: 'h1', to: null, epoch: 7, tookMs: 100 },
   };
   const refused = await cli(['lease', 'switch', 'db', '--to', 'h2'], answers);
   expect([refused.exit, refused.asked.length]).toEqual([3, 1]);
-  expect(refused.stderr).toContain('start on h2');
+  expect(refused.stderr).toContain('start it on h2');
   const asked = await cli(['lease', 'switch', 'db', '--to', 'h2'], answers, { answers: ['y'] });
-  expect(asked.stdout).toBe('service db is held by h2, epoch 8 (0.3 s)\n');
+  expect(asked.stdout).toBe('service db is now held by h2, epoch 8 (0.3 s)\n');
   const sure = await cli(['lease', 'release', 'db', '--yes'], answers);
   expect(sure.stdout).toBe('service db was released by h1 (0.1 s)\n');
   expect(sure.asked).toEqual([{ call: 'lease/release', params: { name: ['db'] } }]);
@@ -165,7 +165,7 @@ test("project move switches the project's lease, and project ls lists its hosts"
   const moved = { title: 'storage shop', from: 'h1', to: 'h2', epoch: 8, tookMs: 312 };
   const answers: Record<string, Answer> = {
     'lease/switch': (params) =>
-      params['dryRun'] === true ? { plan: ['stop shop on h1, and start on h2'] } : moved,
+      params['dryRun'] === true ? { plan: ['stop shop on h1 and start it on h2'] } : moved,
     'project/ls': () => [
       {
         name: 'shop',
@@ -176,7 +176,7 @@ test("project move switches the project's lease, and project ls lists its hosts"
   };
   expect((await cli(['project', 'move', 'shop', 'h2'], answers)).exit).toBe(3);
   const sure = await cli(['project', 'move', 'shop', 'h2', '--yes'], answers);
-  expect(sure.stdout).toBe('storage shop is held by h2, epoch 8 (0.3 s)\n');
+  expect(sure.stdout).toBe('storage shop is now held by h2, epoch 8 (0.3 s)\n');
   expect(sure.asked).toEqual([{ call: 'lease/switch', params: { name: 'shop', to: 'h2' } }]);
   const { stdout } = await cli(['project', 'ls'], answers);
   expect(stdout).toMatch(/^shop +h2, h1 +3 +2 running, 1 failing$/m);
@@ -186,7 +186,7 @@ test('force-active requires two confirmations, given as flags or at prompts', as
   const answers: Record<string, Answer> = {
     'lease/force-active': (params) =>
       params['dryRun'] === true
-        ? { plan: ['taken from h2', 'two hosts may run it at once'], from: 'h2' }
+        ? { plan: ['taken from h2', 'two hosts may run the same workload at once'], from: 'h2' }
         : { title: 'service db', from: 'h2', to: 'h1', epoch: 9, tookMs: 3_000 },
   };
   const argv = ['lease', 'force-active', 'db'];
@@ -237,8 +237,8 @@ test('env show and env ls print environments', async () => {
     choices: ['keep h1', 'pair'],
   };
   const shown = await cli(['env', 'show'], { 'env/show': () => data });
-  expect(shown.stdout).toContain('survives: 0 more losses');
-  expect(shown.stdout).toMatch(/Two hosts.*\n {2}- keep h1\n {2}- pair/);
+  expect(shown.stdout).toContain('quorum tolerates 0 more host failures');
+  expect(shown.stdout).toMatch(/With only two hosts.*\n {2}- keep h1\n {2}- pair/);
   expect(shown.stdout).toMatch(/planner +h1, epoch 3/);
   const none = { ...data, quorum: { ...quorum, survives: -1 }, planner: null, choices: [] };
   const trouble = await cli(['env', 'show'], { 'env/show': () => none });
@@ -263,7 +263,7 @@ test('alert ls lists alerts and alert ack acknowledges them', async () => {
     kind: 'daemon-down',
     severity: 'alarm',
     subject: 'h2',
-    text: 'the daemon of h2 does not answer',
+    text: 'the daemon on h2 is not responding',
     todo: 'start it',
     since: '2026-11-20T08:00:00.000Z',
     reportedBy: ['h1', 'h3'],
@@ -271,7 +271,7 @@ test('alert ls lists alerts and alert ack acknowledges them', async () => {
   };
   const listed = await cli(['alert', 'ls'], { 'alert/ls': () => [alert] });
   expect(listed.stdout).toContain('daemon-down:h2  since 2026-11-20 08:00:00Z, reported by h1, h3');
-  expect(listed.stdout).toContain('seen by ada at 2026-11-20 08:01:00Z');
+  expect(listed.stdout).toContain('acknowledged by ada at 2026-11-20 08:01:00Z');
   expect((await cli(['alert', 'ls'], { 'alert/ls': () => [] })).stdout).toBe('no active alerts\n');
   const seen = { hash: 'a'.repeat(64), changed: 1, acknowledged: ['daemon-down:h2'] };
   const acked = await cli(['alert', 'ack', 'daemon-down:h2'], { 'alert/ack': () => seen });
@@ -326,10 +326,10 @@ test('status --redundancy shows how many failures each exclusive service tolerat
     ],
   };
   const { stdout } = await cli(['status', '--redundancy'], { 'cluster/status': () => data });
-  expect(stdout).toMatch(/db +h1 +1 more loss +voters/);
-  expect(stdout).toMatch(/q +nobody +down +nobody holds it/);
+  expect(stdout).toMatch(/db +h1 +1 more failure +voters/);
+  expect(stdout).toMatch(/q +none +down +nobody holds it/);
   const plain = await cli(['status'], { 'cluster/status': () => data });
-  expect(plain.stdout).not.toContain('EXCLUSIVE');
+  expect(plain.stdout).not.toContain('TOLERATES');
 });
 
 test('completes lease names and lock profiles', async () => {

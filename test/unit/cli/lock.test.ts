@@ -185,7 +185,7 @@ test.each(['LEASE_BUSY', 'NO_QUORUM', 'TIMED_OUT'])(
 
 test('names the host that holds the lock', async () => {
   guard.answer = () => ({ isOk: false, code: 'LEASE_BUSY', details: { holder: 'aa' } });
-  expect((await lock(['x', '--wait', '0', '--', 'true'])).stderr).toContain('h9 has it');
+  expect((await lock(['x', '--wait', '0', '--', 'true'])).stderr).toContain('it is held by h9');
 });
 
 test('retries while another command on this host holds the lock', async () => {
@@ -227,7 +227,7 @@ test('does not run a command that cannot join the cgroup gate', async () => {
 
 const closed = (epoch: number): FromGuard => ({
   kind: 'notice',
-  notice: { kind: 'closed', name: 'lock/x', epoch, isKilled: true, why: 'no majority' },
+  notice: { kind: 'closed', name: 'lock/x', epoch, isKilled: true, why: 'no quorum' },
 });
 
 test('kills the command and exits with 1 if the lease is lost', async () => {
@@ -238,7 +238,7 @@ test('kills the command and exits with 1 if the lease is lost', async () => {
   guard.say(closed(7));
   const { exit, stderr } = await running;
   expect(exit).toBe(1);
-  expect(stderr).toContain('error LEASE_LOST: lease lock x was lost: no majority');
+  expect(stderr).toContain('error LEASE_LOST: lease lock x was lost: no quorum');
 });
 
 test("reports a lost lease even if the guard's kill arrives before its notice", async () => {
@@ -326,7 +326,7 @@ test('does not run the command without a guard', async () => {
   const { exit, stderr } = await lock(['x', '--', 'true'], gone);
   expect(exit).toBe(1);
   expect(stderr).toContain('error GUARD_UNREACHABLE');
-  expect(stderr).toContain('it is not running');
+  expect(stderr).toContain('the guard process is not running');
   expect((await lock(['x'])).exit).toBe(2);
 });
 

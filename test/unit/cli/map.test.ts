@@ -26,9 +26,9 @@ test('without -o, prints the hosts, their services and the dependencies as text'
   expect(stdout).toMatch(/10\.0\.1\.0\/24 +database-1 +ready +10\.0\.1\.12 +database +db\n/);
   expect(stdout).toMatch(/\n +mail-2 +dead: last seen 14:01 UTC +10\.0\.1\.16 +mail\n/);
   expect(stdout).toMatch(
-    /role database +db +1 of 1 run +database-1 +database-2 database-4 +dbdata\n/,
+    /role database +db +1 of 1 running +database-1 +database-2 database-4 +dbdata\n/,
   );
-  expect(stdout).toMatch(/role web +cache +1 of 1 run +web-1\n/);
+  expect(stdout).toMatch(/role web +cache +1 of 1 running +web-1\n/);
 });
 
 test('prints one line for each collapsed lane', async () => {

@@ -43,9 +43,7 @@ test('login reports that there are several operators before prompting for a pass
   const rows = ['ada', 'ben'].map((name) => ({ name, state: 'active' }));
   const client = fakeClient({ 'operator/ls': () => rows });
   expect(await runCli(['login'], terminal, () => client)).toBe(2);
-  expect(terminal.stderr()).toContain(
-    'several operators (ada, ben); specify your name with --operator',
-  );
+  expect(terminal.stderr()).toContain('several operators (ada, ben): select one with --operator');
   expect(terminal.stderr()).not.toContain('Passphrase');
 });
 

@@ -39,7 +39,7 @@ test('make-room does not claim to have applied a plan if nothing can move', asyn
   const { text } = await cli(['plan', 'make-room'], {
     'plan/make-room': () => ({ ...plan, steps: [] }),
   });
-  expect(text).toMatch(/^no service will move/);
+  expect(text).toMatch(/^nothing to move/);
 });
 
 test('a plan with unplaceable instances suggests `plan advise`', async () => {
@@ -56,7 +56,7 @@ test('suggests the `host` command for a `node` command', async () => {
 });
 
 test('the help for env set explains freezing and automatic planning', async () => {
-  expect((await cli(['help', 'env', 'set'])).text).toMatch(/no\s+update.*auto-apply\s+off/s);
+  expect((await cli(['help', 'env', 'set'])).text).toMatch(/pauses\s+rollouts.*auto-apply\s+off/s);
 });
 
 test('plan advise names the unplaceable instances if it has no recommendation', async () => {

@@ -126,7 +126,7 @@ test('findings shows each problem with its age and fix, and exits with 1 until a
   expect(bad.stdout).toMatch(/shop +is down +2 min ago +run `trellis lease show shop`/);
   expect(bad.stdout).toContain("`trellis alert ack 'all-failed:storage shop'`");
   const seen = await run({ ...finding, acknowledged: { at: finding.since, operator: 'ada' } });
-  expect([seen.exit, seen.stdout]).toEqual([0, expect.stringContaining('seen by ada')]);
+  expect([seen.exit, seen.stdout]).toEqual([0, expect.stringContaining('acknowledged by ada')]);
   expect(await run()).toMatchObject({ exit: 0, stdout: 'nothing needs attention\n' });
 });
 
@@ -150,7 +150,7 @@ test('a parameter error names the flag or argument that the user typed', async (
   const odd = await cli(['history', 'undo', 'x', '--yes'], {
     'history/undo': refused('hash cannot be "x"', 'hash'),
   });
-  expect(odd.stderr).toContain('INVALID: EDIT cannot be "x"');
+  expect(odd.stderr).toContain('INVALID: CHANGE cannot be "x"');
 });
 
 test('suggests a similar name for a missing file', async () => {
@@ -158,9 +158,11 @@ test('suggests a similar name for a missing file', async () => {
   const apply = async (file: string) => (await cli(['apply', '-f', file], {})).stderr;
   const near = join(dir, 'compose-near.yaml');
   expect(await apply(join(dir, 'compose-naer.yaml'))).toContain(
-    `there is no file ${join(dir, 'compose-naer.yaml')}; did you mean ${near}?`,
+    `file ${join(dir, 'compose-naer.yaml')} does not exist; did you mean ${near}?`,
   );
-  expect(await apply('/nowhere/at/all.yaml')).toContain('there is no file /nowhere/at/all.yaml;');
+  expect(await apply('/nowhere/at/all.yaml')).toContain(
+    'file /nowhere/at/all.yaml does not exist;',
+  );
   expect(await apply(dir)).toContain('contains no Compose file (compose.yaml)');
 });
 
@@ -253,7 +255,7 @@ test('shows a dry run without prompting', async () => {
   const removed = await cli(['host', 'remove', 'h3', '--dry-run'], answers);
   expect([removed.exit, removed.asked.length]).toEqual([0, 1]);
   const moved = await cli(['lease', 'switch', 'db', '--dry-run'], answers);
-  expect(moved.stdout).toContain('there is nothing to do');
+  expect(moved.stdout).toContain('nothing to do');
   const forced = await cli(['lease', 'force-active', 'db', '--dry-run'], answers);
   expect([forced.exit, forced.asked.length]).toEqual([0, 1]);
   expect(forced.stdout).toContain('take service db from h1');
@@ -376,17 +378,17 @@ test("apply --wait warns on Ctrl-C that the change is already applied, and shows
       expect(terminal.onInterrupt()).toBe('');
       hooks.onProgress?.('change saved', [], 'change-saved');
       throw new ClusterError('SERVICE_FAILED', {
-        reason: 'crash-0 on h1 has ended: exit code 1',
+        reason: 'crash-0 on h1 exited: exit code 1',
         todo: 'check `trellis logs crash`',
-        output: ['no rights for /srv/pg\u001b[2J'],
+        output: ['permission denied for /srv/pg\u001b[2J'],
       });
     },
   });
   expect(await runCli(['apply', '-f', file, '--wait'], terminal, () => client)).toBe(1);
-  expect(terminal.onInterrupt()).toContain('the change is made');
+  expect(terminal.onInterrupt()).toContain('the change was saved');
   expect(terminal.stderr()).toContain(
-    'the change was applied, but crash-0 on h1 has ended: exit code 1; check `trellis logs crash`\n' +
-      'its last output:\n  no rights for /srv/pg?[2J\n',
+    'the change was applied, but crash-0 on h1 exited: exit code 1; check `trellis logs crash`\n' +
+      'last output:\n  permission denied for /srv/pg?[2J\n',
   );
 });
 
@@ -414,7 +416,7 @@ test('reads a passphrase from a file or a prompt, never from the command line', 
 test('join lists containers removed from a previous membership and notes that their data is kept', async () => {
   const answer = { name: 'n', hostName: 'h3', env: 'e', roles: ['web'], ended: ['trellis-1-db-0'] };
   const { stdout } = await cli(['join'], { 'cluster/join': () => answer }, { input: 'xyz\n' });
-  expect(stdout).toMatch(/^h3 is a member of n.*\n.*data is kept:\n {2}trellis-1-db-0\n$/);
+  expect(stdout).toMatch(/^h3 joined cluster n.*\n.*data is kept\):\n {2}trellis-1-db-0\n$/);
 });
 
 test('reads the invitation code from a file, the environment or standard input', async () => {
@@ -475,10 +477,10 @@ test('logs --attempt shows how the run exited, and events --around shows who cha
   };
   const tried = await cli(['logs', 'site', '--attempt', '1'], logs);
   expect(tried.asked[0]?.params).toEqual({ service: 'site', attempt: 1, ends: true });
-  expect(tried.stdout).toBe('bye\n── 2026-12-20 14:02:11Z ended: exit code 1 ──\n');
+  expect(tried.stdout).toBe('bye\n── 2026-12-20 14:02:11Z exited: exit code 1 ──\n');
   const rows = [
     { at, what: 'edit', host: null, severity: 'info', text: 'site: image', operator: 'ada' },
-    { at, what: 'end', host: 'h1', severity: 'warn', text: 'site-0 ended: exit code 1' },
+    { at, what: 'end', host: 'h1', severity: 'warn', text: 'site-0 exited: exit code 1' },
   ];
   const unheard = [{ host: 'h2', reason: 'is unreachable' }];
   const moment = { 'cluster/moment': () => ({ rows, leftOut: 3, unheard }) };
@@ -486,10 +488,10 @@ test('logs --attempt shows how the run exited, and events --around shows who cha
   expect(shown.asked[0]?.params).toEqual({ at: '14:02:11' });
   expect(shown.stdout).toBe(
     '2026-12-20 14:02:11Z  ada  info  edit  site: image\n' +
-      '2026-12-20 14:02:11Z  h1  warn  end  site-0 ended: exit code 1\n',
+      '2026-12-20 14:02:11Z  h1  warn  end  site-0 exited: exit code 1\n',
   );
   expect(shown.stderr).toBe(
-    '3 more entries are not shown\nh2 is unreachable: only its most recent process exits are shown\n',
+    'omitted 3 rows further from that time\nh2 is unreachable: only its most recent process exits are shown\n',
   );
   expect((await cli(['events', '--around', '5m', '-f'], moment)).exit).toBe(2);
 });
@@ -498,13 +500,13 @@ test("live timestamps changes with the host's time and events with their own", a
   const answers: Record<string, Answer> = {
     'cluster/live': (_, hooks) => {
       const hosts = { h1: { name: 'h1', state: 'ready' } };
-      const events = { 'h1 1': { at: '2026-12-20T13:59:01.000Z', host: 'h1', text: 'it began' } };
+      const events = { 'h1 1': { at: '2026-12-20T13:59:01.000Z', host: 'h1', text: 'it started' } };
       hooks.onData?.({ at: '2026-12-20T14:02:11.000Z', set: { hosts, events }, gone: {} });
       return null;
     },
   };
   expect((await cli(['live'], answers)).stdout).toBe(
-    '13:59:01  h1: it began\n14:02:11  host h1 is ready\n',
+    '13:59:01  h1: it started\n14:02:11  host h1 is ready\n',
   );
 });
 
@@ -521,7 +523,7 @@ test("prints an invitation's notes as comments, and lists who created it on whic
   expect(shown.stdout).toContain('\n# note: role wbe does not exist yet\n');
   const row = { id: 'i1', env: 'prod', roles: [], uses: 1, expiresAt, madeBy: 'ada', madeOn: 'h3' };
   const listed = await cli(['invite', 'ls'], { 'invite/ls': () => [row] });
-  expect(listed.stdout).toMatch(/MADE BY +ON[^]*ada +h3/);
+  expect(listed.stdout).toMatch(/CREATED BY +CREATED ON[^]*ada +h3/);
 });
 
 test('uses 80x24 for a terminal of unknown size', () => {

@@ -3,7 +3,7 @@ import { makeStyle } from '../../../daemon/cli/terminal.ts';
 import { serviceViews } from '../../../daemon/cli/views-services.ts';
 
 test("service show prints a failing health check's full output, and ps only its beginning", () => {
-  const cause = 'the check of site-0 on h1 fails: exit code 1: grep: no';
+  const cause = 'the health check of site-0 on h1 is failing: exit code 1: grep: no';
   const instance = {
     instance: 'site-0',
     host: 'h1',
@@ -31,6 +31,8 @@ test("service show prints a failing health check's full output, and ps only its 
   };
   const context = { style: makeStyle(false), params: {} } as never;
   const text = String(serviceViews['serviceShow']!(data as never, context));
-  expect(text).toContain('the check of site-0 on h1 said:\nexit code 1: grep: no\nUsage: grep');
+  expect(text).toContain(
+    'health check output of site-0 on h1:\nexit code 1: grep: no\nUsage: grep',
+  );
   expect(String(serviceViews['ps']!(data.instances as never, context))).not.toContain('Usage');
 });

@@ -47,7 +47,7 @@ test('a plan has one line per service and ends with the command that applies it'
 test('a plan from an older daemon has one line per step', async () => {
   const { services: _lines, unchanged: _number, ...former } = plan;
   const { stdout } = await cli(['plan'], { 'plan/show': () => former });
-  expect(stdout).toContain('~ make anew site-0 on h1  r');
+  expect(stdout).toContain('~ recreate site-0 on h1  r');
 });
 
 test('offers to apply a plan that has no visible steps', async () => {
@@ -84,14 +84,14 @@ test('shows a rollout with one line per instance, what it is waiting for, and th
       { ...slot, instance: 'site-0', state: 'there' },
       { ...slot, instance: 'site-1', state: 'waiting', version: ':1' },
     ],
-    cause: 'site goes from :1 to :2: 1 of 2 is done',
+    cause: 'site is updating from :1 to :2: 1 of 2 done',
     todo: null,
     back: 'trellis service rollback site',
   };
   const { stdout } = await cli(['service', 'progress'], { 'service/progress': () => [change] });
   expect(stdout).toContain('back with `trellis service rollback site`');
   expect(stdout).toMatch(/^site-1 +h1 +:1 +waiting$/m);
-  expect(stdout).toContain('1 of 2 is done');
+  expect(stdout).toContain('1 of 2 done');
   const none = await cli(['service', 'progress'], { 'service/progress': () => [] });
   expect(none.stdout).toBe('no rollouts in progress\n');
 });

@@ -89,7 +89,7 @@ test('builds base images first and shared images only once', () => {
   const other = commands(
     '  a: { image: "x:1", build: ./a }\n  b: { image: "x:1", build: { context: ./a, target: b } }',
   );
-  expect(other.warnings).toEqual([expect.stringContaining('services.b.build makes x:1 once more')]);
+  expect(other.warnings).toEqual([expect.stringContaining('services.b.build builds x:1 again')]);
 });
 
 test('merges build settings from an override file, even over the short syntax', () => {
@@ -114,7 +114,7 @@ secrets: { token: { environment: TOKEN }, key: { file: "./a,b.key" } }`,
   ]);
   expect(made.builds[0]?.secrets).toEqual({ BUILD_SECRET_0: 'x' });
   expect(service('build: { secrets: [none] }').errors).toEqual([
-    expect.stringContaining('services.a.build.secrets names none, which is not declared'),
+    expect.stringContaining('services.a.build.secrets refers to none, which is not declared'),
   ]);
 });
 
@@ -133,7 +133,7 @@ test('rejects unsupported build settings with their line and warns about ignored
     'build:\n  platforms: [linux/amd64, linux/arm64]\n  cache_to: [type=inline]',
   );
   expect(warned.warnings).toEqual([
-    expect.stringContaining('6: services.a.build.cache_to is not used'),
+    expect.stringContaining('6: services.a.build.cache_to is ignored'),
     expect.stringContaining(
       '5: services.a.build.platforms lists several platforms, but the image is only built for this host',
     ),

@@ -60,7 +60,7 @@ volumes: { v: }`,
     ['volumes: ["v:/v"]\nx-trellis: { spread: true }', /it mounts project data/],
     ['volumes: ["/mnt/x:/x"]\ndeploy: { mode: global }', /it uses \/mnt\/x, which belongs to one/],
     ['volumes: ["v:/v"]\nscale: 99', /must be at most 32/],
-    ['deploy: { replicas: many }', /must be a whole number/],
+    ['deploy: { replicas: many }', /must be an integer/],
     ['deploy: { mode: global-job }', /deploy\.mode \(global-job\) is not supported yet/],
   ])('rejects %s with an explanation', (fields, words) => {
     expect(service(fields).errors).toEqual([expect.stringMatching(words)]);
@@ -97,7 +97,7 @@ test('selects hosts by label constraints and warns about other constraints', () 
     'deploy: { placement: { constraints: ["node.labels.disk == ssd", node.platform.os==linux, node.role==manager] } }',
   );
   expect(a).toMatchObject({ placement: { where: { disk: 'ssd' } }, follows: 'my-shop1' });
-  expect(warnings).toEqual([expect.stringContaining('node.role==manager is not used')]);
+  expect(warnings).toEqual([expect.stringContaining('node.role==manager is ignored')]);
 });
 
 test.each([

@@ -79,7 +79,7 @@ secrets: { s: { content: hidden } }`;
   const { errors, before, after, file } = exported(of(fields, top));
   expect(errors, file).toEqual([]);
   expect(after, file).toBe(before);
-  expect(file).not.toContain('cannot say');
+  expect(file).not.toContain('cannot be expressed');
   expect(file).not.toContain('hidden');
 });
 
@@ -89,7 +89,7 @@ test('exports `copies: 0` and the original service names', () => {
   );
   expect(after).toBe(before);
   expect(file)
-    .toBe(`# Project shop as a Compose file: \`trellis apply --project shop\` with it changes nothing.
+    .toBe(`# Project shop as a Compose file: applying it with \`trellis apply --project shop\` changes nothing.
 name: shop
 x-trellis:
   copies: 0

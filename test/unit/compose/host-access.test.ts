@@ -63,9 +63,9 @@ describe('network_mode', () => {
 
   test('rejects a container that is not in the file', () => {
     expect(beside('container:other').errors).toEqual([
-      '3: services.client.network_mode refers to container:other, which is not defined in this file; there are my-vpn',
+      '3: services.client.network_mode refers to container:other, which is not defined in this file; available: my-vpn',
     ]);
-    expect(beside('some_network').errors[0]).toContain('write host or none');
+    expect(beside('some_network').errors[0]).toContain('use host or none');
     expect(beside('host', ', networks: [default]').errors[0]).toContain('mutually exclusive');
   });
 
@@ -134,8 +134,8 @@ describe('host paths', () => {
   test('produce a warning or are created if they are missing', () => {
     const made = service('volumes: ["/mnt/none:/x", "/mnt/a.conf:/a.conf", "/lib/modules:/m"]');
     expect(made.warnings).toEqual([
-      expect.stringContaining('4: services.a.volumes /mnt/a.conf is not on this host'),
-      expect.stringContaining('4: services.a.volumes /lib/modules is not on this host'),
+      expect.stringContaining('4: services.a.volumes /mnt/a.conf does not exist on this host'),
+      expect.stringContaining('4: services.a.volumes /lib/modules does not exist on this host'),
     ]);
     expect(made.missing).toEqual(['/mnt/none']);
   });
@@ -160,9 +160,9 @@ describe('host paths', () => {
     const asked = 'devices: ["/dev/dri:/dev/dri", { source: /dev/ttyUSB0 }, "nvidia.com/gpu=0"]';
     const made = service(`${asked}\nvolumes: ["/dev/ttyACM0:/dev/ttyACM0"]`);
     expect(made.warnings).toEqual([
-      expect.stringContaining('5: services.a.volumes /dev/ttyACM0 is not on this host'),
-      expect.stringContaining('4: services.a.devices /dev/dri is not on this host'),
-      expect.stringContaining('4: services.a.devices /dev/ttyUSB0 is not on this host'),
+      expect.stringContaining('5: services.a.volumes /dev/ttyACM0 does not exist on this host'),
+      expect.stringContaining('4: services.a.devices /dev/dri does not exist on this host'),
+      expect.stringContaining('4: services.a.devices /dev/ttyUSB0 does not exist on this host'),
     ]);
     expect(made.missing).toEqual([]);
     expect(service(asked, { beside: { '/dev/dri': 'x', '/dev/ttyUSB0': 'x' } }).warnings).toEqual(

@@ -38,10 +38,10 @@ test('ignores Ofelia labels and suggests an alternative', () => {
 const cron = "swarm.cronjob.enable: 'true', swarm.cronjob.schedule: '@daily'";
 
 test.each([
-  [`labels: { ${cron}, swarm.cronjob.replicas: '3' }`, 'replicas=3 is not used'],
+  [`labels: { ${cron}, swarm.cronjob.replicas: '3' }`, 'replicas=3 is ignored'],
   [`labels: { ${cron}, swarm.cronjob.skip-running: 'false' }`, 'never overlap'],
-  [`mode: global, labels: { ${cron} }`, 'global is not used'],
-  [`replicas: 2, labels: { ${cron} }`, '2 is not used'],
+  [`mode: global, labels: { ${cron} }`, 'global is ignored'],
+  [`replicas: 2, labels: { ${cron} }`, '2 is ignored'],
 ])('warns about a job with %s', (deploy, words) => {
   expect(JSON.stringify(service(`deploy: { ${deploy} }`).warnings)).toContain(words);
 });

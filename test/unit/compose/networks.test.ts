@@ -20,10 +20,10 @@ test('warns about network settings that have no effect', () => {
   const of = (fields: string) =>
     read(`services: { a: { image: x } }\nnetworks:\n  n: ${fields}`).warnings;
   expect(of('{ ipam: { config: [{ subnet: "fd00::/64" }] } }')).toEqual([
-    '3: networks.n.ipam: fd00::/64 is not used',
+    '3: networks.n.ipam: ignoring fd00::/64',
   ]);
   expect(of('{ ipam: { config: [{ subnet: 10.9.0.0/24, gateway: 10.9.0.254 }] } }')).toEqual([
-    '3: networks.n.ipam: gateway is not used',
+    '3: networks.n.ipam: ignoring gateway',
   ]);
   expect(of('{ driver_opts: { a: b } }')[0]).toContain('driver_opts is ignored');
 });
@@ -96,5 +96,5 @@ test('appends domainname to the hostname', () => {
   expect(a['networks']).toEqual({ 'my-shop1.default': ['a', 'mail', 'mail.example.com'] });
   expect(service('hostname: a.b.c\ndomainname: b.c').a['hostname']).toBe('a.b.c');
   expect(service('domainname: b.c').warnings[0]).toContain('is ignored without `hostname`');
-  expect(service('mac_address: "02:42:ac:11:00:02"').warnings[0]).toContain('is not used');
+  expect(service('mac_address: "02:42:ac:11:00:02"').warnings[0]).toContain('is ignored');
 });

@@ -21,7 +21,7 @@ const pinned = { storage: { shop: { placement: { policy: 'pinned', hosts: ['h2']
 test('pins a project with host mounts to the local or requested host', () => {
   expect(choosePinnedHost({ hosts }, shop)).toEqual({
     host: 'h1',
-    notes: ['shop stays on h1, whose /mnt/photos it mounts'],
+    notes: ['shop stays on h1 because it mounts /mnt/photos there'],
     toMake: [],
   });
   expect(choosePinnedHost({ hosts }, { ...shop, said: 'h2' })?.host).toBe('h2');
@@ -63,7 +63,7 @@ describe('a running project with host mounts', () => {
     expect(choosePinnedHost(ground('h2', { h3: mounted }), toH3)?.host).toBe('h3');
     const { hosts: all, project } = ground('h2', {});
     const off = all.map((one) => ({ ...one, isAlive: one.name !== 'h3' }));
-    expect(() => choosePinnedHost({ hosts: off, project }, toH3)).toThrow('h3 is unreachable');
+    expect(() => choosePinnedHost({ hosts: off, project }, toH3)).toThrow('h3 is not responding');
   });
 
   test('stays on its current host if the pinned host lacks the mounted paths', () => {
@@ -72,7 +72,7 @@ describe('a running project with host mounts', () => {
       choosePinnedHost(ground('h2', { h1: lacks, h2: mounted, h3: lacks }), stranded),
     ).toMatchObject({
       host: 'h2',
-      notes: ['shop stays on h2, whose /mnt/photos it mounts: h3 has no /mnt/photos'],
+      notes: ['shop stays on h2 because it mounts /mnt/photos there: h3 does not have /mnt/photos'],
     });
     // The project's disk is missing, and a directory with the same name on another host may hold different data.
     expect(choosePinnedHost(ground('h3', { h1: mounted, h3: lacks }), stranded)).toMatchObject({

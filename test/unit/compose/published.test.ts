@@ -65,6 +65,6 @@ test('exports public projects without changing them', () => {
     const { made, files } = readFolder(folder);
     const { before, after, file } = exportedAgain(made, { files });
     expect(after, file).toBe(before);
-    expect(file, folder).not.toContain('cannot say');
+    expect(file, folder).not.toContain('cannot be expressed');
   }
 });

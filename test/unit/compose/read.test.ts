@@ -207,7 +207,7 @@ describe('volumes', () => {
       '4: services.a.volumes ./init.sql: no such file',
     ]);
     expect(mounts('./conf.d:/etc/nginx/conf.d').errors).toEqual([]);
-    expect(mounts('w:/w').errors[0]).toContain('names volume w, which is not declared');
+    expect(mounts('w:/w').errors[0]).toContain('refers to volume w, which is not declared');
     expect(mounts('v:/x', './y:/x/').errors).toEqual(['4: services.a.volumes /x is mounted twice']);
   });
 
@@ -440,7 +440,7 @@ test.each([
     'healthcheck: { test: "true", start_interval: 1s }',
     /healthcheck\.start_interval is ignored: the health check runs every 30s from the start/,
   ],
-  ['deploy: { resources: { reservations: { memory: 1g } } }', /reservations is not used/],
+  ['deploy: { resources: { reservations: { memory: 1g } } }', /reservations is ignored/],
 ])('warns about the ignored fields in `%s`', (field, words) => {
   expect(service(field).warnings).toEqual([expect.stringMatching(words)]);
 });
@@ -469,22 +469,24 @@ test('rejects a dependency cycle and lists its services in order', () => {
       '  c: { image: x, depends_on: [a] }\n  a: { image: x, depends_on: { b: { condition: service_healthy } } }\n' +
         '  b: { image: x, depends_on: [c] }\n  d: { image: x, depends_on: [a] }',
     ),
-  ).toEqual([`3: services.a.depends_on: a needs b, b needs c, c needs a${end}`]);
+  ).toEqual([`3: services.a.depends_on: a depends on b, b depends on c, c depends on a${end}`]);
   expect(errors('  a: { image: x, links: ["b:db"] }\n  b: { image: x, depends_on: [a] }')).toEqual([
-    `2: services.a.links: a needs b by \`links\`, b needs a${end}`,
+    `2: services.a.links: a depends on b via \`links\`, b depends on a${end}`,
   ]);
   expect(
     errors(
       '  a: { image: x, depends_on: [b] }\n  b: { image: x, network_mode: "container:one" }\n  c: { image: x, container_name: one, links: [a] }',
     ),
   ).toEqual([
-    `2: services.a.depends_on: a needs b, b needs c by \`network_mode\`, c needs a by \`links\`${end}`,
+    `2: services.a.depends_on: a depends on b, b depends on c via \`network_mode\`, c depends on a via \`links\`${end}`,
   ]);
   expect(
     errors('  a: { image: x, depends_on: [b] }\n  b: { image: x, volumes_from: ["a:ro"] }'),
-  ).toContain(`2: services.a.depends_on: a needs b, b needs a by \`volumes_from\`${end}`);
+  ).toContain(
+    `2: services.a.depends_on: a depends on b, b depends on a via \`volumes_from\`${end}`,
+  );
   expect(errors('  a: { image: x, depends_on: [a] }')).toEqual([
-    `2: services.a.depends_on: a needs a${end}`,
+    `2: services.a.depends_on: a depends on a${end}`,
   ]);
   expect(
     errors('  a: { image: x, depends_on: [b] }\n  b: { image: x, scale: 0, depends_on: [a] }'),
@@ -511,7 +513,7 @@ test('reports errors in the generated file together with all other errors', () =
   );
   // Each cause is reported once: the invalid service `c` causes no error for `d`.
   expect(errors.filter((one) => one.startsWith('8:'))).toHaveLength(1);
-  expect(errors.join()).not.toContain('there is no service');
+  expect(errors.join()).not.toMatch(/there is no service|unknown service|no such service/);
 });
 
 test.each([
@@ -522,7 +524,7 @@ test.each([
   [
     'services:\nweb:\n  image: x',
     [
-      '1: `services` must be a map of names',
+      '1: `services` must be a map of service names to definitions',
       '2: unknown field web; if it belongs to the empty `services` above, indent it',
     ],
   ],

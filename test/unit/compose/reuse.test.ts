@@ -44,7 +44,7 @@ services:
   test('reports volumes of the base service that this file does not declare', () => {
     const made = extend('{ file: common/services.yaml, service: base }');
     expect(made.places).toEqual(['common/services.yaml:6']);
-    expect(made.errors[0]).toContain('names volume cache, which is not declared');
+    expect(made.errors[0]).toContain('refers to volume cache, which is not declared');
   });
 
   test('works within one file and in chains', () => {
@@ -60,7 +60,7 @@ services:
   });
 
   test.each([
-    ['x', '2: services.a.extends: there is no service x'],
+    ['x', '2: services.a.extends: no such service: x'],
     ['{ service: x, file: none.yaml }', '2: services.a.extends: none.yaml: no such file'],
     ['b', '3: services.b.extends: a, b extend each other in a cycle'],
     ['{ file: none.yaml }', '2: services.a.extends: none.yaml: no such file'],
@@ -142,10 +142,10 @@ describe('include', () => {
         beside: { 'a.yaml': 'include: [b.yaml]', 'b.yaml': 'include: [a.yaml]' },
       }).errors;
     expect(of('a.yaml')).toEqual([
-      '1: include: a.yaml, which includes b.yaml, which includes a.yaml: a circle',
+      '1: include: a.yaml, which includes b.yaml, which includes a.yaml: includes must not form a cycle',
     ]);
     expect(of('none.yaml')).toEqual(['1: include: none.yaml: no such file']);
-    expect(of('oci://registry/x')[0]).toContain('is not on this machine');
+    expect(of('oci://registry/x')[0]).toContain('is a remote file');
   });
 });
 

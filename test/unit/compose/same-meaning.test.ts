@@ -92,7 +92,7 @@ test('keeps an inherited dependency on a service in another file of the project'
 });
 
 test.each([
-  ['command: migrate && serve', { command: ['migrate'] }, 'ends before `&`'],
+  ['command: migrate && serve', { command: ['migrate'] }, 'is cut off at `&`'],
   [String.raw`command: printf "a\n"`, { command: ['printf', 'a\n'] }, 'Docker Compose 2'],
   ['command: a\u00A0b', { command: ['a\u00A0b'] }, 'non-breaking space'],
   ['environment: { V: 1.10 }', { env: { V: '1.10' } }, 'put the value in quotes'],

@@ -45,7 +45,7 @@ describe('an NFS or CIFS volume', () => {
     expect(follows("volumes: ['v:/d'], x-trellis: { spread: true }")).toEqual([undefined]);
     expect(follows("volumes: ['v:/d:ro']")).toEqual([undefined]);
     expect(withVolume(nfs, "volumes: ['v:/d'], deploy: { mode: global }").errors).toEqual([
-      expect.stringContaining('writes to :/export/pg; `x-trellis: { spread: true }`'),
+      expect.stringContaining('writes to :/export/pg; set `x-trellis: { spread: true }`'),
     ]);
   });
 
@@ -97,7 +97,9 @@ describe('a bind mount', () => {
   test('declared shared is never created and is written from only one host', () => {
     const made = mounting('{ /mnt: local, /mnt/backups/: shared }', 'scale: 2');
     expect([made.errors, made.bound, made.missing]).toEqual([[], [], []]);
-    expect(made.warnings).toEqual([expect.stringContaining('/mnt/backups/db is not on this host')]);
+    expect(made.warnings).toEqual([
+      expect.stringContaining('/mnt/backups/db does not exist on this host'),
+    ]);
     expect(made.a).toMatchObject({ follows: 'p', pathScopes: { '/mnt/backups/db': 'shared' } });
   });
 

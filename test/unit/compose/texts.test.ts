@@ -43,7 +43,7 @@ describe('variables', () => {
       'KEY: choose a key',
       'EMPTY: this variable must be set',
     ]);
-    expect(replaced('${A').errors).toEqual(['${ is not closed with }; write $$ for one $']);
+    expect(replaced('${A').errors).toEqual(['${ has no closing }; write $$ for a literal $']);
     expect(replaced('${2x}').errors).toHaveLength(1);
     expect(replaced('${NO:-'.repeat(40) + '}'.repeat(40)).errors).toHaveLength(1);
   });
@@ -116,9 +116,9 @@ describe('.env', () => {
 
   test('rejects text after a closing quote instead of truncating the value', () => {
     expect(read("A='a'b\nB=\"x\" y # z\nC='C:\\'\nD='e'").errors).toEqual([
-      `1: A: "b" stands behind the closing quote; a quote inside is written \\'`,
-      `2: B: "y # z" stands behind the closing quote; a quote inside is written \\"`,
-      `4: C: "e'" stands behind the closing quote, which closes the one of line 3; a quote inside is written \\'`,
+      `1: A: unexpected "b" after the closing quote; escape a quote inside the value as \\'`,
+      `2: B: unexpected "y # z" after the closing quote; escape a quote inside the value as \\"`,
+      `4: C: unexpected "e'" after the closing quote of the value that starts on line 3; escape a quote inside the value as \\'`,
     ]);
   });
 

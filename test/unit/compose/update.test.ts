@@ -17,10 +17,10 @@ test.each([
 
 test.each([
   ['delay: 10s', /update_config\.delay is ignored: each instance is replaced .* `monitor`/],
-  ['max_failure_ratio: 0.3', /max_failure_ratio is not used/],
+  ['max_failure_ratio: 0.3', /max_failure_ratio is ignored/],
   ['failure_action: continue', /failure_action cannot be `continue`/],
-  ['order: sideways', /order has no effect in Trellis and is ignored: sideways/],
-  ['speed: 7', /speed has no effect in Trellis/],
+  ['order: sideways', /order is not recognized and is ignored: sideways/],
+  ['speed: 7', /speed is not recognized/],
 ])('warns that update_config: { %s } is ignored, without an error', (fields, words) => {
   const { a, errors, warnings } = config(fields);
   expect([errors, a?.['update']]).toEqual([[], undefined]);
@@ -39,7 +39,7 @@ test("drops the update policy with a note if the environment's feature level is 
   expect(withoutNewLimits(text, 5)).toEqual({ text, notes: [] });
   const { text: left, notes } = withoutNewLimits(text, 4);
   expect(JSON.parse(left)).toEqual({ services: { site: { image: 'x' } } });
-  expect(notes[0]).toContain('`trellis env set level 5` says so: update of site');
+  expect(notes[0]).toContain('you run `trellis env set level 5`: update of site');
 });
 
 test('warns about `order: start-first` on a single-instance service and suggests spread', () => {

@@ -50,7 +50,7 @@ test.each([
   [keyPem, 'it contains no certificate'],
   [certPem + other.keyPem, 'the key belongs to another certificate'],
   [certPem + keyPem.replaceAll('PRIVATE KEY', 'ENCRYPTED PRIVATE KEY'), 'its key is encrypted'],
-  [certPem.replace(/\n.{20}/, '\n') + keyPem, 'is damaged'],
+  [certPem.replace(/\n.{20}/, '\n') + keyPem, 'is corrupt'],
 ])('rejects an unusable certificate file and gives the reason (%#)', (text, words) => {
   expect(readCertificate(text)).toEqual({ fault: expect.stringContaining(words) });
 });

@@ -57,7 +57,7 @@ beforeEach(() => {
 
 test('lists a site in the plan when it is added, changed, moved or removed, but not on an identical apply', async () => {
   expect(lines(await apply('a.test: { service: shop, tls: off }'))).toEqual([
-    'site a.test: leads to shop:8080, through h1 and h2 | plain HTTP',
+    'site a.test: routes to shop:8080, through h1 and h2 | plain HTTP',
   ]);
   expect(await apply('a.test: { service: shop, tls: off }')).toMatchObject({
     hash: null,
@@ -65,13 +65,13 @@ test('lists a site in the plan when it is added, changed, moved or removed, but 
   });
   const changed = await apply('a.test: { service: shop, tls: off, allow: 10.0.0.0/8 }');
   expect([lines(changed), changed.plan?.summary]).toEqual([
-    ['site a.test: lets in everybody → 10.0.0.0/8 | without a restart'],
+    ['site a.test: allows everyone → 10.0.0.0/8 | without downtime'],
     'site a.test changes; no downtime',
   ]);
   expect(node.committed?.inputs.sites?.[0]?.allow).toEqual(['10.0.0.0/8']);
   node.host('h3').roles = ['lb'];
   expect(lines(await apply('a.test: { service: shop, tls: off, allow: 10.0.0.0/8 }'))).toEqual([
-    'site a.test: balancers h1 and h2 → h3 | clients that DNS still sends to h1 and h2 will get no response',
+    'site a.test: load balancers h1 and h2 → h3 | clients that DNS still sends to h1 and h2 will get no response',
   ]);
   expect(lines(await apply('', { prune: true }))).toEqual([
     'site a.test: is removed | its service keeps running',
@@ -109,9 +109,9 @@ test("rejects a service that takes port 80 from the load balancers, and the remo
     });
   await expect(
     other('services: { old: { role: web, image: "old:1", ports: ["80:80"] } }'),
-  ).rejects.toThrow('site a.test needs port 80 on h1, where service old has it');
+  ).rejects.toThrow('site a.test needs port 80 on h1, but service old uses it');
   await other('sites: { b.test: { service: shop } }');
-  await expect(apply('', { prune: true }, '')).rejects.toThrow('site b.test needs service shop');
+  await expect(apply('', { prune: true }, '')).rejects.toThrow('site b.test requires service shop');
 });
 
 test('reports a site as serving only when its load balancers have the plan, their ports and a responding instance', async () => {
@@ -145,7 +145,7 @@ test('reports a site as serving only when its load balancers have the plan, thei
   expect(await row()).toMatchObject({ state: 'down' });
   setBalancerFact('h1');
   node.host('h2').liveness = 'dead';
-  expect(await row()).toMatchObject({ state: 'partly', reason: 'h2 is unreachable' });
+  expect(await row()).toMatchObject({ state: 'partly', reason: 'h2 is not responding' });
 });
 
 test('warns about a site without a load balancer, and fails instead of waiting for it', async () => {
@@ -155,7 +155,7 @@ test('warns about a site without a load balancer, and fails instead of waiting f
   );
   node.runEverything();
   await expect(apply(site, { wait: true, watchMs: 0 })).rejects.toThrow(
-    'site a.test is not served: no host has role edge',
+    'site a.test is unavailable: no host has role edge',
   );
 });
 
@@ -265,7 +265,7 @@ test.each([true, false])(
 
 test('lets `service rm` remove only unused services that were created by a command', async () => {
   await apply('');
-  await expect(run('service/rm', { service: 'shop' })).rejects.toThrow('remove it from the file');
+  await expect(run('service/rm', { service: 'shop' })).rejects.toThrow('delete it from the file');
   const remote = async () => ({ host: 'h1', isInstalled: true, taken: [], counts: [] });
   const text =
     'apiVersion: trellis/v1\nservices: { ws: { role: web, image: "ws:1", ports: [80] } }';
@@ -308,7 +308,7 @@ test('does not warn about an undeclared role that a service uses', async () => {
   const warnings = async (role: string) =>
     (await run<EditAnswer>('role/add', { roles: [role], hosts: ['h3'] })).warnings ?? [];
   expect(await warnings('web')).toEqual([]);
-  expect(await warnings('wbe')).toEqual([expect.stringContaining('no role wbe')]);
+  expect(await warnings('wbe')).toEqual([expect.stringContaining('role wbe does not exist')]);
 });
 
 test('sets the protocol, users and prefix with `site add`, and shows password hashes only in exports', async () => {

@@ -191,7 +191,7 @@ test('orders no certificate without a quorum', async () => {
   hasMajority = false;
   expect(await after(0)).toBe(0);
   expect(await after(dayMs)).toBe(0);
-  expect(alerts()).toEqual([expect.stringContaining('a quorum of voters is not reachable')]);
+  expect(alerts()).toEqual([expect.stringContaining('environment prod has no quorum')]);
   hasMajority = true;
   expect(await after(minuteMs)).toBe(1);
 });
@@ -199,5 +199,5 @@ test('orders no certificate without a quorum', async () => {
 test('reports an unreachable certificate authority with the cause', async () => {
   authority.stop();
   await after(0);
-  expect(alerts().join()).toMatch(/127\.0\.0\.1:\d+ is unreachable: .*ECONNREFUSED/);
+  expect(alerts().join()).toMatch(/127\.0\.0\.1:\d+ is not responding: .*ECONNREFUSED/);
 });
