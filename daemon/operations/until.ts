@@ -63,7 +63,7 @@ export function waitForSpread(
   const node = nodeOf(context);
   const named = (ids: readonly string[]) => {
     const names = hostNames(node);
-    return ids.map((id) => names.get(id) ?? id);
+    return ids.map((id) => names.get(id) ?? id).toSorted();
   };
   return until(context, {
     timeoutMs,

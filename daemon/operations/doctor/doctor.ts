@@ -319,6 +319,8 @@ async function membersCheck(context: OperationContext, node: NodeApi): Promise<C
   if (context.caller.session === null) {
     return good(`this host sees ${mine.length} online; log in to compare with the other hosts`);
   }
+  // A call from another host has no signing key here, so it cannot be passed on.
+  if (context.caller.via === 'peer') return good(`this host sees ${mine.length} online`);
   const call = { group: 'host', command: 'ls', params: {} };
   const differing: string[] = [];
   const ask = async (host: (typeof others)[number]): Promise<void> => {

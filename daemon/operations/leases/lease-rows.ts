@@ -109,7 +109,7 @@ function leaseProblems(
   const lines = unplaceableLines(world, subject);
   if (holder === null && subject.objects.length > 0 && !isStopped(world, subject)) {
     // The web UI matches this text in `ui/views/leases.tsx` to avoid showing it twice.
-    lines.push('nobody holds it');
+    lines.push('no host holds it');
     if (!orderedRows(world, subject).some((row) => row.mayTake))
       lines.push('no host is eligible to take over');
   }

@@ -86,7 +86,7 @@ export class ValueResolver {
       if ('fault' in found) return found;
       for (const { parts, line } of firstUses(found.names)) {
         const meant = resolveName(parts, this.#everything());
-        if ('fault' in meant) return { fault: `at template line ${line}: ${meant.fault}` };
+        if ('fault' in meant) return { fault: `in its line ${line}: ${meant.fault}` };
         for (const name of meant.values) values.add(name);
         for (const name of meant.services) services.add(name);
       }

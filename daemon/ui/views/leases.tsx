@@ -33,7 +33,7 @@ const columns = ['Lease', 'Status', 'Holder', 'Failover order', 'Details', 'Acti
 const candidateColumns = ['Candidate', 'Status', 'Details'];
 const turnsShown = 12;
 /** The problem that the daemon reports for a lease without a holder. The status badge shows it instead. */
-const nobody = 'nobody holds it';
+const noHolder = 'no host holds it';
 
 export function Leases() {
   const known = store.leases
@@ -111,7 +111,7 @@ function LeaseRow({ name, isOpen }: LeaseRowProps) {
     store.hosts.all().flatMap((host) => (host.state === 'ready' ? host.name : [])),
   );
   const others = candidates.filter((host) => host !== holder && ready.has(host));
-  const problems = trouble.filter((line) => line !== nobody);
+  const problems = trouble.filter((line) => line !== noHolder);
   return (
     <Row
       expanded={isOpen && <Details row={row} />}

@@ -523,7 +523,7 @@ describe('alert watcher', () => {
       const all = await runOperation(leaseOperations, 'lease/ls', {}, { node, leases });
       return (all as LeaseRow[]).find((row) => row.name === name)?.trouble;
     };
-    expect(await rows()).toEqual(['nobody holds it', 'no host is eligible to take over']);
+    expect(await rows()).toEqual(['no host holds it', 'no host is eligible to take over']);
     await runOperation(serviceOperations, 'service/stop', { service: 'db' }, { node, leases });
     expect(found()).toEqual([]);
     expect(await rows()).toEqual([]);
