@@ -89,7 +89,7 @@ export class Daemon implements Lifecycle {
     const { paths } = this.#settings;
     await mkdir(paths.run, { recursive: true, mode: 0o755 });
     await this.#api.openSocket(paths.socket);
-    const repaired = [...this.#state.store.identity.mended];
+    const repaired = [...this.#state.store.identity.repaired];
     const membership = readMembership(paths.state, repaired);
     if (membership !== null) await this.#startMember(membership, repaired);
     this.#isReady = true;
@@ -257,7 +257,7 @@ export class Daemon implements Lifecycle {
         settings: this.#settings,
         store: this.#state.store,
         membership,
-        mended: repaired,
+        repaired: repaired,
         api: this.#api,
         bus: this.#bus,
         onJoinAttempt: (attempt) => this.#auditJoin(attempt),
@@ -325,7 +325,7 @@ export class Daemon implements Lifecycle {
         remote: () => this.#life?.remote ?? null,
       },
       mayAct: (session, right, env) => this.#life?.member.mayAct(session, right, env) === true,
-      watch: (session) => this.#life?.member.sessionEnds.watch(session) ?? null,
+      watch: (session) => this.#life?.member.sessionWatch.watch(session) ?? null,
       audit: (entry) => this.#state.audit.append(entry),
       clock,
       log,

@@ -15,9 +15,12 @@ export function hostNames(
 ): ReadonlyMap<string, string> {
   const hosts = node.hosts();
   const taken = new Set(hosts.map(({ name }) => name));
-  const former = node.formerHosts().map(({ id, name }) => {
+  const previous = node.formerHosts().map(({ id, name }) => {
     // Mark a removed host if a current host has reused its name.
     return [id, taken.has(name) ? `${name} (removed)` : name] as const;
   });
-  return new Map<string, string>([...former, ...hosts.map(({ id, name }) => [id, name] as const)]);
+  return new Map<string, string>([
+    ...previous,
+    ...hosts.map(({ id, name }) => [id, name] as const),
+  ]);
 }

@@ -156,7 +156,7 @@ export class TrellisNode extends NodeApiImpl {
       isMergePending: () => this.replica.plans.isMergePending(this.env),
       isRefusing: () => this.replica.plans.isRefusing(this.env),
       // While it is disputed which operators' edits are valid, leave the running services unchanged.
-      isBehind: () => this.isBehind() || this.replica.roster.standing().disputed().size > 0,
+      isBehind: () => this.isBehind() || this.replica.roster.authorization().disputed().size > 0,
       facts: () => this.facts('docker'),
       factsOf: (topic) => this.facts(topic),
       filesOf: (storage, members) => storageFilesOf(this, storage, members),

@@ -131,7 +131,7 @@ export class Workload {
       node: member.node,
       clock,
       isGuardKnown: () => leases.link.status() !== null && leases.workload.isSettled,
-      onSight: () => this.#reconciler?.request(),
+      onWaitOver: () => this.#reconciler?.request(),
     });
     this.#firewallFirst = new FirewallFirst(clock, () =>
       this.#reconciler?.requestOthers(firewallName),

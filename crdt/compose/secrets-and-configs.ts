@@ -49,9 +49,11 @@ function exportedIn(
   service: ServiceReading,
   field: 'carries' | 'keeps',
 ): Readonly<Record<string, string>> {
-  const said = entryOf(service.node(extensionKey), field)?.value;
-  if (said?.kind !== 'map') return {};
-  return Object.fromEntries(said.entries.map(({ key, value }) => [key, scalarText(value) ?? '']));
+  const reported = entryOf(service.node(extensionKey), field)?.value;
+  if (reported?.kind !== 'map') return {};
+  return Object.fromEntries(
+    reported.entries.map(({ key, value }) => [key, scalarText(value) ?? '']),
+  );
 }
 
 /** Parses one entry of `secrets` or `configs`. Returns null after reporting an error. */

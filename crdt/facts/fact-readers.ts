@@ -4,7 +4,7 @@
  */
 import { readHostFact } from './host-fact.ts';
 import { readInstancesFact } from './instances-fact.ts';
-import { readTurnsFact } from './turns-fact.ts';
+import { readTurnsFact } from './rollout-steps-fact.ts';
 
 const readers: Readonly<Record<string, (value: unknown) => unknown>> = {
   host: readHostFact,

@@ -11,7 +11,7 @@ const subjectsMax = 32;
 
 export class AccessProblems {
   readonly #roster: Roster;
-  readonly #late = new Map<string, { readonly trouble: AccessProblem; readonly atMs: number }>();
+  readonly #late = new Map<string, { readonly problem: AccessProblem; readonly atMs: number }>();
 
   constructor(roster: Roster) {
     this.#roster = roster;
@@ -27,7 +27,7 @@ export class AccessProblems {
     ].join('; ');
     this.#late.delete(subject);
     this.#late.set(subject, {
-      trouble: { kind: 'late-signature', subject, text, todo },
+      problem: { kind: 'late-signature', subject, text, todo },
       atMs: nowMs,
     });
     const oldest = this.#late.keys().next();
@@ -50,13 +50,13 @@ export class AccessProblems {
   current(nowMs: number): readonly AccessProblem[] {
     for (const [subject, { atMs }] of this.#late)
       if (nowMs - atMs > rememberedMs) this.#late.delete(subject);
-    return [...this.#disputeProblems(), ...[...this.#late.values()].map(({ trouble }) => trouble)];
+    return [...this.#disputeProblems(), ...[...this.#late.values()].map(({ problem }) => problem)];
   }
 
   #disputeProblems(): readonly AccessProblem[] {
-    const standing = this.#roster.standing();
-    if (standing.disputed().size === 0) return [];
-    const names = standing
+    const authorization = this.#roster.authorization();
+    if (authorization.disputed().size === 0) return [];
+    const names = authorization
       .disputedOperators()
       .map(({ name }) => name)
       .toSorted();

@@ -252,14 +252,14 @@ function zombieAlerts(
  * Raises alerts for failing services and slow rollouts. A service whose lease already has an all-failed alert is
  * skipped.
  */
-function serviceAlerts({ troubles = [], work, status }: AlertSnapshot, ofLeases: Alert[]): Alert[] {
+function serviceAlerts({ problems = [], work, status }: AlertSnapshot, ofLeases: Alert[]): Alert[] {
   const titles = new Set(
     ofLeases.flatMap((one) => (one.kind === 'all-failed' ? [one.subject] : [])),
   );
   const failed = new Set(
     status?.leases.flatMap(({ name, title }) => (titles.has(title) ? [name] : [])),
   );
-  const slow = troubles.flatMap(({ awaits, text }) =>
+  const slow = problems.flatMap(({ awaits, text }) =>
     awaits === undefined
       ? []
       : [
@@ -270,7 +270,7 @@ function serviceAlerts({ troubles = [], work, status }: AlertSnapshot, ofLeases:
           }),
         ],
   );
-  const failing = troubles
+  const failing = problems
     .filter(({ isTrying }) => isTrying !== true)
     .filter(({ service }) => !work.some((one) => one.service === service && failed.has(one.lease)))
     .map(({ service, text, todo, isLasting }) =>

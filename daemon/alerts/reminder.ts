@@ -12,18 +12,18 @@ export function alertReminder(node: NodeApi, leases: LeaseApi, wallMs: () => num
     id: 'alert-reminder',
     everyMs,
     run: () => {
-      const standing = alertRows(node, leases, wallMs()).filter(
+      const status = alertRows(node, leases, wallMs()).filter(
         ({ acknowledged, since }) =>
           acknowledged === null && wallMs() - Date.parse(since) >= everyMs,
       );
-      if (standing.length > 0) {
-        const named = standing.slice(0, namedMax).map(({ id }) => id);
-        const more = standing.length > namedMax ? ', …' : '';
+      if (status.length > 0) {
+        const named = status.slice(0, namedMax).map(({ id }) => id);
+        const more = status.length > namedMax ? ', …' : '';
         node.emit({
           kind: 'alert.reminder',
           severity: 'warn',
           text: `alerts unacknowledged for over an hour: ${named.join(', ')}${more}; see \`trellis alert ls\``,
-          details: { count: standing.length },
+          details: { count: status.length },
         });
       }
       return Promise.resolve();

@@ -67,7 +67,7 @@ export interface AlertSnapshot {
    */
   readonly isBehind?: boolean;
   /** Problems of the services that this host is responsible for reporting. */
-  readonly troubles?: readonly ServiceProblem[];
+  readonly problems?: readonly ServiceProblem[];
   /** Problems of this host. */
   readonly faults?: readonly HostFault[];
   /** Names of hosts that were removed from the cluster but are still online. */

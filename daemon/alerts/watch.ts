@@ -43,7 +43,7 @@ export class AlertWatch {
   readonly #options: AlertWatchOptions;
   readonly #tracker = new AlertTracker();
   readonly #startedMs: number;
-  #troubles: readonly ServiceProblem[] = [];
+  #problems: readonly ServiceProblem[] = [];
   #hasChanged = true;
   #stopListening = (): void => {};
   #timer: Timer | null = null;
@@ -80,9 +80,9 @@ export class AlertWatch {
     const wallMs = clock.wallMs();
     const nowMs = clock.monotonicMs();
     const upMs = nowMs - this.#startedMs;
-    const troubles = this.#checkServices();
+    const problems = this.#checkServices();
     const seen = alertSnapshot(node, leases, { version, wallMs, upMs });
-    const snapshot = { ...seen, troubles, faults: this.#options.faults() };
+    const snapshot = { ...seen, problems, faults: this.#options.faults() };
     const now = { nowMs, wallMs };
     const over = new Set([...resolvedAlertIds(snapshot), ...this.#resolvedServiceAlerts()]);
     const { services } = node.envView();
@@ -100,14 +100,14 @@ export class AlertWatch {
    * problem.
    */
   #checkServices(): readonly ServiceProblem[] {
-    if (!this.#hasChanged && this.#troubles.length === 0) return this.#troubles;
+    if (!this.#hasChanged && this.#problems.length === 0) return this.#problems;
     this.#hasChanged = false;
     const { node, leases } = this.#options;
     const tellers = serviceReporters(node);
-    this.#troubles = watchedServices(node, leases).filter(
+    this.#problems = watchedServices(node, leases).filter(
       ({ service }) => tellers(service) === node.self.host,
     );
-    return this.#troubles;
+    return this.#problems;
   }
 
   /**
@@ -116,7 +116,7 @@ export class AlertWatch {
    */
   #resolvedServiceAlerts(): readonly string[] {
     const tried = new Set(
-      this.#troubles.flatMap(({ service, isTrying }) => (isTrying === true ? [service] : [])),
+      this.#problems.flatMap(({ service, isTrying }) => (isTrying === true ? [service] : [])),
     );
     return this.#tracker
       .current()
@@ -126,8 +126,8 @@ export class AlertWatch {
 
   #publish(): void {
     const alerts = this.#tracker.current().map((one) => {
-      const { observers: _, holdMs: __, ...said } = one;
-      return said;
+      const { observers: _, holdMs: __, ...reported } = one;
+      return reported;
     });
     const fact: AlertsFact = { v: 1, alerts };
     const text = JSON.stringify(fact);

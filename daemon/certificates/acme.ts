@@ -68,7 +68,7 @@ export function orderCertificate(order: Order): Promise<string> {
 async function signIn(client: acme.Client, email: string | null): Promise<void> {
   const { api } = client as unknown as {
     readonly api: {
-      createAccount(said: object): Promise<{ readonly data: { readonly contact?: string[] } }>;
+      createAccount(reported: object): Promise<{ readonly data: { readonly contact?: string[] } }>;
     };
   };
   const contact = email === null ? [] : [`mailto:${email}`];

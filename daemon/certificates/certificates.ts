@@ -185,7 +185,7 @@ export class Certificates {
     const nowMs = this.#options.clock.monotonicMs();
     if (nowMs - this.#repairedMs >= repairIntervalMs) {
       this.#repairedMs = nowMs;
-      for (const path of store.mend()) this.#repaired.set(path, nowMs);
+      for (const path of store.repair()) this.#repaired.set(path, nowMs);
     }
     for (const [path, atMs] of this.#repaired)
       if (nowMs - atMs > reportDurationMs) this.#repaired.delete(path);

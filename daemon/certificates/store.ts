@@ -126,7 +126,7 @@ export class CertificateStore {
   }
 
   /** Restores files that were modified or deleted on disk, and returns their paths. */
-  mend(): readonly string[] {
+  repair(): readonly string[] {
     const account = this.#account;
     const files = [
       ...[...this.#held.values()].map(

@@ -174,10 +174,10 @@ function balancersText(rows: readonly BalancerRow[], style: Style): string {
     ]),
     style,
   );
-  const notes = rows.flatMap(({ host, state, reason, troubles }) =>
+  const notes = rows.flatMap(({ host, state, reason, troubles: problems }) =>
     (state === 'unheard'
       ? ['the daemon is unreachable; HAProxy keeps running if the host is still up']
-      : [...(reason === null ? [] : [reason]), ...troubles]
+      : [...(reason === null ? [] : [reason]), ...problems]
     ).map((words) => `${host}: ${words}`),
   );
   return [head.trimEnd(), ...notes.map((note) => style.warn(note))].join('\n');

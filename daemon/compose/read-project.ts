@@ -82,11 +82,11 @@ export async function readProject(
   await adoptSalt(client, name, info);
   const role = chooseRole(info, textParam(client, 'role'));
   const stay = info.project === null ? noFailoverReason(info, role) : null;
-  const former = info.project?.profiles ?? [];
+  const previous = info.project?.profiles ?? [];
   const reading = {
     role: role ?? firstRole,
     mayMove: info.project?.mayMove ?? stay === null,
-    profiles: requested ?? former,
+    profiles: requested ?? previous,
     imageChecks: new Map(Object.entries(info.checks ?? {})),
   };
   const made = reader.whole(reading);
@@ -119,14 +119,14 @@ export async function readProject(
       ...(info.project === null ? {} : { beginOn: undefined }),
     },
     images: { ...made.images, ...file },
-    project: isSameList(former, reading.profiles)
+    project: isSameList(previous, reading.profiles)
       ? project
       : { ...project, profiles: reading.profiles },
     directories: bound?.toMake ?? [],
     notes: [
       ...[project.warning ?? []].flat(),
       ...(given.isChosen ? texts.more.map(({ fileName }) => `also using ${fileName}`) : []),
-      ...(requested === null && former.length > 0 ? [profileNote(former)] : []),
+      ...(requested === null && previous.length > 0 ? [profileNote(previous)] : []),
       ...(await reader.notesOn(made)),
       ...known.notes,
       ...(stay === null ? [] : [stay]),

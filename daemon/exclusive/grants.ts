@@ -120,17 +120,17 @@ export class GrantCache {
   #grants: Grants | null = null;
 
   look(node: FactSource, voters: readonly HostId[]): Grants | null {
-    const heard = node
+    const received = node
       .hosts()
       .filter(({ id, liveness }) => liveness === 'alive' && voters.includes(id))
       .map((host) => ({ host: host.id, value: node.fact(leaseTopic, host.node)?.value }));
-    const key = [voters.length, ...heard.flatMap(({ host, value }) => [host, value])];
+    const key = [voters.length, ...received.flatMap(({ host, value }) => [host, value])];
     if (key.length === this.#key.length && key.every((part, index) => part === this.#key[index]))
       return this.#grants;
     this.#key = key;
     this.#grants = grantsOf(
       voters,
-      heard.flatMap(({ host, value }) => {
+      received.flatMap(({ host, value }) => {
         const fact = readLeaseFact(value);
         return fact === null ? [] : [{ host, fact }];
       }),

@@ -385,7 +385,7 @@ export class Guard {
 
   #removeUnusedGates(): void {
     if (this.#run.desired === null) return;
-    const former = this.#continuity.removeUnused(this.#run.desired, this.#effects.open);
-    for (const gate of former) this.#fencing.dirs.remove(gate);
+    const previous = this.#continuity.removeUnused(this.#run.desired, this.#effects.open);
+    for (const gate of previous) this.#fencing.dirs.remove(gate);
   }
 }

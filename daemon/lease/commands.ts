@@ -153,7 +153,7 @@ export class Commands {
           id,
           agent,
           turn,
-          lease.handovers.taker.onPrepared(command.id, command.isReady, command.why, turn),
+          lease.handovers.target.onPrepared(command.id, command.isReady, command.why, turn),
         );
         return;
       case 'stopped':
@@ -161,7 +161,7 @@ export class Commands {
           id,
           agent,
           turn,
-          lease.handovers.giver.onStopped(command.id, command.isStopped, command.why, turn),
+          lease.handovers.source.onStopped(command.id, command.isStopped, command.why, turn),
         );
         return;
       case 'settled':
@@ -169,13 +169,13 @@ export class Commands {
           id,
           agent,
           turn,
-          lease.handovers.taker.onSettled(command.id, command.isSettled, command.why, turn),
+          lease.handovers.target.onSettled(command.id, command.isSettled, command.why, turn),
         );
         return;
       case 'start-failed':
         if (!this.#isHeld(id, agent, turn)) return;
         if (command.epoch === lease.epoch)
-          lease.handovers.giver.giveUp('start-failed', lease.newId(), command.why, id, turn);
+          lease.handovers.source.giveUp('start-failed', lease.newId(), command.why, id, turn);
         else
           this.#busy(id, agent, `the current epoch is ${lease.epoch}, not ${command.epoch}`, turn);
     }
@@ -208,7 +208,7 @@ export class Commands {
     const wasAsked = agent.cancelAcquire(turn);
     if (wasAsked && !lease.isHolding) turn.reply(id, { isOk: true });
     else if (this.#isHeld(id, agent, turn))
-      lease.handovers.giver.giveUp('release', lease.newId(), why, id, turn);
+      lease.handovers.source.giveUp('release', lease.newId(), why, id, turn);
   }
 
   #pause(id: number, agent: LeaseAgent, maxMs: number, turn: EventContext): void {
@@ -220,7 +220,7 @@ export class Commands {
       return;
     }
     if (!this.#isHeld(id, agent, turn)) return;
-    const reason = lease.handovers.giver.isGiving
+    const reason = lease.handovers.source.isGiving
       ? 'a handover is in progress'
       : lease.gate.pause(turn, maxMs, id);
     if (reason !== null) this.#busy(id, agent, reason, turn);
@@ -244,13 +244,13 @@ export class Commands {
         name,
         reason: 'an operator froze the lease or its environment',
       });
-    else if (lease.handovers.giver.isGiving)
+    else if (lease.handovers.source.isGiving)
       this.#busy(id, agent, 'a handover is in progress', turn);
     else if (lease.isParking) this.#busy(id, agent, 'it is being parked', turn);
     else if (to !== null && !others.includes(to))
       turn.refuse(id, 'LEASE_DENIED', { name, host: to, reason: 'it is no candidate' });
     else if (others.length === 0) this.#busy(id, agent, 'there is no other candidate host', turn);
-    else lease.handovers.giver.give(lease.newId(), to, reason, id, turn);
+    else lease.handovers.source.give(lease.newId(), to, reason, id, turn);
   }
 
   #acquire(
@@ -302,7 +302,7 @@ export class Commands {
       this.#groups.set(inner, group);
       // Leases without a gate have no workload, so release them and let other hosts take over.
       if (kind === 'park' && !agent.lease.hasGate)
-        agent.lease.handovers.giver.giveUp('release', agent.lease.newId(), 'parked', inner, turn);
+        agent.lease.handovers.source.giveUp('release', agent.lease.newId(), 'parked', inner, turn);
       else this.#park(inner, kind, agent, turn);
       this.#parts.touch(agent);
     }

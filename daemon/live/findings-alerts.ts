@@ -23,10 +23,10 @@ const urgencies: Readonly<Partial<Record<string, Urgency>>> = {
 /** The default urgency, which also applies to alert kinds from newer releases. */
 const otherwise: Urgency = { rank: ranks.warnings, severity: 'warn' };
 
-/** Creates a finding for each alert that is not in `told`, the keys of all objects that other findings refer to. */
-export function alertFindings(seen: Situation, told: ReadonlySet<string>): Draft[] {
+/** Creates a finding for each alert that is not in `reported`, the keys of all objects that other findings refer to. */
+export function alertFindings(seen: Situation, reported: ReadonlySet<string>): Draft[] {
   return seen.alerts
-    .filter(({ id }) => !told.has(keyOf({ kind: 'alert', name: id })))
+    .filter(({ id }) => !reported.has(keyOf({ kind: 'alert', name: id })))
     .map((alert) => {
       const { id, kind, text, todo } = alert;
       const { subject, objects } = aboutOf(seen, alert);

@@ -56,13 +56,13 @@ export class Causes {
     const lasting = lastingIn(seen);
     const dead = new Set(seen.hosts.flatMap(({ name, state }) => (state === 'dead' ? name : [])));
     const found = new Map<string, { readonly service: UnhealthyService; readonly cause: Cause }>();
-    for (const standing of seen.services) {
-      const { name } = standing.row;
+    for (const status of seen.services) {
+      const { name } = status.row;
       const held = exclusive.get(name) ?? null;
-      if (isServiceHealthy(standing.row) && held?.holder !== null) continue;
+      if (isServiceHealthy(status.row) && held?.holder !== null) continue;
       const alert = alerts.get(`${serviceAlertKind}:${name}`) ?? null;
       const own = { name, exclusive: held, alert, lasting: lasting.get(name)?.size ?? 0 };
-      const unhealthy: UnhealthyService = { ...standing, ...own };
+      const unhealthy: UnhealthyService = { ...status, ...own };
       found.set(name, { service: unhealthy, cause: causeOf(unhealthy, seen, dead) });
     }
     const { services } = seen.world.node.envView();

@@ -18,7 +18,7 @@ export const ranks = Object.freeze({
   plans: 6,
   warnings: 7,
   /** An operation in progress, which is informational and needs no action. */
-  underWay: 8,
+  inProgress: 8,
 });
 
 export interface Draft extends Omit<Finding, 'acknowledged'> {

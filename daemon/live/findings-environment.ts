@@ -68,10 +68,10 @@ export function voterFindings(seen: Situation, causes: Causes): Draft[] {
  * majority.
  */
 function isolationWarning({ self, hosts }: Situation): string | null {
-  const heard = hosts.filter(({ state }) => state !== 'dead').length;
-  return heard * 2 > hosts.length
+  const received = hosts.filter(({ state }) => state !== 'dead').length;
+  return received * 2 > hosts.length
     ? null
-    : `${self} can reach only ${heard} of ${hosts.length} hosts and may itself be disconnected`;
+    : `${self} can reach only ${received} of ${hosts.length} hosts and may itself be disconnected`;
 }
 
 export function roleFindings({ roles, hosts }: Situation): Draft[] {
@@ -175,10 +175,10 @@ export function quarantineFindings({ world }: Situation): Draft[] {
  * Findings for services that cannot be placed and that no other finding covers, because they are stopped or being
  * removed.
  */
-export function placeFindings({ unplaceable }: Situation, told: ReadonlySet<string>): Draft[] {
+export function placeFindings({ unplaceable }: Situation, reported: ReadonlySet<string>): Draft[] {
   const services = new Set(unplaceable.map(({ service }) => service));
   return [...services]
-    .filter((name) => !told.has(keyOf({ kind: 'service', name })))
+    .filter((name) => !reported.has(keyOf({ kind: 'service', name })))
     .map((name) => ({
       ...plain,
       id: `no-place:${name}`,

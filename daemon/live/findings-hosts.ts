@@ -41,11 +41,11 @@ function unreachableHostFinding(seen: Situation, host: UnreachableHost): Draft {
   const id = `${daemonDownAlertKind}:${name}`;
   const own = host.alerts.get(id);
   // A service that another host takes over in time has no alert.
-  const isTold = ({ alert, exclusive, name: service }: UnhealthyService): boolean =>
+  const isReported = ({ alert, exclusive, name: service }: UnhealthyService): boolean =>
     alert !== null ||
     seen.bound.has(service) ||
     host.alerts.has(`${leaseAlertKind}:${exclusive?.lease ?? ''}`);
-  const still = services.filter((one) => isTold(one) && one.row.running === 0);
+  const still = services.filter((one) => isReported(one) && one.row.running === 0);
   const storage = [...seen.uncopied].flatMap(([one, by]) => (by === name ? [one] : []));
   const alerts = [
     ...(own === undefined ? [] : [own]),
@@ -76,7 +76,7 @@ function unreachableHostFinding(seen: Situation, host: UnreachableHost): Draft {
       ...objectRefs('storage', storage),
       ...alertRefs(alerts),
     ],
-    text: line(own?.text ?? 'is unreachable', ...describeImpact(seen, host, still, isTold)),
+    text: line(own?.text ?? 'is unreachable', ...describeImpact(seen, host, still, isReported)),
     todo:
       own === undefined
         ? `${todo}. If its address has changed: \`trellis host reconnect ${name} ADDRESS\``
@@ -100,11 +100,11 @@ function describeImpact(
   seen: Situation,
   { name, services, alerts }: UnreachableHost,
   still: readonly UnhealthyService[],
-  isTold: (service: UnhealthyService) => boolean,
+  isReported: (service: UnhealthyService) => boolean,
 ): readonly string[] {
-  const moving = services.filter((one) => !isTold(one));
-  const short = services.filter((one) => isTold(one) && !still.includes(one));
-  const said = (found: readonly UnhealthyService[], one: string, more: string): string[] =>
+  const moving = services.filter((one) => !isReported(one));
+  const short = services.filter((one) => isReported(one) && !still.includes(one));
+  const reported = (found: readonly UnhealthyService[], one: string, more: string): string[] =>
     found.length === 0
       ? []
       : [`${listed(found.map((service) => service.name))} ${found.length === 1 ? one : more}`];
@@ -119,10 +119,10 @@ function describeImpact(
       ? ['its services are running on other hosts']
       : [];
   return [
-    ...said(idle, 'is down', 'are down'),
+    ...reported(idle, 'is down', 'are down'),
     ...(unknown.length === 0 ? [] : [unknownStatusText(unknown)]),
-    ...said(moving, 'is failing over', 'are failing over'),
-    ...said(short, 'has unreachable instances', 'have unreachable instances'),
+    ...reported(moving, 'is failing over', 'are failing over'),
+    ...reported(short, 'has unreachable instances', 'have unreachable instances'),
   ];
 }
 

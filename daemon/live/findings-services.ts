@@ -77,7 +77,7 @@ function serviceFinding(
       : ranks.warnings;
   const alerts = alert === null ? [] : [alert];
   // During a retry the service only shows as starting, so take the last failure from the alert.
-  const said = row.condition === 'starting' && alert !== null ? alert : null;
+  const reported = row.condition === 'starting' && alert !== null ? alert : null;
   return {
     id: `${serviceAlertKind}:${name}`,
     kind: 'service',
@@ -87,12 +87,12 @@ function serviceFinding(
     objects: [...objectRefs('service', [name, ...waiting]), ...alertRefs(alerts)],
     text: line(
       countsOf({ running, healthy, desired: row.desired }, service.judged.isTrying === true),
-      said?.text ?? row.cause,
+      reported?.text ?? row.cause,
       waiting.length === 0
         ? null
         : `${listed(waiting)} ${waiting.length === 1 ? 'is' : 'are'} waiting for it`,
     ),
-    todo: said?.todo ?? row.todo ?? `run \`trellis service show ${name}\``,
+    todo: reported?.todo ?? row.todo ?? `run \`trellis service show ${name}\``,
     since: sinceOf(seen, alerts),
     alerts,
     isMore: false,

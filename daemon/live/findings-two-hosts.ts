@@ -35,7 +35,7 @@ export function twoHostFindings({ world, env }: Situation): Draft[] {
   const [first] = exposed;
   if (first === undefined) {
     const text = `exclusive services and Compose projects survive a failure of ${other.name}, but not of ${voter.name}, the only voter`;
-    return [{ ...common, kind: noteKind, rank: ranks.underWay, text, todo: addHost }];
+    return [{ ...common, kind: noteKind, rank: ranks.inProgress, text, todo: addHost }];
   }
   return [
     {

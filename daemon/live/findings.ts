@@ -72,16 +72,16 @@ function draftsOf(seen: Situation): readonly Draft[] {
     ...problemFindings(seen),
     ...privilegeFindings(seen),
   ]);
-  const told = new Set(named.flatMap(({ objects }) => objects.map(keyOf)));
-  const alerts = alertFindings(seen, told);
-  for (const { objects } of alerts) for (const one of objects) told.add(keyOf(one));
-  const passing = inProgressFindings(seen, causes, told);
-  for (const { objects } of passing) for (const one of objects) told.add(keyOf(one));
+  const announced = new Set(named.flatMap(({ objects }) => objects.map(keyOf)));
+  const alerts = alertFindings(seen, announced);
+  for (const { objects } of alerts) for (const one of objects) announced.add(keyOf(one));
+  const passing = inProgressFindings(seen, causes, announced);
+  for (const { objects } of passing) for (const one of objects) announced.add(keyOf(one));
   return [
     ...named,
     ...alerts,
     ...passing,
-    ...placeFindings(seen, told),
+    ...placeFindings(seen, announced),
     ...quarantineFindings(seen),
     ...twoHostFindings(seen),
   ];
@@ -104,19 +104,23 @@ function removedFinding({ self, env }: Situation, { details }: ClusterError): Dr
 const heldNamedMax = 3;
 
 /** Creates a single informational finding for all operations in progress. */
-function inProgressFindings(seen: Situation, causes: Causes, told: ReadonlySet<string>): Draft[] {
-  const services = causes.of('time').filter(({ name }) => !told.has(`service ${name}`));
+function inProgressFindings(
+  seen: Situation,
+  causes: Causes,
+  announced: ReadonlySet<string>,
+): Draft[] {
+  const services = causes.of('time').filter(({ name }) => !announced.has(`service ${name}`));
   const stopping = services.filter(({ row }) => row.condition === 'stopping');
   const held = services.filter(({ change }) => change?.isHeld === true);
   const starting = services.filter((one) => !stopping.includes(one) && !held.includes(one));
-  const extra = seen.extra.map(instanceName).filter((name) => !told.has(`instance ${name}`));
+  const extra = seen.extra.map(instanceName).filter((name) => !announced.has(`instance ${name}`));
   const hosts = seen.hosts.filter(
-    ({ name, state }) => !['ready', 'drained'].includes(state) && !told.has(`host ${name}`),
+    ({ name, state }) => !['ready', 'drained'].includes(state) && !announced.has(`host ${name}`),
   );
   const copying = storageProgress(seen.world.node).filter(
-    ({ name }) => !told.has(`storage ${name}`),
+    ({ name }) => !announced.has(`storage ${name}`),
   );
-  const said = (names: readonly string[], one: string, more: string): string | null =>
+  const reported = (names: readonly string[], one: string, more: string): string | null =>
     names.length === 0 ? null : `${listed(names)} ${names.length === 1 ? one : more}`;
   const objects = [
     ...objectRefs(
@@ -140,16 +144,16 @@ function inProgressFindings(seen: Situation, causes: Causes, told: ReadonlySet<s
       id: `${inProgressKind}:${seen.env}`,
       kind: inProgressKind,
       severity: 'warn',
-      rank: ranks.underWay,
+      rank: ranks.inProgress,
       subject: 'in progress',
       objects,
       text: line(
-        said(
+        reported(
           starting.map(({ name }) => name),
           'starts',
           'start',
         ),
-        said(
+        reported(
           stopping.map(({ name }) => name),
           'stops',
           'stop',
@@ -158,11 +162,11 @@ function inProgressFindings(seen: Situation, causes: Causes, told: ReadonlySet<s
         held.length > heldNamedMax
           ? `${held.length - heldNamedMax} more rollouts are waiting`
           : null,
-        said(extra, 'ends', 'end'),
+        reported(extra, 'ends', 'end'),
         ...copying.map(({ summary }) => summary),
         ...[...new Set(hosts.map(({ state }) => state))].map((state) => {
           const own = hosts.filter((host) => host.state === state).map(({ name }) => name);
-          return said(own, `is ${state}`, `are ${state}`);
+          return reported(own, `is ${state}`, `are ${state}`);
         }),
       ),
       todo:

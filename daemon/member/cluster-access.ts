@@ -31,7 +31,7 @@ export function clusterAccess(member: LocalMember, api: ApiEndpoint): ClusterAcc
     login: (request) => logins.login(request),
     keep: (record) => member.keep(record),
     begin: (login, isKept) => logins.begin(login, isKept),
-    beginBeside: (loginKey) => logins.beginBeside(loginKey),
+    openBrowserSession: (loginKey) => logins.openBrowserSession(loginKey),
     webPage: () => {
       const all = [ownFact.advertise(), ...localAddresses().map(({ address }) => address)];
       return {

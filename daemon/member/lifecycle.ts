@@ -65,7 +65,7 @@ export interface MemberLifecycleOptions {
   readonly store: Store;
   readonly membership: Membership;
   /** The names of the state files that were restored from their backup copies. */
-  readonly mended: string[];
+  readonly repaired: string[];
   readonly api: HttpsApi;
   /** Runs the operations that other hosts request from this one. */
   readonly bus: Bus;
@@ -203,7 +203,7 @@ export class MemberLifecycle {
   }
 
   #createMember(leases: () => Leases | null): LocalMember {
-    const { settings, store, membership, mended, api, onJoinAttempt } = this.#options;
+    const { settings, store, membership, repaired, api, onJoinAttempt } = this.#options;
     const { paths, clock, random, log, listen, advertise, version } = settings;
     return new LocalMember({
       clusterId: membership.clusterId,
@@ -217,7 +217,7 @@ export class MemberLifecycle {
       advertise,
       version,
       hints: membership.hints,
-      mended,
+      repaired,
       leases: lazyLeases(leases, leaseRootOf(paths.run)),
       apiPort: () => this.#apiPort,
       onJoinAttempt,

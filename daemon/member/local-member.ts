@@ -59,7 +59,7 @@ export interface LocalMemberOptions {
    */
   readonly hints: readonly PeerHint[];
   /** The names of the state files that were restored from their backup copies. Each is reported as damage. */
-  readonly mended: string[];
+  readonly repaired: string[];
   readonly leases: PlanningLeases;
   /** Returns the port of the HTTPS API, or 0 while it is not listening. */
   readonly apiPort: () => number;
@@ -81,7 +81,7 @@ export class LocalMember {
   readonly admission: Admission;
   readonly certificate: ApiCertificate;
   readonly auditHeads: AuditHeads;
-  readonly sessionEnds: SessionWatch;
+  readonly sessionWatch: SessionWatch;
   readonly addresses: PeerAddresses;
   readonly ownFact: LocalHostFact;
   /** The cluster's CA certificate in PEM format. */
@@ -116,7 +116,7 @@ export class LocalMember {
     const bootId = readBootId();
     this.ownFact = this.#createHostFact(bootId);
     const authority = this.#authority();
-    this.sessionEnds = new SessionWatch({ clock, isOver: (session) => this.#isOver(session) });
+    this.sessionWatch = new SessionWatch({ clock, isOver: (session) => this.#isOver(session) });
     this.logins = new Logins({
       runDir: this.#loginDir(),
       bootId,
@@ -125,11 +125,11 @@ export class LocalMember {
       roster: this.roster,
       wallMs: () => clock.wallMs(),
       log,
-      onEnd: () => this.sessionEnds.look(),
+      onEnd: () => this.sessionWatch.look(),
     });
     this.caPem = pemOf(authority.caCertificate);
-    const issuing = readIssuingKey(store.stateDir, authority.caCertificate, options.mended);
-    for (const name of options.mended)
+    const issuing = readIssuingKey(store.stateDir, authority.caCertificate, options.repaired);
+    for (const name of options.repaired)
       this.node.noteDamage({
         name,
         kind: 'corrupt',
@@ -191,7 +191,7 @@ export class LocalMember {
     this.#introductions.stop();
     this.#joinProgress.stop();
     this.auditHeads.stop();
-    this.sessionEnds.stop();
+    this.sessionWatch.stop();
     this.#loginWatch.stop();
     this.#stopWatching();
     this.#gateway.stop();
@@ -207,7 +207,7 @@ export class LocalMember {
     const signer = roster.signer(id);
     // The admin permission applies to the whole cluster, not to one environment.
     const need = { right, env: right === 'admin' ? null : env };
-    return signer !== null && roster.standing().mayAct(signer, need);
+    return signer !== null && roster.authorization().mayAct(signer, need);
   }
 
   /**
@@ -358,7 +358,7 @@ export class LocalMember {
 
   #onNodeChange(): void {
     this.network.rosterChanged();
-    this.sessionEnds.look();
+    this.sessionWatch.look();
     this.ownFact.publish();
     this.#introductions.look(this.#others());
   }

@@ -13,10 +13,10 @@ export function rosterView(
   return {
     authority: () => roster.authority(),
     operators: () => roster.operators(),
-    operatorsEver: () => roster.standing().operatorsEver(),
-    disputedOperators: () => roster.standing().disputedOperators(),
-    operatorCodes: () => roster.standing().invitations(),
-    rightsOf: (key) => roster.standing().rightsOf(key),
+    operatorsEver: () => roster.authorization().operatorsEver(),
+    disputedOperators: () => roster.authorization().disputedOperators(),
+    operatorCodes: () => roster.authorization().invitations(),
+    rightsOf: (key) => roster.authorization().rightsOf(key),
     session: (id) => roster.anySession(id),
     meet: (signed, options) => toAdded(roster.meet(signed, options)),
     forget: (id) => roster.forget(id),
@@ -26,14 +26,16 @@ export function rosterView(
     isRemoved: (subject, id) => roster.isRemoved(subject, id),
     endOf: (id) => {
       const signer = roster.signer(id);
-      return signer === null ? null : roster.standing().endOf(signer);
+      return signer === null ? null : roster.authorization().endOf(signer);
     },
-    isLoginOver: (loginKey) => roster.standing().isLoginOver(loginKey),
+    isLoginOver: (loginKey) => roster.authorization().isLoginOver(loginKey),
     mayRevokeLoginsOf: (by, operatorKey) => {
       const signer = roster.signer(by);
       if (signer === null) return false;
       const need = { right: 'admin', env: null } as const;
-      return signer.operator === operatorKey || roster.standing().hasRight(signer.operator, need);
+      return (
+        signer.operator === operatorKey || roster.authorization().hasRight(signer.operator, need)
+      );
     },
     sessions: () => roster.sessions(),
     records: () => roster.records(),

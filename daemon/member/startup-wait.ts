@@ -19,7 +19,7 @@ export interface StartupWaitOptions {
   /** Whether the guard process has reported which leases this host holds. */
   readonly isGuardKnown: () => boolean;
   /** Called once, when the startup wait is over. */
-  readonly onSight: () => void;
+  readonly onWaitOver: () => void;
 }
 
 export class StartupWait {
@@ -49,7 +49,7 @@ export class StartupWait {
 
   #schedulePoll(): void {
     this.#timer = this.#options.clock.setTimer(pollMs, () => {
-      if (this.isOver()) this.#options.onSight();
+      if (this.isOver()) this.#options.onWaitOver();
       else this.#schedulePoll();
     });
   }

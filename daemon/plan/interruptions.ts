@@ -42,12 +42,14 @@ function interruptionOf(
   judged: readonly InstanceAction<RunningInstance>[],
   after: Planned,
 ): Interruption | null {
-  const recreated = judged.filter(({ fate }) => fate === 'anew');
+  const recreated = judged.filter(({ action: plannedAction }) => plannedAction === 'anew');
   const stopping = [
-    ...judged.filter(({ fate }) => !['stays', 'moves', 'anew'].includes(fate)),
+    ...judged.filter(
+      ({ action: plannedAction }) => !['stays', 'moves', 'anew'].includes(plannedAction),
+    ),
     ...recreated.slice(0, missingAtOnce(service, recreated.length, after)),
   ];
-  const back = stopping.filter(({ fate }) => fate !== 'ends');
+  const back = stopping.filter(({ action: plannedAction }) => plannedAction !== 'ends');
   const [first] = back.length > 0 ? back : stopping;
   if (first === undefined) return null;
   const standsStill = stopping.length === judged.length;

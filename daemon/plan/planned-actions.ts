@@ -58,7 +58,7 @@ type PlannedAction = 'stays' | 'moves' | 'anew' | 'handed-over' | 'ends';
 
 export interface InstanceAction<T extends PlacedInstance = PlacedInstance> {
   readonly instance: T;
-  readonly fate: PlannedAction;
+  readonly action: PlannedAction;
   readonly why: string;
 }
 
@@ -88,7 +88,7 @@ export function createActionPredictor(transition: PlanTransition): ActionPredict
       for (const instance of instances) {
         const verdict = concerned.has(instance.service) ? judge(instance) : null;
         if (verdict === null) continue;
-        const one = { instance, fate: verdict.fate, why: verdict.why };
+        const one = { instance, action: verdict.action, why: verdict.why };
         const own = judged.get(instance.service);
         if (own === undefined) judged.set(instance.service, [one]);
         else own.push(one);
@@ -153,7 +153,10 @@ function instancePredictor(
     const planned = was.get(key);
     if (planned === undefined) return null;
     const step = own.get(key);
-    const action = (fate: PlannedAction, why: string) => ({ fate, why: step?.reason ?? why });
+    const action = (plannedAction: PlannedAction, why: string) => ({
+      action: plannedAction,
+      why: step?.reason ?? why,
+    });
     const service = services.get(instance.service);
     if (service === undefined) return action('ends', 'the service is removed');
     if (!service.isEnabled)
@@ -314,11 +317,15 @@ function withFollowers<T extends PlacedInstance>(
     const late = followed.filter(({ name, others }) => {
       const other = others.find(({ service }) => isAddressNew(out.get(service)));
       const own = out.get(name) ?? [];
-      if (other === undefined || !own.some(({ fate }) => fate === 'stays')) return false;
+      if (
+        other === undefined ||
+        !own.some(({ action: plannedAction }) => plannedAction === 'stays')
+      )
+        return false;
       const why = `it is recreated with the new address of ${other.service}`;
       out.set(
         name,
-        own.map((one) => (one.fate === 'stays' ? { ...one, fate: 'anew', why } : one)),
+        own.map((one) => (one.action === 'stays' ? { ...one, action: 'anew', why } : one)),
       );
       return true;
     });
@@ -330,5 +337,5 @@ function withFollowers<T extends PlacedInstance>(
 /** A service's address is that of its first healthy instance. */
 function isAddressNew(judged: readonly InstanceAction[] = []): boolean {
   const [first] = judged.toSorted((a, b) => compareSlots(a.instance.slot, b.instance.slot));
-  return first !== undefined && first.fate !== 'stays';
+  return first !== undefined && first.action !== 'stays';
 }

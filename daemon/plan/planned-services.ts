@@ -174,12 +174,12 @@ function describeReload({ was, is, after }: Change): string | null {
     { ...was.service.given, files: [] },
     { ...service.given, files: [] },
   );
-  const isTold = service.given?.files.some(
+  const isReported = service.given?.files.some(
     (file) =>
       file.onChange === 'reload' && !(isSameButFiles && isSameValue(former.get(file.name), file)),
   );
   const action =
-    isTold === true ? 'reloaded' : 'files are updated, but the process is not notified';
+    isReported === true ? 'reloaded' : 'files are updated, but the process is not notified';
   return `without a restart: ${action}${placed > 1 ? `, ${turns}` : ''}`;
 }
 

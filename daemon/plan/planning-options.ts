@@ -4,7 +4,7 @@ import type { EnvView, HostView } from '../../crdt/model.ts';
 import type { Storage } from '../../crdt/objects.ts';
 import type { Plan, PlanInputs } from '../../crdt/plan.ts';
 import type { StorageFiles } from '../../crdt/facts/storage-files.ts';
-import type { TurnsFact } from '../../crdt/facts/turns-fact.ts';
+import type { TurnsFact } from '../../crdt/facts/rollout-steps-fact.ts';
 import type { Config } from '../config.ts';
 import type { Epoch } from '../lease/model.ts';
 import type { CommittedPlan, EventEntry, FactEntry } from '../node-api.ts';

@@ -37,13 +37,13 @@ export function revisionOf(
 }
 
 /**
- * Combines the container settings of `former` with the service's current instance count, placement and update settings.
+ * Combines the container settings of `previous` with the service's current instance count, placement and update settings.
  */
-export function withContainerSettingsOf(former: Service, now: Service): Service {
+export function withContainerSettingsOf(previous: Service, now: Service): Service {
   const rest: Record<string, unknown> = { ...now };
   for (const name of shaping) {
-    if (former[name] === undefined) delete rest[name];
-    else rest[name] = former[name];
+    if (previous[name] === undefined) delete rest[name];
+    else rest[name] = previous[name];
   }
   return rest as unknown as Service;
 }

@@ -16,7 +16,7 @@
  * possible, each step names its host's current *ticket*, which is consumed by the first step that is accepted or
  * revoked. A step that arrives late, twice, or from before a daemon restart is therefore invalid.
  */
-import type { GivenTurns, Term, Turn } from '../../crdt/facts/turns-fact.ts';
+import type { GivenTurns, Term, Turn } from '../../crdt/facts/rollout-steps-fact.ts';
 import type { HostId, ObjectId } from '../../crdt/ids.ts';
 import { slotKey } from './failover-input.ts';
 

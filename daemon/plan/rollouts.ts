@@ -5,7 +5,7 @@
  */
 import { compareText } from '../../crdt/codec.ts';
 import type { InstanceFact } from '../../crdt/facts/instances-fact.ts';
-import type { GivenTurns, Term, TurnsFact } from '../../crdt/facts/turns-fact.ts';
+import type { GivenTurns, Term, TurnsFact } from '../../crdt/facts/rollout-steps-fact.ts';
 import type { HostId, ObjectId } from '../../crdt/ids.ts';
 import { updateDefaults } from '../../crdt/kinds/update.ts';
 import { firstLevel } from '../../crdt/levels.ts';

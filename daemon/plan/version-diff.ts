@@ -79,13 +79,15 @@ function shortImage(image: string): string {
 }
 
 /** Names the version before a rollout, using its image tag if the image changed. */
-export function previousVersionName(former: Service, now: Service): string {
-  return former.image === now.image ? 'the previous version' : imageAfter(now.image, former.image);
+export function previousVersionName(previous: Service, now: Service): string {
+  return previous.image === now.image
+    ? 'the previous version'
+    : imageAfter(now.image, previous.image);
 }
 
 /** Names the version after a rollout, using its image tag if the image changed. */
-export function newVersionName(former: Service, now: Service): string {
-  return former.image === now.image ? 'the new version' : imageAfter(former.image, now.image);
+export function newVersionName(previous: Service, now: Service): string {
+  return previous.image === now.image ? 'the new version' : imageAfter(previous.image, now.image);
 }
 
 /** Returns the sorted names of the fields that differ between two objects. */

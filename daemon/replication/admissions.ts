@@ -25,7 +25,7 @@ export interface AdmissionRecords {
   /** All admissions of each node key. There can be several if a host joined through two members at once. */
   readonly members: ReadonlyMap<NodeId, readonly MemberEntry[]>;
   readonly invites: ReadonlyMap<string, HashedRecord<InviteRecord>>;
-  readonly standing: Authorization;
+  readonly authorization: Authorization;
   signer(session: SessionId): Signer | null;
 }
 
@@ -51,7 +51,7 @@ export function admitted(records: AdmissionRecords): Admitted {
     if (invite !== undefined && counts) uses.set(invite, used);
     const allowed =
       invite === undefined ? Infinity : (records.invites.get(invite)?.record.uses ?? 0);
-    if (records.standing.removalOf('member', entry.node) !== null) continue;
+    if (records.authorization.removalOf('member', entry.node) !== null) continue;
     if (!counts || used > allowed || hosts.has(entry.host)) {
       left.push(entry);
     } else {
@@ -105,13 +105,13 @@ class AdmissionValidator {
   #isEntitled({ record, hash }: MemberEntry): boolean {
     const { invite, admittedBy, env } = record;
     if (invite === undefined || admittedBy === undefined) return true;
-    const { standing, members, invites } = this.#records;
+    const { authorization, members, invites } = this.#records;
     const by = hex(admittedBy) as NodeId;
     const invitation = invites.get(invite);
-    if (invitation === undefined || !standing.countsAdmission(by, invite, hash)) return false;
+    if (invitation === undefined || !authorization.countsAdmission(by, invite, hash)) return false;
     const signer = this.#records.signer(invitation.record.session as SessionId);
     const need = { right: 'operator', env } as const;
-    if (signer === null || standing.countsRecord(signer, need, invitation.hash) === false)
+    if (signer === null || authorization.countsRecord(signer, need, invitation.hash) === false)
       return false;
     return (members.get(by) ?? []).some((entry) => this.counts(entry));
   }

@@ -68,7 +68,7 @@ function lateRecords(roster: Roster, records: readonly SignedBytes[]): readonly 
     const made = opened === null ? null : signedBySession(opened.record);
     const signer = made === null ? null : roster.signer(made.session as SessionId);
     if (opened === null || made === null || signer === null) return [];
-    return roster.standing().isLate(signer, roster.hashOf(opened.payload))
+    return roster.authorization().isLate(signer, roster.hashOf(opened.payload))
       ? [late(roster, signer.session, made.what)]
       : [];
   });

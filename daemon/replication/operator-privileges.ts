@@ -27,7 +27,7 @@ interface Parts {
 const known = new WeakMap<EnvView, { rights: object; found: readonly OperatorPrivilege[] }>();
 
 export function operatorPrivileges(parts: Parts, view: EnvView): readonly OperatorPrivilege[] {
-  const rights = parts.roster.standing();
+  const rights = parts.roster.authorization();
   const cached = known.get(view);
   if (cached?.rights === rights) return cached.found;
   const objects = objectKinds.flatMap((kind) =>
@@ -73,5 +73,5 @@ function inObject(
 
 export function operatorName(roster: Roster, session: SessionId): string {
   const key = roster.signer(session)?.operator ?? '';
-  return roster.standing().operator(key)?.name ?? 'an unknown operator';
+  return roster.authorization().operator(key)?.name ?? 'an unknown operator';
 }

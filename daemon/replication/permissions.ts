@@ -10,21 +10,24 @@ import type { EditPosition, RequiredPermission } from './authorization.ts';
 /** Whether the session may sign a new change to this document. */
 export function mayWrite(roster: Roster, session: SessionId, doc: DocName): boolean {
   const signer = roster.signer(session);
-  return signer !== null && roster.standing().mayAct(signer, permissionFor(doc));
+  return signer !== null && roster.authorization().mayAct(signer, permissionFor(doc));
 }
 
 /** Whether the session's operator has the admin permission, even if the session has been revoked. */
 export function isAdminSession(roster: Roster, session: SessionId, env: string): boolean {
   const signer = roster.signer(session);
-  return signer !== null && roster.standing().hasRight(signer.operator, { right: 'admin', env });
+  return (
+    signer !== null && roster.authorization().hasRight(signer.operator, { right: 'admin', env })
+  );
 }
 
 /** Whether an edit is authorized, or null if its author's permission may still arrive. */
 export function isEditAuthorized(roster: Roster, edit: EditPosition): boolean | null {
   const signer = roster.signer(edit.session);
-  const standing = roster.standing();
-  if (signer === null || !standing.hasRight(signer.operator, permissionFor(edit.doc))) return null;
-  return standing.countsEdit(signer, edit);
+  const authorization = roster.authorization();
+  if (signer === null || !authorization.hasRight(signer.operator, permissionFor(edit.doc)))
+    return null;
+  return authorization.countsEdit(signer, edit);
 }
 
 /** Whether a plan is authorized, or null if its author's permission may still arrive. */
@@ -35,10 +38,10 @@ export function isPlanAuthorized(
   hash: Hash,
 ): boolean | null {
   const signer = roster.signer(session);
-  const standing = roster.standing();
+  const authorization = roster.authorization();
   const need = permissionFor(`env/${env}`);
-  if (signer === null || !standing.hasRight(signer.operator, need)) return null;
-  return standing.countsRecord(signer, need, hash);
+  if (signer === null || !authorization.hasRight(signer.operator, need)) return null;
+  return authorization.countsRecord(signer, need, hash);
 }
 
 /**

@@ -43,7 +43,7 @@ export function knownOf(
   );
   // Omit disputed revocations. The new revocation then invalidates those that its subject signed, which resolves the
   // dispute.
-  const disputed = roster.standing().disputed();
+  const disputed = roster.authorization().disputed();
   const records = signed.filter((hash) => !disputed.has(hash));
   const edits: NonNullable<RemovalRecord['knew']>['edits'] = {};
   for (const doc of documents.names()) {
@@ -70,6 +70,8 @@ function isOf(signer: Signer, ended: RevocationSubject): boolean {
 function isAlreadyListed(roster: Roster, session: string, ended: RevocationSubject): boolean {
   const signer = roster.signer(session as SessionId);
   return (
-    ended.operator !== undefined && signer !== null && roster.standing().isLoginOver(signer.login)
+    ended.operator !== undefined &&
+    signer !== null &&
+    roster.authorization().isLoginOver(signer.login)
   );
 }

@@ -197,7 +197,7 @@ export class Roster {
   }
 
   /** Returns the permissions and revocations that determine which signatures are authorized. */
-  standing(): Authorization {
+  authorization(): Authorization {
     this.#authorization ??= new Authorization({
       ends: this.#revocations,
       operators: this.#operators,
@@ -219,11 +219,11 @@ export class Roster {
   }
 
   operators(): readonly OperatorRecord[] {
-    return this.standing().operators();
+    return this.authorization().operators();
   }
 
   operatorByKey(key: string): OperatorRecord | null {
-    return this.standing().operator(key);
+    return this.authorization().operator(key);
   }
 
   sessions(): readonly SessionEntry[] {
@@ -240,7 +240,7 @@ export class Roster {
       const signer = this.signer(record.session as SessionId);
       const need = { right: 'operator', env: record.env } as const;
       if (signer === null) return [];
-      return this.standing().countsRecord(signer, need, hash) === false ? [] : [record];
+      return this.authorization().countsRecord(signer, need, hash) === false ? [] : [record];
     });
   }
 
@@ -273,14 +273,14 @@ export class Roster {
 
   /** Returns the valid removal record for the subject, or null if there is none. */
   isRemoved(subject: RemovalRecord['subject'], id: string): RemovalRecord | null {
-    return this.standing().removalOf(subject, id);
+    return this.authorization().removalOf(subject, id);
   }
 
   #admissions(): Admitted {
     this.#admitted ??= admitted({
       members: this.#members,
       invites: this.#invites,
-      standing: this.standing(),
+      authorization: this.authorization(),
       signer: (session) => this.signer(session),
     });
     return this.#admitted;

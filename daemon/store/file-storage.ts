@@ -73,9 +73,9 @@ export class FileStorage implements Storage {
     }
     const bytes = openFile(stored);
     if (bytes !== null) return { bytes, damage: null };
-    const aside = basename(quarantineFile(path));
+    const quarantined = basename(quarantineFile(path));
     const detail = `checksum mismatch (${stored.length} bytes)`;
-    return { bytes: null, damage: { name, kind: 'corrupt', setAside: aside, detail } };
+    return { bytes: null, damage: { name, kind: 'corrupt', setAside: quarantined, detail } };
   }
 
   writeFile(name: string, bytes: Uint8Array, synced: Synced): void {

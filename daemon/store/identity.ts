@@ -22,7 +22,7 @@ export interface Identity {
   /** The run number, which is higher than in any earlier run with this state directory. */
   readonly incarnation: number;
   /** The names of the files that were restored from their backup copies. */
-  readonly mended: readonly string[];
+  readonly repaired: readonly string[];
 }
 
 /**
@@ -36,10 +36,10 @@ export function openIdentity(
   const isFirstRun = !['host.key', 'host.key.copy'].some((name) =>
     existsSync(join(stateDir, name)),
   );
-  const mended: string[] = [];
+  const repaired: string[] = [];
   const make = (length: number) => random.bytes(length);
-  const seed = loadOrCreate(join(stateDir, 'host.key'), 32, { make, mended });
-  const hostId = hex(loadOrCreate(join(stateDir, 'host.id'), 16, { make, mended })) as HostId;
+  const seed = loadOrCreate(join(stateDir, 'host.key'), 32, { make, repaired });
+  const hostId = hex(loadOrCreate(join(stateDir, 'host.id'), 16, { make, repaired })) as HostId;
   const keyPair = keyPairFromSeed(seed);
   const nodeId = hex(keyPair.publicKey) as NodeId;
   const lostCounter = isFirstRun ? 1 : Math.floor(clock.wallMs() / 1000);
@@ -49,14 +49,14 @@ export function openIdentity(
     nodeId,
     hostId,
     incarnation: nextIncarnation(stateDir, lostCounter),
-    mended,
+    repaired,
   };
 }
 
 function loadOrCreate(
   path: string,
   length: number,
-  { make, mended }: { make: (length: number) => Uint8Array; mended: string[] },
+  { make, repaired }: { make: (length: number) => Uint8Array; repaired: string[] },
 ): Uint8Array {
   const found = readMirrored(
     path,
@@ -65,7 +65,7 @@ function loadOrCreate(
       const bytes = unhex(value ?? '');
       return bytes?.length === length && check === checksumOf(bytes) ? bytes : null;
     },
-    mended,
+    repaired,
   );
   if (found.kind === 'damaged') throw new ClusterError('IDENTITY_DAMAGED', { file: path });
   if (found.kind !== 'absent') return found.value;

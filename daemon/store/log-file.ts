@@ -226,7 +226,7 @@ export class LogFile {
   /** Copies the intact frames to a new file, after corruption in the middle of the log or an interrupted creation. */
   #rebuild(scan: Scan): Damage | null {
     const isCorrupt = scan.kind === 'corrupt';
-    const aside = isCorrupt ? quarantineFile(this.#path) : null;
+    const quarantined = isCorrupt ? quarantineFile(this.#path) : null;
     const chunks = [encodeHeader(), ...scan.records.map(encodeFrame)];
     const whole = Buffer.concat(chunks);
     try {
@@ -242,6 +242,11 @@ export class LogFile {
     if (!isCorrupt && scan.badBytes === 0) return null;
     const detail = `${scan.badBytes} bytes are unreadable, ${scan.records.length} records are intact`;
     const kind = isCorrupt ? 'corrupt' : 'torn-tail';
-    return { name: this.#name, kind, setAside: aside === null ? null : basename(aside), detail };
+    return {
+      name: this.#name,
+      kind,
+      setAside: quarantined === null ? null : basename(quarantined),
+      detail,
+    };
   }
 }

@@ -25,12 +25,12 @@ export function writeMirrored(path: string, bytes: Uint8Array): void {
 
 /**
  * Reads a file and repairs it from its copy if necessary. `parse` must return null for corrupt content. A missing or
- * outdated copy is silently rewritten; if the main file had to be restored, its name is added to `mended`.
+ * outdated copy is silently rewritten; if the main file had to be restored, its name is added to `repaired`.
  */
 export function readMirrored<T>(
   path: string,
   parse: (bytes: Buffer) => T | null,
-  mended: string[],
+  repaired: string[],
 ): Found<T> {
   const own = read(path);
   const copy = read(copyPathOf(path));
@@ -42,7 +42,7 @@ export function readMirrored<T>(
   const fromCopy = copy === null ? null : parse(copy);
   if (copy !== null && fromCopy !== null) {
     writeFileDurablySync(path, copy);
-    mended.push(basename(path));
+    repaired.push(basename(path));
     return { kind: 'found', value: fromCopy };
   }
   return { kind: own === null && copy === null ? 'absent' : 'damaged' };

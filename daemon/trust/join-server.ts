@@ -113,9 +113,9 @@ export class Admission {
       const request = parse(checkRequestSchema, body);
       attempt(this.#named(request));
       const { invite, usesLeft } = this.#invite(presentedCode(request), request.hostKey);
-      const { trouble } = request;
+      const { trouble: problem } = request;
       attempt(
-        trouble === undefined ? { outcome: 'checked' } : { outcome: 'stopped', reason: trouble },
+        problem === undefined ? { outcome: 'checked' } : { outcome: 'stopped', reason: problem },
       );
       const authority = this.#authority();
       return {

@@ -373,7 +373,7 @@ export class Logins {
    * there revokes only that key. Revoking the login closes both sessions, so that a copy of the login key is useless.
    * Returns null if the login is no longer valid.
    */
-  beginBeside(loginKey: string): EditSession | null {
+  openBrowserSession(loginKey: string): EditSession | null {
     const login = readLogins(this.#options).live.find(
       ({ seed }) => hex(systemCrypto.keyPair(seed).publicKey) === loginKey,
     );

@@ -3,10 +3,10 @@ import { computed } from '@preact/signals';
 import type { ComponentType } from 'preact';
 import { hasEnded, session } from './data/session.ts';
 import { cluster } from './data/store.ts';
-import { DeedDialog } from './deeds/deed-dialog.tsx';
-import { NoticeBar } from './deeds/notice-bar.tsx';
+import { ActionDialog } from './actions/action-dialog.tsx';
+import { NoticeBar } from './actions/notice-bar.tsx';
 import { Connection } from './frame/connection.tsx';
-import { Head } from './frame/head.tsx';
+import { Header } from './frame/header.tsx';
 import { KeyList } from './frame/key-list.tsx';
 import { Login } from './frame/login.tsx';
 import { Navigation } from './frame/navigation.tsx';
@@ -19,7 +19,7 @@ import { Kiosk } from './views/kiosk.tsx';
 import { Leases } from './views/leases.tsx';
 import { Me } from './views/me.tsx';
 import { NoView } from './views/no-view.tsx';
-import { Nowhere } from './views/nowhere.tsx';
+import { NotFound } from './views/not-found.tsx';
 import { Overview } from './views/overview.tsx';
 import { Services } from './views/services.tsx';
 
@@ -46,13 +46,13 @@ const removed = computed(() => cluster()?.removed);
 export function App() {
   if (session.value === null) return <Login />;
   if (route.value.path[0] === 'kiosk') return <Kiosk />;
-  const View = views[route.value.path[0] ?? ''] ?? Nowhere;
+  const View = views[route.value.path[0] ?? ''] ?? NotFound;
   return (
     <>
       <a class="skip" href="#main">
         Skip to content
       </a>
-      <Head />
+      <Header />
       <Connection />
       <Navigation />
       <div class="content">
@@ -61,7 +61,7 @@ export function App() {
         </main>
         <NoticeBar />
       </div>
-      <DeedDialog />
+      <ActionDialog />
       <Palette />
       <KeyList />
       {hasEnded.value && <Login />}

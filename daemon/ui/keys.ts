@@ -3,7 +3,7 @@
  * dialog is open.
  */
 import { signal } from '@preact/signals';
-import { keep } from './data/kept.ts';
+import { saveToStorage } from './data/browser-storage.ts';
 import { at, go } from './route.ts';
 
 export interface Key {
@@ -18,7 +18,7 @@ const place = 'trellis.keys';
 const pairMsMax = 1_500;
 
 export const areKeysOn = signal(localStorage.getItem(place) !== 'off');
-areKeysOn.subscribe((isOn) => keep(localStorage, place, isOn ? 'on' : 'off'));
+areKeysOn.subscribe((isOn) => saveToStorage(localStorage, place, isOn ? 'on' : 'off'));
 
 const sections: readonly (readonly [string, string, readonly string[]])[] = [
   ['o', 'Overview', []],

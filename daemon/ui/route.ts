@@ -1,6 +1,6 @@
 /** Client-side routing. Every view, filter and log line has a URL whose path works on any host. */
 import { signal } from '@preact/signals';
-import { page as base } from './data/place.ts';
+import { page as base } from './data/base-path.ts';
 
 export interface Route {
   /** The path segments, such as ['services', 'mail']. Empty for the overview. */

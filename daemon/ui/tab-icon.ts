@@ -4,9 +4,9 @@
  */
 import { effect } from '@preact/signals';
 import type { Finding } from '../live/topics.ts';
-import { isAttended } from './data/attention.ts';
-import { broken } from './data/live.ts';
-import { page } from './data/place.ts';
+import { isPageActive } from './data/visibility.ts';
+import { streamError } from './data/live.ts';
+import { page } from './data/base-path.ts';
 import { cluster, openFindings } from './data/store.ts';
 import bad from './tab-bad.svg';
 import ok from './tab-ok.svg';
@@ -17,8 +17,8 @@ effect(() => {
   const open = openFindings();
   const name = cluster()?.name ?? 'Trellis';
   document.title = open.length === 0 ? name : `(${open.length}) ${name}`;
-  const isHeard = isAttended.value && broken.value === null && cluster() !== undefined;
-  const icon = isHeard ? iconOf(open) : unknown;
+  const isConnected = isPageActive.value && streamError.value === null && cluster() !== undefined;
+  const icon = isConnected ? iconOf(open) : unknown;
   document
     .querySelector('link[rel=icon]')
     ?.setAttribute('href', `${page}${icon.split('/').at(-1)}`);

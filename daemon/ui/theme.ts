@@ -1,6 +1,6 @@
 /** Applies the light or dark theme, following the system setting unless the user has chosen one. */
 import { effect, signal } from '@preact/signals';
-import { keep } from './data/kept.ts';
+import { saveToStorage } from './data/browser-storage.ts';
 
 export type Theme = 'system' | 'light' | 'dark';
 
@@ -15,7 +15,7 @@ export function followTheme(): void {
   effect(() => {
     const shown = theme.value === 'system' ? (system.value ? 'dark' : 'light') : theme.value;
     document.documentElement.dataset['theme'] = shown;
-    keep(localStorage, place, theme.value);
+    saveToStorage(localStorage, place, theme.value);
   });
 }
 

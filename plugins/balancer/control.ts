@@ -53,8 +53,10 @@ export class Control {
 
   /** Sends commands to the old workers that still have connections after a reload. */
   async sendToOldWorkers(commands: readonly string[]): Promise<void> {
-    const [, former = ''] = (await exchange(this.masterSocket, 'show proc')).split('# old workers');
-    for (const [, pid] of former.matchAll(/^(\d+)\s+worker/gm))
+    const [, previous = ''] = (await exchange(this.masterSocket, 'show proc')).split(
+      '# old workers',
+    );
+    for (const [, pid] of previous.matchAll(/^(\d+)\s+worker/gm))
       for (const line of inLines(commands.map((command) => `@!${pid} ${command}`)))
         await exchange(this.masterSocket, line);
   }

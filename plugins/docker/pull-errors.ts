@@ -46,16 +46,16 @@ const knownErrors: readonly (readonly [RegExp, (text: string) => string])[] = [
 ];
 
 /** Returns a readable message for a known pull error, or null for an unknown one. */
-export function describePullError(said: string): string | null {
-  return knownErrors.find(([pattern]) => pattern.test(said))?.[1](said) ?? null;
+export function describePullError(output: string): string | null {
+  return knownErrors.find(([pattern]) => pattern.test(output))?.[1](output) ?? null;
 }
 
 /**
  * Returns a readable message if the disk is full, the only local cause for a failed pull from the cluster. Null for
  * other errors.
  */
-export function describeDiskFull(said: string): string | null {
-  return /no space left on device/i.test(said) ? noSpace : null;
+export function describeDiskFull(output: string): string | null {
+  return /no space left on device/i.test(output) ? noSpace : null;
 }
 
 /**
@@ -69,8 +69,8 @@ export function isDiskFull(reason: string | null): boolean {
 /**
  * Removes the engine's ephemeral source port from an error, so that the same problem always produces the same message.
  */
-export function withoutOwnPort(said: string): string {
-  return said.replaceAll(/\b(read|write) (tcp|udp) \S+->/g, '$1 $2 ');
+export function withoutOwnPort(output: string): string {
+  return output.replaceAll(/\b(read|write) (tcp|udp) \S+->/g, '$1 $2 ');
 }
 
 /**
@@ -80,7 +80,7 @@ export function withoutOwnPort(said: string): string {
 export function toUnavailable(
   image: string,
   error: unknown,
-  describe: (said: string) => string | null = () => null,
+  describe: (output: string) => string | null = () => null,
 ): PluginError {
   if (
     error instanceof PluginError &&
@@ -88,11 +88,11 @@ export function toUnavailable(
     error.code !== 'BLOB_UNAVAILABLE'
   )
     return error;
-  const said = withoutOwnPort(withoutSecret(reasonOf(error)));
-  const words = describe(said);
+  const output = withoutOwnPort(withoutSecret(reasonOf(error)));
+  const words = describe(output);
   return words === null
-    ? imageUnavailable(image, said, error)
-    : imageUnavailable(image, words, error, said);
+    ? imageUnavailable(image, output, error)
+    : imageUnavailable(image, words, error, output);
 }
 
 /** Removes the built-in registry's secret path, which must not appear in logs or messages. */

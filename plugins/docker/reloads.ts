@@ -145,8 +145,8 @@ export class Reloads {
     const { signal } = this.#stopping;
     try {
       situations.settle(name, { state: 'waiting', reason: 'is reloading its files' });
-      const told = await this.#change(instance, container, signal);
-      if (told !== null && this.#changes.length < changesMax) this.#changes.push(told);
+      const reported = await this.#change(instance, container, signal);
+      if (reported !== null && this.#changes.length < changesMax) this.#changes.push(reported);
       this.#failed.delete(name);
     } catch (error) {
       this.#failed.set(name, { error, atMs: context.clock.monotonicMs() });
@@ -173,7 +173,7 @@ export class Reloads {
       return `updated the files of ${containerName}`;
     }
     const before = this.#given.takenBy(instance);
-    const isTold = needsReload(instance.files, before);
+    const isReported = needsReload(instance.files, before);
     const was = await this.#checkBefore(instance, container);
     if (before !== null) await this.#given.note(instance, { ...before, isTrying: true });
     await this.#given.write(
@@ -181,16 +181,16 @@ export class Reloads {
       files,
       before?.isTrying === true ? [] : (before?.files ?? []),
     );
-    const outcome = await this.#try(instance, { container, was, isTold }, signal);
+    const outcome = await this.#try(instance, { container, was, isTold: isReported }, signal);
     if (outcome === 'unwanted') return null;
     if (outcome === 'serves' || before === null || before.hash === hash) {
       await this.#given.note(instance, { files, hash, revision });
       if (tries.refusalOf(instance.instance)?.revision === revision) await tries.forget(instance);
-      return isTold ? `reloaded ${containerName}` : `updated the files of ${containerName}`;
+      return isReported ? `reloaded ${containerName}` : `updated the files of ${containerName}`;
     }
     await this.#given.write(instance, before.files, files);
     await tries.refuse(instance, outcome.refusal);
-    if (isTold) await this.#notify(instance, container.id, signal);
+    if (isReported) await this.#notify(instance, container.id, signal);
     await this.#given.note(instance, {
       files: before.files,
       hash: before.hash,
@@ -214,24 +214,24 @@ export class Reloads {
     { files }: WithFiles,
     id: string,
     signal: AbortSignal,
-    isTold = true,
+    isReported = true,
   ): Promise<{ readonly startedAt: string | null; readonly fault: string | null }> {
     const { engine } = this.#parts;
     const state = (await inspectContainer(engine, id))?.State;
     if (state === undefined || !state.Running || state.Restarting)
       return { startedAt: null, fault: null };
     const container = { id, pid: state.Pid };
-    const fault = isTold ? await triggerReload(engine, container, files.reload, signal) : null;
+    const fault = isReported ? await triggerReload(engine, container, files.reload, signal) : null;
     return { startedAt: state.StartedAt, fault };
   }
 
   async #try(
     instance: WithFiles,
-    { container, was, isTold }: { container: Observed; was: Before; isTold: boolean },
+    { container, was, isTold: isReported }: { container: Observed; was: Before; isTold: boolean },
     signal: AbortSignal,
   ): Promise<Outcome> {
     const { engine, context } = this.#parts;
-    const { startedAt, fault } = await this.#notify(instance, container.id, signal, isTold);
+    const { startedAt, fault } = await this.#notify(instance, container.id, signal, isReported);
     if (fault !== null) return { refusal: fault };
     if (startedAt === null || instance.replacement === undefined) return 'serves';
     const { watchMs, healthTimeoutMs } = instance.replacement;

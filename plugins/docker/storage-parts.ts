@@ -100,8 +100,8 @@ export class StorageParts {
     const isBegun = begin === 'image' ? !(await isEmpty(source)) : await exists(source);
     if (isBegun) return;
     await this.#makeParents(storage, dirname(source));
-    const former = begin === 'image' ? await origin.formerly(target) : null;
-    if (former !== null) return await this.#takeOver(former, source);
+    const previous = begin === 'image' ? await origin.formerly(target) : null;
+    if (previous !== null) return await this.#takeOver(previous, source);
     if (begin === 'nothing') await mkdir(source, { recursive: true, mode: 0o755 });
     else
       await this.#initialize(source, async (directory) =>
@@ -123,19 +123,19 @@ export class StorageParts {
    * Moves a volume's data into the storage. If the storage is on another file system, the data is copied and the volume
    * keeps its content.
    */
-  async #takeOver(former: string, source: string): Promise<void> {
+  async #takeOver(previous: string, source: string): Promise<void> {
     try {
-      await rename(former, source);
+      await rename(previous, source);
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== 'EXDEV') throw error;
       return await this.#initialize(source, async (directory) => {
         const content = join(directory, 'content');
-        await run('cp', ['-a', '--', former, content], { timeout: initTimeoutMs });
+        await run('cp', ['-a', '--', previous, content], { timeout: initTimeoutMs });
         return content;
       });
     }
     // Recreate the volume's directory, because the engine expects it to exist.
-    await mkdir(former, { mode: 0o755 });
+    await mkdir(previous, { mode: 0o755 });
   }
 
   /** Initializes a part through a temporary directory. `fill` writes the content there and returns its path. */

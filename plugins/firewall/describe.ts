@@ -18,29 +18,27 @@ type Listed = Pick<FirewallReport, 'rows' | 'refused' | 'others' | 'sshPorts'>;
 export async function describeActive(
   parts: Parts,
   desired: DesiredFirewall,
-  inForce: ActiveRules | null,
+  active: ActiveRules | null,
 ): Promise<Listed> {
   const { machine, state, table } = parts;
-  const around = inForce?.around ?? (await surroundingsOf(parts, desired));
+  const around = active?.around ?? (await surroundingsOf(parts, desired));
   const sshPorts = await orNone(parts, sshPortsOf(machine));
-  const policy = inForce?.policy ?? policyOf(desired, around);
-  const isTried = inForce?.trial != null && inForce.trial.leftMs() > 0;
+  const policy = active?.policy ?? policyOf(desired, around);
+  const isTried = active?.trial != null && active.trial.leftMs() > 0;
   const found: ReportInput = {
-    desired: inForce?.desired ?? desired,
+    desired: active?.desired ?? desired,
     // Add the SSH ports here, because they are not detected as long as no rule could close them.
     policy: {
       ...policy,
-      neverClosed: [
-        ...new Set([...policy.neverClosed, ...(inForce?.kept == null ? sshPorts : [])]),
-      ],
+      neverClosed: [...new Set([...policy.neverClosed, ...(active?.kept == null ? sshPorts : [])])],
     },
     around: { ...around, sshPorts: [...around.sshPorts, ...sshPorts] },
-    wall: (isTried ? inForce.trial?.wall : inForce?.kept) ?? null,
-    isClosing: inForce !== null,
+    wall: (isTried ? active.trial?.wall : active?.kept) ?? null,
+    isClosing: active !== null,
     taken: state.now.taken ?? [],
     listeners: await orNone(parts, listenersOf(machine)),
     opened: state.now.opened,
-    counts: inForce === null ? {} : await countsOf(machine, table.name),
+    counts: active === null ? {} : await countsOf(machine, table.name),
   };
   const others = machine.hasRight ? await orNone(parts, droppingChains(machine)) : [];
   return { rows: rowsOf(found), refused: blockedCallerRows(found), others };

@@ -133,7 +133,7 @@ class Firewall implements RunningFirewall {
       const outcome = { changes: [] as string[], failures: [] as ItemFailure[] };
       if (this.#isStopped) return outcome;
       // A desired state computed before all hosts have reported would block members that are actually present.
-      if (view.isEarly === true && this.#reconciler.inForce === null) return this.#whileEarly();
+      if (view.isEarly === true && this.#reconciler.activeRules === null) return this.#whileEarly();
       this.#desired = view.firewall;
       if (!this.#parts.machine.hasRight)
         return { changes: [], failures: unprivilegedFailures(view.firewall) };
@@ -164,7 +164,7 @@ class Firewall implements RunningFirewall {
 
   async describe(): Promise<FirewallReport | null> {
     if (this.#desired === undefined) return null;
-    const listed = await describeActive(this.#parts, this.#desired, this.#reconciler.inForce);
+    const listed = await describeActive(this.#parts, this.#desired, this.#reconciler.activeRules);
     return { ...this.#status(), ...listed };
   }
 
@@ -173,7 +173,7 @@ class Firewall implements RunningFirewall {
   }
 
   neverClosed(): readonly number[] {
-    return this.#reconciler.inForce?.policy.neverClosed ?? [];
+    return this.#reconciler.activeRules?.policy.neverClosed ?? [];
   }
 
   async openings(ports: readonly number[]): Promise<readonly string[]> {
@@ -257,7 +257,7 @@ class Firewall implements RunningFirewall {
     if (this.#fault === null) this.#retries = 0;
     else if (this.#fault.code === 'COMMAND_FAILED' && !this.#isBusy && this.#retries++ < retriesMax)
       context.requestReconcile('retrying to load the firewall rules');
-    if (this.#desired === undefined || this.#reconciler.inForce === null) return;
+    if (this.#desired === undefined || this.#reconciler.activeRules === null) return;
     const mark = lookout.mark(this.#desired);
     if (mark !== this.#mark || trials.running !== null)
       context.requestReconcile('members, containers or a firewall trial changed');
@@ -279,7 +279,7 @@ class Firewall implements RunningFirewall {
    */
   async #open(): Promise<readonly string[]> {
     const { machine, state, context } = this.#parts;
-    const guarded = this.#reconciler.inForce?.policy.rules.filter(
+    const guarded = this.#reconciler.activeRules?.policy.rules.filter(
       ({ desired, from }) => desired.kind === 'site' && from !== null,
     );
     const ports = (this.#desired?.rules ?? [])
@@ -351,7 +351,7 @@ class Firewall implements RunningFirewall {
           reason ??
           'the rules will be confirmed as soon as another cluster member opens a new connection',
       };
-    return this.#reconciler.inForce === null
+    return this.#reconciler.activeRules === null
       ? { state: 'none', reason: 'no ports need to be closed on this host' }
       : { state: 'in-force' };
   }

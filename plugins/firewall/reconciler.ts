@@ -43,8 +43,8 @@ export interface ActiveRules {
 export class FirewallReconciler {
   readonly #parts: Parts;
   /** The active rules, or null if this daemon has not loaded a table. */
-  inForce: ActiveRules | null = null;
-  /** Fingerprints of `inForce`, used to detect cheaply that nothing has changed. */
+  activeRules: ActiveRules | null = null;
+  /** Fingerprints of `activeRules`, used to detect cheaply that nothing has changed. */
   #keys = { world: '', walls: '' };
   /** True if a table may exist in the kernel, possibly left by an earlier daemon. */
   #mayHaveTable: boolean;
@@ -59,7 +59,7 @@ export class FirewallReconciler {
   }
 
   async restore(): Promise<void> {
-    if (this.#mayHaveTable && this.inForce === null) await this.#parts.table.restore();
+    if (this.#mayHaveTable && this.activeRules === null) await this.#parts.table.restore();
   }
 
   /**
@@ -73,7 +73,7 @@ export class FirewallReconciler {
     if (isClosed && state.now.taken === null) lookout.doubt();
     const around = await lookout.look(desired);
     const world = JSON.stringify([desired, around]);
-    const known = world === this.#keys.world ? this.inForce?.policy : undefined;
+    const known = world === this.#keys.world ? this.activeRules?.policy : undefined;
     const policy = known ?? policyOf(desired, around);
     if (!isClosed && !closesAnything(policy)) return this.remove();
     if (!isClosed) await state.save({ taken: null });
@@ -101,15 +101,15 @@ export class FirewallReconciler {
     await trials.want(null);
     await state.save({ taken: null });
     witness.ask(null);
-    [this.inForce, this.#mayHaveTable, this.#unswept] = [null, false, []];
+    [this.activeRules, this.#mayHaveTable, this.#unswept] = [null, false, []];
     return ['firewall rules removed'];
   }
 
   /** Closes connections that the confirmed rules forbid. Rejects like `mustRun`, and continues at the next call. */
   async sweep(): Promise<readonly string[]> {
     const { machine, context } = this.#parts;
-    if (this.inForce === null || this.#unswept?.length === 0) return [];
-    const { policy, kept, around } = this.inForce;
+    if (this.activeRules === null || this.#unswept?.length === 0) return [];
+    const { policy, kept, around } = this.activeRules;
     const admits = filterOf(policy, kept, around.interfaces);
     const all = await connectionsOf(machine, this.#unswept);
     const forbidden = all.filter((one) => one.isOpen && !admits(one));
@@ -126,7 +126,7 @@ export class FirewallReconciler {
   ): Promise<readonly string[]> {
     const { policy } = wanted;
     const { table, trials, state } = this.#parts;
-    const [{ kept }, trial, before] = [state.now, trials.running, this.inForce];
+    const [{ kept }, trial, before] = [state.now, trials.running, this.activeRules];
     const walls = JSON.stringify([kept, trial?.id]);
     const isSame = world === this.#keys.world && walls === this.#keys.walls;
     if (before !== null && isSame && table.isTrusted) return [];
@@ -138,7 +138,7 @@ export class FirewallReconciler {
       if (trial !== null && trial !== before?.trial) trials.forget();
       throw error;
     });
-    this.inForce = { ...wanted, kept, trial };
+    this.activeRules = { ...wanted, kept, trial };
     this.#keys = { world, walls };
     if (loaded === 'same') return [];
     this.#sweeps = 0;
@@ -161,8 +161,8 @@ export class FirewallReconciler {
   /** Whether the allowlist on trial would block every current SSH session. Also false if that cannot be determined. */
   async isEverySessionCut(): Promise<boolean> {
     const { machine, trials, context } = this.#parts;
-    if (this.inForce === null || trials.running === null) return false;
-    const { policy, around } = this.inForce;
+    if (this.activeRules === null || trials.running === null) return false;
+    const { policy, around } = this.activeRules;
     const admits = filterOf(policy, trials.running.wall, around.interfaces);
     const all = await connectionsOf(machine, null).catch((error: unknown) => {
       context.log.debug('firewall.unseen', { error: reasonOf(error) });

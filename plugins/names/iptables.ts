@@ -46,8 +46,8 @@ export async function applyRules(
   if (isSame) return { applied: last, hasChanged: false };
   const needed = [rules.chains.nat, rules.chains.post, ...rules.more];
   const write = (now: Tables): Promise<Tables> => {
-    const former = ownChains(rules.chains, now.nat).filter((chain) => !needed.includes(chain));
-    const text = restoreText(rules, jumpEdits(rules.jumps, now), former);
+    const previous = ownChains(rules.chains, now.nat).filter((chain) => !needed.includes(chain));
+    const text = restoreText(rules, jumpEdits(rules.jumps, now), previous);
     return restoreAndRead(program, text, signal);
   };
   const after = await editTables(program, write, { tables, ...(signal && { signal }) });

@@ -19,7 +19,7 @@ interface Parts {
   readonly context: PluginContext;
   readonly ports: Pick<StoragePorts, 'restart'>;
   readonly layout: Layout;
-  readonly standing: StorageStatus;
+  readonly status: StorageStatus;
 }
 
 export class DirectoryIdentity {
@@ -44,7 +44,7 @@ export class DirectoryIdentity {
   }
 
   async isAnother(): Promise<boolean> {
-    const { roots = {} } = this.#options.standing.state;
+    const { roots = {} } = this.#options.status.state;
     return hasReplacedRoot(roots, await rootsOf(this.#path, Object.keys(roots)));
   }
 
@@ -54,7 +54,7 @@ export class DirectoryIdentity {
    */
   async look(): Promise<void> {
     const path = this.#path;
-    const { roots: before = {} } = this.#options.standing.state;
+    const { roots: before = {} } = this.#options.status.state;
     // Ignore directories that no container mounts anymore, because they may be deleted.
     const known = Object.fromEntries(
       Object.entries(before).filter(([place]) => place === '' || this.#parts.includes(place)),
@@ -72,19 +72,19 @@ export class DirectoryIdentity {
 
   /** Records that the path is missing. */
   async miss(): Promise<void> {
-    const before = this.#options.standing.state.roots;
+    const before = this.#options.status.state.roots;
     const roots = withoutRoot(before);
     if (roots !== before) await this.#keep(roots);
   }
 
   async #keep(roots: Roots): Promise<void> {
-    const { standing, layout } = this.#options;
-    standing.state = { ...standing.state, roots };
-    await layout.write(standing.state);
+    const { status, layout } = this.#options;
+    status.state = { ...status.state, roots };
+    await layout.write(status.state);
   }
 
   async #handleRecreation(roots: Roots): Promise<void> {
-    const { context, ports, standing, layout } = this.#options;
+    const { context, ports, status, layout } = this.#options;
     const { path } = layout;
     if (!this.#isSurveyed) {
       context.requestReconcile('a directory in a storage was replaced');
@@ -97,8 +97,8 @@ export class DirectoryIdentity {
       throw new CopyError('STORAGE_COPY_FAILED', why);
     }
     this.#recreatedMs = [...this.#recreatedMs, nowMs];
-    await layout.write(standing.markRecreated(roots));
-    context.log.warn('storage.begun-anew', { storage: standing.desired.name });
-    ports.restart(standing.desired.id);
+    await layout.write(status.markRecreated(roots));
+    context.log.warn('storage.begun-anew', { storage: status.desired.name });
+    ports.restart(status.desired.id);
   }
 }

@@ -32,32 +32,32 @@ export class Follower {
     this.#copying?.abort(new Error(reason));
   }
 
-  /** Runs one transfer. Returns false if it was canceled or failed, in which case `standing.fault` has the reason. */
+  /** Runs one transfer. Returns false if it was canceled or failed, in which case `status.fault` has the reason. */
   async pass(active: Active, isLast: boolean): Promise<boolean> {
-    const { standing, layout, context, methods, demote } = this.#options;
+    const { status, layout, context, methods, demote } = this.#options;
     const stop = new AbortController();
     this.#copying = stop;
     this.isSourceLost = false;
     try {
-      standing.state = await layout.settle(standing.state);
-      if (standing.state.role === 'active') await demote(active.epoch);
-      else if (!standing.isTakenOver(active.epoch)) await this.#setAside('copy');
-      const method = standing.methodOf(active.epoch) ?? methods.current.method;
+      status.state = await layout.settle(status.state);
+      if (status.state.role === 'active') await demote(active.epoch);
+      else if (!status.isTakenOver(active.epoch)) await this.#setAside('copy');
+      const method = status.methodOf(active.epoch) ?? methods.current.method;
       if (method !== methods.current.method) {
         await methods.follow(method, () => this.#setAside('converted'));
         this.#mayHaveConverted = true;
       }
       await methods.current.pull(active, isLast, stop.signal);
-      standing.fault = null;
-      if (this.#mayHaveConverted && standing.state.role === 'copy') await this.#dropConverted();
+      status.fault = null;
+      if (this.#mayHaveConverted && status.state.role === 'copy') await this.#dropConverted();
       return true;
     } catch (error) {
       if (stop.signal.aborted) return false;
       this.isSourceLost = error instanceof CopyError && error.code === lostCode;
       const reason =
         error instanceof CopyError ? `${error.code}: ${error.message}` : reasonOf(error);
-      if (active.epoch >= standing.newest.epoch) standing.fault = reason;
-      context.log.warn('storage.copy-failed', { storage: standing.desired.name, reason });
+      if (active.epoch >= status.newest.epoch) status.fault = reason;
+      context.log.warn('storage.copy-failed', { storage: status.desired.name, reason });
       return false;
     } finally {
       this.#copying = null;
@@ -65,21 +65,21 @@ export class Follower {
   }
 
   async #setAside(why: 'copy' | 'converted'): Promise<void> {
-    const { standing, context, methods } = this.#options;
-    const { role, epoch, version } = standing.state;
+    const { status, context, methods } = this.#options;
+    const { role, epoch, version } = status.state;
     if (role !== 'copy') return;
     await methods.current.setReplicaAside(`${why}-${epoch}-${version}`);
-    context.log.warn('storage.copy-set-aside', { storage: standing.desired.name, epoch, version });
+    context.log.warn('storage.copy-set-aside', { storage: status.desired.name, epoch, version });
   }
 
   /** Deletes the replica from the previous replication method once the new replica contains all of it. */
   async #dropConverted(): Promise<void> {
-    const { standing, layout, context } = this.#options;
+    const { status, layout, context } = this.#options;
     this.#mayHaveConverted = false;
     for (const { name } of await layout.asides.list()) {
       const [, epoch, version] = /^aside-converted-(\d+)-(\d+)$/.exec(name) ?? [];
       if (epoch === undefined) continue;
-      if (!standing.contains({ epoch: Number(epoch), version: Number(version) })) continue;
+      if (!status.contains({ epoch: Number(epoch), version: Number(version) })) continue;
       await layout.asides.remove(name);
       context.requestReconcile('deleted the replica from the previous replication method');
     }

@@ -445,12 +445,12 @@ export class Layout {
 
   /** Swaps the path's content with quarantined data. Rejects if there is none with this name. */
   async restore(name: string): Promise<Roots> {
-    const aside = await this.asides.get(name);
-    if ((await lstat(aside.path)).isSymbolicLink())
+    const quarantined = await this.asides.get(name);
+    if ((await lstat(quarantined.path)).isSymbolicLink())
       throw new Error(`${name} is a btrfs snapshot: convert the storage to snapshots first`);
     await this.setAside('replaced');
     await rmdir(this.path);
-    await rename(aside.path, this.path);
+    await rename(quarantined.path, this.path);
     return await rootsOf(this.path, []);
   }
 

@@ -16,9 +16,9 @@ export async function lostRow(
   if (desired.driver !== 'sync') return null;
   const state = await Layout.find(path, desired.id);
   if (state?.role !== 'active' || !(await new Layout(path, desired.id).hasLostPath())) return null;
-  const standing = new StorageStatus({ self, desired, state });
-  standing.isLost = true;
+  const status = new StorageStatus({ self, desired, state });
+  status.isLost = true;
   // Nothing is written there anymore, so the scan is never out of date.
-  standing.lookedMs = 0;
-  return standing.row(0);
+  status.lookedMs = 0;
+  return status.row(0);
 }

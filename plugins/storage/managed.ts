@@ -37,7 +37,7 @@ export class ManagedStorage {
   readonly #context: PluginContext;
   readonly #parts: StorageParts;
   readonly #layout: Layout;
-  readonly #standing: StorageStatus;
+  readonly #status: StorageStatus;
   readonly #methods: Methods;
   readonly #follower: Follower;
   readonly #images: ImageRecord;
@@ -54,8 +54,8 @@ export class ManagedStorage {
     const { context, desired } = options;
     this.#context = context;
     this.#layout = layout;
-    this.#standing = new StorageStatus({ self: context.self.hostId, desired, state });
-    const own = { standing: this.#standing, alone: this.#alone, stopped: this.#stop.signal };
+    this.#status = new StorageStatus({ self: context.self.hostId, desired, state });
+    const own = { status: this.#status, alone: this.#alone, stopped: this.#stop.signal };
     this.#parts = { ...options, ...own, layout };
     this.#images = new ImageRecord(layout.path);
     this.#methods = new Methods(this.#parts);
@@ -76,8 +76,8 @@ export class ManagedStorage {
     if (driver === 'local') await mkdir(path, { recursive: true, mode: 0o700 });
     const lost = { elsewhere, copied: replicatedName(desired) };
     const state = driver === 'local' ? freshState(id) : await layout.open(lost);
-    const heard = options.former?.newest ?? { epoch: 0, version: 0 };
-    const managed = new ManagedStorage(options, layout, withKnownVersion(state, heard));
+    const received = options.former?.newest ?? { epoch: 0, version: 0 };
+    const managed = new ManagedStorage(options, layout, withKnownVersion(state, received));
     if (driver === 'sync') await managed.#methods.use(await Subvolumes.find(path));
     return managed;
   }
@@ -91,16 +91,16 @@ export class ManagedStorage {
   }
 
   get #desired(): DesiredStorage {
-    return this.#standing.desired;
+    return this.#status.desired;
   }
 
   get #state(): StorageState {
-    return this.#standing.state;
+    return this.#status.state;
   }
 
   /** The newest version that this host knows of, its own included. */
   get newest(): StorageVersion {
-    const { knownEpoch, knownVersion } = withKnownVersion(this.#state, this.#standing.newest);
+    const { knownEpoch, knownVersion } = withKnownVersion(this.#state, this.#status.newest);
     return { epoch: knownEpoch, version: knownVersion };
   }
 
@@ -125,7 +125,7 @@ export class ManagedStorage {
   /** See `Known.isElsewhere`. */
   isElsewhere(): boolean {
     this.#learn();
-    return this.#standing.isElsewhere(this.#nowMs());
+    return this.#status.isElsewhere(this.#nowMs());
   }
 
   /**
@@ -137,9 +137,9 @@ export class ManagedStorage {
       this.#followedEpoch = desired.active?.epoch ?? 0;
       // A transfer from a dead primary would block the first one from its successor until it times out.
       this.#follower.abort('the primary has changed');
-      if (this.#state.role !== 'active') this.#standing.fault = null;
+      if (this.#state.role !== 'active') this.#status.fault = null;
     }
-    this.#standing.desired = desired;
+    this.#status.desired = desired;
     this.#mounted = parts;
     this.#replicator.recognition.surveyed(parts);
     // Local storage is not replicated, so there is never anything to move.
@@ -149,9 +149,9 @@ export class ManagedStorage {
     }
     await this.#methods.checkSupport();
     this.#learn();
-    if (desired.epoch !== null && desired.epoch > this.#standing.activeEpoch)
+    if (desired.epoch !== null && desired.epoch > this.#status.activeEpoch)
       return await this.activate(desired.epoch);
-    const successor = this.#standing.successor();
+    const successor = this.#status.successor();
     return successor === null ? false : await this.#demote(successor);
   }
 
@@ -160,25 +160,25 @@ export class ManagedStorage {
    * storage starts. Idempotent.
    */
   async activate(epoch: number): Promise<boolean> {
-    if (this.#desired.driver === 'local' || this.#standing.activeEpoch >= epoch) return false;
+    if (this.#desired.driver === 'local' || this.#status.activeEpoch >= epoch) return false;
     this.#follower.abort('this host is becoming the primary');
     return await this.#alone(async () => {
-      if (this.#standing.activeEpoch >= epoch) return false;
+      if (this.#status.activeEpoch >= epoch) return false;
       const { clock } = this.#context;
       const { role, epoch: had, version } = this.#state;
       const isFailover =
         role === 'copy' && !(this.#settled?.epoch === had && this.#settled.version === version);
-      const failover = this.#standing.failover({
+      const failover = this.#status.failover({
         monotonicMs: clock.monotonicMs(),
         wallMs: clock.wallMs(),
       });
       if (role === 'none') await this.#methods.chooseForNewStorage();
       await this.#replicator.promote(epoch);
       // The failover record is saved with the first version of this epoch.
-      if (isFailover) this.#standing.state = { ...this.#state, failover };
+      if (isFailover) this.#status.state = { ...this.#state, failover };
       this.#replicator.recognition.surveyed(this.#mounted);
-      this.#standing.fault = null;
-      this.#standing.lookedMs = this.#nowMs();
+      this.#status.fault = null;
+      this.#status.lookedMs = this.#nowMs();
       this.#context.log.info('storage.active', { storage: this.#desired.name, epoch });
       return true;
     });
@@ -186,12 +186,12 @@ export class ManagedStorage {
 
   fitness(): Eligibility {
     this.#learn();
-    return this.#standing.fitness();
+    return this.#status.fitness();
   }
 
   row(): StorageRow {
     this.#learn();
-    const row = this.#standing.row(this.#nowMs());
+    const row = this.#status.row(this.#nowMs());
     return this.#desired.driver === 'local' ? row : { ...row, ...this.#methods.row() };
   }
 
@@ -260,10 +260,10 @@ export class ManagedStorage {
       if (this.#state.role !== 'active') return;
       try {
         await this.#replicator.poll();
-        this.#standing.fault = null;
+        this.#status.fault = null;
       } catch (error) {
         // Until a scan succeeds again, no replica counts as in sync.
-        this.#standing.fault = `${this.method === 'rsync' ? 'cannot scan the storage' : 'cannot take a snapshot'}: ${reasonOf(error)}`;
+        this.#status.fault = `${this.method === 'rsync' ? 'cannot scan the storage' : 'cannot take a snapshot'}: ${reasonOf(error)}`;
         throw error;
       }
     });
@@ -275,34 +275,34 @@ export class ManagedStorage {
    */
   async checkForLoss(): Promise<void> {
     await this.#alone(async () => {
-      this.#standing.isLost = this.#state.role === 'active' && (await this.#layout.hasLostPath());
-      if (!this.#standing.isLost) return;
+      this.#status.isLost = this.#state.role === 'active' && (await this.#layout.hasLostPath());
+      if (!this.#status.isLost) return;
       await this.#replicator.recognition.miss();
-      this.#standing.lookedMs = this.#nowMs();
-      this.#standing.fault = null;
+      this.#status.lookedMs = this.#nowMs();
+      this.#status.fault = null;
     });
   }
 
   /** Saves the fact that other hosts have newer content, because they may not be reachable after a restart. */
   async #remember(): Promise<void> {
     this.#learn();
-    const newest = this.#standing.toRemember();
+    const newest = this.#status.toRemember();
     if (newest === null) return;
     await this.#layout.remember(newest);
-    this.#standing.remembered = newest;
+    this.#status.remembered = newest;
   }
 
   /**
    * Replaces the primary's data with quarantined data. No service may be using it. Rejects with the reason if that is
    * not possible.
    */
-  async restore(aside: string): Promise<void> {
+  async restore(quarantined: string): Promise<void> {
     await this.#alone(async () => {
       if (this.#state.role !== 'active') throw new Error("this host is not the storage's primary");
       try {
-        await this.#replicator.restore(aside);
+        await this.#replicator.restore(quarantined);
       } finally {
-        this.#standing.progress = null;
+        this.#status.progress = null;
       }
     });
   }
@@ -320,13 +320,13 @@ export class ManagedStorage {
 
   async #pull(isEager: boolean, isLast: boolean): Promise<boolean> {
     this.#learn();
-    if (this.#standing.source(isEager) === null) return false;
+    if (this.#status.source(isEager) === null) return false;
     return await this.#alone(async () => {
       // Check again, because the previous operation may have made this host the primary.
-      const active = this.#standing.source(isEager);
+      const active = this.#status.source(isEager);
       if (active === null || this.#stop.signal.aborted) return false;
       // If the primary may use either replication method, wait for its first report to say which.
-      const isKnown = this.#standing.methodOf(active.epoch) !== undefined;
+      const isKnown = this.#status.methodOf(active.epoch) !== undefined;
       if (!isKnown && this.#desired.replication !== undefined) return false;
       return await this.#follower.pass(active, isLast);
     });
@@ -337,7 +337,7 @@ export class ManagedStorage {
    * replicated here.
    */
   async #dropInherited(): Promise<void> {
-    const inherited = this.#standing.inherited();
+    const inherited = this.#status.inherited();
     if (inherited.length === 0) return;
     const { log } = this.#context;
     try {
@@ -368,12 +368,12 @@ export class ManagedStorage {
     }
     // The primary's directory is missing, so no host can get more data than this replica has.
     if (this.#follower.isSourceLost && this.fitness().isFit) {
-      this.#standing.fault = null;
+      this.#status.fault = null;
       return this.fitness();
     }
     return {
       isFit: false,
-      why: this.#standing.fault ?? 'its replica does not have the latest writes',
+      why: this.#status.fault ?? 'its replica does not have the latest writes',
     };
   }
 
@@ -387,7 +387,7 @@ export class ManagedStorage {
   async #demoteNow(epoch: number): Promise<void> {
     if (this.#state.role !== 'active' || this.#state.epoch >= epoch) return;
     const isTakenOver = await this.#replicator.demote(epoch);
-    this.#standing.fault = null;
+    this.#status.fault = null;
     this.#context.requestReconcile('a previous primary became a standby');
     this.#context.log.info('storage.passive', {
       storage: this.#desired.name,
@@ -402,6 +402,6 @@ export class ManagedStorage {
 
   #learn(): void {
     const heldAgoMs = this.#parts.ports.heldAgoMs(this.#desired.id);
-    this.#standing.learn(this.#parts.ports.facts(), this.#nowMs(), heldAgoMs);
+    this.#status.learn(this.#parts.ports.facts(), this.#nowMs(), heldAgoMs);
   }
 }

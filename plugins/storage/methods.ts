@@ -47,14 +47,14 @@ export class Methods {
   }
 
   async checkSupport(): Promise<void> {
-    const { standing, layout, hostProblem } = this.#parts;
-    const isOpen = this.current.method === 'rsync' && standing.desired.replication !== undefined;
+    const { status, layout, hostProblem } = this.#parts;
+    const isOpen = this.current.method === 'rsync' && status.desired.replication !== undefined;
     this.#problem = isOpen ? (hostProblem() ?? (await pathProblem(layout.path))) : null;
   }
 
   row(): Pick<StorageFact['storage'][number], 'method' | 'snapshotProblem'> {
     const { method } = this.current;
-    const fallback = this.#parts.standing.state.role === 'active' ? this.#fallback : null;
+    const fallback = this.#parts.status.state.role === 'active' ? this.#fallback : null;
     const snapshotProblem = method === 'rsync' ? (this.#problem ?? fallback) : null;
     return { method, ...(snapshotProblem === null ? {} : { snapshotProblem }) };
   }
@@ -64,10 +64,10 @@ export class Methods {
    * first becomes the primary.
    */
   async chooseForNewStorage(): Promise<void> {
-    const { standing, context, layout, stopped } = this.#parts;
+    const { status, context, layout, stopped } = this.#parts;
     const linked = await Subvolumes.find(layout.path);
     if (linked !== null && (await linked.hasLive())) return;
-    if (standing.desired.replication === 'snapshots' && (await this.#doAllSupport())) {
+    if (status.desired.replication === 'snapshots' && (await this.#doAllSupport())) {
       try {
         return await this.#run(await toSnapshots(this.#parts), (conversion) =>
           this.#finish(conversion),
@@ -76,7 +76,7 @@ export class Methods {
         stopped.throwIfAborted();
         this.#fallback = reasonOf(error);
         context.log.warn('storage.using-rsync', {
-          storage: standing.desired.name,
+          storage: status.desired.name,
           reason: this.#fallback,
         });
       }
@@ -91,7 +91,7 @@ export class Methods {
    * for the last pass and the verification.
    */
   async convert(to: ReplicationMethod, assertPrimary: () => void): Promise<void> {
-    const { ports, standing, alone } = this.#parts;
+    const { ports, status, alone } = this.#parts;
     if (to === this.current.method) return;
     if (this.#isConverting) throw new Error('a conversion is already in progress');
     this.#isConverting = true;
@@ -104,7 +104,7 @@ export class Methods {
           : await toSnapshots(this.#parts);
       await this.#run(conversion, async () => {
         await conversion.prepare();
-        await ports.whileStopped(standing.desired.id, () =>
+        await ports.whileStopped(status.desired.id, () =>
           alone(async () => {
             assertPrimary();
             await this.#finish(conversion);
@@ -122,7 +122,7 @@ export class Methods {
    * to be possible.
    */
   async follow(to: ReplicationMethod, setReplicaAside: () => Promise<void>): Promise<void> {
-    const { layout, standing } = this.#parts;
+    const { layout, status } = this.#parts;
     if (this.current instanceof SnapshotReplicator) {
       await setReplicaAside();
       await this.current.subvolumes.removeLive('unused');
@@ -133,7 +133,7 @@ export class Methods {
     if (this.#problem !== null)
       throw new CopyError(
         'STORAGE_COPY_FAILED',
-        `this host cannot receive ${to}: ${this.#problem}; fix that, or run \`trellis storage convert ${standing.desired.name} --to rsync\``,
+        `this host cannot receive ${to}: ${this.#problem}; fix that, or run \`trellis storage convert ${status.desired.name} --to rsync\``,
       );
     const subvolumes = await Subvolumes.create(layout.path);
     await setReplicaAside();
@@ -154,19 +154,19 @@ export class Methods {
       if (this.current === before && !this.#parts.stopped.aborted) await conversion.cancel();
       throw error;
     } finally {
-      this.#parts.standing.progress = null;
+      this.#parts.status.progress = null;
     }
   }
 
   async #finish(conversion: Conversion): Promise<void> {
-    const { standing, layout } = this.#parts;
+    const { status, layout } = this.#parts;
     await this.current.stop();
-    if (standing.state.role === 'active') {
+    if (status.state.role === 'active') {
       // The converted data has different directories and timestamps. It must count as the next version, not as a
       // recreated directory.
-      const { snapshot: _snapshot, ...rest } = standing.state;
-      standing.state = { ...rest, roots: {}, fingerprint: '', boot: await bootId() };
-      await layout.write(standing.state);
+      const { snapshot: _snapshot, ...rest } = status.state;
+      status.state = { ...rest, roots: {}, fingerprint: '', boot: await bootId() };
+      await layout.write(status.state);
     }
     await this.use(await conversion.finish());
     this.#fallback = null;
@@ -178,8 +178,8 @@ export class Methods {
    * otherwise.
    */
   async #doAllSupport(): Promise<boolean> {
-    const { standing, ports, context, stopped } = this.#parts;
-    const { id, hosts = [] } = standing.desired;
+    const { status, ports, context, stopped } = this.#parts;
+    const { id, hosts = [] } = status.desired;
     await this.checkSupport();
     if (this.#problem !== null) return false;
     for (let waitedMs = 0; ; waitedMs += reportsPollMs) {

@@ -156,7 +156,10 @@ export class PathRegistry {
   async asides(): Promise<readonly OwnedQuarantinedData[]> {
     const all = await Promise.all(
       this.#all.map(async ({ path, id }) =>
-        (await new Layout(path, id).asides.list()).map((aside) => ({ ...aside, of: { path, id } })),
+        (await new Layout(path, id).asides.list()).map((quarantined) => ({
+          ...quarantined,
+          of: { path, id },
+        })),
       ),
     );
     return all.flat().toSorted((a, b) => b.atMs - a.atMs);

@@ -62,9 +62,10 @@ export class Quarantine {
 
   /** Returns the quarantined data with this name, or rejects if there is none. */
   async get(name: string): Promise<QuarantinedData> {
-    const aside = (await this.list()).find((one) => one.name === name);
-    if (aside === undefined) throw new Error(`quarantined data ${name} not found in ${this.#work}`);
-    return aside;
+    const quarantined = (await this.list()).find((one) => one.name === name);
+    if (quarantined === undefined)
+      throw new Error(`quarantined data ${name} not found in ${this.#work}`);
+    return quarantined;
   }
 
   /** Lists the quarantined data, newest first. */
@@ -106,15 +107,15 @@ export class Quarantine {
 
   /** Deletes quarantined data. Returns false if there is none with this name. */
   async remove(name: string): Promise<boolean> {
-    const aside = (await this.list()).find((one) => one.name === name);
-    if (aside === undefined) return false;
-    if ((await lstat(aside.path)).isSymbolicLink()) {
-      const target = await readlink(aside.path);
+    const quarantined = (await this.list()).find((one) => one.name === name);
+    if (quarantined === undefined) return false;
+    if ((await lstat(quarantined.path)).isSymbolicLink()) {
+      const target = await readlink(quarantined.path);
       await deleteSubvolumes([target]);
       await removeIfEmpty(dirname(target));
       await Pool.holding(dirname(target))?.removeIfEmpty();
     }
-    await rm(aside.path, { recursive: true, force: true });
+    await rm(quarantined.path, { recursive: true, force: true });
     return true;
   }
 }

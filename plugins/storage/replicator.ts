@@ -24,7 +24,7 @@ export interface HostParts {
 
 export interface StorageParts extends HostParts {
   readonly layout: Layout;
-  readonly standing: StorageStatus;
+  readonly status: StorageStatus;
   /** Runs `work` with the storage's lock held. */
   readonly alone: <T>(work: () => Promise<T>) => Promise<T>;
   /** Aborted when the storage is no longer managed. */
@@ -41,7 +41,7 @@ export interface IncomingRequest {
 
 /**
  * A replication method. The caller must hold the storage's lock, except for `serve` and `stop`. Methods update
- * `standing.state` and save it.
+ * `status.state` and save it.
  */
 export interface Replicator {
   readonly method: ReplicationMethod;
@@ -53,7 +53,7 @@ export interface Replicator {
   /** On the primary: sends data to a standby. */
   serve(incoming: IncomingRequest): Promise<void>;
   /** On the primary: replaces the data with quarantined data. */
-  restore(aside: string): Promise<void>;
+  restore(quarantined: string): Promise<void>;
   /**
    * Steps down for the primary of `epoch`. Returns false if that host is missing some of the local data, which is then
    * quarantined.

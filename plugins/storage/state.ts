@@ -72,10 +72,13 @@ export function isIn({ epoch, version }: StorageVersion, one: StorageVersion): b
   return one.epoch === epoch && one.version >= version && version >= (one.since ?? 0);
 }
 
-/** Returns the state with its known version raised to the newest of its own, the known and the `heard` version. */
-export function withKnownVersion(state: StorageState, heard: StorageVersion | null): StorageState {
+/** Returns the state with its known version raised to the newest of its own, the known and the `received` version. */
+export function withKnownVersion(
+  state: StorageState,
+  received: StorageVersion | null,
+): StorageState {
   const { epoch, version, knownEpoch, knownVersion } = state;
-  const all = [{ epoch: knownEpoch, version: knownVersion }, { epoch, version }, heard ?? state];
+  const all = [{ epoch: knownEpoch, version: knownVersion }, { epoch, version }, received ?? state];
   const [newest = state] = all.toSorted((a, b) => b.epoch - a.epoch || b.version - a.version);
   return { ...state, knownEpoch: newest.epoch, knownVersion: newest.version };
 }

@@ -244,9 +244,9 @@ export class StoragePaths {
 
   async scanQuarantine(): Promise<void> {
     const found = (await this.#places.asides()).slice(0, asidesMax);
-    this.#asides = found.map((aside) => {
-      const { of, name, atMs } = aside;
-      return { storage: of.id, path: of.path, name, atMs, bytes: this.#sizeOf(aside) };
+    this.#asides = found.map((quarantined) => {
+      const { of, name, atMs } = quarantined;
+      return { storage: of.id, path: of.path, name, atMs, bytes: this.#sizeOf(quarantined) };
     });
   }
 

@@ -266,11 +266,11 @@ const isAcquired =
 
 const isClosed =
   ({ index, name }: Holder) =>
-  (heard: ReceivedNotice): boolean =>
-    heard.index === index &&
-    heard.notice.kind === 'closed' &&
-    heard.notice.name === name &&
-    heard.notice.isKilled;
+  (received: ReceivedNotice): boolean =>
+    received.index === index &&
+    received.notice.kind === 'closed' &&
+    received.notice.name === name &&
+    received.notice.isKilled;
 
 async function waitForGateOpen(
   watch: GuardWatch,

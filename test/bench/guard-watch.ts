@@ -38,8 +38,8 @@ export class GuardWatch {
   }
 
   /** Returns the first matching notice since `sinceMs`. */
-  find(sinceMs: number, matches: (heard: ReceivedNotice) => boolean): ReceivedNotice | null {
-    return this.#notices.find((heard) => heard.atMs >= sinceMs && matches(heard)) ?? null;
+  find(sinceMs: number, matches: (received: ReceivedNotice) => boolean): ReceivedNotice | null {
+    return this.#notices.find((received) => received.atMs >= sinceMs && matches(received)) ?? null;
   }
 
   #listen(host: LocalHost): void {

@@ -19,6 +19,6 @@ test('forwards a port from ::1 while another process uses it on a different IPv6
     console.log(await text(connect(80, '::1')), await text(connect(80, '2001:db8::1')));`;
   const script =
     'ip link set lo up && ip addr add 2001:db8::1/128 dev lo nodad && exec "$0" --input-type=module -e "$1"';
-  const said = execFileSync('unshare', ['--net', 'sh', '-c', script, process.execPath, program]);
-  expect(String(said)).toBe('service other\n');
+  const output = execFileSync('unshare', ['--net', 'sh', '-c', script, process.execPath, program]);
+  expect(String(output)).toBe('service other\n');
 });

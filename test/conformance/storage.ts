@@ -42,13 +42,13 @@ export function describeStorage(name: string, makeHarness: () => Promise<Storage
     log: string,
     records: readonly string[],
   ): Promise<[string, boolean][]> => {
-    const told: [string, boolean][] = [];
+    const reported: [string, boolean][] = [];
     for (const text of records) {
-      storage.append(log, record(text), (error) => told.push([text, error === undefined]));
+      storage.append(log, record(text), (error) => reported.push([text, error === undefined]));
     }
-    expect(told, 'synced never fires inside the call').toEqual([]);
+    expect(reported, 'synced never fires inside the call').toEqual([]);
     await harness.settle();
-    return told;
+    return reported;
   };
 
   describe(`Storage: ${name}`, () => {
@@ -65,8 +65,8 @@ export function describeStorage(name: string, makeHarness: () => Promise<Storage
       "returns each log's records in order after a restart",
       withHarness(async (harness) => {
         const storage = await harness.open();
-        const told = await appendAll(harness, storage, 'env/prod', ['a', 'b', '', 'c']);
-        expect(told).toEqual([
+        const reported = await appendAll(harness, storage, 'env/prod', ['a', 'b', '', 'c']);
+        expect(reported).toEqual([
           ['a', true],
           ['b', true],
           ['', true],
@@ -104,12 +104,12 @@ export function describeStorage(name: string, makeHarness: () => Promise<Storage
       'replaces earlier records with rewriteLog and keeps later appends',
       withHarness(async (harness) => {
         const storage = await harness.open();
-        const told: string[] = [];
-        storage.append('l', record('old'), () => told.push('append'));
-        storage.rewriteLog('l', [record('x'), record('y')], () => told.push('rewrite'));
-        storage.append('l', record('z'), () => told.push('append after'));
+        const reported: string[] = [];
+        storage.append('l', record('old'), () => reported.push('append'));
+        storage.rewriteLog('l', [record('x'), record('y')], () => reported.push('rewrite'));
+        storage.append('l', record('z'), () => reported.push('append after'));
         await harness.settle();
-        expect(told).toEqual(['append', 'rewrite', 'append after']);
+        expect(reported).toEqual(['append', 'rewrite', 'append after']);
         expect(texts((await harness.open()).readLog('l').records)).toEqual(['x', 'y', 'z']);
       }),
     );

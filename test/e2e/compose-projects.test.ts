@@ -38,9 +38,9 @@ describe.each(rounds.map((names) => ({ names, title: names.join(', ') })))(
     // Apply the projects concurrently, as several users would.
     beforeAll(() => {
       for (const name of names) {
-        const said = projects.apply(name);
-        said.catch(() => undefined);
-        applied.set(name, said);
+        const output = projects.apply(name);
+        output.catch(() => undefined);
+        applied.set(name, output);
       }
     });
 

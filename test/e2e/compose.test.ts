@@ -115,7 +115,7 @@ services:
 `;
 
 describe('Compose projects with unusual requirements', { timeout: 240_000 }, () => {
-  const said = new Map<Name, Promise<CliResult>>();
+  const output = new Map<Name, Promise<CliResult>>();
 
   beforeAll(async () => {
     const host = cluster.bed.host(0);
@@ -124,13 +124,13 @@ describe('Compose projects with unusual requirements', { timeout: 240_000 }, () 
     host.writeFile('/root/base/db/init.sql', 'select 1;\n');
     for (const name of names) {
       host.writeFile(`/root/${name}/compose.yaml`, files[name]);
-      said.set(name, cluster.trellis(0, ['apply', '-f', `/root/${name}`]));
+      output.set(name, cluster.trellis(0, ['apply', '-f', `/root/${name}`]));
     }
-    await Promise.all(said.values());
+    await Promise.all(output.values());
   }, 240_000);
 
   const applied = async (name: Name): Promise<string> => {
-    const { code, stdout, stderr } = (await said.get(name)) as CliResult;
+    const { code, stdout, stderr } = (await output.get(name)) as CliResult;
     expect(code, stdout + stderr).toBe(0);
     return stdout + stderr;
   };
@@ -207,7 +207,7 @@ describe('Compose projects with unusual requirements', { timeout: 240_000 }, () 
   it('the plan warns about services that need the host network or PID 1, and two of them never share a host', async () => {
     await applied('home');
     // The warning goes to stderr before anything is changed, and is not repeated afterwards.
-    const { stdout, stderr } = (await said.get('home')) as CliResult;
+    const { stdout, stderr } = (await output.get('home')) as CliResult;
     const power = "home-hub uses the host's network";
     expect([stderr.includes(power), stdout.includes(power)]).toEqual([true, false]);
     await applied('office');
@@ -401,8 +401,11 @@ describe(
         what: 'the host is reported as dead',
       });
       host.writeFile('/root/shop/compose.yaml', shop);
-      const said = await cluster.trellis(from, ['apply', '-f', '/root/shop', '--wait']);
-      expect([said.code, said.stderr]).toEqual([0, expect.stringContaining('shop existed before')]);
+      const output = await cluster.trellis(from, ['apply', '-f', '/root/shop', '--wait']);
+      expect([output.code, output.stderr]).toEqual([
+        0,
+        expect.stringContaining('shop existed before'),
+      ]);
       expect(await database()).toBe(`${before}started\n`);
     });
   },

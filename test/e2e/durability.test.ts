@@ -150,7 +150,7 @@ describe('three hosts', { timeout: 120_000 }, () => {
   async function survives(
     how: 'TERM' | 'KILL',
     damage: (path: (name: string) => string) => void,
-    told: RegExp,
+    reported: RegExp,
   ): Promise<void> {
     acknowledged.push(await edit(cluster, 2, `last${acknowledged.length}`));
     await expectAll(cluster, [0], acknowledged.slice(-1));
@@ -160,7 +160,7 @@ describe('three hosts', { timeout: 120_000 }, () => {
     // Damage that can only be repaired from peers is reported after the repair.
     await eventually(
       async () => {
-        expect(await damagesTold(cluster, 2)).toContainEqual(expect.stringMatching(told));
+        expect(await damagesTold(cluster, 2)).toContainEqual(expect.stringMatching(reported));
         return true;
       },
       { withinMs: 15_000, everyMs: 200, what: 'the damage is reported' },
@@ -314,8 +314,8 @@ describe('a single-host cluster', { timeout: 120_000 }, () => {
     timings['edits lost with both copies damaged in the middle'] =
       `${lost.length} of ${edits.length}`;
     expect(lost.length).toBeLessThan(edits.length);
-    const told = (await damagesTold(cluster, 0)).join();
-    expect(told).toMatch(/edits depend on earlier edits that were lost \(.*h1/);
+    const reported = (await damagesTold(cluster, 0)).join();
+    expect(reported).toMatch(/edits depend on earlier edits that were lost \(.*h1/);
     expect(await doctorsState(cluster, 0)).toMatchObject({
       result: 'warn',
       todo: expect.stringContaining('no other host has a copy'),

@@ -102,13 +102,13 @@ describe('a failing service', { timeout: 120_000 }, () => {
 
 it("an alert suggests the command to run when Docker's firewall rules have been flushed", async () => {
   await h1.mustExec('nft flush ruleset');
-  const isTold = async () =>
+  const isReported = async () =>
     (await alerts()).find(({ id }) => id === 'host-fault:engine-rules on h1');
-  await eventually(async () => (await isTold()) !== undefined, {
+  await eventually(async () => (await isReported()) !== undefined, {
     withinMs: 60_000,
     what: 'an alert',
   });
-  expect((await isTold())?.todo).toContain('systemctl restart docker');
+  expect((await isReported())?.todo).toContain('systemctl restart docker');
   expect((await status()).differences.join('\n')).toContain('systemctl restart docker');
   const doctor = (await cluster.trellis(0, ['doctor', '--json'])).data as DoctorAnswer;
   expect(doctor.checks.find(({ name }) => name === 'surroundings')).toMatchObject({
@@ -119,7 +119,7 @@ it("an alert suggests the command to run when Docker's firewall rules have been 
   await eventually(async () => (await page(8092)) === 'rebuilt', { withinMs: 20_000 });
   await h1.stopEngine('kill');
   await h1.startEngine();
-  await eventually(async () => (await isTold()) === undefined, {
+  await eventually(async () => (await isReported()) === undefined, {
     withinMs: 60_000,
     what: 'the alert has cleared',
   });

@@ -73,14 +73,14 @@ describe('a fence command', { timeout: 120_000 }, () => {
     const offset = rig.size;
     await eventually(() => fenced().length > 0, { withinMs: 30_000, what: 'it was tried' });
     expect(new Set(fenced().map(({ host }) => host))).toEqual(new Set([before.host]));
-    const told = await eventually(
+    const reported = await eventually(
       async () => {
         const rows = await rig.cluster.json<AlertRow[]>(others[0] ?? 0, ['alert', 'ls']);
         return rows.find(({ id }) => id === 'all-failed:storage writer-disk');
       },
       { withinMs: 60_000, everyMs: 250, what: 'an alert' },
     );
-    expect(told.text).toMatch(/fence/);
+    expect(reported.text).toMatch(/fence/);
     await eventually(() => monotonicMs() - cutMs > watchedMs, { withinMs: 2 * watchedMs });
     expect(rig.size).toBe(offset);
   });

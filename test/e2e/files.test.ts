@@ -186,14 +186,14 @@ describe('a service with values and files', { timeout: 600_000 }, () => {
     const before = await containers();
     const count = async (): Promise<number[]> =>
       (await everywhere('wc -l < /www/signals')).map(Number);
-    const told = await count();
+    const reported = await count();
     const failed = await cluster.apply(0, yaml('bad'));
     expect(failed.stdout).toMatch(/did not become ready.*404/);
     await until('the previous content is loaded', async () =>
       (await everywhere('cat /www/loaded')).every((text) => text === 'two\npart b\n'),
     );
     expect(
-      (await count()).map((now, index) => now - told[index]!).toSorted((a, b) => a - b),
+      (await count()).map((now, index) => now - reported[index]!).toSorted((a, b) => a - b),
     ).toEqual([0, 0, 2]);
     expect(await containers()).toEqual(before);
     await cluster.mustApply(0, yaml('two'));

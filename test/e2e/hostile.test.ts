@@ -144,8 +144,8 @@ describe('the peer port', { timeout: 120_000 }, () => {
       .readFile('/var/lib/trellis/host.key')
       .trim()
       .slice(0, 64);
-    const stranger = await attack({ attack: 'libp2p', clusterId, node });
-    expect(stranger.isConnected).toBe(false);
+    const outsider = await attack({ attack: 'libp2p', clusterId, node });
+    expect(outsider.isConnected).toBe(false);
     for (const claimed of [clusterId, other.clusterId]) {
       const result = await attack({ attack: 'libp2p', clusterId: claimed, node, seed });
       expect(result.isConnected).toBe(false);

@@ -224,8 +224,8 @@ services: { ${name}: { role: web, image: '${image}', stopGrace: 1s, count: { per
 
     const before = await sinceOf('shop-api');
     source('web', 'two');
-    const said = await apply('DOCKER_BUILDKIT=0');
-    expect(said).toContain('shop-web was rebuilt');
+    const output = await apply('DOCKER_BUILDKIT=0');
+    expect(output).toContain('shop-web was rebuilt');
     expect(await sinceOf('shop-api')).toEqual(before);
     const at = (await cluster.ps(0, 'shop-web')).find(({ state }) => state === 'running')?.host;
     const index = cluster.bed.hosts.findIndex(({ name }) => name === at);

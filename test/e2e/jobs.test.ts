@@ -199,8 +199,8 @@ services:
     await alerted('slow');
     const { stdout } = await eventually(
       async () => {
-        const said = await cluster.trellis(0, ['logs', 'slow']);
-        return said.stderr.includes(`is no longer available on ${host}`) ? said : null;
+        const output = await cluster.trellis(0, ['logs', 'slow']);
+        return output.stderr.includes(`is no longer available on ${host}`) ? output : null;
       },
       { ...soon, what: 'the output is reported as unavailable' },
     );

@@ -287,11 +287,11 @@ describe('alerts and voters', { timeout: 180_000 }, () => {
     const before = await settled();
     const holder = indexOf(before.holder);
     const other = (holder + 1) % 3;
-    const told = async (): Promise<number> => {
+    const reported = async (): Promise<number> => {
       const events = await cluster.json<{ kind: string }[]>(other, ['events', '-n', '500']);
       return events.filter(({ kind }) => kind === 'alert.daemon-down').length;
     };
-    const toldBefore = await told();
+    const toldBefore = await reported();
     await cluster.signalDaemon(holder, 'KILL');
     const id = `daemon-down:${before.holder}`;
     await eventually(
@@ -303,11 +303,11 @@ describe('alerts and voters', { timeout: 180_000 }, () => {
     await cluster.json(other, ['alert', 'ack', id]);
     expect((await cluster.trellis(other, ['status'])).stdout).not.toContain(`alert ${id}`);
     // Only one of the hosts that detect the problem reports it, and not necessarily the first, so wait for the event.
-    await eventually(async () => (await told()) > toldBefore, {
+    await eventually(async () => (await reported()) > toldBefore, {
       withinMs: 10_000,
       what: 'the alert event is recorded',
     });
-    expect(await told()).toBe(toldBefore + 1);
+    expect(await reported()).toBe(toldBefore + 1);
     expect(await cluster.holders('service db')).toMatchObject([
       { index: holder, epoch: before.epoch },
     ]);

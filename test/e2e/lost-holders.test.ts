@@ -94,35 +94,35 @@ describe('an exclusive workload', { timeout: 240_000 }, () => {
 
   it('can be forced off a permanently lost host where it was parked, and that host does not run it again', async () => {
     const index = await rig.holder();
-    const taker = (index + 1) % 3;
+    const target = (index + 1) % 3;
     const before = await rig.waitWriting();
     await rig.cluster.json(index, ['lease', 'park']);
     await rig.cluster.bed.host(index).powerCut();
     const cutMs = monotonicMs();
     // Long after the lease would have expired, no other host has acquired it.
-    await eventually(async () => (await rig.cluster.hosts(taker))[index]?.state === 'dead', {
+    await eventually(async () => (await rig.cluster.hosts(target))[index]?.state === 'dead', {
       withinMs: 60_000,
       everyMs: 250,
       what: 'its host counts as dead',
     });
-    const parked = await rig.cluster.json<LeaseDetails>(taker, ['lease', 'show', 'writer-disk']);
+    const parked = await rig.cluster.json<LeaseDetails>(target, ['lease', 'show', 'writer-disk']);
     expect(parked).toMatchObject({ holder: nameOf(index), state: 'parked', epoch: before.epoch });
     expect(rig.proof().tenures.at(-1)?.epoch).toBe(before.epoch);
     const force = ['lease', 'force-active', 'writer-disk', '--yes'];
-    const once = await rig.cluster.trellis(taker, [...force, '--json']);
+    const once = await rig.cluster.trellis(target, [...force, '--json']);
     expect([once.code, once.data]).toMatchObject([3, { error: { code: 'CONFIRMATION_NEEDED' } }]);
     const argv = [...force, '--confirm', 'writer-disk'];
-    const taken = await rig.cluster.json<MoveAnswer>(taker, argv);
-    expect(taken).toMatchObject({ from: nameOf(index), to: nameOf(taker) });
+    const taken = await rig.cluster.json<MoveAnswer>(target, argv);
+    expect(taken).toMatchObject({ from: nameOf(index), to: nameOf(target) });
     expect(taken.epoch).toBeGreaterThan(before.epoch);
     const next = await rig.waitWriting({ notBy: nameOf(index), sinceMs: cutMs });
-    expect(next).toMatchObject({ host: nameOf(taker), epoch: taken.epoch });
+    expect(next).toMatchObject({ host: nameOf(target), epoch: taken.epoch });
     await rig.restore(index);
     await eventually(
       async () => {
         const argv = ['lease', 'show', 'writer-disk'];
         const seen = await rig.cluster.json<LeaseDetails>(index, argv);
-        expect(seen).toMatchObject({ holder: nameOf(taker), state: 'active', epoch: taken.epoch });
+        expect(seen).toMatchObject({ holder: nameOf(target), state: 'active', epoch: taken.epoch });
         return true;
       },
       { withinMs: 30_000, everyMs: 250, what: 'the old host knows the new holder' },
@@ -142,7 +142,7 @@ describe('an exclusive workload', { timeout: 240_000 }, () => {
     // The previous holder votes for the new one, so the third host is not needed for a quorum.
     await rig.cluster.bed.switch.cut((index + 2) % 3);
     const later = await rig.waitWriting({ sinceMs: monotonicMs() + 4_000 });
-    expect(later).toMatchObject({ host: nameOf(taker), epoch: taken.epoch });
+    expect(later).toMatchObject({ host: nameOf(target), epoch: taken.epoch });
     await rig.cluster.bed.switch.healAll();
     rig.expectNoOverlap();
   });

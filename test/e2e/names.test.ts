@@ -453,7 +453,7 @@ describe.each(['iptables-nft', 'iptables-legacy'])('service addresses with %s', 
     const number = `20003,'${virtualAddress}'`;
     await callNames(h1, { action: 'reconcile', view: on(c1), config });
     const asking = await h1.spawn([process.execPath, '-e', client]);
-    const said = () => asking.log().split('\n');
+    const output = () => asking.log().split('\n');
     const waiters = await Promise.all(
       [
         { enter: [], to: number },
@@ -469,7 +469,7 @@ describe.each(['iptables-nft', 'iptables-legacy'])('service addresses with %s', 
     await eventually(async () => Number(await h1.mustExec(isHeard(5_400))) >= 1, {
       withinMs: 10_000,
     });
-    await eventually(() => said().includes('20003 c1') && said().includes('20004 c1'), {
+    await eventually(() => output().includes('20003 c1') && output().includes('20004 c1'), {
       withinMs: 10_000,
     });
     // Simulate a host that has lost power, and therefore sends no TCP reset.
@@ -481,16 +481,16 @@ describe.each(['iptables-nft', 'iptables-legacy'])('service addresses with %s', 
     const none = viewOf(h1, [exclusive, shared]);
     await callNames(h1, { action: 'reconcile', view: none, config });
     await callNames(h1, { action: 'reconcile', view: on(c2), config });
-    await eventually(() => said().includes('20003 c2'), { withinMs: 30_000 });
-    expect(said()).toContain('20003 ECONNABORTED');
+    await eventually(() => output().includes('20003 c2'), { withinMs: 30_000 });
+    expect(output()).toContain('20003 ECONNABORTED');
     await eventually(() => waiters.every((waiter) => waiter.log() === 'ECONNABORTED\n'), {
       withinMs: 10_000,
       what: 'idle clients on the host and in a container are disconnected',
     });
-    const before = said().length;
+    const before = output().length;
     await h1.mustExec('ip link set vc1 up');
-    await eventually(() => said().slice(before).includes('20004 c1'), { withinMs: 30_000 });
-    expect(said().filter((line) => /^20004 (?!(c1)+$)/.test(line))).toEqual([]);
+    await eventually(() => output().slice(before).includes('20004 c1'), { withinMs: 30_000 });
+    expect(output().filter((line) => /^20004 (?!(c1)+$)/.test(line))).toEqual([]);
   });
 
   it('are restored from disk after a reboot', async () => {

@@ -172,7 +172,7 @@ describe('a partition', { timeout: 120_000 }, () => {
     }
     const specs = await sameEverywhere((index) => specOf(index, 'base'), 'one base everywhere');
     const level = listed.find(({ pointer }) => pointer === '/env/LEVEL');
-    expect(specs.env['LEVEL']).toBe(level?.values.find(({ inForce }) => inForce)?.value);
+    expect(specs.env['LEVEL']).toBe(level?.values.find(({ inForce: active }) => active)?.value);
     await sameEverywhere((index) => specOf(index, 'twin'), 'one twin everywhere');
     const status = await cluster.trellis(2, ['status', '--json']);
     expect([status.code, (status.data as StatusAnswer).conflicts]).toEqual([1, 3]);
@@ -185,7 +185,7 @@ describe('a partition', { timeout: 120_000 }, () => {
       const startMs = performance.now();
       const entry = listed.find((row) => `${row.subject} ${row.pointer}`.includes(part));
       // Pick the inactive value, so that the pick has a visible effect.
-      const other = entry?.values.find(({ inForce }) => !inForce);
+      const other = entry?.values.find(({ inForce: active }) => !active);
       await cluster.json(2, ['conflicts', 'pick', entry?.id ?? '', String(other?.n), '--wait']);
       timings[`pick ${part}`] = Math.round(performance.now() - startMs);
       return other?.value;

@@ -55,12 +55,13 @@ async function saidDuring(
   act: () => Promise<unknown>,
   indexes: readonly number[] = [0, 1, 2],
 ): Promise<readonly string[]> {
-  const said = new Set<string>();
+  const output = new Set<string>();
   let isOver = false;
   const look = async (): Promise<boolean> => {
     for (const index of indexes) {
       const { differences } = await cluster.ask<StatusAnswer>(index, 'cluster/status');
-      for (const one of differences) if (/ has exited \d+ times| exited: /.test(one)) said.add(one);
+      for (const one of differences)
+        if (/ has exited \d+ times| exited: /.test(one)) output.add(one);
     }
     return isOver;
   };
@@ -68,7 +69,7 @@ async function saidDuring(
     act().finally(() => (isOver = true)),
     eventually(look, { withinMs: 120_000, everyMs: 50, what: 'the action finishes' }),
   ]);
-  return [...said];
+  return [...output];
 }
 
 it.each(['shop-db', 'site'])(

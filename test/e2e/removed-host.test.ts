@@ -64,9 +64,9 @@ it('a removed host that returns stops its services, keeps its storage and report
   const logs = await cluster.trellis(1, ['logs', 'once']);
   expect(logs.stderr).toContain('HOST_REMOVED');
   expect(cluster.log(1)).toContain('host.removed');
-  const isTold = async (): Promise<boolean> =>
+  const isReported = async (): Promise<boolean> =>
     (await cluster.ask<AlertRow[]>(0, 'alert/ls')).some(({ id }) => id === 'removed-host:h2');
-  await eventually(isTold, { withinMs: 30_000, what: 'h1 raises an alert' });
+  await eventually(isReported, { withinMs: 30_000, what: 'h1 raises an alert' });
 
   // Rejoin the cluster in the way that the error message suggests.
   await cluster.json(1, ['leave', '--yes']);

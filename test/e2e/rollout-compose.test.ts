@@ -24,7 +24,7 @@ beforeAll(async () => {
 
 afterAll(() => cluster?.destroy());
 
-const said = ({ stdout, stderr }: CliResult): string => stdout + stderr;
+const output = ({ stdout, stderr }: CliResult): string => stdout + stderr;
 
 async function imagesOf(service: string): Promise<readonly string[]> {
   const rows = await cluster.ps(0, service);
@@ -60,10 +60,10 @@ describe('a Compose service without `restart`', { timeout: 300_000 }, () => {
       { ...requests, newEveryMs: 50 },
       async () => {
         const good = await up('pair', '2', more);
-        expect(good.code, said(good)).toBe(0);
+        expect(good.code, output(good)).toBe(0);
         for (const version of ['exits', 'done']) {
           const bad = await up('pair', version, more);
-          expect([bad.code, said(bad)]).toEqual([
+          expect([bad.code, output(bad)]).toEqual([
             1,
             expect.stringMatching(/roll(ed|ing) back to :2/),
           ]);
@@ -79,16 +79,16 @@ describe('a Compose service without `restart`', { timeout: 300_000 }, () => {
     const more = 'ports: ["8098:80"]';
     for (const version of ['1', '2']) expect((await up('one', version, more)).code).toBe(0);
     const bad = await up('one', 'exits', more);
-    expect([bad.code, said(bad)]).toEqual([1, expect.stringMatching(/roll(ed|ing) back to :2/)]);
+    expect([bad.code, output(bad)]).toEqual([1, expect.stringMatching(/roll(ed|ing) back to :2/)]);
     await until('one-web', ['demo/site:2']);
     expect((await progressOf('one-web'))?.cause).toMatch(
       /:exits did not become ready on h\d \(exit code/,
     );
     const back = await cluster.trellis(0, ['service', 'rollback', 'one-web', '--wait']);
-    expect(back.code, said(back)).toBe(0);
+    expect(back.code, output(back)).toBe(0);
     expect(await imagesOf('one-web')).toEqual(['demo/site:2']);
     const down = await cluster.trellis(0, ['down', 'one', '--yes']);
-    expect(down.code, said(down)).toBe(0);
+    expect(down.code, output(down)).toBe(0);
   });
 
   it('keeps its last good version when a second bad version and a fix arrive during the rollback', async () => {
@@ -96,10 +96,13 @@ describe('a Compose service without `restart`', { timeout: 300_000 }, () => {
     expect((await up('quick', '1', more)).code).toBe(0);
     for (const version of ['exits', 'done', 'exits']) {
       const bad = await up('quick', version, more);
-      expect([bad.code, said(bad)]).toEqual([1, expect.stringMatching(/roll(ed|ing) back to :1/)]);
+      expect([bad.code, output(bad)]).toEqual([
+        1,
+        expect.stringMatching(/roll(ed|ing) back to :1/),
+      ]);
     }
     const good = await up('quick', '2', more);
-    expect(good.code, said(good)).toBe(0);
+    expect(good.code, output(good)).toBe(0);
     expect(await imagesOf('quick-web')).toEqual(['demo/site:2']);
   });
 });
@@ -126,7 +129,7 @@ services:
         );
       for (const seconds of [0, 5]) {
         const applied = await apply(seconds);
-        expect(applied.code, said(applied)).toBe(0);
+        expect(applied.code, output(applied)).toBe(0);
       }
     },
   );
@@ -153,7 +156,7 @@ services:
     );
     expect(await imagesOf('front')).toEqual(['demo/site:1']);
     const corrected = await apply('2', 0);
-    expect(corrected.code, said(corrected)).toBe(0);
+    expect(corrected.code, output(corrected)).toBe(0);
     expect(await imagesOf('front')).toEqual(['demo/site:2']);
   });
 });

@@ -54,10 +54,10 @@ describe('an image', { timeout: 900_000 }, () => {
   it.each(kinds)(
     '%s is rolled back, and every instance stays ready throughout',
     async (_, version) => {
-      const [before, said] = [await site.serving(), backs()];
+      const [before, output] = [await site.serving(), backs()];
       const { load, running } = await site.during(async () => {
         await site.apply({ version, healthTimeout: '20s' });
-        await eventually(() => backs() > said, {
+        await eventually(() => backs() > output, {
           withinMs: 600_000,
           everyMs: 250,
           what: 'the rollback starts',

@@ -85,7 +85,7 @@ async function automatic(from: readonly number[]): Promise<string[]> {
       const events = await cluster.json<EventRow[]>(index, ['events', '-n', '500']);
       return events
         .filter(({ kind, host }) => kind === 'plan.automatic' && host === names[index])
-        .map(({ host, details: said }) => `${host} under ${String(said?.['planEpoch'])}`);
+        .map(({ host, details: output }) => `${host} under ${String(output?.['planEpoch'])}`);
     }),
   );
   return seen.flat();
@@ -211,8 +211,8 @@ describe('an invitation', { timeout: 120_000 }, () => {
     expect(joins.map(({ code }) => code).toSorted((a, b) => a - b)).toEqual([0, 3]);
     expect(joins.find(({ code }) => code === 3)?.stdout).toContain('INVITE_REFUSED');
     await cluster.waitReady(4, members);
-    const said = members.flatMap((index) => cluster.log(index).split('\n'));
-    const alone = said.filter(
+    const output = members.flatMap((index) => cluster.log(index).split('\n'));
+    const alone = output.filter(
       (line) => line.includes('invite.decided-alone') && line.includes(invite.id),
     );
     expect(alone).toEqual([]);

@@ -67,11 +67,11 @@ describe('stolen host and login keys', { timeout: 180_000 }, () => {
     await cluster.json(1, ['logout']);
     await cluster.signalDaemon(1, 'TERM');
     expect(await use(stolen)).toBe(true);
-    const isTold = async (): Promise<boolean> =>
+    const isReported = async (): Promise<boolean> =>
       (await cluster.ask<AlertRow[]>(0, 'alert/ls')).some(
         ({ id }) => id === 'late-signature:admin from h2',
       );
-    await eventually(isTold, { withinMs: 30_000, what: 'h1 raises an alert' });
+    await eventually(isReported, { withinMs: 30_000, what: 'h1 raises an alert' });
     expect(await seen()).toEqual(before);
 
     await cluster.json(0, ['host', 'remove', 'h2', '--force', '--yes']);

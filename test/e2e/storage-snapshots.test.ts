@@ -52,7 +52,7 @@ const row = async (from = 0): Promise<StorageRow> =>
   (await cluster.ask<StorageRow[]>(from, 'storage/ls'))[0]!;
 const read = (index: number, name: string): string =>
   cluster.bed.host(index).readFile(`${data}/${name}`);
-const said = async (index: number, command: string): Promise<string> =>
+const output = async (index: number, command: string): Promise<string> =>
   (await cluster.trellis(index, [command])).stdout;
 
 async function untilReplicated(method: string, from = 0): Promise<void> {
@@ -171,7 +171,7 @@ it('status and findings report when no replica could take over', async () => {
   const failing = 'mount --bind /bin/false "$(command -v btrfs)"';
   for (const host of standbys) await host.mustExec(failing);
   for (const command of ['status', 'findings'])
-    await eventually(async () => /no host could take over/.test(await said(0, command)), {
+    await eventually(async () => /no host could take over/.test(await output(0, command)), {
       withinMs: 30_000,
       everyMs: 500,
       what: command,
@@ -190,16 +190,16 @@ it('a failover reports the missing writes and their host, which keeps them when 
   const { lostWrites, hosts } = await row(1);
   expect(lostWrites).toMatchObject({ dataAt: expect.any(String), missingMs: expect.any(Number) });
   expect(hosts.map(({ state }) => state)).not.toContain('failed');
-  expect(await said(1, 'findings')).toMatch(/missing[^]*h1|h1[^]*missing/);
+  expect(await output(1, 'findings')).toMatch(/missing[^]*h1|h1[^]*missing/);
   const card = (await openStorageView()).getByRole('region', { name: 'notes' });
   await card.getByText(lostWrites!.text).waitFor();
 
   await cluster.powerOn(0);
   await untilReplicated('snapshots', 1);
-  const aside = (await row(1)).hosts.find(({ host }) => host === 'h1')?.asides[0]?.name;
+  const quarantined = (await row(1)).hosts.find(({ host }) => host === 'h1')?.asides[0]?.name;
   // If the host wrote nothing after its last snapshot, it has no data to quarantine.
-  if (aside !== undefined)
-    await cluster.json(1, ['storage', 'discard', 'notes', aside, '--host', 'h1', '--yes']);
+  if (quarantined !== undefined)
+    await cluster.json(1, ['storage', 'discard', 'notes', quarantined, '--host', 'h1', '--yes']);
   await eventually(async () => (await row(1)).lostWrites === undefined, {
     withinMs: 30_000,
     everyMs: 200,

@@ -44,11 +44,11 @@ afterAll(async () => {
 
 /** Returns the guard process that the daemon is connected to, according to the daemon's log. */
 function guardOf(index: number): { readonly pid: number; readonly version: string } | null {
-  const said = cluster
+  const output = cluster
     .log(index)
     .split('\n')
     .findLast((line) => line.includes('"guard.connected"'));
-  return said === undefined ? null : (JSON.parse(said) as { pid: number; version: string });
+  return output === undefined ? null : (JSON.parse(output) as { pid: number; version: string });
 }
 
 /** Returns a string that changes every time the workload starts. */

@@ -5,7 +5,7 @@ import type { ServiceRow } from '../../daemon/operations/services/service-answer
 import { runNumber } from '../../daemon/jobs/runs.ts';
 import { eventually } from '../await.ts';
 import { launch, pageOf, rowOf } from './browser.ts';
-import { changingWorld, farWindow, tellRuns } from './changing.ts';
+import { changingWorld, farWindow, publishRuns } from './changing.ts';
 import type { PageWorld } from './world.ts';
 
 let world: PageWorld;
@@ -35,7 +35,7 @@ const imageOf = async (service: string): Promise<string | undefined> =>
     ?.image;
 
 /** Runs an action through its confirmation dialog, and waits for the Undo button. */
-async function agree(page: Page, word: string): Promise<void> {
+async function confirm(page: Page, word: string): Promise<void> {
   await page.locator('main').getByRole('button', { name: word }).click();
   const dialog = page.getByRole('dialog');
   await dialog.locator('.plan').waitFor();
@@ -54,7 +54,7 @@ test('shows a rollout instance by instance, and rolls it back after it completes
   expect(await change.count()).toBe(0);
   // A version becomes a rollback target only after its monitoring period has ended.
   world.pass(60_000);
-  await agree(page, 'Roll back to :1');
+  await confirm(page, 'Roll back to :1');
   await page.getByText('All 3 instances are running :1.').waitFor({ timeout: 30_000 });
   expect(await imageOf('site')).toBe('demo/site:1');
 });
@@ -65,7 +65,7 @@ test('shows where and why a rollout is stalled, and rolls it back', async () => 
   await rowOf(change, 'Failed')
     .getByText(/^:5 did not become ready: its program ended/)
     .waitFor();
-  await agree(page, 'Roll back to :4');
+  await confirm(page, 'Roll back to :4');
   await change.waitFor({ state: 'detached' });
   expect(await imageOf('shop')).toBe('demo/shop:4');
 });
@@ -78,7 +78,7 @@ test('keeps the previous version after an automatic rollback', async () => {
   await page.getByRole('link', { name: 'api', exact: true }).click();
   const change = page.getByRole('region', { name: 'Automatically rolled back to :1' });
   await change.waitFor();
-  await agree(page, 'Keep :1');
+  await confirm(page, 'Keep :1');
   await change.waitFor({ state: 'detached' });
   expect(await imageOf('api')).toBe('demo/api:1');
 });
@@ -90,7 +90,7 @@ test('moves a service off a drained host without waiting for its maintenance win
   await rowOf(drained, 'ledger-0')
     .getByText(/\w+ 02:00 UTC/)
     .waitFor();
-  await agree(page, 'Move now');
+  await confirm(page, 'Move now');
   await page.getByText('No instances.').waitFor({ timeout: 30_000 });
 });
 
@@ -104,7 +104,7 @@ test('shows the run history of a job, and runs it on request', async () => {
   const { node } = world.host(1);
   const asked = (): number | undefined => node.envView().services.get('backup')?.runAsked;
   const second = await eventually(asked, { withinMs: 10_000, what: 'the run that was asked for' });
-  tellRuns(world, 'backup', [{ number: runNumber(second, true), state: 'running' }]);
+  publishRuns(world, 'backup', [{ number: runNumber(second, true), state: 'running' }]);
   await page.getByRole('status').filter({ hasText: 'Started backup' }).waitFor();
   await runs.getByText('running').waitFor();
 });

@@ -50,7 +50,7 @@ export async function changingWorld(): Promise<PageWorld> {
   await world.call('role/add', { roles: ['vault'], hosts: ['h1'] });
   await world.call('host/drain', { host: 'h4', untilBoot: true });
   const yesterdayS = Math.floor((nowMs - dayMs) / 1_000);
-  tellRuns(world, 'backup', [
+  publishRuns(world, 'backup', [
     { number: runNumber(yesterdayS, false), state: 'failed', exitCode: 3 },
     { number: runNumber(yesterdayS - 86_400, true), state: 'done', exitCode: 0 },
   ]);
@@ -71,7 +71,7 @@ export async function changingWorld(): Promise<PageWorld> {
 }
 
 /** Publishes a run history for a job. Simulated hosts do not actually run jobs. */
-export function tellRuns(
+export function publishRuns(
   world: PageWorld,
   job: string,
   runs: readonly Pick<RunRecord, 'number' | 'state' | 'exitCode' | 'skipped'>[],
@@ -79,12 +79,12 @@ export function tellRuns(
   const { node } = world.host(1);
   const service = node.envView().services.get(job)?.id;
   if (service === undefined) throw new Error(`there is no job ${job}`);
-  const told = runs.map((run): RunRecord => {
+  const reported = runs.map((run): RunRecord => {
     const startedMs = tickOf(run.number) * 1_000;
     const end = run.state === 'running' ? {} : { endedMs: startedMs + 95_000 };
     return { ...run, ...end, startedMs, host: node.self.host };
   });
-  node.publishFact(runsTopic, runsFact(new Map([[service, told]])));
+  node.publishFact(runsTopic, runsFact(new Map([[service, reported]])));
 }
 
 async function change(world: PageWorld, service: string, image: string): Promise<void> {

@@ -8,7 +8,7 @@ import type { Engine, EngineOptions } from '../sim/sim-engine.ts';
 import type { Program } from './output.ts';
 
 /** Overrides how a service behaves after its container starts. */
-export interface Fate {
+export interface Behavior {
   /** Returns the status to report instead of 'running'. `forMs` is the age of the container. */
   say?(container: { readonly sinceMs: number; readonly forMs: number }): Partial<InstanceFact>;
   /** The exit code to report for an exclusive service that failed to start on this host. */
@@ -27,7 +27,7 @@ export interface Fate {
 }
 
 /** Behavior overrides, keyed by instance name or by service name. The instance name takes precedence. */
-export type Fates = ReadonlyMap<string, Fate>;
+export type Behaviors = ReadonlyMap<string, Behavior>;
 
 interface Container {
   readonly id: string;
@@ -42,19 +42,19 @@ interface Container {
 
 export class PageEngine implements Engine {
   readonly #options: EngineOptions;
-  readonly #fates: Fates;
+  readonly #behaviors: Behaviors;
   /** Returns this host's wall-clock time. */
   readonly #wallMs: () => number;
   readonly #containers = new Map<string, Container>();
   listener: (() => void) | null = null;
   #isOn = true;
   #made = 0;
-  #said = '';
-  #saidAtMs = 0;
+  #reported = '';
+  #reportedAtMs = 0;
 
-  constructor(options: EngineOptions, world: { readonly fates: Fates; wallMs(): number }) {
+  constructor(options: EngineOptions, world: { readonly fates: Behaviors; wallMs(): number }) {
     this.#options = options;
-    this.#fates = world.fates;
+    this.#behaviors = world.fates;
     this.#wallMs = () => world.wallMs();
   }
 
@@ -77,18 +77,18 @@ export class PageEngine implements Engine {
     container.wanted = wanted;
     container.next = null;
     if (mayRun(wanted)) this.#runSoon(name, container);
-    else if (container.state === 'running') this.#turn(name, container, 'exited');
+    else if (container.state === 'running') this.#setState(name, container, 'exited');
   }
 
   remove(name: string): void {
     const container = this.#containers.get(name);
-    if (container === undefined || this.#fateOf(container).isStubborn === true) return;
+    if (container === undefined || this.#behaviorOf(container).isStubborn === true) return;
     this.#containers.delete(name);
-    if (container.state === 'running') this.#tell(name, false);
+    if (container.state === 'running') this.#notify(name, false);
   }
 
   powerOff(): void {
-    for (const name of this.running()) this.#tell(name, false);
+    for (const name of this.running()) this.#notify(name, false);
     this.#isOn = false;
   }
 
@@ -105,18 +105,18 @@ export class PageEngine implements Engine {
   programOf(containerId: string): Program | null {
     const found = [...this.#containers.values()].find(({ id }) => id === containerId);
     if (found === undefined) return null;
-    const { log: lines = plainLog, again } = this.#fateOf(found);
+    const { log: lines = plainLog, again } = this.#behaviorOf(found);
     return { sinceMs: found.sinceMs, lines, ...(again === undefined ? {} : { again }) };
   }
 
   fact(): InstancesFact {
     const instances = [...this.#containers.values()].map((one) => this.#factOf(one));
-    const said = JSON.stringify(instances);
-    if (said !== this.#said) {
-      this.#said = said;
-      this.#saidAtMs = this.#wallMs();
+    const reported = JSON.stringify(instances);
+    if (reported !== this.#reported) {
+      this.#reported = reported;
+      this.#reportedAtMs = this.#wallMs();
     }
-    return { engine: { state: 'ok', version: '20.10.24' }, instances, atMs: this.#saidAtMs };
+    return { engine: { state: 'ok', version: '20.10.24' }, instances, atMs: this.#reportedAtMs };
   }
 
   #factOf(container: Container): InstanceFact {
@@ -124,7 +124,7 @@ export class PageEngine implements Engine {
     const { service, serviceId, slot, instance, image, spec, revision } = wanted;
     const forMs = this.#wallMs() - sinceMs;
     const isUp = state === 'running';
-    const fate = this.#fateOf(container);
+    const behavior = this.#behaviorOf(container);
     return {
       service,
       serviceId,
@@ -148,12 +148,12 @@ export class PageEngine implements Engine {
       ...(revision === undefined ? {} : { revision }),
       ...(next === null ? {} : { isDue: true }),
       ...(refused === undefined ? {} : { refused }),
-      ...(isUp ? fate.say?.({ sinceMs, forMs }) : endOf(fate, sinceMs)),
+      ...(isUp ? behavior.say?.({ sinceMs, forMs }) : endOf(behavior, sinceMs)),
     };
   }
 
-  #fateOf({ wanted: { instance, service } }: Container): Fate {
-    return this.#fates.get(instance) ?? this.#fates.get(service) ?? {};
+  #behaviorOf({ wanted: { instance, service } }: Container): Behavior {
+    return this.#behaviors.get(instance) ?? this.#behaviors.get(service) ?? {};
   }
 
   #make(name: string, wanted: DesiredInstance): Container {
@@ -177,7 +177,7 @@ export class PageEngine implements Engine {
    * order.
    */
   #replace(name: string, old: Container, wanted: DesiredInstance): void {
-    const { successor } = this.#fateOf(old);
+    const { successor } = this.#behaviorOf(old);
     if (old.next?.spec !== wanted.spec) old.next = { spec: wanted.spec, isBegun: false };
     const { next } = old;
     if (next.isBegun || wanted.replacement?.mayBegin !== true || successor === 'slow') return;
@@ -185,8 +185,8 @@ export class PageEngine implements Engine {
     this.#options.scheduler.after(this.#options.random.between(400, 1_200), () => {
       if (!this.#isOn || this.#containers.get(name) !== old || old.next !== next) return;
       if (successor === undefined) {
-        this.#turn(name, old, 'exited');
-        this.#turn(name, this.#make(name, wanted), 'running');
+        this.#setState(name, old, 'exited');
+        this.#setState(name, this.#make(name, wanted), 'running');
       } else {
         old.refused = { revision: wanted.revision ?? '', reason: successor.refuses };
         this.listener?.();
@@ -199,18 +199,18 @@ export class PageEngine implements Engine {
     this.#options.scheduler.after(this.#options.random.between(100, 800), () => {
       const isThere = this.#isOn && this.#containers.get(name) === container;
       if (isThere && container.state !== 'running' && mayRun(container.wanted))
-        this.#turn(name, container, 'running');
+        this.#setState(name, container, 'running');
     });
   }
 
-  #turn(name: string, container: Container, state: Container['state']): void {
+  #setState(name: string, container: Container, state: Container['state']): void {
     container.state = state;
     container.sinceMs = Math.round(this.#wallMs());
-    this.#tell(name, state === 'running');
+    this.#notify(name, state === 'running');
     this.listener?.();
   }
 
-  #tell(instance: string, isRunning: boolean): void {
+  #notify(instance: string, isRunning: boolean): void {
     const { host, scheduler } = this.#options;
     this.#options.onChange({ atMs: scheduler.nowMs, host, instance, isRunning });
   }
@@ -223,7 +223,7 @@ function mayRun({ isEnabled, exclusive }: DesiredInstance): boolean {
 
 const plainLog = ['listening on 0.0.0.0:8080', 'GET / 200 3 ms', 'GET /style.css 200 1 ms'];
 
-function endOf({ exitCode }: Fate, atMs: number): Pick<InstanceFact, 'lastEnd'> {
+function endOf({ exitCode }: Behavior, atMs: number): Pick<InstanceFact, 'lastEnd'> {
   return exitCode === undefined
     ? {}
     : { lastEnd: { atMs, exitCode, text: `exit code ${exitCode}` } };

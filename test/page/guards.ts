@@ -21,7 +21,7 @@ import type { LeaseSubject } from '../../daemon/plan/leases.ts';
 import type { Scheduler } from '../sim/scheduler.ts';
 import { createChosenConfig } from '../unit/operations/fake-leases.ts';
 
-const lookEveryMs = 1_000;
+const pollIntervalMs = 1_000;
 /** How long a holder must be unreachable before another host takes over. */
 const exclusionMs = 1_600;
 const handoverMs = 600;
@@ -74,7 +74,7 @@ export class PageGuards {
   constructor(options: GuardsOptions) {
     this.#options = options;
     this.#chosen = createChosenConfig(options.voters);
-    this.#lookAgain();
+    this.#schedulePoll();
   }
 
   /** Returns the leases that a host currently holds with its cgroup gate open. */
@@ -138,10 +138,10 @@ export class PageGuards {
     if (JSON.stringify([...this.#held]) !== before) this.#options.changed();
   }
 
-  #lookAgain(): void {
-    this.#options.scheduler.after(lookEveryMs, () => {
+  #schedulePoll(): void {
+    this.#options.scheduler.after(pollIntervalMs, () => {
       this.look();
-      this.#lookAgain();
+      this.#schedulePoll();
     });
   }
 
@@ -250,8 +250,8 @@ export class PageGuards {
   #hasMajority(host: HostId): boolean {
     const { voters } = this.#chosen.config;
     const { isReached } = this.#options;
-    const heard = voters.filter((voter) => isReached(host, voter));
-    return isReached(host, host) && heard.length >= majorityOf(voters.length);
+    const received = voters.filter((voter) => isReached(host, voter));
+    return isReached(host, host) && received.length >= majorityOf(voters.length);
   }
 
   #statusOf(self: HostId, { name, subject, candidates }: Known): LeaseStatus {

@@ -296,7 +296,7 @@ function mayAct(node: TrellisNode, { id }: EditSession, right: Right, env: strin
   const { roster } = node.replica;
   const signer = roster.signer(id);
   const need = { right, env: right === 'admin' ? null : env };
-  return signer !== null && roster.standing().mayAct(signer, need);
+  return signer !== null && roster.authorization().mayAct(signer, need);
 }
 
 function accessOf(
@@ -316,7 +316,7 @@ function accessOf(
     login: (request) => logins.login(request),
     begin: (login, isKept) => logins.begin(login, isKept),
     enter: (request) => logins.enter(request),
-    beginBeside: (loginKey) => logins.beginBeside(loginKey),
+    openBrowserSession: (loginKey) => logins.openBrowserSession(loginKey),
     webPage: () => ({ addresses: [address()], fingerprint: '' }),
     keep: async (record) => void node.addRecord(record),
     logout: async (operator) => logins.logout(operator),

@@ -3,13 +3,13 @@
  */
 import type { InstanceFact } from '../../crdt/facts/instances-fact.ts';
 import type { Placement } from '../../crdt/plan.ts';
-import type { DistantHost } from './distant-host.ts';
+import type { LightweightHost } from './lightweight-host.ts';
 import { PageWorld } from './world.ts';
 
 const hostCount = 100;
 const wholeCount = 3;
 const serviceCount = 1_000;
-const lookMs = 500;
+const pollIntervalMs = 500;
 
 export async function largeWorld(changesPerSecond = 2): Promise<PageWorld> {
   const { world, fleet } = await largeCluster();
@@ -56,7 +56,7 @@ function fileOf(count: number): string {
 /** Simulates the instances that the plan places on the lightweight hosts. */
 export class Fleet {
   readonly #world: PageWorld;
-  readonly #ill = new Set<string>();
+  readonly #unhealthy = new Set<string>();
   #placements: readonly Placement[] = [];
   #sinceMs = 0;
 
@@ -80,8 +80,8 @@ export class Fleet {
     const one = placed[this.#world.sim.random.index(placed.length)];
     if (one === undefined) throw new Error('distant hosts run something');
     const name = `${one.serviceName}-${one.slot}`;
-    if (!this.#ill.delete(name)) this.#ill.add(name);
-    this.#say(this.#hostOf(one.host));
+    if (!this.#unhealthy.delete(name)) this.#unhealthy.add(name);
+    this.#publish(this.#hostOf(one.host));
     return one.serviceName;
   }
 
@@ -90,16 +90,16 @@ export class Fleet {
     if (JSON.stringify(now) !== JSON.stringify(this.#placements)) {
       this.#placements = now;
       this.#sinceMs = this.#world.clock.wallMs();
-      for (const host of this.#world.distant) this.#say(host);
+      for (const host of this.#world.distant) this.#publish(host);
     }
-    this.#world.sim.scheduler.after(lookMs, () => this.#follow());
+    this.#world.sim.scheduler.after(pollIntervalMs, () => this.#follow());
   }
 
-  #hostOf(id: string): DistantHost | undefined {
+  #hostOf(id: string): LightweightHost | undefined {
     return this.#world.distant.find(({ host }) => host.host === id);
   }
 
-  #say(host: DistantHost | undefined): void {
+  #publish(host: LightweightHost | undefined): void {
     if (host === undefined) return;
     const own = this.#placements.filter((one) => one.host === host.host.host);
     host.say(
@@ -110,7 +110,7 @@ export class Fleet {
 
   #factOf({ service, serviceName, slot }: Placement): InstanceFact {
     const instance = `${serviceName}-${slot}`;
-    const isIll = this.#ill.has(instance);
+    const isUnhealthy = this.#unhealthy.has(instance);
     return {
       service: serviceName,
       serviceId: service,
@@ -119,8 +119,8 @@ export class Fleet {
       containerId: `container of ${instance}`,
       address: '172.20.0.2',
       state: 'running',
-      health: isIll ? 'unhealthy' : 'healthy',
-      ...(isIll ? { healthAnswer: '503 for /' } : {}),
+      health: isUnhealthy ? 'unhealthy' : 'healthy',
+      ...(isUnhealthy ? { healthAnswer: '503 for /' } : {}),
       image: 'demo/service:1',
       spec: 'one',
       ports: [{ name: 'http', container: 8080, host: null, number: null }],

@@ -6,7 +6,7 @@ import type { AddressInfo } from 'node:net';
 import type { Browser } from 'playwright-core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { launch, pageOf, settled } from './browser.ts';
-import { passphrase } from './founding.ts';
+import { passphrase } from './create-cluster.ts';
 import { smallWorld } from './small.ts';
 import type { PageWorld } from './world.ts';
 

@@ -5,7 +5,7 @@ import type { PageEngine } from './engine.ts';
 import { linesOf, runsOf } from './output.ts';
 import type { Program } from './output.ts';
 
-const lookEveryMs = 500;
+const pollIntervalMs = 500;
 const tailMax = 1_000;
 
 export function pageRuntime(engine: PageEngine, wallMs: () => number): ContainerRuntime {
@@ -20,7 +20,7 @@ export function pageRuntime(engine: PageEngine, wallMs: () => number): Container
       yield* found;
       toldMs = wallMs();
       if (!follow) return;
-      await passed(lookEveryMs, signal);
+      await sleep(pollIntervalMs, signal);
       if (signal.aborted) return;
     }
   };
@@ -92,7 +92,7 @@ function echo(signal: AbortSignal): ExecSession {
 }
 
 /** Waits for the given time, or until the signal is aborted. */
-function passed(ms: number, signal: AbortSignal): Promise<void> {
+function sleep(ms: number, signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     const timer = setTimeout(end, ms);
     signal.addEventListener('abort', end, { once: true });

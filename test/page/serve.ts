@@ -2,7 +2,7 @@
  * Serves the web UI of a simulated cluster for manual testing: `node test/page/serve.ts small|changing|large`. It
  * prints a one-time login link and the passphrase. Press Ctrl+C to stop it.
  */
-import { passphrase } from './founding.ts';
+import { passphrase } from './create-cluster.ts';
 import { scenes } from './scenes.ts';
 
 const [name = 'small'] = process.argv.slice(2);

@@ -9,12 +9,12 @@ import { launch, pageOf, settled } from './browser.ts';
 import { changingWorld } from './changing.ts';
 import { emptyWorld } from './empty.ts';
 import { smallWorld } from './small.ts';
-import { changingViews, troubles, views } from './views.ts';
+import { changingViews, failureViews, views } from './views.ts';
 import type { View } from './views.ts';
 import type { PageWorld } from './world.ts';
 
 const dir = path.join(import.meta.dirname, '../../dist/shots');
-const looks = [
+const variants = [
   { name: 'wide-light', width: 1_280, height: 860, colorScheme: 'light' },
   { name: 'wide-dark', width: 1_280, height: 860, colorScheme: 'dark' },
   { name: 'narrow-light', width: 360, height: 740, colorScheme: 'light' },
@@ -32,14 +32,14 @@ rmSync(dir, { recursive: true, force: true });
 mkdirSync(dir, { recursive: true });
 const browser = await launch();
 try {
-  if ([...views, ...troubles].some(isWanted))
+  if ([...views, ...failureViews].some(isWanted))
     await inWorld(smallWorld, async (world, base) => {
       for (const view of views.filter(isWanted)) await shoot(browser, { world, base }, view);
-      for (const trouble of troubles.filter(isWanted)) {
+      for (const problem of failureViews.filter(isWanted)) {
         const { page, go } = await pageOf(browser, { world, base });
-        await go(trouble.path);
-        await trouble.begin(world, page);
-        await takeAll(page, trouble.name);
+        await go(problem.path);
+        await problem.begin(world, page);
+        await takeAll(page, problem.name);
         await page.context().close();
       }
     });
@@ -58,7 +58,7 @@ try {
   await browser.close();
 }
 writeFileSync(path.join(dir, 'index.html'), indexOf(taken));
-console.log(`${taken.length * looks.length} screenshots: ${path.join(dir, 'index.html')}`);
+console.log(`${taken.length * variants.length} screenshots: ${path.join(dir, 'index.html')}`);
 
 async function inWorld(
   make: () => Promise<PageWorld>,
@@ -97,13 +97,13 @@ async function shoot(
 }
 
 async function takeAll(page: Page, name: string): Promise<void> {
-  for (const { name: look, width, height, colorScheme } of looks) {
+  for (const { name: variant, width, height, colorScheme } of variants) {
     await page.setViewportSize({ width, height });
     await page.emulateMedia({ colorScheme, reducedMotion: 'reduce' });
     // Resize the viewport to the full page height, so that the bottom bars do not cover the middle of the screenshot.
     const all = Number(await page.evaluate('document.documentElement.scrollHeight'));
     if (all > height) await page.setViewportSize({ width, height: Math.min(all, heightMax) });
-    await page.screenshot({ path: path.join(dir, `${name}-${look}.png`) });
+    await page.screenshot({ path: path.join(dir, `${name}-${variant}.png`) });
   }
   taken.push(name);
   console.log(name);
@@ -111,9 +111,9 @@ async function takeAll(page: Page, name: string): Promise<void> {
 
 function indexOf(names: readonly string[]): string {
   const rows = names.map((name) => {
-    const pictures = looks.map(
-      ({ name: look }) =>
-        `<a href="${name}-${look}.png"><img src="${name}-${look}.png" alt=""></a>`,
+    const pictures = variants.map(
+      ({ name: variant }) =>
+        `<a href="${name}-${variant}.png"><img src="${name}-${variant}.png" alt=""></a>`,
     );
     return `<section id="${name}"><h2>${name}</h2>${pictures.join('')}</section>`;
   });

@@ -61,7 +61,7 @@ export async function smallWorld(): Promise<PageWorld> {
   const nowMs = Date.now();
   const startWallMs = nowMs - 9 * dayMs;
   const world = await PageWorld.make('shop', { hostCount: 5, roles: ['web'], startWallMs });
-  setFates(world);
+  setBehaviors(world);
   world.addOperator('ben', [{ right: 'admin' }]);
   const ben = { operator: 'ben', host: 1 };
   await world.call('role/add', { roles: ['database'], hosts: ['h1', 'h2', 'h3'] });
@@ -70,7 +70,7 @@ export async function smallWorld(): Promise<PageWorld> {
   await apply(world, toolsFile, { source: 'tools.yaml' });
   world.pass(10_000);
   world.setWall(nowMs - 3 * dayMs);
-  setAside(world, nowMs - 4 * dayMs);
+  addQuarantinedData(world, nowMs - 4 * dayMs);
   await world.call('lease/switch', { name: 'db', to: 'h1' });
   await apply(world, image('web', 'site', '7.1'), {}, ben);
   await apply(world, greeting(hostile), { source: hostile });
@@ -81,7 +81,7 @@ export async function smallWorld(): Promise<PageWorld> {
   world.pass(5_000);
   world.setWall(nowMs - hourMs);
   await world.call('host/drain', { host: 'h5', partly: true });
-  await disagree(world);
+  await createConflicts(world);
   world.setWall(nowMs - 12 * minuteMs);
   await apply(world, image('web', 'mail', '3.2'));
   world.pass(25_000);
@@ -95,18 +95,18 @@ export async function smallWorld(): Promise<PageWorld> {
 }
 
 /** Adds quarantined data for an existing storage and for one that has been removed from the configuration. */
-function setAside(world: PageWorld, atMs: number): void {
+function addQuarantinedData(world: PageWorld, atMs: number): void {
   const { node } = world.host(2);
   const storage = node.envView().storage.get('shopdata')?.id ?? '';
-  const aside = { atMs, name: 'aside-3', bytes: 1_200_000_000 };
+  const quarantined = { atMs, name: 'aside-3', bytes: 1_200_000_000 };
   world.host(2).asides = [
-    { ...aside, storage, path: '/srv/shop' },
-    { ...aside, storage: 'gone', path: `/srv/${hostile.replaceAll('/', '')}`, bytes: null },
+    { ...quarantined, storage, path: '/srv/shop' },
+    { ...quarantined, storage: 'gone', path: `/srv/${hostile.replaceAll('/', '')}`, bytes: null },
   ];
 }
 
 /** Creates conflicts by having two operators change the same fields during a network partition. */
-async function disagree(world: PageWorld): Promise<void> {
+async function createConflicts(world: PageWorld): Promise<void> {
   world.sim.partition([0], [1, 2, 3, 4]);
   const ben = { operator: 'ben', host: 1 };
   await apply(world, image('web', 'api', '12-fix'), { noPlan: true }, ben);
@@ -132,8 +132,8 @@ function greeting(text: string): string {
   return JSON.stringify({ apiVersion: 'trellis/v1', services: { site } });
 }
 
-function setFates({ fates, guards }: PageWorld): void {
-  fates.set('mail-1', {
+function setBehaviors({ fates: plannedActions, guards }: PageWorld): void {
+  plannedActions.set('mail-1', {
     say: ({ sinceMs, forMs }) => ({
       state: 'exited',
       restarts: 5 + Math.floor(forMs / minuteMs),
@@ -142,11 +142,11 @@ function setFates({ fates, guards }: PageWorld): void {
     log: ['starting 3.2', 'smtp: cannot bind 0.0.0.0:25: permission denied'],
     again: { everyMs: minuteMs, exitCode: 1 },
   });
-  fates.set('api-1', {
+  plannedActions.set('api-1', {
     say: () => ({ health: 'unhealthy', healthAnswer: `503: ${hostile}` }),
     log: [`GET /healthz 503 1 ms: ${hostile}`],
   });
-  fates.set('report', {
+  plannedActions.set('report', {
     say: ({ sinceMs }) => ({
       state: 'exited',
       isDone: true,
@@ -154,16 +154,16 @@ function setFates({ fates, guards }: PageWorld): void {
     }),
     log: ['412 rows written', 'done'],
   });
-  fates.set('import', {
+  plannedActions.set('import', {
     say: () => ({ health: 'starting', healthAnswer: 'refused at 172.20.0.9:80' }),
     log: ['reading the catalogue: 31 %'],
   });
-  fates.set(longName, { log: ['waiting for the end of the month'] });
-  fates.set('agent', { isStubborn: true });
-  fates.set('wal', {
+  plannedActions.set(longName, { log: ['waiting for the end of the month'] });
+  plannedActions.set('agent', { isStubborn: true });
+  plannedActions.set('wal', {
     exitCode: 3,
     log: ['wal: the directory /data belongs to another cluster'],
   });
-  fates.set('cache', { log: ['ready to accept connections'] });
+  plannedActions.set('cache', { log: ['ready to accept connections'] });
   guards.refusals.set('wal', 'its container did not start: exit code 3');
 }

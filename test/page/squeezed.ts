@@ -4,7 +4,7 @@ import type { Page } from 'playwright-core';
 const charsMin = 5;
 const charsPerLineMin = 3;
 
-const look = `(() => {
+const script = `(() => {
   const found = [];
   const texts = document.createTreeWalker(document.body, NodeFilter.SHOW_TEXT);
   while (texts.nextNode()) {
@@ -20,5 +20,5 @@ const look = `(() => {
 })()`;
 
 export async function squeezed(page: Page): Promise<readonly string[]> {
-  return (await page.evaluate(look)) as readonly string[];
+  return (await page.evaluate(script)) as readonly string[];
 }

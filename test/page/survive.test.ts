@@ -3,7 +3,7 @@ import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { DisplayAnswer } from '../../daemon/operations/cluster/cluster-answers.ts';
 import { launch, pageOf } from './browser.ts';
-import { passphrase } from './founding.ts';
+import { passphrase } from './create-cluster.ts';
 import { smallWorld } from './small.ts';
 import type { PageWorld } from './world.ts';
 
@@ -21,16 +21,19 @@ afterAll(async () => {
 });
 
 /** The time for a change to reach the other hosts and for the live stream to be ready to send again. */
-const heardMs = 600;
+const propagationMs = 600;
 
 /** Triggers live updates, and waits for each one to appear on the page before triggering the next. */
 async function refresh(page: Page, times: number): Promise<void> {
-  const fate = world.fates.get('mail-1');
+  const plannedAction = world.fates.get('mail-1');
   for (let restarts = 1_000; restarts < 1_000 + times; restarts++) {
     const lastEnd = { atMs: 0, exitCode: 1, text: 'exit code 1' };
-    world.fates.set('mail-1', { ...fate, say: () => ({ state: 'exited', restarts, lastEnd }) });
+    world.fates.set('mail-1', {
+      ...plannedAction,
+      say: () => ({ state: 'exited', restarts, lastEnd }),
+    });
     for (const engine of world.sim.engines) engine.listener?.();
-    world.pass(heardMs);
+    world.pass(propagationMs);
     await page.getByText(`${restarts} times`).first().waitFor({ state: 'attached' });
   }
 }

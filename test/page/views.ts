@@ -187,34 +187,32 @@ export const changingViews: readonly View[] = [
 ];
 
 /** Connection failure states. They disrupt the cluster, so they must come after all other views. */
-export const troubles: readonly (View & { begin(world: PageWorld, page: Page): Promise<void> })[] =
-  [
-    {
-      name: 'session-ended',
-      path: 'hosts/invite',
-      begin: async (world, page) => {
-        await page.getByLabel('Roles', { exact: true }).fill('web');
-        world.endLogins();
-        await page.getByText('Session ended').waitFor();
-      },
+export const failureViews: readonly (View & {
+  begin(world: PageWorld, page: Page): Promise<void>;
+})[] = [
+  {
+    name: 'session-ended',
+    path: 'hosts/invite',
+    begin: async (world, page) => {
+      await page.getByLabel('Roles', { exact: true }).fill('web');
+      world.endLogins();
+      await page.getByText('Session ended').waitFor();
     },
-    {
-      name: 'no-quorum',
-      path: '',
-      begin: async (world, page) => {
-        world.sim.partition([0, 1], [2, 3, 4]);
-        await page
-          .getByRole('status')
-          .filter({ hasText: 'No quorum' })
-          .waitFor({ timeout: 60_000 });
-      },
+  },
+  {
+    name: 'no-quorum',
+    path: '',
+    begin: async (world, page) => {
+      world.sim.partition([0, 1], [2, 3, 4]);
+      await page.getByRole('status').filter({ hasText: 'No quorum' }).waitFor({ timeout: 60_000 });
     },
-    {
-      name: 'host-unresponsive',
-      path: '',
-      begin: async (world, page) => {
-        await world.close();
-        await page.getByRole('status').filter({ hasText: 'is not responding' }).waitFor();
-      },
+  },
+  {
+    name: 'host-unresponsive',
+    path: '',
+    begin: async (world, page) => {
+      await world.close();
+      await page.getByRole('status').filter({ hasText: 'is not responding' }).waitFor();
     },
-  ];
+  },
+];

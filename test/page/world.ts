@@ -31,11 +31,11 @@ import { issueCertificate } from '../../daemon/trust/certificates.ts';
 import { createLogin } from '../../daemon/trust/login.ts';
 import { wallStartMs } from '../sim/sim-clock.ts';
 import { TrellisWorld } from '../sim/trellis-world.ts';
-import { DistantHost } from './distant-host.ts';
+import { LightweightHost } from './lightweight-host.ts';
 import { PageEngine } from './engine.ts';
-import type { Fate } from './engine.ts';
-import { foundPageCluster } from './founding.ts';
-import type { FoundedCluster } from './founding.ts';
+import type { Behavior } from './engine.ts';
+import { createPageCluster } from './create-cluster.ts';
+import type { FoundedCluster } from './create-cluster.ts';
 import { PageGuards } from './guards.ts';
 import { addressOf, version } from './facts.ts';
 import { PageHost } from './host.ts';
@@ -71,10 +71,10 @@ export class PageWorld {
   readonly sim: TrellisWorld;
   readonly guards: PageGuards;
   /** Overrides for how services behave, keyed by instance name or by service name. */
-  readonly fates = new Map<string, Fate>();
+  readonly fates = new Map<string, Behavior>();
   /** The clock that users of the web UI see. */
   readonly clock: Clock;
-  readonly distant: DistantHost[] = [];
+  readonly distant: LightweightHost[] = [];
   readonly #hosts: PageHost[] = [];
   readonly #founded: FoundedCluster;
   readonly #dir = mkdtempSync(join(tmpdir(), 'trellis-page-'));
@@ -86,7 +86,7 @@ export class PageWorld {
   #timer: ReturnType<typeof setTimeout> | null = null;
 
   static async make(name: string, options: PageWorldOptions): Promise<PageWorld> {
-    const founded = await foundPageCluster(name, 'anna', options.startWallMs);
+    const founded = await createPageCluster(name, 'anna', options.startWallMs);
     const world = new PageWorld(founded, options);
     world.pass(2_000);
     // A new cluster starts at the highest feature level that its release supports.
@@ -115,7 +115,7 @@ export class PageWorld {
       },
       makeDistant: (host, index, ports) => {
         if (index < wholeCount) return null;
-        const made = new DistantHost({
+        const made = new LightweightHost({
           ports,
           clusterId: founded.kit.clusterId,
           host,

@@ -127,8 +127,9 @@ class Cluster {
     const { storage } = this.node.envView();
     for (const index of this.world.up()) {
       const { node } = this.world.node(index);
-      const said = node.fact('host', node.self.node)?.value;
-      if (said !== undefined) node.publishFact('host', { ...(said as object), plansData: true });
+      const reported = node.fact('host', node.self.node)?.value;
+      if (reported !== undefined)
+        node.publishFact('host', { ...(reported as object), plansData: true });
       const docs = storage.get('docs');
       if (docs === undefined) continue;
       const runs = this.world.engines[index]?.running().includes('wiki-0') === true;

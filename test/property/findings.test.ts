@@ -75,14 +75,14 @@ const failure: fc.Arbitrary<Failure> = fc.oneof(
     node.host(name).roles = [];
   }),
   fc.tuple(service, saying, host).map(
-    ([name, said, where]): Failure =>
+    ([name, reported, where]): Failure =>
       (world) =>
-        world.say(name, said, where),
+        world.say(name, reported, where),
   ),
   fc.tuple(service, saying).map(
-    ([name, said]): Failure =>
+    ([name, reported]): Failure =>
       (world) =>
-        world.say(name, said),
+        world.say(name, reported),
   ),
   host.map(
     (name): Failure =>
@@ -163,13 +163,13 @@ test('has a finding for every difference in `status`, with a stable ID and text 
         for (const inject of all) inject(world);
         const seen = world.look();
         const findings = findingsIn(seen);
-        const told = new Set(
+        const announced = new Set(
           findings.flatMap(({ objects }) => objects.map(({ kind, name }) => `${kind} ${name}`)),
         );
         const about = differencesIn(seen).flatMap((one) => one.about);
         for (const { kind } of about) met.add(kind);
         expect(
-          about.map(({ kind, name }) => `${kind} ${name}`).filter((key) => !told.has(key)),
+          about.map(({ kind, name }) => `${kind} ${name}`).filter((key) => !announced.has(key)),
         ).toEqual([]);
         expect(new Set(findings.map(({ id }) => id)).size).toBe(findings.length);
         const order = findings.map(({ rank }) => rank);

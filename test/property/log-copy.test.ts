@@ -11,19 +11,27 @@ const text = (list: readonly Uint8Array[]) => list.map((bytes) => bytes.join());
 
 test('recovers every record that is in either copy, in the order it was written', () => {
   fc.assert(
-    fc.property(records, fc.array(fc.nat(3), { minLength: 30, maxLength: 30 }), (all, fate) => {
-      const own = all.filter((_, index) => fate[index] !== 0);
-      const copy = all.filter((_, index) => fate[index] !== 1);
-      const merged = mergeLogs(own, copy);
-      expect(text(merged.all).toSorted()).toEqual(text(all).toSorted());
-      expect(text(merged.missing)).toEqual(text(all.filter((_, index) => fate[index] === 0)));
-      expect(text(merged.missingInCopy)).toEqual(text(all.filter((_, index) => fate[index] === 1)));
-      // The merged log preserves the order of both the log and its copy.
-      const kept = new Set(text(own));
-      expect(text(merged.all).filter((key) => kept.has(key))).toEqual(text(own));
-      const copied = new Set(text(copy));
-      expect(text(merged.all).filter((key) => copied.has(key))).toEqual(text(copy));
-    }),
+    fc.property(
+      records,
+      fc.array(fc.nat(3), { minLength: 30, maxLength: 30 }),
+      (all, plannedAction) => {
+        const own = all.filter((_, index) => plannedAction[index] !== 0);
+        const copy = all.filter((_, index) => plannedAction[index] !== 1);
+        const merged = mergeLogs(own, copy);
+        expect(text(merged.all).toSorted()).toEqual(text(all).toSorted());
+        expect(text(merged.missing)).toEqual(
+          text(all.filter((_, index) => plannedAction[index] === 0)),
+        );
+        expect(text(merged.missingInCopy)).toEqual(
+          text(all.filter((_, index) => plannedAction[index] === 1)),
+        );
+        // The merged log preserves the order of both the log and its copy.
+        const kept = new Set(text(own));
+        expect(text(merged.all).filter((key) => kept.has(key))).toEqual(text(own));
+        const copied = new Set(text(copy));
+        expect(text(merged.all).filter((key) => copied.has(key))).toEqual(text(copy));
+      },
+    ),
   );
 });
 

@@ -112,7 +112,7 @@ function described(roster: Roster): unknown {
     sessions: sessions.map(({ session }) => {
       const signer = roster.signer(session.id);
       const need = { right: 'operator', env: 'prod' } as const;
-      return signer !== null && roster.standing().mayAct(signer, need);
+      return signer !== null && roster.authorization().mayAct(signer, need);
     }),
   };
 }

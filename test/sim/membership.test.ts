@@ -194,12 +194,12 @@ describe('failure detector', () => {
 
   test('ignores nodes that are not in the roster', () => {
     const world = settled(13, 2);
-    const stranger = 'ab'.repeat(32) as NodeId;
+    const outsider = 'ab'.repeat(32) as NodeId;
     const { membership } = world.node(0);
     const before = membership.list();
-    membership.onFrame(stranger, { k: 'ping', q: 1, i: 1 }, 1e9);
-    membership.heard(stranger, 1e9);
+    membership.onFrame(outsider, { k: 'ping', q: 1, i: 1 }, 1e9);
+    membership.heard(outsider, 1e9);
     expect(membership.list()).toEqual(before);
-    expect(membership.statusOf(stranger)).toBe('dead');
+    expect(membership.statusOf(outsider)).toBe('dead');
   });
 });

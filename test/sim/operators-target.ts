@@ -105,7 +105,7 @@ class Workload {
   #resolveDisputes(): void {
     const [index] = this.#world.up();
     const replica = index === undefined ? null : this.#world.node(index).node.replica;
-    const authorization = replica?.roster.standing();
+    const authorization = replica?.roster.authorization();
     if (index !== undefined && replica !== null && authorization !== undefined) {
       const whom = names.toReversed().find((name) => authorization.isDisputed(this.#idOf(name)));
       if (whom !== undefined) {
@@ -138,7 +138,7 @@ class Workload {
     const { roster } = replica;
     const need = { right: 'operator', env: 'prod' } as const;
     const may = (signer: Signer | null): boolean =>
-      signer !== null && roster.standing().mayAct(signer, need);
+      signer !== null && roster.authorization().mayAct(signer, need);
     return JSON.stringify([
       roster.operators().map(({ name }) => name),
       [...roster.members().keys()],
@@ -162,7 +162,7 @@ class Workload {
     if (by === null || signer === null) return;
     // Like the real daemon, check permissions before signing.
     const need = { right: 'admin', env: null } as const;
-    if (!simulated.node.replica.roster.standing().mayAct(signer, need)) return;
+    if (!simulated.node.replica.roster.authorization().mayAct(signer, need)) return;
     simulated.node.addRecord(signed(make(by.session.id), by.keys), (error) => {
       if (error === undefined) done();
     });

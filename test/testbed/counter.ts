@@ -104,6 +104,6 @@ function linesOn(host: LocalHost): string[] {
     const file = join(dir, id, `${id}-json.log`);
     // The container may have been removed since the directory was listed.
     const text = existsSync(file) ? readFileSync(file, 'utf8') : '';
-    return [...text.matchAll(/^\{"log":"count ([^"\\]+)\\n"/gm)].map(([, said = '']) => said);
+    return [...text.matchAll(/^\{"log":"count ([^"\\]+)\\n"/gm)].map(([, output = '']) => output);
   });
 }

@@ -17,7 +17,7 @@ import type { MemberEntry } from '../../daemon/replication/admissions.ts';
 import { ManualClock } from './reconcile/manual-clock.ts';
 
 const silent = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} };
-const [self, peer, stranger] = ['a', 'b', 'c'].map((digit) => digit.repeat(64)) as [
+const [self, peer, outsider] = ['a', 'b', 'c'].map((digit) => digit.repeat(64)) as [
   NodeId,
   NodeId,
   NodeId,
@@ -31,7 +31,7 @@ describe('events', () => {
     value,
     ageMs: 0,
   });
-  const hostOf = (owner: NodeId): string | null => (owner === stranger ? null : `of ${owner[0]}`);
+  const hostOf = (owner: NodeId): string | null => (owner === outsider ? null : `of ${owner[0]}`);
 
   test('are limited to the newest ones, and their sequence numbers keep increasing across restarts', () => {
     const events = new Events(3, 7_000_000);
@@ -63,7 +63,7 @@ describe('events', () => {
     ];
     const facts = [
       fact(peer, [...bad, ...others]),
-      fact(stranger, others),
+      fact(outsider, others),
       fact(peer, 'x'),
       fact(self, others),
     ];

@@ -85,7 +85,7 @@ test.each([
   ],
 ])(
   'reports a port used by another process without blocking other ports (local instance: %s)',
-  async (isLocal, said) => {
+  async (isLocal, reported) => {
     const { port: number } = await serve();
     const route = { service: 'web', port: { name: 'http', protocol: 'tcp' } };
     const open = {
@@ -104,7 +104,7 @@ test.each([
     };
     const { failures } = await fixed.look([open as never], situation);
     expect(failures).toEqual([
-      { ...said, item: 'web/http', details: expect.anything(), isTransient: false },
+      { ...reported, item: 'web/http', details: expect.anything(), isTransient: false },
     ]);
   },
 );

@@ -137,15 +137,15 @@ export class Continuity {
     if (gates === null) return [];
     const wanted = new Set(table.all().map(({ gate }) => gate));
     const inUse = new Set([...open].map((name) => table.get(name)?.gate));
-    const former = this.ourGates(desired).filter(
+    const previous = this.ourGates(desired).filter(
       (gate) =>
         !wanted.has(gate) &&
         !inUse.has(gate) &&
         !gate.includes('-test') &&
         gates.look(gate) === 'empty',
     );
-    for (const gate of former) gates.remove(gate);
-    return former;
+    for (const gate of previous) gates.remove(gate);
+    return previous;
   }
 
   /**

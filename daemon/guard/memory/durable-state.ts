@@ -102,9 +102,9 @@ export class DurableLog {
    * knows about the loss.
    */
   #recordLoss(good: Uint8Array): void {
-    const aside = existsSync(this.#path) ? quarantineFile(this.#path) : null;
+    const quarantined = existsSync(this.#path) ? quarantineFile(this.#path) : null;
     const kept = this.#newest.length;
-    this.#log.error('guard.log-damaged', { setAside: aside, kept, beyond: this.#mark });
+    this.#log.error('guard.log-damaged', { setAside: quarantined, kept, beyond: this.#mark });
     const lost: DurableRecord = { kind: 'forgotten', isOn: true, beyond: this.#mark };
     const note = encodeBatch([lost]);
     writeFileDurablySync(this.#path, Buffer.concat([good, note]));

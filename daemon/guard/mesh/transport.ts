@@ -189,8 +189,8 @@ export class Transport {
   lastHeardMs(host: HostId): number | null {
     const peer = this.#peers.get(host);
     if (peer === undefined) return null;
-    const heard = [...peer.links].map((link) => link.lastHeardMs);
-    return heard.length === 0 ? peer.lastHeardMs : Math.max(...heard);
+    const received = [...peer.links].map((link) => link.lastHeardMs);
+    return received.length === 0 ? peer.lastHeardMs : Math.max(...received);
   }
 
   close(): void {

@@ -64,7 +64,7 @@ export class LeaseAgent {
     const { lease } = this;
     if (lease.isDaemonHere || lease.isByCommand) return false;
     return (
-      lease.gate.isVacant && lease.gate.epoch === lease.epoch && !lease.handovers.giver.isGiving
+      lease.gate.isVacant && lease.gate.epoch === lease.epoch && !lease.handovers.source.isGiving
     );
   }
 
@@ -80,9 +80,9 @@ export class LeaseAgent {
     const { electorate } = shared;
     const { proposer } = lease;
     if (!electorate || !lease.isHolding) return;
-    const { giver } = lease.handovers;
-    if (lease.desired === null && !giver.isGiving)
-      giver.giveUp('unwanted', lease.newId(), 'the lease is no longer needed', null, turn);
+    const { source } = lease.handovers;
+    if (lease.desired === null && !source.isGiving)
+      source.giveUp('unwanted', lease.newId(), 'the lease is no longer needed', null, turn);
     const isStuck = lease.gate.state === 'failed';
     const isRenewing = proposer.purpose !== 'park' && this.isRenewalDue(turn) && !isStuck;
     if (isRenewing) {
@@ -110,7 +110,7 @@ export class LeaseAgent {
         next = Math.min(next, lease.renewal.dueMs);
       next = Math.min(next, lease.moves.nextMs());
     } else next = Math.min(next, lease.candidate.commandMs());
-    next = Math.min(next, lease.standing.nextMs(), lease.parking.nextMs());
+    next = Math.min(next, lease.eligibility.nextMs(), lease.parking.nextMs());
     return Math.min(next, this.#nextTryMs());
   }
 
@@ -146,7 +146,7 @@ export class LeaseAgent {
     lease.parking.onUnparked(turn);
     lease.renewal.first(turn);
     lease.hints.forget();
-    lease.news.acquired(wasForced, outcome.victim, turn, lease.handovers.taker.given);
+    lease.news.acquired(wasForced, outcome.victim, turn, lease.handovers.target.given);
     lease.news.tellAll('active', turn);
     lease.handovers.active(lease.epoch, turn);
   }
@@ -155,7 +155,7 @@ export class LeaseAgent {
     const { lease } = this;
     lease.isHolding = false;
     lease.isParked = true;
-    lease.handovers.giver.abort('parked', turn);
+    lease.handovers.source.abort('parked', turn);
     lease.news.parked(turn);
     lease.parking.onParked(turn);
   }
@@ -204,7 +204,7 @@ export class LeaseAgent {
       lease.candidate.onOpening(epoch, turn);
       return;
     }
-    lease.handovers.giver.onHolder(owner.host, epoch, turn);
+    lease.handovers.source.onHolder(owner.host, epoch, turn);
     if (!lease.isHolding && epoch > lease.proposer.tenure.heldEpoch)
       lease.taken(owner, epoch, turn);
     lease.candidate.onLearn(message, turn);
@@ -251,7 +251,7 @@ export class LeaseAgent {
     }
     lease.take(desired);
     if (before === null) lease.candidacy.start(turn.authorityMs);
-    else lease.standing.onDesiredChange(before, desired);
+    else lease.eligibility.onDesiredChange(before, desired);
     lease.moves.onDesiredChange(before, desired, turn);
     const isTrying =
       lease.proposer.purpose === 'acquire' && !lease.isParked && !lease.candidate.isForced;
@@ -272,7 +272,7 @@ export class LeaseAgent {
       'the workload was not started because the fence command failed',
     );
     const why = 'the fence command failed';
-    lease.handovers.giver.giveUp('start-failed', lease.newId(), why, null, turn);
+    lease.handovers.source.giveUp('start-failed', lease.newId(), why, null, turn);
   }
 
   /**
@@ -292,7 +292,7 @@ export class LeaseAgent {
     const { lease } = this;
     lease.handovers.askDaemon(turn);
     const isOurs = lease.isHolding || lease.isParked;
-    if (isOurs && lease.gate.isOpen && !lease.handovers.giver.isStopping)
+    if (isOurs && lease.gate.isOpen && !lease.handovers.source.isStopping)
       turn.notice({ kind: 'open', name: lease.name, epoch: lease.gate.epoch, isResumed: true });
   }
 
@@ -308,7 +308,7 @@ export class LeaseAgent {
 
   park(command: number, turn: EventContext): void {
     this.lease.parking.park(command, turn);
-    this.lease.handovers.giver.abort('parked', turn);
+    this.lease.handovers.source.abort('parked', turn);
   }
 
   unpark(command: number, turn: EventContext): void {

@@ -27,7 +27,7 @@ export interface CandidateHost extends ForcingHost {
   readonly isGateEmpty: boolean;
   readonly gate: Gate;
   readonly proposer: Proposer;
-  readonly standing: Eligibility;
+  readonly eligibility: Eligibility;
 }
 
 export class Candidate {
@@ -66,9 +66,9 @@ export class Candidate {
    * frozen or backing off.
    */
   settle(turn: EventContext): void {
-    const { name, proposer, standing } = this.#host;
-    if (turn.authorityMs >= standing.nextMs()) {
-      standing.endHoldOff();
+    const { name, proposer, eligibility } = this.#host;
+    if (turn.authorityMs >= eligibility.nextMs()) {
+      eligibility.endHoldOff();
       this.candidacy.deferByRank(turn.authorityMs);
     }
     if (turn.authorityMs >= this.#acquiring.nextMs()) {
@@ -90,8 +90,8 @@ export class Candidate {
   }
 
   #isDue(turn: EventContext): boolean {
-    const { gate, standing } = this.#host;
-    const isAllowed = standing.whyNot() === '';
+    const { gate, eligibility } = this.#host;
+    const isAllowed = eligibility.whyNot() === '';
     this.candidacy.allow(isAllowed, turn.authorityMs);
     if (turn.authorityMs < this.candidacy.dueMs) return false;
     if (this.#forcing.isOn ? turn.authorityMs < this.#forcing.atMs : !isAllowed) return false;
@@ -103,7 +103,7 @@ export class Candidate {
   nextMs(): number {
     if (this.#shared.attempts.isWaiting(this.#host.name)) return Infinity;
     if (this.#forcing.isOn) return Math.max(this.candidacy.dueMs, this.#forcing.atMs);
-    return this.#host.standing.whyNot() === '' ? this.candidacy.dueMs : Infinity;
+    return this.#host.eligibility.whyNot() === '' ? this.candidacy.dueMs : Infinity;
   }
 
   /** Returns the time at which a pending command times out. */
@@ -207,6 +207,6 @@ export class Candidate {
    */
   force(command: number, of: HostId | null, waitMs: number, turn: EventContext): void {
     this.#forcing.begin(command, of, waitMs, turn);
-    this.#host.standing.endHoldOff();
+    this.#host.eligibility.endHoldOff();
   }
 }

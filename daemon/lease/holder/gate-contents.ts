@@ -110,7 +110,7 @@ export class GateContents {
     const gate = this.#gate;
     const isUnfenced = host.proposer.tenure.unfenced.length > 0;
     if (host.isParked) return isUnfenced ? 'closed' : 'parked';
-    if (host.handovers.giver.wantsEmpty) return 'empty';
+    if (host.handovers.source.wantsEmpty) return 'empty';
     if (host.isHolding) return this.#isWallHold || isUnfenced ? 'closed' : 'open';
     if (host.desired === null || this.#mustEmpty) return 'empty';
     if (gate.state === 'unknown' && gate.onLoss !== 'keep') return 'empty';

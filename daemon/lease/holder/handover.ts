@@ -28,77 +28,77 @@ import type { Handover } from '../wire/messages.ts';
 
 export class Handovers {
   readonly #host: HandoverHost;
-  readonly giver: HandoverSource;
-  readonly taker: HandoverTarget;
+  readonly source: HandoverSource;
+  readonly target: HandoverTarget;
   #askAgainMs = 0;
 
   constructor(host: HandoverHost) {
     this.#host = host;
     const askDaemon = (turn: EventContext): void => this.askDaemon(turn);
-    this.giver = new HandoverSource(host, askDaemon);
-    this.taker = new HandoverTarget(host, askDaemon);
+    this.source = new HandoverSource(host, askDaemon);
+    this.target = new HandoverTarget(host, askDaemon);
   }
 
   nextMs(): number {
-    const next = Math.min(this.giver.nextMs(), this.taker.nextMs());
+    const next = Math.min(this.source.nextMs(), this.target.nextMs());
     return this.#isDaemonAsked ? Math.min(next, this.#askAgainMs) : next;
   }
 
   settle(turn: EventContext): void {
-    this.giver.settle(turn);
+    this.source.settle(turn);
     if (this.#isDaemonAsked && turn.authorityMs >= this.#askAgainMs) this.askDaemon(turn);
-    this.taker.settle(turn);
+    this.target.settle(turn);
   }
 
   get #isDaemonAsked(): boolean {
-    return this.#host.hasGate && (this.giver.isDaemonAsked || this.taker.isDaemonAsked);
+    return this.#host.hasGate && (this.source.isDaemonAsked || this.target.isDaemonAsked);
   }
 
   /** Sends the daemon all pending handover requests. They are repeated because the daemon may have lost them. */
   askDaemon(turn: EventContext): void {
     this.#askAgainMs = turn.authorityMs + handoverLimits.askAgainMs;
     if (!this.#host.hasGate) return;
-    this.giver.notifyDaemon(turn);
-    this.taker.notifyDaemon(turn);
+    this.source.notifyDaemon(turn);
+    this.target.notifyDaemon(turn);
   }
 
   /** Notifies both sides of a handover that this host now holds the lease. */
   active(epoch: Epoch, turn: EventContext): void {
     // If this host reacquired a lease that it had handed over, the target will never confirm the handover.
-    this.giver.onHolder(turn.self, epoch, turn);
-    this.taker.onActive(epoch, turn);
+    this.source.onHolder(turn.self, epoch, turn);
+    this.target.onActive(epoch, turn);
   }
 
   onMessage(from: HostId, message: Handover, turn: EventContext): void {
     switch (message.step) {
       case 'prepare':
-        this.taker.onPrepare(from, message, turn);
+        this.target.onPrepare(from, message, turn);
         return;
       case 'stopped':
-        this.taker.onStopped(from, message, turn);
+        this.target.onStopped(from, message, turn);
         return;
       case 'go':
         if (message.to !== turn.self) return;
         if (this.#host.isHolding) this.active(this.#host.epoch, turn);
-        else this.taker.onGo(from, message, turn);
+        else this.target.onGo(from, message, turn);
         return;
       case 'ready':
-        this.giver.onReady(from, message, turn);
+        this.source.onReady(from, message, turn);
         return;
       case 'settled':
-        this.giver.onSettled(from, message, turn);
+        this.source.onSettled(from, message, turn);
         return;
       case 'here':
-        this.giver.onHere(from, message, turn);
+        this.source.onHere(from, message, turn);
         return;
       case 'done':
-        this.giver.onHolder(from, message.epoch, turn);
+        this.source.onHolder(from, message.epoch, turn);
         return;
       case 'abort':
-        if (!this.taker.onAbort(from, message, turn)) this.giver.onAbort(from, message, turn);
+        if (!this.target.onAbort(from, message, turn)) this.source.onAbort(from, message, turn);
         return;
       case 'ask':
-        this.giver.onAsk(message, turn);
+        this.source.onAsk(message, turn);
     }
   }
 }

@@ -71,7 +71,7 @@ export class Lease
   readonly proposer: Proposer;
   readonly gate: Gate;
   readonly handovers: Handovers;
-  readonly standing: Eligibility;
+  readonly eligibility: Eligibility;
   readonly hints: Hints;
   readonly contents: GateContents;
   readonly candidate: Candidate;
@@ -93,7 +93,7 @@ export class Lease
     this.proposer = new Proposer(name, profiles.fast, shared.ballots);
     this.gate = new Gate(name, profiles.fast);
     this.handovers = new Handovers(this);
-    this.standing = new Eligibility(this, shared);
+    this.eligibility = new Eligibility(this, shared);
     this.hints = new Hints(this, shared);
     this.moves = new Moves(this, shared);
     this.renewal = new Renewal(shared, this.proposer);
@@ -144,7 +144,7 @@ export class Lease
 
   takeProfile(): void {
     if (!this.desired) return;
-    const profile = this.standing.profileOf(this.desired);
+    const profile = this.eligibility.profileOf(this.desired);
     if (profile !== this.proposer.profile) this.renewal.dueMs = 0;
     this.proposer.profile = profile;
     this.takeMargins();
@@ -213,7 +213,7 @@ export class Lease
   }
 
   get isFrozen(): boolean {
-    return this.standing.isFrozen;
+    return this.eligibility.isFrozen;
   }
 
   /** Whether the lease has no state on this host that needs to be kept. */
@@ -221,8 +221,8 @@ export class Lease
     return (
       !this.isHolding &&
       !this.isParked &&
-      !this.handovers.giver.isGiving &&
-      !this.handovers.giver.isAwaited &&
+      !this.handovers.source.isGiving &&
+      !this.handovers.source.isAwaited &&
       (!this.gate.hasGate || this.isGateEmpty)
     );
   }
@@ -249,11 +249,11 @@ export class Lease
   }
 
   others(): readonly HostId[] {
-    return this.standing.others();
+    return this.eligibility.others();
   }
 
   whyNotHere(): string {
-    return this.standing.whyNot();
+    return this.eligibility.whyNot();
   }
 
   newId(): string {
@@ -269,8 +269,8 @@ export class Lease
       desired: this.desired,
       isHolding: this.isHolding,
       isParked: this.isParked,
-      isStopping: this.handovers.giver.isStopping,
-      moving: this.handovers.giver.moving,
+      isStopping: this.handovers.source.isStopping,
+      moving: this.handovers.source.moving,
       isAcquiring: this.proposer.purpose === 'acquire',
       whyNotHere: this.whyNotHere(),
       owner: { host: this.#shared.self, session: this.heldBySession },
@@ -292,7 +292,7 @@ export class Lease
     this.isHolding = false;
     this.#shared.watchDue.push(this.name);
     this.proposer.drop();
-    this.handovers.giver.lost(turn);
+    this.handovers.source.lost(turn);
     this.contents.onGivenUp();
     this.news.lost(turn);
     this.candidacy.turn(turn.authorityMs);
@@ -308,7 +308,7 @@ export class Lease
     else this.proposer.drop();
     this.contents.onGivenUp();
     this.news.released(kind, why, turn);
-    this.standing.onReleased(kind, why, turn);
+    this.eligibility.onReleased(kind, why, turn);
     if (this.isByCommand) this.desired = null;
   }
 

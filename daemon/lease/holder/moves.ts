@@ -67,7 +67,8 @@ export class Moves {
   #isWanted(): boolean {
     const host = this.#host;
     const { desired } = host;
-    if (!desired || host.isFrozen || host.handovers.giver.isGiving || !host.isHolding) return false;
+    if (!desired || host.isFrozen || host.handovers.source.isGiving || !host.isHolding)
+      return false;
     if (desired.candidates.length < 2) return false;
     return this.#failingProbes(desired).length > 0 || this.#goneMs(desired) < foreverMs;
   }
@@ -109,6 +110,6 @@ export class Moves {
       probes.length > 0
         ? `${automaticMoveReasons.probes}${probes.join(', ')}`
         : automaticMoveReasons.daemon;
-    this.#host.handovers.giver.give(this.#host.newId(), null, why, null, turn);
+    this.#host.handovers.source.give(this.#host.newId(), null, why, null, turn);
   }
 }

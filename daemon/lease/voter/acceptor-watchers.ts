@@ -61,12 +61,12 @@ export class Watchers {
     if (turn.monoMs < this.#dueMs) return;
     let dueMs = Infinity;
     for (const lease of seats) {
-      if (lease.isExpiryTold || lease.granted === null) continue;
+      if (lease.isExpiryReported || lease.granted === null) continue;
       const endMs = lease.untilMs + this.#ports.lockDelayMs(lease.name);
       if (turn.monoMs < endMs) {
         if (endMs < dueMs) dueMs = endMs;
       } else {
-        lease.isExpiryTold = true;
+        lease.isExpiryReported = true;
         if (!isSilent && !lease.parked) this.notifyExpired(lease, turn);
       }
     }
@@ -75,7 +75,7 @@ export class Watchers {
 
   /** Notifies the lease's watchers that its grant expired or was released. */
   notifyExpired(lease: VoterLease, turn: EventContext): void {
-    lease.isExpiryTold = true;
+    lease.isExpiryReported = true;
     if (!lease.watchers) return;
     for (const [host, untilMs] of lease.watchers) {
       if (turn.monoMs >= untilMs) lease.watchers.delete(host);

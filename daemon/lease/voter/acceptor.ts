@@ -263,7 +263,7 @@ export class Acceptor {
       const untilMs = turn.monoMs + message.exclusionMs;
       lease.granted = ballot;
       lease.untilMs = isSameTenure ? Math.max(lease.untilMs, untilMs) : untilMs;
-      lease.isExpiryTold = false;
+      lease.isExpiryReported = false;
       lease.isReleased = false;
       lease.unfenced = message.unfenced;
       lease.reservedFor = null;

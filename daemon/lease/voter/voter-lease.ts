@@ -39,7 +39,7 @@ export interface VoterLease {
   reservedFor: HostId | null;
   reservedUntilMs: number;
   watchers: Map<HostId, number> | null;
-  isExpiryTold: boolean;
+  isExpiryReported: boolean;
   /** The earliest times at which the parking host and the other voters are next notified of the park. */
   parkHintAtMs: number;
   parkPassedOnAtMs: number;
@@ -71,7 +71,7 @@ export function newVoterLease(name: LeaseName, floorRest: Epoch): VoterLease {
     reservedFor: null,
     reservedUntilMs: 0,
     watchers: null,
-    isExpiryTold: true,
+    isExpiryReported: true,
     parkHintAtMs: -Infinity,
     parkPassedOnAtMs: -Infinity,
     savedEpoch: 0,

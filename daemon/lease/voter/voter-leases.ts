@@ -185,7 +185,7 @@ export class VoterLeases {
       lease.released = null;
       lease.reservedFor = null;
       lease.held = [];
-      lease.isExpiryTold = true;
+      lease.isExpiryReported = true;
     }
   }
 

@@ -69,7 +69,7 @@ export interface ClusterAccess {
    * Starts a browser session under a login stored on this host (see `trust/login.ts`). Returns null if that login is no
    * longer valid.
    */
-  beginBeside(loginKey: string): EditSession | null;
+  openBrowserSession(loginKey: string): EditSession | null;
   /**
    * The 'address:port' pairs at which browsers reach this host, preferred first, and the SHA-256 fingerprint of the
    * certificate that it serves.

@@ -78,7 +78,7 @@ async function remove(
       todo: 'remove or update the dependent objects first',
     });
   const message = `remove ${kind} ${name}`;
-  return await editAndPlan(context, { ...given, deeds: [message] }, { message, puts });
+  return await editAndPlan(context, { ...given, actions: [message] }, { message, puts });
 }
 
 function usersOf({ services, sites }: EnvView, kind: Removed, name: string): readonly string[] {

@@ -134,12 +134,12 @@ export function restorePreviousPuts(node: NodeApi, { given }: Service): readonly
     if (now === undefined || effectiveValue(now) === text) return [];
     return [{ object: now.id, pointer: ownPointer, value: text === now.default ? null : text }];
   });
-  const ofFiles = (given?.files ?? []).flatMap((former) => {
-    const now = configFiles.get(former.name);
+  const ofFiles = (given?.files ?? []).flatMap((previous) => {
+    const now = configFiles.get(previous.name);
     if (now === undefined) return [];
     const { id, source: _source, needs: _needs, path, role, ...own } = now;
     const place = path === undefined || role === undefined ? {} : { path, role };
-    return isSameValue(own, former) ? [] : filePuts(node, id, { ...former, ...place });
+    return isSameValue(own, previous) ? [] : filePuts(node, id, { ...previous, ...place });
   });
   return [...ofValues, ...ofFiles];
 }

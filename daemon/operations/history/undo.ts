@@ -71,7 +71,7 @@ async function undo(context: OperationContext, given: UndoParams): Promise<UndoA
   if (puts.length === 0) throw nothingLeft(edit, plan);
   refuseProblems(node, puts);
   const message = messageOf(node, edit, kept.length > 0);
-  const options = given.dryRun ? { ...given, deeds: plan } : given;
+  const options = given.dryRun ? { ...given, actions: plan } : given;
   const hadSites = node.envView().sites.size > 0;
   const edited = await editAndPlan(context, options, { message, puts });
   if (given.wait && !given.dryRun && (hadSites || node.envView().sites.size > 0))

@@ -221,7 +221,7 @@ function untilNothingMoves(
 ): Promise<readonly LeftWork[]> {
   const node = nodeOf(context);
   const beganMs = context.clock.monotonicMs();
-  let [said, saidMs, lines] = ['', beganMs, 0];
+  let [reported, reportedMs, lines] = ['', beganMs, 0];
   const check = (): readonly LeftWork[] | null => {
     const host = node.hosts().find((one) => one.id === id);
     if (host === undefined || !['alive', 'suspect'].includes(host.liveness)) return [];
@@ -230,11 +230,11 @@ function untilNothingMoves(
     const isDone = hostState(node, host) === 'drained' || left.every(({ stays }) => stays);
     const nowMs = context.clock.monotonicMs();
     const words = `${left.length} remaining on ${host.name}: ${formatRemaining(left)}`;
-    if (words !== said && !isDone && nowMs - beganMs >= quietMs) {
+    if (words !== reported && !isDone && nowMs - beganMs >= quietMs) {
       if (lines++ < linesMax) context.progress(words);
-      [said, saidMs] = [words, nowMs];
+      [reported, reportedMs] = [words, nowMs];
     }
-    const isStalled = nowMs - saidMs >= stalledMs && !left.some(isProgressing);
+    const isStalled = nowMs - reportedMs >= stalledMs && !left.some(isProgressing);
     const isOver = nowMs - beganMs >= timeoutMs || isStalled;
     return isDone || isOver ? left : null;
   };

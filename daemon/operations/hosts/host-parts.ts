@@ -43,7 +43,7 @@ export async function lackingParts(
   parts: readonly string[],
 ): Promise<ReadonlyMap<string, readonly string[]>> {
   const call = { group: 'host', command: 'lacks', params: { parts } };
-  const said = await Promise.all(
+  const reported = await Promise.all(
     hosts.slice(0, hostsMax).map(async (host) => {
       try {
         const { lacks } = (await runOn(context, host, call)) as LackingParts;
@@ -56,5 +56,5 @@ export async function lackingParts(
       }
     }),
   );
-  return new Map(said.flat());
+  return new Map(reported.flat());
 }

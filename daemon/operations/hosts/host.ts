@@ -195,11 +195,11 @@ function removeOperation(tools: HostTools): Operation {
       refuseUnseen(node, { ...given, without: host.id }, puts);
       if (!given.dryRun)
         await tools.removeMember(session, { node: host.node, host: host.id }, reason);
-      const deeds = [
+      const actions = [
         `remove host ${host.name} (${host.id}), ${host.liveness}`,
         ...votersAfter(world, host, lost),
       ];
-      const options = { ...given, seenPlan: undefined, deeds, without: host.id };
+      const options = { ...given, seenPlan: undefined, actions, without: host.id };
       const answer = await editAndPlan(context, options, {
         message: `remove host ${host.name}`,
         puts,

@@ -278,7 +278,7 @@ async function remove(
       todo: 'remove them or change their role first',
     });
   }
-  const deeds = [
+  const actions = [
     `delete role ${row.name}`,
     ...row.hosts.map((host) => `remove role ${row.name} from host ${host}`),
   ];
@@ -298,5 +298,5 @@ async function remove(
     if (isIndexed) puts.push({ object: 'names', pointer, value: null });
   }
   const edit = { message: `delete role ${row.name}`, puts };
-  return editAndPlan(context, { ...given, deeds }, edit);
+  return editAndPlan(context, { ...given, actions }, edit);
 }

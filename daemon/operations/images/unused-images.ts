@@ -55,10 +55,10 @@ export const imageRemoveOperation: Operation = define({
           todo: 'update or remove that service first',
         });
     }
-    const deeds = removed.map((image) => `remove image ${image}`);
-    const message = removed.length === 1 ? deeds.join('') : `remove ${removed.length} images`;
+    const actions = removed.map((image) => `remove image ${image}`);
+    const message = removed.length === 1 ? actions.join('') : `remove ${removed.length} images`;
     const edit = { message, puts: removalPuts(node, removed) };
-    return { ...(await editAndPlan(context, { ...given, deeds, noPlan: true }, edit)), removed };
+    return { ...(await editAndPlan(context, { ...given, actions, noPlan: true }, edit)), removed };
   },
 });
 

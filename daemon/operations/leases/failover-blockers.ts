@@ -9,18 +9,18 @@ import type { ServiceStatus } from '../services/service-status.ts';
 const hostsNamedMax = 5;
 
 export function withFailoverBlockers(
-  standings: readonly ServiceStatus[],
+  statuses: readonly ServiceStatus[],
   world: LeaseWorld,
 ): readonly ServiceStatus[] {
-  return standings.map((standing) => {
-    const { row, judged, slots } = standing;
+  return statuses.map((status) => {
+    const { row, judged, slots } = status;
     // If an instance is waiting for its files, that is already its reported cause.
     const isUntaken = judged.state === 'down' && judged.awaits !== undefined;
-    if (!isUntaken || slots.some(({ files }) => files !== undefined)) return standing;
+    if (!isUntaken || slots.some(({ files }) => files !== undefined)) return status;
     const why = formatBlockers(row.name, judged.awaits ?? '', world);
-    if (why === '') return standing;
+    if (why === '') return status;
     const cause = `${row.cause ?? `${row.name} is not running`}; ${why}`;
-    return { ...standing, row: { ...row, cause }, judged: { ...judged, cause } };
+    return { ...status, row: { ...row, cause }, judged: { ...judged, cause } };
   });
 }
 

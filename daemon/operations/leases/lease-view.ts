@@ -115,18 +115,19 @@ export function holderOf(world: LeaseWorld, name: LeaseName): Holder | null {
     const { epoch, state, remainMs } = own;
     claims.push({ host: world.node.self.host, state, epoch, remainMs });
   }
-  const heard = own?.holder ?? null;
+  const received = own?.holder ?? null;
   const { node, status, hosts } = world;
   const isDead = (host: HostId): boolean => hosts.get(host)?.liveness === 'dead';
-  if (heard !== null && isHolderCurrent(heard, { status, self: node.self.host, isDead })) {
-    const { host } = heard.owner;
-    const remainMs = heard.state === 'parked' || heard.remainMs <= 0 ? null : heard.remainMs;
+  if (received !== null && isHolderCurrent(received, { status, self: node.self.host, isDead })) {
+    const { host } = received.owner;
+    const remainMs =
+      received.state === 'parked' || received.remainMs <= 0 ? null : received.remainMs;
     // Prefer the epoch that the holder reports. The guard's epoch is the highest that any host has attempted.
     const reported = claimOf(world, name, host);
-    const { epoch = own?.epoch ?? 0, state = heard.state } = reported ?? {};
+    const { epoch = own?.epoch ?? 0, state = received.state } = reported ?? {};
     // Trust the local voter about parking: it learns of a park immediately, whereas the holder's status fact arrives
     // later or never.
-    claims.push({ host, state: heard.state === 'parked' ? 'parked' : state, epoch, remainMs });
+    claims.push({ host, state: received.state === 'parked' ? 'parked' : state, epoch, remainMs });
   }
   for (const { host, epoch, state } of world.claims.get(name) ?? []) {
     const isGone = host.liveness === 'dead' || host.liveness === 'left';

@@ -14,33 +14,33 @@ import { withFailoverBlockers } from './failover-blockers.ts';
 
 /** Returns the rows of all services as they are shown to users. */
 export function displayedServiceRows(world: LeaseWorld): readonly ServiceRow[] {
-  const standings = serviceStatuses(world.node, guardedServices(world));
-  return markUnknownWithoutQuorum(withFailoverBlockers(standings, world), world).map(
+  const statuses = serviceStatuses(world.node, guardedServices(world));
+  return markUnknownWithoutQuorum(withFailoverBlockers(statuses, world), world).map(
     ({ row }) => row,
   );
 }
 
 export function markUnknownWithoutQuorum(
-  standings: readonly ServiceStatus[],
+  statuses: readonly ServiceStatus[],
   world: LeaseWorld,
   { mode, hasQuorum }: Pick<QuorumAnswer, 'mode' | 'hasQuorum'> = quorumOf(world),
 ): readonly ServiceStatus[] {
-  if (mode === 'none' || hasQuorum) return standings;
+  if (mode === 'none' || hasQuorum) return statuses;
   const held = exclusiveServices(world.node);
   // If the last known holder is unreachable, the lease may since have moved to any other host.
   const isUnheld = (service: string): boolean => {
     const own = held.get(service);
     return own !== undefined && (own.holder === null || holderOf(world, own.lease) === null);
   };
-  return standings.map((standing) => {
-    const { row, judged } = standing;
-    if (!inferredConditions.has(row.condition) || !isUnheld(row.name)) return standing;
+  return statuses.map((status) => {
+    const { row, judged } = status;
+    if (!inferredConditions.has(row.condition) || !isUnheld(row.name)) return status;
     const explanation = {
       cause: `cannot determine whether ${row.name} is running: no quorum`,
       todo: 'bring the offline hosts back online, or check the network',
     };
     return {
-      ...standing,
+      ...status,
       row: { ...row, condition: 'unknown', ...explanation },
       judged: { ...judged, state: 'unknown', host: null, ...explanation },
     };

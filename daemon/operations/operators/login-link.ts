@@ -66,7 +66,7 @@ function redeem({ lifecycle, clock, tokens }: OperatorDeps, links: LoginLinks): 
       const from = { address, operator: address ?? '' };
       throttle.enter(from);
       const loginKey = links.take(code);
-      const session = loginKey === null ? null : cluster.beginBeside(loginKey);
+      const session = loginKey === null ? null : cluster.openBrowserSession(loginKey);
       if (session === null) {
         const reason =
           loginKey === null

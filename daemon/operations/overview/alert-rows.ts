@@ -39,10 +39,10 @@ export function alertsNow(
       !isForced(alert, problems.get(alert.id)) &&
       (host.id === node.self.host || !over.has(alert.id)),
   );
-  const told = new Set(reports.map(({ alert }) => alert.id));
+  const reported = new Set(reports.map(({ alert }) => alert.id));
   const hushed = coveredByLeaseAlert(reports.map(({ alert }) => alert));
   const fresh = [...problems]
-    .filter(([id, { isLasting, service }]) => isLasting && !told.has(id) && !hushed(service))
+    .filter(([id, { isLasting, service }]) => isLasting && !reported.has(id) && !hushed(service))
     .map(([id, { service, text, todo }]): Report => ({
       host: selfHost(node),
       alert: {
@@ -60,8 +60,8 @@ export function alertsNow(
     .map(([id, group]) => {
       const now = problems.get(id);
       const row = rowOf(id, group, reader);
-      const isSaid = now === undefined || now.isTrying === true;
-      return isSaid ? row : { ...row, text: now.text, todo: now.todo };
+      const isReported = now === undefined || now.isTrying === true;
+      return isReported ? row : { ...row, text: now.text, todo: now.todo };
     })
     .toSorted((a, b) => compareText(a.since, b.since) || compareText(a.id, b.id));
   return { rows, unraised: new Set(fresh.map(({ alert }) => alert.id)) };

@@ -21,10 +21,10 @@ export function adjustStepsForLeases(
 ): readonly PlanStep[] {
   const { before, after } = inputs;
   const now = subjectsOf(after);
-  const former = before === null ? now : subjectsOf(before);
+  const previous = before === null ? now : subjectsOf(before);
   return steps.flatMap((step) => {
     const { object, service } = step;
-    const subjects = step.kind === 'stop' ? former : now;
+    const subjects = step.kind === 'stop' ? previous : now;
     const subject = subjects.get(object === 'storage' ? `storage ${service}` : service);
     if (subject === undefined) return [step];
     const holder = inputs.holderOf(subject.lease);

@@ -90,16 +90,16 @@ export function propose(
   const unserved = leftUnserved(node, steps, plan);
   const before = node.committedPlan();
   const { inputHash, unplaceable } = plan;
-  const former = before?.inputs ?? null;
+  const previous = before?.inputs ?? null;
   const warnings = [
     ...plan.warnings,
-    ...pinWarnings(inputs, former),
+    ...pinWarnings(inputs, previous),
     ...twoHostWarnings(inputs, plan.placements),
-    ...missingRoleWarnings(inputs, former),
-    ...incompatibleImageWarnings(inputs, former),
-    ...sharedMemoryWarnings(inputs, former),
+    ...missingRoleWarnings(inputs, previous),
+    ...incompatibleImageWarnings(inputs, previous),
+    ...sharedMemoryWarnings(inputs, previous),
     ...unserved.map(({ warning }) => warning),
-    ...objectWarnings(inputs, former),
+    ...objectWarnings(inputs, previous),
   ];
   const members = new Set(inputs.hosts.map((host) => host.id));
   // An instance that is not ready does not protect its service from downtime.
@@ -109,7 +109,7 @@ export function propose(
       !unserved.some((one) => one.service === service && one.slots.includes(slot)),
   );
   const interrupts = interruptions(judge.verdicts(running), { inputs, plan });
-  const objects = plannedObjects(former, inputs);
+  const objects = plannedObjects(previous, inputs);
   const summary =
     summaryOf(steps, interrupts, displaced(before?.plan ?? null, plan), objects) + held.summary;
   const id = inputHash.slice(0, planIdChars);
@@ -333,7 +333,7 @@ export interface EditOptions {
   /** The ID of the plan that the user saw earlier. */
   readonly seenPlan?: string | undefined;
   /** The actions to show, one per line, if the edit's message does not describe them. */
-  readonly deeds?: readonly string[];
+  readonly actions?: readonly string[];
   /** A host that is removed before the edit is written. A dry run plans without it. */
   readonly without?: HostId | undefined;
   /** Services whose instances are replaced on all hosts at once instead of in a rolling update. */
@@ -378,7 +378,7 @@ export async function editAndPlan(
   doc?: DocName,
 ): Promise<EditAnswer & { planned: PlanAnswer | null }> {
   const node = nodeOf(context, options);
-  const { dryRun = false, deeds } = options;
+  const { dryRun = false, actions } = options;
   const before = node.committedPlan()?.plan ?? null;
   const isPlanned = options.noPlan !== true && (doc === undefined || doc === envDoc(node));
   if (isPlanned) refuseUnseen(node, options, edit.puts);
@@ -396,7 +396,9 @@ export async function editAndPlan(
     changed,
     planned,
     warnings: planned?.warnings ?? [],
-    ...(dryRun || deeds !== undefined ? { plan: [...(deeds ?? [edit.message]), ...words] } : {}),
+    ...(dryRun || actions !== undefined
+      ? { plan: [...(actions ?? [edit.message]), ...words] }
+      : {}),
     ...(dryRun ? { dryRun } : {}),
   };
   if (!options.wait || hash === null) return answer;

@@ -35,8 +35,8 @@ function projectRows(node: NodeApi, world: LeaseWorld): ProjectRow[] {
     instances.filter(({ state }) => state === 'running'),
     ({ service }) => service,
   );
-  const standings = markUnknownWithoutQuorum(serviceStatuses(node, guarded, instances), world);
-  const conditions = new Map(standings.map(({ row }) => [row.name, row.condition]));
+  const statuses = markUnknownWithoutQuorum(serviceStatuses(node, guarded, instances), world);
+  const conditions = new Map(statuses.map(({ row }) => [row.name, row.condition]));
   // Services created by individual commands have no file, so they belong to no project.
   const services = [...node.envView().services.values()].filter(
     ({ source }) => source !== '' && source !== commandSource,

@@ -302,13 +302,13 @@ const startFailures: Readonly<Record<string, Omit<StartFailure, 'words'>>> = {
       if (reason?.endsWith(' no space is left for it') === true)
         return `free up space in the image directory of the container engine on ${host}; the pull is retried automatically`;
       const isUnreached = reason?.endsWith(' cannot be reached') === true;
-      const mend = isUnreached
+      const repair = isUnreached
         ? 'check the network connection to the registry'
         : 'correct the image name or tag';
       // Do not suggest a local build, because it cannot match a pinned digest.
       if (image.includes('@sha256:'))
-        return isUnreached ? mend : 'correct the image name or digest';
-      return `${mend}, or build it on one host and run \`trellis image push ${image}\` there`;
+        return isUnreached ? repair : 'correct the image name or digest';
+      return `${repair}, or build it on one host and run \`trellis image push ${image}\` there`;
     },
   },
   // The host rechecks the port every second, so wait for that in case the operator has just freed it.

@@ -54,12 +54,12 @@ function portReports(
   const awaited: string[] = [];
   const hosts = node.hosts().filter((host) => host.env === node.env && host.liveness === 'alive');
   for (const host of ports.length === 0 ? [] : hosts) {
-    const said = readNames(node.fact('names', host.node)?.value);
+    const reported = readNames(node.fact('names', host.node)?.value);
     const own = portsInNetworkOf(node, host);
     for (const { key, item } of ports) {
-      const fault = said.faults.get(item);
+      const fault = reported.faults.get(item);
       if (fault !== undefined) taken.push(`${host.name}: ${fault}`);
-      else if (said.open?.has(key) === false && !own.has(key))
+      else if (reported.open?.has(key) === false && !own.has(key))
         awaited.push(
           `${host.name} has not confirmed that it forwards port ${key} to ${item}: run \`trellis doctor --host ${host.name}\``,
         );

@@ -54,9 +54,9 @@ export const rollbackOperations: readonly Operation[] = [
         ...images,
         ...restorePreviousPuts(node, former),
       ]);
-      const formers = new Map(targets.map(({ service, former }) => [service.id, former]));
+      const previousVersions = new Map(targets.map(({ service, former }) => [service.id, former]));
       return changeServices(context, given, { services, message, also }, (service) =>
-        differences(service, formers.get(service.id) ?? service),
+        differences(service, previousVersions.get(service.id) ?? service),
       );
     },
   }),

@@ -3,7 +3,7 @@
  * active plan and the status that hosts report. See `daemon/plan/rollout-steps.ts` for how rollout steps work.
  */
 import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
-import type { TurnsFact } from '../../../crdt/facts/turns-fact.ts';
+import type { TurnsFact } from '../../../crdt/facts/rollout-steps-fact.ts';
 import type { HostId, ObjectId } from '../../../crdt/ids.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Service } from '../../../crdt/objects.ts';
@@ -88,7 +88,7 @@ interface RolloutContext {
   /** The slots that are being replaced or are allowed to start their replacement. */
   readonly turned: ReadonlySet<string>;
   /** The name of the host that coordinates rollouts, or null if there is none. */
-  readonly giver: string | null;
+  readonly coordinator: string | null;
 }
 
 function rolloutContext(node: NodeApi, inputs: PlanInputs): RolloutContext {
@@ -104,7 +104,7 @@ function rolloutContext(node: NodeApi, inputs: PlanInputs): RolloutContext {
   // A rollout step with an empty revision has been revoked.
   const given = (newest?.turns ?? []).filter(([, revision]) => revision !== '');
   const turned = new Set([...facts.flatMap(({ busy }) => busy), ...given].map(([key]) => key));
-  return { node, inputs, hosts, names, turned, giver: newest?.host ?? null };
+  return { node, inputs, hosts, names, turned, coordinator: newest?.host ?? null };
 }
 
 /**
@@ -141,7 +141,7 @@ function answerOf(
   places: readonly Placement[],
   around: RolloutContext,
 ): ChangeAnswer {
-  const { node, inputs, giver: coordinator } = around;
+  const { node, inputs, coordinator: coordinator } = around;
   const { change, wanted } = goal;
   const image = imageOf(service, inputs.images) ?? null;
   const former = change?.former ?? service;
@@ -165,8 +165,8 @@ function answerOf(
   const untouched = seen.flatMap(({ slot, startedMs }) =>
     sinceMs !== null && startedMs !== null && startedMs < sinceMs ? [slot.host] : [],
   );
-  const told = { service: service.name, what: news.join(', '), from, to, slots };
-  const words = describeRollout(told, {
+  const reported = { service: service.name, what: news.join(', '), from, to, slots };
+  const words = describeRollout(reported, {
     isBack,
     isOver: change?.isDone === true,
     isWatched: coordinator !== null,
@@ -181,7 +181,7 @@ function answerOf(
   });
   const isOpen = words.state === 'going' || words.state === 'waiting';
   return {
-    ...told,
+    ...reported,
     ...words,
     since: sinceMs === null ? null : isoOf(sinceMs),
     turnsFrom: isOpen && change?.isNow !== true ? coordinator : null,
@@ -270,7 +270,7 @@ function instanceOn(node: NodeApi, host: HostView, instance: string): InstanceFa
 function pauseReason(
   goal: Goal,
   slots: readonly ChangedSlot[],
-  { node, inputs, giver: coordinator, hosts }: RolloutContext,
+  { node, inputs, coordinator: coordinator, hosts }: RolloutContext,
 ): { readonly why: string; readonly isMeant?: true } {
   const { service } = goal.wanted;
   const view = node.envView();
@@ -329,11 +329,11 @@ function deadReplacingHost(service: ObjectId, node: NodeApi): HostView | undefin
   );
 }
 
-function deadHost(node: NodeApi, hasSaid: (last: TurnsFact) => boolean): HostView | undefined {
+function deadHost(node: NodeApi, hasReported: (last: TurnsFact) => boolean): HostView | undefined {
   return node.hosts().find((host) => {
     if (host.liveness !== 'dead') return false;
     const fact = node.fact(rolloutStepsTopic, host.node)?.value as TurnsFact | null | undefined;
-    return fact != null && hasSaid(fact);
+    return fact != null && hasReported(fact);
   });
 }
 

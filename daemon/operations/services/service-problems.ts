@@ -33,17 +33,17 @@ export function watchedServices(node: NodeApi, leases: LeaseApi | null): Service
   return problemsIn(serviceStatuses(node, guardedServices(worldOf(node, leases))));
 }
 
-export function problemsIn(standings: readonly ServiceStatus[]): ServiceProblem[] {
-  return standings.flatMap(({ row, judged, change }) => {
+export function problemsIn(statuses: readonly ServiceStatus[]): ServiceProblem[] {
+  return statuses.flatMap(({ row, judged, change }) => {
     if (['running', 'done', 'standby', 'stopped', 'stopping'].includes(row.condition)) return [];
-    const trouble = {
+    const problem = {
       service: row.name,
       text: row.cause ?? `${row.name} is not running`,
       todo: row.todo ?? 'it should recover automatically; check `trellis status`',
     };
     return row.condition === 'starting' || isPausedOnPurpose({ row, change })
-      ? [{ ...trouble, isLasting: false, isTrying: true, ...awaitedBy(change) }]
-      : [{ ...trouble, isLasting: judged.isLasting !== false }];
+      ? [{ ...problem, isLasting: false, isTrying: true, ...awaitedBy(change) }]
+      : [{ ...problem, isLasting: judged.isLasting !== false }];
   });
 }
 

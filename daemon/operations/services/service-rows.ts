@@ -46,10 +46,11 @@ export function serviceStatuses(
     .map((service) => {
       const placed = placements.get(service.name) ?? [];
       const isPlanned = planned.has(service.id);
-      const told = unplaced.get(service.name) ?? [];
-      const isUntold = isPlanned && placed.length + told.length === 0 && committed !== null;
-      const untold = isUntold ? unplaceableEntry(service, committed.inputs) : null;
-      const nowhere = untold === null ? told : [untold];
+      const announced = unplaced.get(service.name) ?? [];
+      const isUnreported =
+        isPlanned && placed.length + announced.length === 0 && committed !== null;
+      const unreported = isUnreported ? unplaceableEntry(service, committed.inputs) : null;
+      const nowhere = unreported === null ? announced : [unreported];
       const wanted = isPlanned ? placed.length + nowhere.length : minimumOf(node, service);
       const all = instances.get(service.name) ?? [];
       const held = exclusive.get(service.name);
@@ -117,12 +118,12 @@ function withChanges(
     if (row.condition !== 'running' && row.condition !== 'starting') return { ...status, change };
     const hasFailed = change.state === 'back' || change.state === 'halted';
     const state = hasFailed || change.isHeld === true ? 'outdated' : 'starting';
-    const said = { cause: change.cause, todo: change.todo };
+    const reported = { cause: change.cause, todo: change.todo };
     return {
       ...status,
       change,
-      row: { ...row, condition: state, ...said },
-      judged: { ...judged, state, ...said, host: null, isLasting: hasFailed },
+      row: { ...row, condition: state, ...reported },
+      judged: { ...judged, state, ...reported, host: null, isLasting: hasFailed },
     };
   });
 }

@@ -267,13 +267,13 @@ function readWaitState(node: NodeApi, { services, watchMs }: Wait): WaitState {
   const behind = alive.filter((host) => !onPlan.includes(host)).map(({ name }) => name);
   // A host that is busy only because it keeps retrying another service does not block this wait.
   const others = all.filter((one) => !own.includes(one) && !isServiceHealthy(one.row));
-  const troubled = new Set(others.map(({ judged }) => judged.host));
+  const unhealthy = new Set(others.map(({ judged }) => judged.host));
   const unrelated = new Set(all.filter((one) => !own.includes(one)).map(({ row }) => row.name));
   const right = new Set(own.filter(({ row }) => isServiceHealthy(row)).map(({ row }) => row.name));
   // Without a monitoring period, wait only for the hosts that run the services, not for standby hosts.
   const holders = new Set(own.map(({ judged }) => judged.host));
   const busy = alive
-    .filter((host) => hostFactOf(node, host)?.isBusy === true && !troubled.has(host.name))
+    .filter((host) => hostFactOf(node, host)?.isBusy === true && !unhealthy.has(host.name))
     .filter((host) => watchMs > 0 || holders.has(host.name))
     .filter((host) => !isTrying(node, host, unrelated, right))
     .map(({ name }) => name);
@@ -337,17 +337,17 @@ function isOnTrial({ judged, change }: ServiceStatus): boolean {
 }
 
 /** Whether the failing instances run the previous version, which the rollout is about to replace. */
-function isBeingCorrected(node: NodeApi, standing: ServiceStatus): boolean {
-  const { row, judged } = standing;
-  if (judged.host === null || !isChanging(standing) || isHeld(standing)) return false;
+function isBeingCorrected(node: NodeApi, status: ServiceStatus): boolean {
+  const { row, judged } = status;
+  if (judged.host === null || !isChanging(status) || isHeld(status)) return false;
   return failsAsBefore(node, row.name, judged.host);
 }
 
 /** Uses the rollout's explanation for a failed rollout, which is more useful than the exit status of one instance. */
-function withCauseOfChange(standing: ServiceStatus): ServiceStatus {
-  const { row, change } = standing;
-  if (change === undefined || !hasGoneWrong(change)) return standing;
-  return { ...standing, row: { ...row, cause: change.cause, todo: change.todo } };
+function withCauseOfChange(status: ServiceStatus): ServiceStatus {
+  const { row, change } = status;
+  if (change === undefined || !hasGoneWrong(change)) return status;
+  return { ...status, row: { ...row, cause: change.cause, todo: change.todo } };
 }
 
 function triedIn(change: ChangeAnswer | undefined): readonly string[] {
@@ -366,11 +366,11 @@ function isChanging({ change }: ServiceStatus): boolean {
   return change?.state === 'going' || change?.state === 'waiting';
 }
 
-function describePending(standing: ServiceStatus): string {
-  const { row, change } = standing;
+function describePending(status: ServiceStatus): string {
+  const { row, change } = status;
   const { name, running, healthy, desired } = row;
   if (desired === 0) return `${name} to stop`;
-  if (change !== undefined && isChanging(standing)) {
+  if (change !== undefined && isChanging(status)) {
     const there = change.slots.filter(({ state }) => state === 'there');
     return `${name} (${there.length}/${change.slots.length} replaced)`;
   }
@@ -393,12 +393,12 @@ class Failures {
    * Returns all failing services, final failures first. Returns none until one failure is final and the other services
    * have had time to fail too.
    */
-  look(standings: readonly ServiceStatus[], nowMs: number): readonly ServiceStatus[] {
-    const failing = standings.filter((standing) => this.#isFailing(standing, nowMs));
-    const certain = failing.filter((standing) => this.#isCertain(standing, nowMs));
+  look(statuses: readonly ServiceStatus[], nowMs: number): readonly ServiceStatus[] {
+    const failing = statuses.filter((status) => this.#isFailing(status, nowMs));
+    const certain = failing.filter((status) => this.#isCertain(status, nowMs));
     if (certain.length === 0) return [];
     this.#certainMs ??= nowMs;
-    const isOpen = standings.some((one) => !failing.includes(one) && !isServiceHealthy(one.row));
+    const isOpen = statuses.some((one) => !failing.includes(one) && !isServiceHealthy(one.row));
     if (isOpen && nowMs - this.#certainMs < othersAfterMs) return [];
     return [...certain, ...failing.filter((one) => !certain.includes(one))];
   }
@@ -424,9 +424,9 @@ class Failures {
 
 async function failureOf(
   context: OperationContext,
-  standings: readonly ServiceStatus[],
+  statuses: readonly ServiceStatus[],
 ): Promise<ClusterError> {
-  const failed = standings.map(withCauseOfChange);
+  const failed = statuses.map(withCauseOfChange);
   const [first] = failed;
   const isAlone = failed.length === 1;
   const causes = failed.map(({ row: { name, cause, todo } }) => {
@@ -437,7 +437,7 @@ async function failureOf(
   const names = failed.map(({ row }) => row.name);
   const waiting = dependentsOf(node.envView().services.values(), names);
   const instance = instanceRows(node, { service: first?.row.name }).find(
-    ({ cause }) => cause !== null && cause === standings[0]?.row.cause,
+    ({ cause }) => cause !== null && cause === statuses[0]?.row.cause,
   );
   return new ClusterError('SERVICE_FAILED', {
     services: names,

@@ -145,8 +145,8 @@ function openingSteps(probes: readonly BalancerLook[]): readonly Step[] {
 
 function certificateSteps(node: NodeApi, { one, balancers }: Adding): readonly Step[] {
   if (one.tls !== 'acme') return [];
-  const standings = certificateStatuses(node);
-  const domains = domainsOf(one).filter((domain) => !standings.has(certificateId('acme', domain)));
+  const statuses = certificateStatuses(node);
+  const domains = domainsOf(one).filter((domain) => !statuses.has(certificateId('acme', domain)));
   if (domains.length === 0) return [];
   const { acmeDirectory = letsEncrypt } = node.envView().siteSettings ?? {};
   const authority =

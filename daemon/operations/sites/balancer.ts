@@ -161,7 +161,7 @@ function balancerRows(node: NodeApi): readonly BalancerRow[] {
     } = carrying;
     const [sites, adopted] = [sitesOn(node, id), paths[id] ?? null];
     if (sites.length === 0 && adopted === null) return [];
-    const troubles = [
+    const problems = [
       ...(fact?.taken ?? []).map(({ port, by }) => `port ${port} is in use by ${by}`),
       ...(fact?.leftOut ?? []).map(({ site, reason }) =>
         site === adopted
@@ -173,17 +173,17 @@ function balancerRows(node: NodeApi): readonly BalancerRow[] {
       ),
     ];
     const ports = [...new Set(sites.flatMap(listenPorts))].toSorted((a, b) => a - b);
-    const said = { reason: fact?.reason || null, version: fact?.version || null };
+    const output = { reason: fact?.reason || null, version: fact?.version || null };
     return [
       {
         host: name,
         address,
         state: stateOf(carrying, adopted),
-        ...said,
+        ...output,
         sites: sites.map(({ site }) => site.name),
         ports,
         adopted,
-        troubles,
+        troubles: problems,
       },
     ];
   });
@@ -306,8 +306,8 @@ interface AdoptGiven extends EditOptions {
 async function adopt(context: OperationContext, given: AdoptGiven): Promise<EditAnswer> {
   const node = nodeOf(context, given);
   const on = given.host === undefined ? selfHost(node) : findHost(node, given.host);
-  const { deeds, warnings } = given.off
-    ? { deeds: unadoptActions(node, on), warnings: [] }
+  const { actions, warnings } = given.off
+    ? { actions: unadoptActions(node, on), warnings: [] }
     : await adoptActions(context, on, given.file);
   const puts = [
     {
@@ -319,10 +319,10 @@ async function adopt(context: OperationContext, given: AdoptGiven): Promise<Edit
   const message = given.off
     ? `lb adopt --off on ${on.name}`
     : `lb adopt ${given.file} on ${on.name}`;
-  const edited = await editAndPlan(context, { ...given, deeds, noPlan: true }, { message, puts });
+  const edited = await editAndPlan(context, { ...given, actions, noPlan: true }, { message, puts });
   // Users who did not preview the plan must still learn that the sites in their own configuration are no longer served.
   const needsWarning = given.off && given.dryRun !== true && edited.hash !== null;
-  const all = [...(needsWarning ? [deeds.join(': ')] : warnings), ...(edited.warnings ?? [])];
+  const all = [...(needsWarning ? [actions.join(': ')] : warnings), ...(edited.warnings ?? [])];
   const answer = all.length === 0 ? edited : { ...edited, warnings: all };
   if (given.dryRun === true) return answer;
   // Hosts do not act until a plan exists.
@@ -350,7 +350,7 @@ async function adoptActions(
   context: OperationContext,
   on: Parameters<typeof runOn>[1],
   file: string,
-): Promise<{ readonly deeds: readonly string[]; readonly warnings: readonly string[] }> {
+): Promise<{ readonly actions: readonly string[]; readonly warnings: readonly string[] }> {
   const trial = (await runOn(context, on, {
     group: 'lb',
     command: 'try',
@@ -368,7 +368,7 @@ async function adoptActions(
     (port) =>
       `${file} listens on port ${port} for IPv4 only, so the sites on ${on.name} will too; for IPv6, add a line such as \`bind :::${port} v6only\``,
   );
-  const deeds = [
+  const actions = [
     `${on.name} runs a copy of ${file}; the original is not modified and is watched for changes`,
     ...trial.insertions.flatMap(({ section, lines }) => [
       `in the copy, these lines are added to ${section}:`,
@@ -377,5 +377,5 @@ async function adoptActions(
     'files that it refers to, such as certificates, are also watched; a renewal hook must run `systemctl reload trellis-lb`, and must not reload or restart haproxy.service',
     "the haproxy that currently runs this file is stopped and disabled once Trellis's haproxy is ready; its open connections may be dropped",
   ];
-  return { deeds, warnings };
+  return { actions, warnings };
 }

@@ -26,20 +26,20 @@ export function certificateRows(
   );
 }
 
-function rowOf(standing: CertificateStatus, settings: SiteSettings, nowMs: number): CertificateRow {
-  const { id, need, best, holders } = standing;
+function rowOf(status: CertificateStatus, settings: SiteSettings, nowMs: number): CertificateRow {
+  const { id, need, best, holders } = status;
   const iso = (ms: number | undefined): string | null =>
     ms === undefined ? null : new Date(ms).toISOString();
   return {
     name: certificateName(id),
     kind: isOrdered(id) ? 'acme' : 'uploaded',
-    ...(isOrdered(id) ? orderedState(standing, nowMs) : uploadedState(standing, settings, nowMs)),
+    ...(isOrdered(id) ? orderedState(status, nowMs) : uploadedState(status, settings, nowMs)),
     names: isOrdered(id) ? [certificateName(id)] : (best?.names ?? []),
     sites: need?.sites ?? [],
     issuer: best?.issuer ?? null,
     from: iso(best?.fromMs),
     until: iso(best?.untilMs),
-    next: isOrdered(id) ? iso(Math.max(nowMs, orderDueMs(standing, settings))) : null,
+    next: isOrdered(id) ? iso(Math.max(nowMs, orderDueMs(status, settings))) : null,
     hosts: holders.map(({ name }) => name).toSorted(),
   };
 }

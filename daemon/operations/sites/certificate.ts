@@ -193,10 +193,10 @@ function remove(context: OperationContext, given: EditOptions & Named): Promise<
       todo: 'assign another certificate to those sites first',
     });
   const puts = [{ object: 'settings' as const, pointer: certificatePointer(name), value: null }];
-  const deeds = [`remove certificate ${name}; hosts delete its key after one hour`];
+  const actions = [`remove certificate ${name}; hosts delete its key after one hour`];
   return editAndPlan(
     context,
-    { ...given, deeds, noPlan: true },
+    { ...given, actions, noPlan: true },
     { message: `remove certificate ${name}`, puts },
   );
 }

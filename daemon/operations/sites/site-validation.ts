@@ -45,9 +45,9 @@ export async function validateSites(
 
 function uncovered(node: NodeApi, sites: readonly ResolvedSite[]): readonly string[] {
   const own = sites.filter(({ tls }) => tls !== 'acme' && tls !== 'off');
-  const standings = own.length === 0 ? null : certificateStatuses(node);
+  const statuses = own.length === 0 ? null : certificateStatuses(node);
   return own.flatMap((one) => {
-    const names = standings?.get(certificateId(one.tls, ''))?.best?.names;
+    const names = statuses?.get(certificateId(one.tls, ''))?.best?.names;
     if (names === undefined || names.length >= shownNamesMax) return [];
     const domain = domainsOf(one).find((name) => !covers(names, name));
     return domain === undefined

@@ -86,7 +86,7 @@ async function show(
     all.map(({ one }) => one.site),
     given.site,
   );
-  const { one, balancers, hosts, row } = all.find((standing) => standing.row.name === name)!;
+  const { one, balancers, hosts, row } = all.find((status) => status.row.name === name)!;
   const others = balancers.map(({ host }) => host).filter(({ id }) => id !== node.self.host);
   const [names, own, { answers, unheard }] = await Promise.all([
     namesInDns(
@@ -142,10 +142,10 @@ async function remove(
     { object: id, pointer: '/deleted', value: true },
     { object: 'names', pointer: pointerOf('site', name), value: null },
   ];
-  const deeds = [`remove site ${name}; service ${service} keeps running`];
+  const actions = [`remove site ${name}; service ${service} keeps running`];
   const answer = await editAndPlan(
     context,
-    { ...given, deeds },
+    { ...given, actions },
     { message: `remove site ${name}`, puts },
   );
   if (given.wait && given.dryRun !== true) await waitForBalancers(context, given.timeoutMs);

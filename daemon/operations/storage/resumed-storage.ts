@@ -25,15 +25,15 @@ export async function findResumedStorage(
     ({ name, isShared }) => isShared !== true && !before.storage.has(name),
   );
   for (const storage of fresh) {
-    const former = newestRemoved(node, reader, storage);
+    const previous = newestRemoved(node, reader, storage);
     const hosts = node.hosts().filter(({ env, roles, liveness }) => {
       return env === node.env && roles.includes(storage.role) && liveness !== 'left';
     });
     const isThere = ({ liveness }: HostView): boolean => liveness === 'alive';
     const offline = hosts.filter((host) => !isThere(host)).map(({ name }) => name);
-    if (former === null || offline.length === 0) continue;
+    if (previous === null || offline.length === 0) continue;
     if ((await withFiles(context, hosts.filter(isThere), storage.path)).length > 0) continue;
-    found.set(storage.name, former);
+    found.set(storage.name, previous);
     context.progress(
       `${storage.name} existed before, and its files may be on an unreachable host (${offline.join(', ')}): it will resume from those files or from a sufficiently recent replica; see \`trellis storage ls\``,
     );
@@ -61,11 +61,11 @@ function newestRemoved(
 /** Redirects the writes for new storage to the previous objects that it resumes. */
 export function redirectPuts(
   puts: readonly LeafPut[],
-  former: ResumedStorage,
+  previous: ResumedStorage,
   { reader, after }: { reader: LeafReader; after: EnvView },
 ): readonly LeafPut[] {
   const ids = new Map(
-    [...former].flatMap(([name, id]) => {
+    [...previous].flatMap(([name, id]) => {
       const made = after.storage.get(name)?.id;
       return made === undefined || made === id ? [] : [[made as string, id] as const];
     }),

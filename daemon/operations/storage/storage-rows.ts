@@ -71,7 +71,7 @@ function withUse(hosts: readonly StorageCopyRow[]): readonly StorageCopyRow[] {
 
 function leftRow(world: LeaseWorld, path: string): StorageRow {
   const hosts = hostsOf(world).flatMap((host): StorageCopyRow[] => {
-    const asides = asidesOf(world.node, host, (aside) => aside.path === path);
+    const asides = asidesOf(world.node, host, (quarantined) => quarantined.path === path);
     const isLeft = storageFactOf(world.node, host)?.left?.some((one) => one.path === path) === true;
     if (asides.length === 0 && !isLeft) return [];
     return [{ ...copyOf(world.node, host, ''), ...(isLeft && { hasFiles: true, isLeft }), asides }];
@@ -83,7 +83,7 @@ function leftRow(world: LeaseWorld, path: string): StorageRow {
 /** Builds a host's row for a storage, or returns null if the host is not involved with it. */
 function copyRow(world: LeaseWorld, host: HostView, storage: Storage): StorageCopyRow | null {
   const copy = copyOf(world.node, host, storage.id);
-  const asides = asidesOf(world.node, host, (aside) => aside.storage === storage.id);
+  const asides = asidesOf(world.node, host, (quarantined) => quarantined.storage === storage.id);
   const isConcerned = copy.state !== 'unknown' || host.roles.includes(storage.role);
   return isConcerned || asides.length > 0 ? { ...copy, asides } : null;
 }
@@ -114,7 +114,7 @@ type Aside = NonNullable<StorageFact['asides']>[number];
 function asidesOf(
   node: NodeApi,
   host: HostView,
-  isWanted: (aside: Aside) => boolean,
+  isWanted: (quarantined: Aside) => boolean,
 ): readonly AsideRow[] {
   return (storageFactOf(node, host)?.asides ?? [])
     .filter(isWanted)

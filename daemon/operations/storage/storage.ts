@@ -106,21 +106,21 @@ async function initialize(
   const storage = findStorage(node, given.name);
   const host = findHost(node, given.on);
   assertMayInitialize(node, storage, host);
-  const deeds = initializationPlan(node, storage, host);
+  const actions = initializationPlan(node, storage, host);
   const isHere = host.id === node.self.host;
   // A forwarded call has no plan ID and writes no edit.
   const puts = [beginPut(node, storage, host)];
   refuseUnseen(node, given, puts);
   if (isHere && !given.dryRun) await tools.acceptStorage(storage.id);
   // For a forwarded call, the edit is written on the host where the operator is logged in.
-  if (given.here) return { hash: null, changed: 0, plan: deeds };
+  if (given.here) return { hash: null, changed: 0, plan: actions };
   if (!isHere && !given.dryRun) {
     const call = { name: storage.name, on: host.name, here: true };
     await runOn(context, host, { group: 'storage', command: 'begin', params: call });
   }
   return editAndPlan(
     context,
-    { ...given, deeds },
+    { ...given, actions },
     { message: `initialize storage ${storage.name} on ${host.name}`, puts },
   );
 }

@@ -3,14 +3,14 @@
  * maximum length.
  */
 import { batch, signal } from '@preact/signals';
-import { keyOf } from './happening.ts';
-import type { AskedMoment, Happening, Happenings } from './happening.ts';
+import { keyOf } from './entry.ts';
+import type { ActivityQuery, ActivityEntry, ActivityPage } from './entry.ts';
 
 /**
  * The maximum number of entries in the list. To see older entries, the user opens a new list that starts at an earlier
  * time.
  */
-export const happeningsMax = 5_000;
+export const entriesMax = 5_000;
 const pageRows = 300;
 /**
  * The time span of the first request. The span then grows, because a busy cluster fills a page in an hour and a quiet
@@ -23,17 +23,17 @@ const spanFactor = 8;
 const lateMsMax = 60_000;
 
 export interface ActivityOptions {
-  readonly load: (asked: AskedMoment, signal: AbortSignal) => Promise<Happenings>;
+  readonly load: (asked: ActivityQuery, signal: AbortSignal) => Promise<ActivityPage>;
   readonly nowMs: () => number;
   /** The time of the newest entry to show, or null to start now and keep adding new entries. */
   readonly until: string | null;
 }
 
 export class ActivityFeed {
-  readonly rows = signal<readonly Happening[]>([]);
+  readonly rows = signal<readonly ActivityEntry[]>([]);
   readonly hasOlder = signal(true);
   readonly isLoading = signal(false);
-  readonly unheard = signal<Happenings['unheard']>([]);
+  readonly unheard = signal<ActivityPage['unheard']>([]);
 
   readonly #options: ActivityOptions;
   #spanMs = spanMsFirst;
@@ -64,7 +64,7 @@ export class ActivityFeed {
       batch(() => {
         this.#add(page.rows);
         this.unheard.value = page.unheard;
-        this.hasOlder.value = !isAll && this.rows.peek().length < happeningsMax;
+        this.hasOlder.value = !isAll && this.rows.peek().length < entriesMax;
       });
     } finally {
       this.isLoading.value = false;
@@ -91,11 +91,11 @@ export class ActivityFeed {
     this.#add(page.rows.filter(({ at }) => Date.parse(at) >= fromMs));
   }
 
-  #add(rows: readonly Happening[]): void {
+  #add(rows: readonly ActivityEntry[]): void {
     const known = new Map(this.rows.peek().map((row) => [keyOf(row), row]));
     for (const row of rows) known.set(keyOf(row), row);
     this.rows.value = [...known.values()]
       .toSorted((a, b) => (a.at < b.at ? 1 : a.at > b.at ? -1 : 0))
-      .slice(0, happeningsMax);
+      .slice(0, entriesMax);
   }
 }

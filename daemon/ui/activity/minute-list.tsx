@@ -1,21 +1,21 @@
 /** Shows activity grouped by minute. Routine events are collapsed. */
-import { dayOf, dayWords, secondOf } from '../log/times.ts';
-import { HappeningLine } from './happening-line.tsx';
-import { keyOf } from './happening.ts';
-import type { Happening } from './happening.ts';
-import { minutesOf } from './minutes.ts';
+import { dayOf, formatDay, formatTime } from '../log/times.ts';
+import { EntryLine } from './entry-line.tsx';
+import { keyOf } from './entry.ts';
+import type { ActivityEntry } from './entry.ts';
+import { groupByMinute } from './minutes.ts';
 import type { Minute } from './minutes.ts';
 
-export function MinuteList({ rows }: { readonly rows: readonly Happening[] }) {
-  const minutes = minutesOf(rows);
+export function MinuteList({ rows }: { readonly rows: readonly ActivityEntry[] }) {
+  const minutes = groupByMinute(rows);
   return (
     <>
       {minutes.map((minute, i) => (
         <section key={minute.at} class="minute">
           {dayOf(minute.at) !== dayOf(minutes[i - 1]?.at ?? new Date().toISOString()) && (
-            <h2 class="day">{dayWords(minute.at)}</h2>
+            <h2 class="day">{formatDay(minute.at)}</h2>
           )}
-          <h2>{secondOf(minute.at).slice(0, 5)}</h2>
+          <h2>{formatTime(minute.at).slice(0, 5)}</h2>
           <MinuteRows minute={minute} />
         </section>
       ))}
@@ -28,7 +28,7 @@ function MinuteRows({ minute: { told, routine } }: { readonly minute: Minute }) 
     <div>
       <ul>
         {told.map((one) => (
-          <HappeningLine key={keyOf(one.row)} told={one} />
+          <EntryLine key={keyOf(one.row)} told={one} />
         ))}
       </ul>
       {routine.length > 0 && (
@@ -39,7 +39,7 @@ function MinuteRows({ minute: { told, routine } }: { readonly minute: Minute }) 
           </summary>
           <ul>
             {routine.map((one) => (
-              <HappeningLine key={keyOf(one.row)} told={one} />
+              <EntryLine key={keyOf(one.row)} told={one} />
             ))}
           </ul>
         </details>

@@ -2,12 +2,12 @@
  * Groups activity by minute, newest first. An event that several hosts report is listed once, and routine events are
  * kept separate.
  */
-import { changeWords } from '../parts/change-words.ts';
+import { formatChanges } from '../parts/format-changes.ts';
 import { matches } from '../parts/matches.ts';
-import type { Happening } from './happening.ts';
+import type { ActivityEntry } from './entry.ts';
 
-export interface Told {
-  readonly row: Happening;
+export interface MergedEntry {
+  readonly row: ActivityEntry;
   /** The hosts that reported this event during the same minute. */
   readonly hosts: readonly string[];
   /** Set if the event occurred repeatedly. Only its first and most recent occurrences are listed. */
@@ -17,22 +17,22 @@ export interface Told {
 export interface Minute {
   /** The start of the minute (ISO 8601). */
   readonly at: string;
-  readonly told: readonly Told[];
+  readonly told: readonly MergedEntry[];
   /** Routine actions that Trellis took to reach the desired state. */
-  readonly routine: readonly Told[];
+  readonly routine: readonly MergedEntry[];
 }
 
 /** An event that occurs more often than this is collapsed into its first and last occurrence. */
 const repeatsMax = 3;
 
 /** Groups entries by minute. Both the input and the result are sorted newest first. */
-export function minutesOf(all: readonly Happening[]): readonly Minute[] {
+export function groupByMinute(all: readonly ActivityEntry[]): readonly Minute[] {
   const repeats = repeatsIn(all);
   const rows = all.filter((row) => !isBetween(row, repeats));
-  const minutes = new Map<string, Map<string, { row: Happening; hosts: string[] }>>();
+  const minutes = new Map<string, Map<string, { row: ActivityEntry; hosts: string[] }>>();
   for (const row of rows) {
     const at = `${row.at.slice(0, 16)}:00Z`;
-    const minute = minutes.get(at) ?? new Map<string, { row: Happening; hosts: string[] }>();
+    const minute = minutes.get(at) ?? new Map<string, { row: ActivityEntry; hosts: string[] }>();
     minutes.set(at, minute);
     const key = row.hash ?? `${row.what} ${row.text}`;
     const known = minute.get(key);
@@ -41,7 +41,10 @@ export function minutesOf(all: readonly Happening[]): readonly Minute[] {
     else if (host.length > 0 && !known.hosts.includes(host[0] ?? '')) known.hosts.push(...host);
   }
   return [...minutes].map(([at, minute]) => {
-    const told = [...minute.values()].map((one) => ({ ...one, again: againOf(one.row, repeats) }));
+    const told = [...minute.values()].map((one) => ({
+      ...one,
+      again: repeatSummary(one.row, repeats),
+    }));
     return {
       at,
       told: told.filter(({ row }) => !isRoutine(row)),
@@ -50,35 +53,35 @@ export function minutesOf(all: readonly Happening[]): readonly Minute[] {
   });
 }
 
-type Repeats = ReadonlyMap<string, readonly Happening[]>;
+type Repeats = ReadonlyMap<string, readonly ActivityEntry[]>;
 
 /**
  * Finds repeated events. Without collapsing them, a process that fails every minute would crowd out all other activity.
  */
-function repeatsIn(rows: readonly Happening[]): Repeats {
+function repeatsIn(rows: readonly ActivityEntry[]): Repeats {
   const groups = Map.groupBy(
     rows.filter(({ what }) => what !== 'edit'),
-    sameOf,
+    repeatKey,
   );
   return new Map([...groups].filter(([, group]) => group.length > repeatsMax));
 }
 
-function sameOf({ what, host, text }: Happening): string {
+function repeatKey({ what, host, text }: ActivityEntry): string {
   return `${what} ${host} ${text}`;
 }
 
-function isBetween(row: Happening, repeats: Repeats): boolean {
-  const group = row.what === 'edit' ? undefined : repeats.get(sameOf(row));
+function isBetween(row: ActivityEntry, repeats: Repeats): boolean {
+  const group = row.what === 'edit' ? undefined : repeats.get(repeatKey(row));
   return group !== undefined && row !== group[0] && row !== group.at(-1);
 }
 
-function againOf(row: Happening, repeats: Repeats): Told['again'] {
-  const group = repeats.get(sameOf(row));
+function repeatSummary(row: ActivityEntry, repeats: Repeats): MergedEntry['again'] {
+  const group = repeats.get(repeatKey(row));
   if (group === undefined || row !== group[0]) return null;
   return { count: group.length, since: group.at(-1)?.at ?? row.at };
 }
 
-function isRoutine({ what, severity, kind = '' }: Happening): boolean {
+function isRoutine({ what, severity, kind = '' }: ActivityEntry): boolean {
   return what === 'event' && severity === 'info' && kind.endsWith('.changed');
 }
 
@@ -91,33 +94,33 @@ export interface ActivityFilter {
   readonly isPeople: boolean;
 }
 
-export function passes(
-  row: Happening,
+export function matchesFilter(
+  row: ActivityEntry,
   { words, host, service, isPeople }: ActivityFilter,
 ): boolean {
   if (isPeople && row.what !== 'edit') return false;
   if (host !== '' && row.host !== host && !isNamed(row, host)) return false;
   if (service !== '' && !isAbout(row, service)) return false;
-  return words === '' || matches(words, wordsOf(row));
+  return words === '' || matches(words, searchTerms(row));
 }
 
-function wordsOf(row: Happening): readonly string[] {
+function searchTerms(row: ActivityEntry): readonly string[] {
   const changes = row.edit?.changes ?? [];
   return [
     row.text,
     row.host ?? '',
     row.operator ?? '',
     ...changes.map(({ object, field }) => `${object} ${field}`),
-    ...changeWords(changes),
+    ...formatChanges(changes),
   ];
 }
 
-function isNamed(row: Happening, name: string): boolean {
-  return wordsOf(row).some((text) => text.split(/[^\w.-]+/).includes(name));
+function isNamed(row: ActivityEntry, name: string): boolean {
+  return searchTerms(row).some((text) => text.split(/[^\w.-]+/).includes(name));
 }
 
 /** Whether an activity entry mentions the service, one of its instances or one of its containers. */
-function isAbout(row: Happening, service: string): boolean {
+function isAbout(row: ActivityEntry, service: string): boolean {
   if (row.edit?.changes?.some(({ object }) => object === `service ${service}`) === true)
     return true;
   return row.text

@@ -7,8 +7,8 @@ import { useMemo } from 'preact/hooks';
 import { isComposeText } from '../../compose/compose-text.ts';
 import { Icon } from '../parts/icon.tsx';
 import { Problem } from '../parts/problem.tsx';
-import { openWhatRuns } from './applied.ts';
-import { BesideList } from './beside-list.tsx';
+import { openAppliedServices } from './applied.ts';
+import { ExtraFileList } from './extra-file-list.tsx';
 import { filesIn } from './dropped.ts';
 import { FileChoices } from './file-choices.tsx';
 import { nameOf } from './file-name.ts';
@@ -19,11 +19,11 @@ import {
   fields,
   fileNow,
   forget,
-  look,
-  markOf,
+  previewFile,
+  fingerprint,
   notes,
   problem,
-  whyNotYet,
+  blockingReason,
 } from './new-file.ts';
 import { Notes, PlanPart } from './plan-part.tsx';
 
@@ -38,7 +38,7 @@ export function AddByFile() {
       class="add"
       onSubmit={(event) => {
         event.preventDefault();
-        void look(plan);
+        void previewFile(plan);
       }}
       onDragOver={(event) => event.preventDefault()}
       onDrop={(event) => {
@@ -57,20 +57,20 @@ export function AddByFile() {
           errors={refusal?.errors ?? []}
           placeholder={example}
         />
-        <BesideList />
+        <ExtraFileList />
         <FileChoices isCompose={isComposeText(text.value)} refusal={refusal} />
       </section>
       <PlanPart
         plan={plan}
-        of={markOf(fileNow())}
-        not={whyNotYet(text.value)}
-        look={(more) => void look(plan, more)}
+        of={fingerprint(fileNow())}
+        not={blockingReason(text.value)}
+        look={(more) => void previewFile(plan, more)}
         title={`Apply ${nameOf(fileName.value)}`}
         done={`Applied ${fileName.value || 'the file'}`}
         forget={forget}
         leave={(answer) => {
           const source = plan.looked.peek()?.brought.params['source'];
-          openWhatRuns(answer, typeof source === 'string' ? source : '');
+          openAppliedServices(answer, typeof source === 'string' ? source : '');
         }}
       />
     </form>

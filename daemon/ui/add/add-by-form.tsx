@@ -3,23 +3,23 @@ import { useSignal } from '@preact/signals';
 import { useMemo, useRef } from 'preact/hooks';
 import { firstRole } from '../data/first-role.ts';
 import { rolesNow } from '../data/store.ts';
-import { openWhatRuns } from './applied.ts';
+import { openAppliedServices } from './applied.ts';
 import { Field } from './field.tsx';
 import { FilePlan } from './file-plan.ts';
-import type { More } from './file-plan.ts';
-import { faultsOf, fileOfForm } from './form-file.ts';
-import type { Faults, Form } from './form-file.ts';
+import type { ApplyOptions } from './file-plan.ts';
+import { validateForm, formToYaml } from './form-file.ts';
+import type { FieldErrors, Form } from './form-file.ts';
 import {
-  bring,
-  faultsNow,
+  prepareForm,
+  fieldErrors,
   fields,
   forget,
   formNow,
   notes,
-  otherFaults,
-  ownFaults,
+  generalErrors,
+  localErrors,
   paste,
-  whyNotYet,
+  blockingReason,
 } from './new-form.ts';
 import { Notes, PlanPart } from './plan-part.tsx';
 import { Problem } from '../parts/problem.tsx';
@@ -28,18 +28,18 @@ export function AddByForm() {
   const plan = useMemo(() => new FilePlan(), []);
   const isAsked = useSignal(false);
   const form = formNow();
-  const look = (more?: More): void => {
+  const showPlan = (more?: ApplyOptions): void => {
     // Show validation errors only after the user has submitted the form.
     isAsked.value = true;
-    if (Object.keys(ownFaults(form)).length > 0) return;
-    void plan.look(JSON.stringify(form), () => bring(form), more);
+    if (Object.keys(localErrors(form)).length > 0) return;
+    void plan.look(JSON.stringify(form), () => prepareForm(form), more);
   };
   return (
     <form
       class="add"
       onSubmit={(event) => {
         event.preventDefault();
-        look();
+        showPlan();
       }}
     >
       <section
@@ -50,28 +50,28 @@ export function AddByForm() {
           if (paste(event.clipboardData?.getData('text') ?? '', at)) event.preventDefault();
         }}
       >
-        <MainFields faults={isAsked.value ? faultsNow(form, plan) : {}} />
-        <MoreFields faults={isAsked.value ? faultsNow(form, plan) : {}} />
+        <MainFields faults={isAsked.value ? fieldErrors(form, plan) : {}} />
+        <MoreFields faults={isAsked.value ? fieldErrors(form, plan) : {}} />
       </section>
       <Notes notes={notes.value} />
-      <Problem text={otherFaults(plan)} />
+      <Problem text={generalErrors(plan)} />
       <PlanPart
         plan={plan}
         of={JSON.stringify(form)}
-        not={whyNotYet(form)}
-        look={look}
+        not={blockingReason(form)}
+        look={showPlan}
         title={`Add ${form.name}`}
         done={`Starting ${form.name}`}
         forget={forget}
-        leave={(answer) => openWhatRuns(answer, '')}
+        leave={(answer) => openAppliedServices(answer, '')}
       />
-      <SameAsFile form={form} />
+      <YamlPreview form={form} />
     </form>
   );
 }
 
 interface FieldsProps {
-  readonly faults: Faults;
+  readonly faults: FieldErrors;
 }
 
 function MainFields({ faults }: FieldsProps) {
@@ -178,12 +178,12 @@ function MoreFields({ faults }: FieldsProps) {
   );
 }
 
-function SameAsFile({ form }: { readonly form: Form }) {
-  if (Object.keys(faultsOf(form)).length > 0) return null;
+function YamlPreview({ form }: { readonly form: Form }) {
+  if (Object.keys(validateForm(form)).length > 0) return null;
   return (
     <details class="muted">
       <summary>Show as YAML</summary>
-      <pre class="log-text">{fileOfForm(form, { mayMove: true })}</pre>
+      <pre class="log-text">{formToYaml(form, { mayMove: true })}</pre>
       <p>
         Save this as <code>{form.name}.yaml</code> and run{' '}
         <code>trellis apply -f {form.name}.yaml</code> to create the same service.

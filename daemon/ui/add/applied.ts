@@ -3,7 +3,7 @@ import type { ApplyAnswer } from '../../operations/desired/desired-answers.ts';
 import { at, go } from '../route.ts';
 
 /** `source` identifies the applied file. It is '' or `command` if the services do not belong to a project. */
-export function openWhatRuns({ changes, plan }: ApplyAnswer, source: string): void {
+export function openAppliedServices({ changes, plan }: ApplyAnswer, source: string): void {
   const named = [
     ...changes.flatMap(({ path }) => /^services\/([^/]+)\//.exec(path)?.[1] ?? []),
     ...(plan?.steps ?? []).flatMap(({ object, service }) => (object === 'storage' ? [] : service)),

@@ -2,7 +2,7 @@
  * Converts `docker run` commands, such as those in an image's documentation, into an equivalent Compose file. Each
  * command becomes one service of the same project. Anything that cannot be converted is reported in a note.
  */
-import { hasValue, runFlags, runLetters, runSynonyms } from './run-flags.ts';
+import { hasValue, runFlags, shortFlags, runSynonyms } from './run-flags.ts';
 import { commandsIn } from './shell-words.ts';
 import type { Command } from './shell-words.ts';
 import { yamlText } from './yaml-text.ts';
@@ -28,7 +28,7 @@ export function isDockerRun(text: string): boolean {
   );
 }
 
-export function composeOfRun(text: string): Converted | { readonly fault: string } {
+export function convertDockerRun(text: string): Converted | { readonly fault: string } {
   const read = readRuns(text);
   if ('fault' in read) return read;
   const { runs, notes } = read;
@@ -73,10 +73,10 @@ function runWords([program = '', ...words]: Command): Command | null {
 }
 
 /** Whether a command only creates a network or volume or pulls an image. Compose does these things automatically. */
-function isPreparation([program = '', group = '', deed = '']: Command): boolean {
+function isPreparation([program = '', group = '', subcommand = '']: Command): boolean {
   return (
     programs.includes(program) &&
-    (group === 'pull' || (['network', 'volume'].includes(group) && deed === 'create'))
+    (group === 'pull' || (['network', 'volume'].includes(group) && subcommand === 'create'))
   );
 }
 
@@ -139,7 +139,7 @@ function flagsOf(word: string): readonly { name: string; value?: string }[] {
   const found: { name: string; value?: string }[] = [];
   for (let i = 1; i < word.length; i++) {
     const letter = word[i] ?? '';
-    const name = runLetters[letter] ?? letter;
+    const name = shortFlags[letter] ?? letter;
     const known = runFlags[name];
     const rest = word.slice(i + 1).replace(/^=/, '');
     if (known !== undefined && hasValue(known) && rest !== '')
@@ -245,7 +245,7 @@ function pairsOf(text: string): Record<string, string> {
 }
 
 function fileOf(runs: readonly Run[]): Record<string, Plain> {
-  const named = runs.map((run) => ({ run, name: run.name || programOf(run.image) }));
+  const named = runs.map((run) => ({ run, name: run.name || imageBaseName(run.image) }));
   const [first] = named;
   const project = plainName(first?.name ?? '');
   const services = Object.fromEntries(
@@ -273,12 +273,12 @@ function fileOf(runs: readonly Run[]): Record<string, Plain> {
  * `grafana-grafana`.
  */
 function soleName({ image }: Run, project: string): string {
-  const program = plainName(programOf(image));
+  const program = plainName(imageBaseName(image));
   return program === project || program === '' ? 'app' : program;
 }
 
 /** Returns the short name of an image, such as 'postgres' for 'registry.test:5000/library/postgres:16@sha256:…'. */
-export function programOf(image: string): string {
+export function imageBaseName(image: string): string {
   return image.split('@')[0]?.split('/').at(-1)?.replace(/:.*$/, '') ?? '';
 }
 

@@ -1,5 +1,5 @@
 /** Reads the files and directories that the user drops or selects, and determines which file to apply. */
-import type { BesideFile } from './beside.ts';
+import type { ExtraFile } from './extra-files.ts';
 
 const filesMax = 2_000;
 const bytesMax = 32 << 20;
@@ -21,18 +21,18 @@ function depthOf(path: string): number {
   return path.split('/').length;
 }
 
-export interface Placed {
+export interface SplitFiles {
   /** The file to apply, or null to keep the text that is already in the editor. */
-  readonly main: BesideFile | null;
+  readonly main: ExtraFile | null;
   /** The additional files, with paths relative to the main file. Files outside its directory are omitted. */
-  readonly beside: readonly BesideFile[];
+  readonly beside: readonly ExtraFile[];
 }
 
 /**
  * Separates the main file from additional files. If a Compose file is already loaded, only another Compose file
  * replaces it.
  */
-export function placed(files: readonly BesideFile[], hasCompose: boolean): Placed {
+export function splitMainFile(files: readonly ExtraFile[], hasCompose: boolean): SplitFiles {
   const name =
     mainOf(files.map(({ path }) => path)) ?? (files.length === 1 ? files[0]?.path : null);
   const main = files.find(({ path }) => path === name);
@@ -50,7 +50,7 @@ export function placed(files: readonly BesideFile[], hasCompose: boolean): Place
 /** Reads the contents of the files. Throws RangeError if they exceed the upload limits. */
 export async function readFiles(
   files: readonly (readonly [path: string, file: File])[],
-): Promise<readonly BesideFile[]> {
+): Promise<readonly ExtraFile[]> {
   const bytes = files.reduce((sum, [, { size }]) => sum + size, 0);
   if (files.length > filesMax || bytes > bytesMax)
     throw new RangeError(

@@ -2,14 +2,14 @@
 import { useEffect, useRef } from 'preact/hooks';
 import { rolesNow, store } from '../data/store.ts';
 import { Field } from './field.tsx';
-import type { Refusal } from './file-plan.ts';
+import type { ApplyError } from './file-plan.ts';
 import { fields, fileNow, sourcesOf } from './new-file.ts';
-import { fieldAsked } from './page-words.ts';
+import { fieldAsked } from './cli-flags.ts';
 
 interface FileChoicesProps {
   readonly isCompose: boolean;
   /** The daemon's validation error for the file, which may require one of these options to be set. */
-  readonly refusal: Refusal | null;
+  readonly refusal: ApplyError | null;
 }
 
 export function FileChoices({ isCompose, refusal }: FileChoicesProps) {

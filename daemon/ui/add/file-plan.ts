@@ -6,9 +6,9 @@ import { signal } from '@preact/signals';
 import type { FileError } from '../../../crdt/file/file-tree.ts';
 import type { ApplyAnswer } from '../../operations/desired/desired-answers.ts';
 import { ApiError, call } from '../data/api.ts';
-import { doAsSeen, isStale } from '../deeds/carry-out.ts';
+import { applyReviewedPlan, isStale } from '../actions/execute.ts';
 
-export interface Brought {
+export interface PreparedFile {
   /** The parameters for `desired/apply`. */
   readonly params: Readonly<Record<string, unknown>>;
   /** Warnings about the file itself. */
@@ -20,15 +20,15 @@ export interface Brought {
 }
 
 /** Apply options that the user must explicitly confirm after seeing a warning. */
-export interface More {
+export interface ApplyOptions {
   /** Overwrite fields that other operators have changed since the file was last applied. */
   readonly overwrite?: true;
   /** Remove objects that the file created earlier but no longer defines. */
   readonly prune?: true;
 }
 
-export interface Looked {
-  readonly brought: Brought;
+export interface Preview {
+  readonly brought: PreparedFile;
   readonly answer: ApplyAnswer;
   /** A snapshot of the form input that this plan was computed for. */
   readonly of: string;
@@ -36,7 +36,7 @@ export interface Looked {
   readonly isOther: boolean;
 }
 
-export interface Refusal {
+export interface ApplyError {
   readonly text: string;
   /** The errors with their line numbers. Empty if the problem is not in the file's text. */
   readonly errors: readonly FileError[];
@@ -48,12 +48,16 @@ export interface Refusal {
 }
 
 export class FilePlan {
-  readonly looked = signal<Looked | null>(null);
-  readonly refusal = signal<Refusal | null>(null);
+  readonly looked = signal<Preview | null>(null);
+  readonly refusal = signal<ApplyError | null>(null);
   /** The progress message for the current request, or null when idle. */
   readonly progress = signal<string | null>(null);
 
-  async look(of: string, bring: () => Promise<Brought>, more: More = {}): Promise<void> {
+  async look(
+    of: string,
+    bring: () => Promise<PreparedFile>,
+    more: ApplyOptions = {},
+  ): Promise<void> {
     await this.#attempt('Computing the plan…', async () => {
       this.looked.value = null;
       const found = await bring();
@@ -77,7 +81,7 @@ export class FilePlan {
       const act = (more: object): Promise<ApplyAnswer> =>
         call<ApplyAnswer>('desired/apply', { ...brought.params, ...more }, { onProgress });
       try {
-        return await inFile(brought, doAsSeen(shown.answer.plan, act));
+        return await inFile(brought, applyReviewedPlan(shown.answer.plan, act));
       } catch (error) {
         if (!isStale(error)) throw error;
         // This dry run also fails if another operator has changed the same fields as the file.
@@ -96,7 +100,7 @@ export class FilePlan {
     try {
       return await work();
     } catch (error) {
-      this.refusal.value = refusalOf(error);
+      this.refusal.value = toApplyError(error);
       return null;
     } finally {
       this.progress.value = null;
@@ -104,12 +108,12 @@ export class FilePlan {
   }
 }
 
-function dryRun(brought: Brought): Promise<ApplyAnswer> {
+function dryRun(brought: PreparedFile): Promise<ApplyAnswer> {
   const params = { ...brought.params, dryRun: true };
   return inFile(brought, call<ApplyAnswer>('desired/apply', params));
 }
 
-async function inFile<T>(brought: Brought, answer: Promise<T>): Promise<T> {
+async function inFile<T>(brought: PreparedFile, answer: Promise<T>): Promise<T> {
   try {
     return await answer;
   } catch (error) {
@@ -118,7 +122,7 @@ async function inFile<T>(brought: Brought, answer: Promise<T>): Promise<T> {
 }
 
 /** Converts an API or validation error for display. Any other error is a bug in the web UI and is rethrown. */
-function refusalOf(error: unknown): Refusal {
+function toApplyError(error: unknown): ApplyError {
   const { code, message, details } = error as Partial<ApiError>;
   if (!(error instanceof Error) || typeof code !== 'string') throw error;
   const errors = Array.isArray(details?.['errors']) ? (details['errors'] as FileError[]) : [];

@@ -3,8 +3,8 @@ import type { Signal } from '@preact/signals';
 import type { TargetedClipboardEvent } from 'preact';
 import { useRef } from 'preact/hooks';
 import type { FileError } from '../../../crdt/file/file-tree.ts';
-import { Words } from '../parts/words.tsx';
-import { inPageWords } from './page-words.ts';
+import { MessageText } from '../parts/message-text.tsx';
+import { replaceCliFlags } from './cli-flags.ts';
 
 const rowsMin = 14;
 /** Line numbers are hidden for files with more lines than this, because rendering them would be too slow. */
@@ -76,7 +76,7 @@ export function FileText({
                 </button>
               )}
               <span>
-                <Words text={inPageWords(message)} />
+                <MessageText text={replaceCliFlags(message)} />
               </span>
             </li>
           ))}

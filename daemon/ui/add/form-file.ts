@@ -21,14 +21,14 @@ export type FormField = (typeof formFields)[number];
 export type Form = Readonly<Record<FormField, string>>;
 
 /** Validation errors by form field. Checks that need cluster state are not included. */
-export type Faults = Partial<Record<FormField, string>>;
+export type FieldErrors = Partial<Record<FormField, string>>;
 
 export interface FormOptions {
   /** Whether the data can move between hosts. False if no host with the role can hold leases. */
   readonly mayMove: boolean;
 }
 
-export function faultsOf(form: Form): Faults {
+export function validateForm(form: Form): FieldErrors {
   const faults: Partial<Record<FormField, string>> = {};
   if (!/^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/.test(form.name.trim()))
     faults.name = 'Use up to 63 lowercase letters, digits and hyphens';
@@ -50,7 +50,7 @@ export function faultsOf(form: Form): Faults {
   return faults;
 }
 
-export function fileOfForm(form: Form, { mayMove }: FormOptions): string {
+export function formToYaml(form: Form, { mayMove }: FormOptions): string {
   const name = form.name.trim();
   const role = form.role.trim();
   const ports = words(form.port).flatMap((word) => portOf(word) ?? []);

@@ -4,21 +4,21 @@ import { decodeFile } from '../../../crdt/file/file-text.ts';
 import { reasonOf } from '../../errors.ts';
 import { discard, draft } from '../data/drafts.ts';
 import { store } from '../data/store.ts';
-import type { BesideFile } from './beside.ts';
-import type { BroughtFile, Choices } from './bring-file.ts';
+import type { ExtraFile } from './extra-files.ts';
+import type { UploadedFile, Choices } from './prepare-file.ts';
 import { isComposeText } from '../../compose/compose-text.ts';
-import { composeOfRun, isDockerRun } from './docker-run.ts';
-import { placed, readFiles } from './dropped.ts';
-import type { Brought, FilePlan, More } from './file-plan.ts';
+import { convertDockerRun, isDockerRun } from './docker-run.ts';
+import { splitMainFile, readFiles } from './dropped.ts';
+import type { PreparedFile, FilePlan, ApplyOptions } from './file-plan.ts';
 import { missingIn, withoutSecrets } from './secrets.ts';
 
 const begin = 'new file.';
 
 /** The additional files. They are never saved in drafts, because they can be large and may contain secrets. */
-export const beside = signal<readonly BesideFile[]>([]);
+export const beside = signal<readonly ExtraFile[]>([]);
 /** Counts changes to the additional files. Comparing names and sizes would miss a replaced file. */
-let besideChanges = 0;
-beside.subscribe(() => void besideChanges++);
+let extraFileChanges = 0;
+beside.subscribe(() => void extraFileChanges++);
 /** Warnings about parts of a `docker run` command that could not be converted. */
 export const notes = signal<readonly string[]>([]);
 /** The error to show when a file or command could not be read. */
@@ -64,10 +64,10 @@ function sourceNow(): string {
 
 function choicesNow(): Choices {
   const { project, role, beginOn, isEmpty } = fields();
-  const said = { project, role, beginOn };
+  const entered = { project, role, beginOn };
   return {
     ...Object.fromEntries(
-      Object.entries(said).flatMap(([name, { value }]) =>
+      Object.entries(entered).flatMap(([name, { value }]) =>
         value.trim() === '' ? [] : [[name, value.trim()]],
       ),
     ),
@@ -75,7 +75,7 @@ function choicesNow(): Choices {
   };
 }
 
-export function fileNow(): BroughtFile {
+export function fileNow(): UploadedFile {
   const { text, fileName } = fields();
   return {
     text: text.value,
@@ -87,11 +87,11 @@ export function fileNow(): BroughtFile {
 }
 
 /** Returns a fingerprint of the form's input, which changes whenever the user edits anything. */
-export function markOf(file: BroughtFile): string {
-  return JSON.stringify({ ...file, beside: besideChanges });
+export function fingerprint(file: UploadedFile): string {
+  return JSON.stringify({ ...file, beside: extraFileChanges });
 }
 
-export function whyNotYet(text: string): string | undefined {
+export function blockingReason(text: string): string | undefined {
   if (text.trim() === '') return 'Choose or paste a file first';
   const missing = missingIn(text);
   if (missing.length === 0) return undefined;
@@ -99,11 +99,11 @@ export function whyNotYet(text: string): string | undefined {
 }
 
 /** Computes the plan. A `docker run` command is first converted to a Compose file, so that the user can review it. */
-export async function look(plan: FilePlan, more?: More): Promise<void> {
+export async function previewFile(plan: FilePlan, more?: ApplyOptions): Promise<void> {
   const { text } = fields();
   problem.value = null;
   if (isDockerRun(text.peek())) {
-    const made = composeOfRun(text.peek());
+    const made = convertDockerRun(text.peek());
     if ('fault' in made) {
       problem.value = made.fault;
       return;
@@ -112,11 +112,11 @@ export async function look(plan: FilePlan, more?: More): Promise<void> {
     notes.value = made.notes;
   }
   const file = fileNow();
-  const bring = async (): Promise<Brought> => {
-    const { bringFile } = await import('./bring-file.ts');
-    return await bringFile(file);
+  const bring = async (): Promise<PreparedFile> => {
+    const { prepareFile } = await import('./prepare-file.ts');
+    return await prepareFile(file);
   };
-  await plan.look(markOf(file), bring, more);
+  await plan.look(fingerprint(file), bring, more);
 }
 
 /** Adds files that the user selected or dropped. */
@@ -126,7 +126,7 @@ export async function add(
   const { text, fileName } = fields();
   problem.value = null;
   try {
-    const { main, beside: others } = placed(
+    const { main, beside: others } = splitMainFile(
       await readFiles(await files),
       isComposeText(text.peek()),
     );

@@ -7,9 +7,9 @@ import { discard, draft } from '../data/drafts.ts';
 import { firstRole } from '../data/first-role.ts';
 import { rolesNow, store } from '../data/store.ts';
 import { isDockerRun } from './docker-run.ts';
-import type { Brought, FilePlan } from './file-plan.ts';
-import { faultsOf, fieldAt, fileOfForm, formFields } from './form-file.ts';
-import type { Faults, Form, FormField } from './form-file.ts';
+import type { PreparedFile, FilePlan } from './file-plan.ts';
+import { validateForm, fieldAt, formToYaml, formFields } from './form-file.ts';
+import type { FieldErrors, Form, FormField } from './form-file.ts';
 import { pastedForm, pastedVariables } from './pasted.ts';
 import { missingIn, withoutSecrets } from './secrets.ts';
 
@@ -65,40 +65,40 @@ export function formNow(): Form {
 }
 
 /** Returns the errors by field, from both local validation and the daemon's validation of the generated file. */
-export function faultsNow(form: Form, plan: FilePlan): Faults {
-  const said = (plan.refusal.value?.errors ?? []).flatMap(({ path, message }) => {
+export function fieldErrors(form: Form, plan: FilePlan): FieldErrors {
+  const reported = (plan.refusal.value?.errors ?? []).flatMap(({ path, message }) => {
     const field = fieldAt(path);
     return field === null ? [] : [[field, message] as const];
   });
-  return { ...(Object.fromEntries(said) as Faults), ...ownFaults(form) };
+  return { ...(Object.fromEntries(reported) as FieldErrors), ...localErrors(form) };
 }
 
 /** Returns the daemon's validation errors that do not belong to any form field. */
-export function otherFaults(plan: FilePlan): string | null {
+export function generalErrors(plan: FilePlan): string | null {
   const errors = (plan.refusal.value?.errors ?? []).filter(({ path }) => fieldAt(path) === null);
   return errors.length === 0 ? null : errors.map(({ message }) => message).join('; ');
 }
 
-export function ownFaults(form: Form): Faults {
+export function localErrors(form: Form): FieldErrors {
   const isTaken = store.services.row(form.name.trim()) !== undefined;
   return {
     ...(isTaken ? { name: 'A service with this name already exists' } : {}),
-    ...faultsOf(form),
+    ...validateForm(form),
   };
 }
 
-export function whyNotYet({ env, command }: Form): string | undefined {
+export function blockingReason({ env, command }: Form): string | undefined {
   const missing = missingIn(`${env}\n${command}`);
   if (missing.length === 0) return undefined;
   return `Enter ${missing.join(', ')} again: secrets are not saved in drafts`;
 }
 
-export async function bring(form: Form): Promise<Brought> {
+export async function prepareForm(form: Form): Promise<PreparedFile> {
   const hasData = form.data.trim() !== '';
   const mayMove = hasData && (await canMove(form));
   return {
     params: {
-      text: fileOfForm(form, { mayMove }),
+      text: formToYaml(form, { mayMove }),
       fileName: 'the form',
       // Treat the service as if a CLI command had created it, so that the first file that defines it becomes its owner.
       source: 'command',

@@ -3,7 +3,7 @@
  * `environment` section of a Compose file.
  */
 import { shellWord } from '../../../crdt/compose/shell-words.ts';
-import { isDockerRun, plainName, programOf, readRuns } from './docker-run.ts';
+import { isDockerRun, plainName, imageBaseName, readRuns } from './docker-run.ts';
 import type { Run } from './docker-run.ts';
 import type { FormField } from './form-file.ts';
 import type { Plain } from './yaml-text.ts';
@@ -50,23 +50,23 @@ function formOf(run: Run): PastedForm {
   const take = (items: Plain | undefined, of: (item: Plain) => string | null): string[] =>
     ((items ?? []) as readonly Plain[]).flatMap((item) => {
       const found = of(item);
-      if (found === null) notes.push(`\`${textOf(item)}\` ${elsewhere}`);
+      if (found === null) notes.push(`\`${stringify(item)}\` ${elsewhere}`);
       return found ?? [];
     });
   const found: Partial<Record<FormField, string>> = {
-    name: plainName(run.name || programOf(run.image)),
+    name: plainName(run.name || imageBaseName(run.image)),
     image: run.image,
     port: take(ports, portOf).join(' '),
     data: take(volumes, dataOf).join('\n'),
-    env: take(environment, (item) => textOf(item).replaceAll('$$', '$')).join('\n'),
+    env: take(environment, (item) => stringify(item).replaceAll('$$', '$')).join('\n'),
     command: ((command ?? []) as readonly string[]).map(shellWord).join(' '),
-    memory: memory === undefined ? '' : textOf(memory),
+    memory: memory === undefined ? '' : stringify(memory),
   };
   const given = Object.entries(found).filter(([, value]) => value !== '');
   return { fields: Object.fromEntries(given), notes };
 }
 
-function textOf(item: Plain): string {
+function stringify(item: Plain): string {
   return typeof item === 'object' ? JSON.stringify(item) : String(item);
 }
 
@@ -75,7 +75,7 @@ function textOf(item: Plain): string {
  * address would make the port public.
  */
 function portOf(item: Plain): string | null {
-  return /^(?:\d+:)?\d+(?=(?:\/tcp)?$)/.exec(textOf(item))?.[0] ?? null;
+  return /^(?:\d+:)?\d+(?=(?:\/tcp)?$)/.exec(stringify(item))?.[0] ?? null;
 }
 
 /** Returns the container path of a volume, or null for a bind mount. */

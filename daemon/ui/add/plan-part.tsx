@@ -1,17 +1,17 @@
 /** Shows the plan for a file, with the buttons that compute and apply it. */
 import { useEffect, useRef } from 'preact/hooks';
 import type { ApplyAnswer, FieldChange } from '../../operations/desired/desired-answers.ts';
-import { whyNot } from '../data/rights.ts';
-import { notDone, notice } from '../deeds/deed.ts';
+import { missingPermission } from '../data/permissions.ts';
+import { notifyFailure, notice } from '../actions/action.ts';
 import { useIsShown } from '../parts/is-shown.ts';
-import { Plan, stepsOf } from '../parts/plan.tsx';
+import { Plan, formatStepCount } from '../parts/plan.tsx';
 import { Problem } from '../parts/problem.tsx';
-import { Sign } from '../parts/sign.tsx';
-import { textOf } from '../parts/value.ts';
-import { Words } from '../parts/words.tsx';
+import { StatusIcon } from '../parts/status-icon.tsx';
+import { formatValue } from '../parts/value.ts';
+import { MessageText } from '../parts/message-text.tsx';
 import { notesOf } from './apply-notes.ts';
-import type { FilePlan, Looked, More } from './file-plan.ts';
-import { inPageWords } from './page-words.ts';
+import type { FilePlan, Preview, ApplyOptions } from './file-plan.ts';
+import { replaceCliFlags } from './cli-flags.ts';
 
 const changesShown = 200;
 const valueCharsMax = 80;
@@ -22,7 +22,7 @@ interface PlanPartProps {
   readonly of: string;
   /** If set, the reason why the form cannot be submitted yet. */
   readonly not?: string | undefined;
-  readonly look: (more?: More) => void;
+  readonly look: (more?: ApplyOptions) => void;
   /** The name of the action, such as 'Apply site.yaml'. */
   readonly title: string;
   /** The message to show on success. */
@@ -46,15 +46,15 @@ export function PlanPart({ plan, of, not, look, title, done, forget, leave }: Pl
       forget();
       if (isShown.current) leave(answer);
     } else if (!isShown.current)
-      notDone(
+      notifyFailure(
         title,
-        inPageWords(
+        replaceCliFlags(
           plan.refusal.peek()?.text ?? 'The cluster has changed since the plan was computed.',
         ),
       );
   };
-  const isEmpty = looked !== null && isNothing(looked.answer);
-  const notNow = whyNot('operator') ?? not;
+  const isEmpty = looked !== null && hasNoChanges(looked.answer);
+  const notNow = missingPermission('operator') ?? not;
   const place = useRef<HTMLElement>(null);
   // Scroll to the plan, which would otherwise appear off-screen below a long form.
   useEffect(() => {
@@ -63,14 +63,14 @@ export function PlanPart({ plan, of, not, look, title, done, forget, leave }: Pl
   return (
     <section ref={place} class="plan-part" aria-label="Plan">
       {refusal !== null && refusal.errors.length === 0 && (
-        <Problem text={inPageWords(refusal.text)} />
+        <Problem text={replaceCliFlags(refusal.text)} />
       )}
       {refusal?.isStale === true && (
         <button type="button" class="own-line" onClick={() => look({ overwrite: true })}>
           Overwrite changes
         </button>
       )}
-      {looked !== null && isCurrent && <Shown looked={looked} look={look} />}
+      {looked !== null && isCurrent && <PlanPreview looked={looked} look={look} />}
       <div class="buttons">
         <span role="status">
           {progress ?? notNow ?? (isCurrent && isEmpty ? 'No changes to apply.' : '')}
@@ -94,7 +94,7 @@ export function PlanPart({ plan, of, not, look, title, done, forget, leave }: Pl
             disabled={progress !== null}
             onClick={() => void apply()}
           >
-            {wordOf(looked.answer)}
+            {applyLabel(looked.answer)}
           </button>
         )}
       </div>
@@ -102,17 +102,17 @@ export function PlanPart({ plan, of, not, look, title, done, forget, leave }: Pl
   );
 }
 
-interface ShownProps {
-  readonly looked: Looked;
-  readonly look: (more: More) => void;
+interface PlanPreviewProps {
+  readonly looked: Preview;
+  readonly look: (more: ApplyOptions) => void;
 }
 
-function Shown({ looked: { answer, brought, isOther }, look }: ShownProps) {
+function PlanPreview({ looked: { answer, brought, isOther }, look }: PlanPreviewProps) {
   return (
     <div class="card plan">
       {isOther && (
         <p class="warning" role="alert">
-          <Sign tone="warn" word="Warning" />
+          <StatusIcon tone="warn" word="Warning" />
           <span>The cluster has changed, so nothing was applied. Review the updated plan.</span>
         </p>
       )}
@@ -127,14 +127,14 @@ function Shown({ looked: { answer, brought, isOther }, look }: ShownProps) {
   );
 }
 
-function isNothing({ changes, more, pruned, plan, madeRole }: ApplyAnswer): boolean {
+function hasNoChanges({ changes, more, pruned, plan, madeRole }: ApplyAnswer): boolean {
   const steps = plan?.steps.length ?? 0;
   return changes.length + more + pruned.length + steps === 0 && madeRole === undefined;
 }
 
 /** Returns the label of the Apply button. It counts changed fields if the plan has no steps. */
-function wordOf({ plan, changes, more }: ApplyAnswer): string {
-  if (plan !== null && plan.steps.length > 0) return `Apply ${stepsOf(plan)}`;
+function applyLabel({ plan, changes, more }: ApplyAnswer): string {
+  if (plan !== null && plan.steps.length > 0) return `Apply ${formatStepCount(plan)}`;
   const count = changes.length + more;
   return count === 1 ? 'Apply 1 change' : `Apply ${count} changes`;
 }
@@ -145,9 +145,9 @@ export function Notes({ notes }: { readonly notes: readonly string[] }) {
     <>
       {notes.map((note) => (
         <p key={note} class="warning">
-          <Sign tone="warn" word="Note" />
+          <StatusIcon tone="warn" word="Note" />
           <span>
-            <Words text={inPageWords(note)} />
+            <MessageText text={replaceCliFlags(note)} />
           </span>
         </p>
       ))}
@@ -158,7 +158,7 @@ export function Notes({ notes }: { readonly notes: readonly string[] }) {
 interface AbsentProps {
   readonly answer: ApplyAnswer;
   readonly params: Readonly<Record<string, unknown>>;
-  readonly look: (more: More) => void;
+  readonly look: (more: ApplyOptions) => void;
 }
 
 /**
@@ -169,14 +169,14 @@ function Absent({ answer: { absent, pruned }, params, look }: AbsentProps) {
   if (pruned.length > 0)
     return (
       <p class="warning">
-        <Sign tone="warn" word="Warning" />{' '}
+        <StatusIcon tone="warn" word="Warning" />{' '}
         <span>Will be permanently removed: {pruned.join(', ')}.</span>
       </p>
     );
   if (absent.length === 0 || params['source'] === 'command') return null;
   return (
     <p class="warning">
-      <Sign tone="warn" word="Warning" />
+      <StatusIcon tone="warn" word="Warning" />
       <span>
         {absent.join(', ')} {absent.length === 1 ? 'is' : 'are'} no longer in the file but will not
         be removed.
@@ -209,8 +209,8 @@ function Changes({ answer: { changes, more } }: { readonly answer: ApplyAnswer }
 function Value({ of: { from, to } }: { readonly of: FieldChange }) {
   return (
     <span>
-      {from !== null && <>{textOf(from, valueCharsMax)} → </>}
-      {to === null ? <span class="muted">not set</span> : textOf(to, valueCharsMax)}
+      {from !== null && <>{formatValue(from, valueCharsMax)} → </>}
+      {to === null ? <span class="muted">not set</span> : formatValue(to, valueCharsMax)}
     </span>
   );
 }

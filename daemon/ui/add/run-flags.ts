@@ -122,7 +122,7 @@ export const runFlags: Readonly<Record<string, Flag>> = {
   workdir: text('working_dir'),
 };
 
-export const runLetters: Readonly<Record<string, string>> = {
+export const shortFlags: Readonly<Record<string, string>> = {
   P: 'publish-all',
   a: 'attach',
   c: 'cpu-shares',

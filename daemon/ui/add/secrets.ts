@@ -44,7 +44,7 @@ export function missingIn(text: string): readonly string[] {
 }
 
 /** Restores the secrets on unchanged lines of a draft from the original text. */
-export function restored(draft: string, was: string): string {
+export function restoreSecrets(draft: string, was: string): string {
   const whole = was.split('\n');
   const kept = withoutSecrets(was).split('\n');
   // Redacting a multi-line secret changes the line count, so the lines can no longer be matched up.

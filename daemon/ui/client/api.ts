@@ -87,10 +87,10 @@ export function makeApi({ base = '', token }: ApiOptions): Api {
       signal: signal ?? null,
     });
     const response = await request.catch((error: unknown) => {
-      throw lost(error, signal, 0);
+      throw connectionError(error, signal, 0);
     });
     if (response.ok) return response;
-    throw await refusalOf(response);
+    throw await errorFromResponse(response);
   }
   async function* follow<Name extends OperationName>(
     name: Name,
@@ -100,7 +100,7 @@ export function makeApi({ base = '', token }: ApiOptions): Api {
     const response = await send(name, params, options);
     if (!isLines(response))
       return (await response.json().catch((error: unknown) => {
-        throw lost(error, options.signal, response.status);
+        throw connectionError(error, options.signal, response.status);
       })) as Answer<Name>;
     return yield* messagesOf<Name>(response, options);
   }
@@ -146,7 +146,7 @@ async function* messagesOf<Name extends OperationName>(
     else if (line.type === 'result') return line.data;
     else if (line.type === 'error') throw new ApiError(line.error, response.status);
   }
-  throw lost(undefined, options.signal, response.status);
+  throw connectionError(undefined, options.signal, response.status);
 }
 
 async function* linesOf(
@@ -159,14 +159,14 @@ async function* linesOf(
   try {
     for (;;) {
       const piece = await reader?.read().catch((error: unknown) => {
-        throw lost(error, signal, status);
+        throw connectionError(error, signal, status);
       });
       if (piece === undefined || piece.done) return;
       onHeard?.();
       const lines = (held + decoder.decode(piece.value, { stream: true })).split('\n');
       held = lines.pop() ?? '';
       if (held.length > lineCharsMax)
-        throw lost('the stream contains a line that is too long', signal, status);
+        throw connectionError('the stream contains a line that is too long', signal, status);
       for (const line of lines) if (line !== '') yield line;
     }
   } finally {
@@ -177,7 +177,7 @@ async function* linesOf(
 }
 
 /** Converts an error response to an ApiError. A response that is not JSON is assumed to come from a proxy. */
-async function refusalOf(response: Response): Promise<ApiError> {
+async function errorFromResponse(response: Response): Promise<ApiError> {
   const { status } = response;
   const text = await response.text().catch(() => '');
   try {
@@ -189,7 +189,7 @@ async function refusalOf(response: Response): Promise<ApiError> {
 }
 
 /** Returns the error for a failed connection, or the abort reason if the caller canceled the request. */
-function lost(cause: unknown, signal: AbortSignal | undefined, status: number): unknown {
+function connectionError(cause: unknown, signal: AbortSignal | undefined, status: number): unknown {
   if (signal?.aborted === true) return signal.reason;
   const message =
     status === 0 ? 'the host is not responding' : 'the connection to the host was interrupted';

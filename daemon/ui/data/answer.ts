@@ -9,7 +9,7 @@ import { ApiError, call } from './api.ts';
 import { hasEnded } from './session.ts';
 
 /** The delays between retries. The last one is used for all further attempts. */
-const pausesMs = [500, 1_000, 2_000, 5_000, 15_000, 30_000] as const;
+const retryDelaysMs = [500, 1_000, 2_000, 5_000, 15_000, 30_000] as const;
 
 export interface Answered<Data> {
   /** The response, or null until it arrives. The previous response is kept during a refresh. */
@@ -36,13 +36,15 @@ export function useAnswer<Data>(
     const ending = new AbortController();
     const { signal: ended } = ending;
     const onProblem = (text: string): void => void (problem.value = text);
-    void untilAnswered(() => call<Data>(name, params, { signal: ended }), ended, onProblem).then(
-      (data) => {
-        if (data === null) return;
-        answer.value = data;
-        problem.value = null;
-      },
-    );
+    void retryUntilSuccess(
+      () => call<Data>(name, params, { signal: ended }),
+      ended,
+      onProblem,
+    ).then((data) => {
+      if (data === null) return;
+      answer.value = data;
+      problem.value = null;
+    });
     return () => ending.abort();
   }, [name, question, because, isOut]);
   return { answer, problem };
@@ -52,12 +54,12 @@ export function useAnswer<Data>(
  * Retries a request until it succeeds, or returns null if it is aborted. API errors are retried, and other errors are
  * thrown.
  */
-export async function untilAnswered<Data>(
+export async function retryUntilSuccess<Data>(
   ask: () => Promise<Data>,
   ended: AbortSignal,
   onProblem: (text: string) => void = () => undefined,
 ): Promise<Data | null> {
-  for (let tries = 0; !ended.aborted; tries++) {
+  for (let attempts = 0; !ended.aborted; attempts++) {
     try {
       return await ask();
     } catch (error) {
@@ -65,13 +67,13 @@ export async function untilAnswered<Data>(
       if (!(error instanceof ApiError)) throw error;
       onProblem(error.message);
     }
-    await passed(pausesMs[Math.min(tries, pausesMs.length - 1)] ?? 0, ended);
+    await sleep(retryDelaysMs[Math.min(attempts, retryDelaysMs.length - 1)] ?? 0, ended);
   }
   return null;
 }
 
 /** Waits for the given time, or until the signal is aborted. */
-function passed(ms: number, ended: AbortSignal): Promise<void> {
+function sleep(ms: number, ended: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     const timer = setTimeout(end, ms);
     ended.addEventListener('abort', end, { once: true });

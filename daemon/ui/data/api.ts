@@ -2,7 +2,7 @@
 import { readProgress } from '../../operations/wire.ts';
 import { ApiError, makeApi } from '../client/api.ts';
 import type { Answer, CallOptions, Message, OperationName, Params } from '../client/api.ts';
-import { root } from './place.ts';
+import { root } from './base-path.ts';
 import { end, session } from './session.ts';
 
 export { ApiError };

@@ -4,7 +4,7 @@ import { signal } from '@preact/signals';
 let aheadMs = 0;
 export const nowMs = signal(Date.now());
 
-export function tell(at: string): void {
+export function syncClock(at: string): void {
   aheadMs = Date.parse(at) - Date.now();
   nowMs.value = Date.parse(at);
 }

@@ -4,7 +4,7 @@
  */
 import { signal } from '@preact/signals';
 import type { Signal } from '@preact/signals';
-import { keep as keepText } from './kept.ts';
+import { saveToStorage as keepText } from './browser-storage.ts';
 
 const prefix = 'trellis.draft.';
 /** The maximum size of the drafts that can be passed in a URL. */

@@ -2,8 +2,8 @@
 import { useEffect } from 'preact/hooks';
 import type { HostLoadAnswer } from '../../operations/hosts/load-answers.ts';
 import { ApiError, call } from './api.ts';
-import { isAttended } from './attention.ts';
-import { Silence } from './silence.ts';
+import { isPageActive } from './visibility.ts';
+import { IdleTimeout } from './idle-timeout.ts';
 import { Table } from './table.ts';
 
 const refreshMs = 30_000;
@@ -14,7 +14,7 @@ export const hostUsage = new Table<HostLoadAnswer>();
 
 /** Keeps `hostUsage` up to date for the named hosts while the tab is visible. */
 export function useHostUsage(names: readonly string[]): void {
-  const isActive = isAttended.value;
+  const isActive = isPageActive.value;
   useEffect(() => {
     if (!isActive) return undefined;
     const ending = new AbortController();
@@ -33,7 +33,7 @@ export function useHostUsage(names: readonly string[]): void {
 }
 
 async function refresh(host: string, signal: AbortSignal): Promise<void> {
-  const timeout = new Silence(signal, timeoutMs);
+  const timeout = new IdleTimeout(signal, timeoutMs);
   try {
     const usage = await call<HostLoadAnswer>('host/load', { host }, { signal: timeout.signal });
     hostUsage.take({ [host]: usage }, [], false);

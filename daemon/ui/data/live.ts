@@ -5,19 +5,19 @@
 import { effect, signal } from '@preact/signals';
 import type { LiveMessage } from '../../live/topics.ts';
 import { ApiError, call } from './api.ts';
-import { isAttended } from './attention.ts';
-import { tell } from './clock.ts';
-import { Silence } from './silence.ts';
-import { forgetInstances, take } from './store.ts';
+import { isPageActive } from './visibility.ts';
+import { syncClock } from './clock.ts';
+import { IdleTimeout } from './idle-timeout.ts';
+import { forgetInstances, applyMessage } from './store.ts';
 
 /** The stream timeout. The host sends a message every three seconds, even if nothing has changed. */
 const silenceMsMax = 8_000;
-const pausesMs = [250, 500, 1_000, 2_000, 4_000] as const;
+const retryDelaysMs = [250, 500, 1_000, 2_000, 4_000] as const;
 
 /** The browser's time when the last message arrived, or null if none has arrived yet. */
-export const newsAtMs = signal<number | null>(null);
+export const lastUpdateMs = signal<number | null>(null);
 /** The error that interrupted the stream, or null while it is connected or first connecting. */
-export const broken = signal<ApiError | null>(null);
+export const streamError = signal<ApiError | null>(null);
 
 interface Scope {
   readonly service?: string;
@@ -41,14 +41,14 @@ export function start(): void {
   effect(() => {
     const wanted = scope.value;
     current?.abort();
-    current = isAttended.value ? new AbortController() : null;
+    current = isPageActive.value ? new AbortController() : null;
     if (current !== null) void follow(wanted, current.signal);
   });
 }
 
 async function follow(wanted: Scope, signal: AbortSignal): Promise<void> {
-  for (let tries = 0; !signal.aborted; tries++) {
-    const silence = new Silence(signal, silenceMsMax);
+  for (let attempts = 0; !signal.aborted; attempts++) {
+    const silence = new IdleTimeout(signal, silenceMsMax);
     let isFirst = true;
     try {
       await call('cluster/live', mark === undefined ? wanted : { ...wanted, after: mark }, {
@@ -57,23 +57,23 @@ async function follow(wanted: Scope, signal: AbortSignal): Promise<void> {
           silence.heard();
           const message = data as LiveMessage;
           mark = message.mark;
-          newsAtMs.value = Date.now();
-          broken.value = null;
-          tell(message.at);
-          take(message, isFirst);
+          lastUpdateMs.value = Date.now();
+          streamError.value = null;
+          syncClock(message.at);
+          applyMessage(message, isFirst);
           isFirst = false;
-          tries = 0;
+          attempts = 0;
         },
       });
     } catch (error) {
       if (signal.aborted) return;
-      if (error instanceof ApiError) broken.value = error;
+      if (error instanceof ApiError) streamError.value = error;
       // Report a bug in the web UI without showing the host as unreachable, and then reconnect.
       else reportError(error);
     } finally {
       silence.end();
     }
-    const pauseMs = pausesMs[Math.min(tries, pausesMs.length - 1)];
+    const pauseMs = retryDelaysMs[Math.min(attempts, retryDelaysMs.length - 1)];
     await new Promise((resolve) => setTimeout(resolve, pauseMs));
   }
 }

@@ -3,7 +3,7 @@
  * other port of the host, including ports served by containers.
  */
 import { signal } from '@preact/signals';
-import { keep } from './kept.ts';
+import { saveToStorage } from './browser-storage.ts';
 
 export interface Session {
   readonly token: string;
@@ -28,14 +28,14 @@ export const hasEnded = signal(false);
 export function beginDisplay(given: string | null): void {
   const token = given ?? localStorage.getItem(displayPlace);
   if (token === null) return;
-  keep(localStorage, displayPlace, token);
+  saveToStorage(localStorage, displayPlace, token);
   session.value = { token, operator: '', session: '', expiresAt: '' };
   hasEnded.value = false;
 }
 
 export function begin(next: Session): void {
-  keep(sessionStorage, place, JSON.stringify(next));
-  keep(localStorage, namePlace, next.operator);
+  saveToStorage(sessionStorage, place, JSON.stringify(next));
+  saveToStorage(localStorage, namePlace, next.operator);
   session.value = next;
   hasEnded.value = false;
 }

@@ -25,14 +25,14 @@ const topics = Object.keys(store) as Topic[];
  * Applies a live message to the store. The first message of a stream replaces all instances, because the host does not
  * know which ones the previous stream sent.
  */
-export function take(message: LiveMessage, isFirst: boolean): void {
+export function applyMessage(message: LiveMessage, isFirst: boolean): void {
   batch(() => {
     for (const topic of topics)
-      takeTopic(topic, message, topic === 'instances' ? isFirst : message.isWhole);
+      applyTopic(topic, message, topic === 'instances' ? isFirst : message.isWhole);
   });
 }
 
-function takeTopic<T extends Topic>(topic: T, { set, gone }: LiveMessage, isAll: boolean): void {
+function applyTopic<T extends Topic>(topic: T, { set, gone }: LiveMessage, isAll: boolean): void {
   const rows = set[topic] as Readonly<Record<string, LiveRows[T]>> | undefined;
   if (rows === undefined && gone[topic] === undefined && !isAll) return;
   store[topic].take(rows ?? {}, gone[topic] ?? [], isAll);

@@ -6,11 +6,11 @@ import { effect } from '@preact/signals';
 import { nowMs } from '../data/clock.ts';
 import { duration } from '../data/duration.ts';
 import { exportDrafts } from '../data/drafts.ts';
-import { broken, newsAtMs } from '../data/live.ts';
-import { root } from '../data/place.ts';
+import { streamError, lastUpdateMs } from '../data/live.ts';
+import { root } from '../data/base-path.ts';
 import { cluster } from '../data/store.ts';
-import { Sign } from '../parts/sign.tsx';
-import { alikeIn } from './environments.ts';
+import { StatusIcon } from '../parts/status-icon.tsx';
+import { peersInEnvironment } from './environments.ts';
 
 /** Data older than this is considered stale. The host sends a message every three seconds. */
 const freshMs = 6_000;
@@ -18,9 +18,9 @@ const freshMs = 6_000;
 /** Returns the age of the data if it is stale, or null if it is current. */
 function staleMs(): number | null {
   void nowMs.value;
-  if (newsAtMs.value === null) return null;
-  const ageMs = Date.now() - newsAtMs.value;
-  return broken.value !== null || ageMs > freshMs ? ageMs : null;
+  if (lastUpdateMs.value === null) return null;
+  const ageMs = Date.now() - lastUpdateMs.value;
+  return streamError.value !== null || ageMs > freshMs ? ageMs : null;
 }
 
 // Gray out stale data rather than hiding it, because the last known state is still useful.
@@ -35,8 +35,10 @@ export function Connection({ isOnWall = false }: { readonly isOnWall?: boolean }
   if (known === undefined)
     return (
       <div class="connection" role="status">
-        <Sign tone={broken.value === null ? 'busy' : 'warn'} />
-        {broken.value === null ? 'Connecting…' : `${location.host}: ${broken.value.message}`}
+        <StatusIcon tone={streamError.value === null ? 'busy' : 'warn'} />
+        {streamError.value === null
+          ? 'Connecting…'
+          : `${location.host}: ${streamError.value.message}`}
       </div>
     );
   if (ageMs !== null) return <Lost ageMs={ageMs} isOnWall={isOnWall} />;
@@ -45,7 +47,7 @@ export function Connection({ isOnWall = false }: { readonly isOnWall?: boolean }
   if (known.quorum.has || isAlone)
     return (
       <div class="connection" role="status">
-        <Sign tone={known.hostsSeen === known.hosts ? 'ok' : 'warn'} />
+        <StatusIcon tone={known.hostsSeen === known.hosts ? 'ok' : 'warn'} />
         <span>
           Connected to {known.host} · {reachable}
           {isAlone ? '' : ' · Quorum OK'}
@@ -54,7 +56,7 @@ export function Connection({ isOnWall = false }: { readonly isOnWall?: boolean }
     );
   return (
     <div class="connection warn" role="status">
-      <Sign tone="warn" />
+      <StatusIcon tone="warn" />
       <span>
         <b>
           No quorum on {known.host} ({reachable}).
@@ -73,7 +75,7 @@ export function Connection({ isOnWall = false }: { readonly isOnWall?: boolean }
 function Lost({ ageMs, isOnWall }: { readonly ageMs: number; readonly isOnWall: boolean }) {
   const known = cluster();
   const host = known?.host ?? location.host;
-  const peers = known === undefined ? [] : alikeIn(known);
+  const peers = known === undefined ? [] : peersInEnvironment(known);
   const { text: drafts, areTooLong } = exportDrafts();
   const { search } = location;
   // Remove any reverse proxy prefix, because the links point directly at the other hosts.
@@ -81,9 +83,11 @@ function Lost({ ageMs, isOnWall }: { readonly ageMs: number; readonly isOnWall: 
   const fragment = drafts === null ? '' : `#${new URLSearchParams({ drafts })}`;
   return (
     <div class="connection warn" role="status">
-      <Sign tone="warn" />
+      <StatusIcon tone="warn" />
       <span>
-        <b>{broken.value === null ? `No updates from ${host}.` : `${host} is not responding.`}</b>{' '}
+        <b>
+          {streamError.value === null ? `No updates from ${host}.` : `${host} is not responding.`}
+        </b>{' '}
         Last update {duration(ageMs)} ago. Reconnecting…
         {areTooLong && ' Your unsaved input is too long to transfer to another host.'}
       </span>

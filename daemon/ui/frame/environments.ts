@@ -4,12 +4,15 @@ import type { LiveCluster } from '../../live/topics.ts';
 type Peer = LiveCluster['peers'][number];
 
 /** Returns the peers in the same environment, whose web UI shows the same data. */
-export function alikeIn({ env, peers }: Pick<LiveCluster, 'env' | 'peers'>): readonly Peer[] {
+export function peersInEnvironment({
+  env,
+  peers,
+}: Pick<LiveCluster, 'env' | 'peers'>): readonly Peer[] {
   return peers.filter((peer) => peer.env === undefined || peer.env === env);
 }
 
 /** Returns the first peer of each other environment, keyed by environment name. */
-export function othersIn({
+export function otherEnvironments({
   env,
   peers,
 }: Pick<LiveCluster, 'env' | 'peers'>): ReadonlyMap<string, Peer> {

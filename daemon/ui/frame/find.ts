@@ -1,36 +1,36 @@
 /** The search behind the command palette. It finds views, services, hosts, and actions such as 'restart site'. */
 import type { LiveHost, LiveService } from '../../live/topics.ts';
-import type { Deed } from '../deeds/deed.ts';
-import { drain, undrain } from '../deeds/host-deeds.ts';
+import type { Action } from '../actions/action.ts';
+import { drain, undrain } from '../actions/host-actions.ts';
 import { matches } from '../parts/matches.ts';
 import { statusLabel } from '../parts/tone.ts';
 import { projectName, projectOf } from '../services/list-order.ts';
-import { projectDeed, restart, rollback, start, stop } from '../services/service-deeds.ts';
+import { projectAction, restart, rollback, start, stop } from '../services/service-actions.ts';
 
 const foundMax = 12;
 /** The minimum number of characters needed to match an action's verb. A single letter would match too many. */
 const verbCharsMin = 2;
 
-export interface Found {
+export interface SearchResult {
   readonly word: string;
   readonly kind: string;
   /** The view to open, or the action to preview. */
   readonly opens:
     | { readonly path: readonly string[]; readonly query?: Readonly<Record<string, string>> }
-    | Deed;
+    | Action;
   /** Additional search keywords. */
   readonly also?: readonly string[];
   /** If set, the reason why the action is disabled. */
   readonly not?: string | undefined;
 }
 
-const view = (word: string, ...path: readonly string[]): Found => ({
+const view = (word: string, ...path: readonly string[]): SearchResult => ({
   word,
   kind: 'Page',
   opens: { path },
 });
 
-const places: readonly Found[] = [
+const places: readonly SearchResult[] = [
   { ...view('Add service', 'services', 'new'), kind: 'Action' },
   { ...view('Invite host', 'hosts', 'invite'), kind: 'Action' },
   view('Overview'),
@@ -70,10 +70,10 @@ export interface Known {
 }
 
 /** Returns the search results. Names that start with the search text come first, and actions come last. */
-export function find(text: string, known: Known): readonly Found[] {
+export function find(text: string, known: Known): readonly SearchResult[] {
   const wanted = text.trim().toLowerCase();
-  const begins = ({ word }: Found): boolean => word.toLowerCase().startsWith(wanted);
-  const things: readonly Found[] = [
+  const begins = ({ word }: SearchResult): boolean => word.toLowerCase().startsWith(wanted);
+  const things: readonly SearchResult[] = [
     ...places,
     ...known.services.map(({ name, condition, ports }) => ({
       word: name,
@@ -88,14 +88,14 @@ export function find(text: string, known: Known): readonly Found[] {
     })),
     ...rolesIn(known),
   ];
-  return [...things, ...deedsFor(wanted, known)]
+  return [...things, ...matchingActions(wanted, known)]
     .filter(({ word, kind, also = [] }) => matches(wanted, [word, kind, ...also]))
     .toSorted((a, b) => Number(begins(b)) - Number(begins(a)))
     .slice(0, foundMax);
 }
 
 /** Returns a result for each role. It opens the role's services, or its hosts if the role has no services. */
-function rolesIn({ services, hosts }: Known): readonly Found[] {
+function rolesIn({ services, hosts }: Known): readonly SearchResult[] {
   const used = new Set(services.map(({ role }) => role));
   const all = new Set([...used, ...hosts.flatMap(({ roles }) => roles)]);
   return [...all].toSorted().map((role) => ({
@@ -111,27 +111,33 @@ function rolesIn({ services, hosts }: Known): readonly Found[] {
  * Returns the matching actions. Every service and host has several, so none are listed until the user starts typing a
  * verb.
  */
-function deedsFor(wanted: string, known: Known): readonly Found[] {
+function matchingActions(wanted: string, known: Known): readonly SearchResult[] {
   const [verb = '', ...names] = wanted.split(/\s+/);
   if (verb.length < verbCharsMin) return [];
   const { not } = known;
-  const deeds = [
-    ...known.services.flatMap((service) => serviceDeeds(service)),
-    ...[...new Set(known.services.map(projectOf))].flatMap((source) => projectDeeds(source)),
-    ...known.hosts.flatMap((host) => hostDeeds(host)),
+  const actions = [
+    ...known.services.flatMap((service) => serviceActions(service)),
+    ...[...new Set(known.services.map(projectOf))].flatMap((source) => projectActions(source)),
+    ...known.hosts.flatMap((host) => hostActions(host)),
   ];
-  return deeds
+  return actions
     .filter(({ word }) => {
       const [first = '', ...others] = word.toLowerCase().split(' ');
       return first.startsWith(verb) && matches(names.join(' '), others);
     })
-    .map((deed) => (not === undefined || deed.kind === look ? deed : { ...deed, not }));
+    .map((action) =>
+      not === undefined || action.kind === readOnlyKind ? action : { ...action, not },
+    );
 }
 
 /** The kind of read-only actions, which every viewer may use. */
-const look = 'View';
+const readOnlyKind = 'View';
 
-function serviceDeeds({ name, enabled, exclusive }: Known['services'][number]): readonly Found[] {
+function serviceActions({
+  name,
+  enabled,
+  exclusive,
+}: Known['services'][number]): readonly SearchResult[] {
   const kind = 'Action';
   const scale = { path: ['services', name], query: { do: 'scale' } };
   return [
@@ -146,22 +152,22 @@ function serviceDeeds({ name, enabled, exclusive }: Known['services'][number]): 
     { word: `Edit ${name}`, kind, opens: { path: ['services', name, 'edit'] } },
     {
       word: `Logs of ${name}`,
-      kind: look,
+      kind: readOnlyKind,
       opens: { path: ['services', name], query: { to: 'log' } },
     },
   ];
 }
 
-function projectDeeds(source: string): readonly Found[] {
+function projectActions(source: string): readonly SearchResult[] {
   if (source === '') return [];
   const name = projectName(source);
   return (['restart', 'stop', 'start'] as const).map((command) => {
-    const deed = projectDeed(command, { source, name });
-    return { word: deed.title, kind: 'Action', opens: deed };
+    const action = projectAction(command, { source, name });
+    return { word: action.title, kind: 'Action', opens: action };
   });
 }
 
-function hostDeeds({ name, state }: Known['hosts'][number]): readonly Found[] {
+function hostActions({ name, state }: Known['hosts'][number]): readonly SearchResult[] {
   const isDrained = state === 'draining' || state === 'drained';
   return [
     isDrained

@@ -5,7 +5,7 @@
 import { useSignal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
-import { isArriving, refusal } from '../data/arrival.ts';
+import { isRedeemingCode, loginCodeError } from '../data/url-fragment.ts';
 import { ApiError, call } from '../data/api.ts';
 import { begin, hasEnded, lastOperator } from '../data/session.ts';
 import type { Session } from '../data/session.ts';
@@ -20,7 +20,7 @@ export function Login() {
     event.preventDefault();
     isBusy.value = true;
     problem.value = null;
-    refusal.value = null;
+    loginCodeError.value = null;
     const name = operator.value.trim();
     try {
       const given = { passphrase: passphrase.value, ...(name === '' ? {} : { operator: name }) };
@@ -36,13 +36,13 @@ export function Login() {
       isBusy.value = false;
     }
   };
-  const Around = hasEnded.value ? Over : Alone;
+  const Around = hasEnded.value ? LoginDialog : LoginPage;
   return (
     <Around>
       <form class="card" onSubmit={(event) => void submit(event)} aria-labelledby="login">
         <h1 id="login">{hasEnded.value ? 'Session ended' : `Log in to ${location.hostname}`}</h1>
         {hasEnded.value && <p>Log in again to continue. Your unsaved input has been kept.</p>}
-        <Problem text={problem.value ?? refusal.value} />
+        <Problem text={problem.value ?? loginCodeError.value} />
         <label>
           Operator
           <input
@@ -66,8 +66,8 @@ export function Login() {
             onInput={(event) => (passphrase.value = event.currentTarget.value)}
           />
         </label>
-        <button type="submit" class="main" disabled={isBusy.value || isArriving.value}>
-          {isBusy.value || isArriving.value ? 'Logging in…' : 'Log in'}
+        <button type="submit" class="main" disabled={isBusy.value || isRedeemingCode.value}>
+          {isBusy.value || isRedeemingCode.value ? 'Logging in…' : 'Log in'}
         </button>
         <p class="muted">
           No passphrase? Run <code>trellis ui</code> on any host to get a one-time login link.
@@ -77,7 +77,7 @@ export function Login() {
   );
 }
 
-function Alone({ children }: { readonly children: ComponentChildren }) {
+function LoginPage({ children }: { readonly children: ComponentChildren }) {
   return (
     <div class="login" role="main">
       {children}
@@ -86,7 +86,7 @@ function Alone({ children }: { readonly children: ComponentChildren }) {
 }
 
 /** Shows the login form as a modal dialog, and restores the previous focus when it closes. */
-function Over({ children }: { readonly children: ComponentChildren }) {
+function LoginDialog({ children }: { readonly children: ComponentChildren }) {
   const element = useRef<HTMLDialogElement>(null);
   useLayoutEffect(() => {
     const before = document.activeElement;

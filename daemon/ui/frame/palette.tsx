@@ -1,15 +1,15 @@
 /** The command palette, which searches services, hosts, views and actions. Ctrl+K or '/' opens it. */
 import { signal, useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
-import { whyNot } from '../data/rights.ts';
+import { missingPermission } from '../data/permissions.ts';
 import { store } from '../data/store.ts';
-import { consider } from '../deeds/deed.ts';
+import { confirmAction } from '../actions/action.ts';
 import { addKeys } from '../keys.ts';
 import { Dialog } from '../parts/dialog.tsx';
 import { focusHeading } from '../parts/view-focus.ts';
 import { at, go } from '../route.ts';
 import { find } from './find.ts';
-import type { Found } from './find.ts';
+import type { SearchResult } from './find.ts';
 
 export const isOpen = signal(false);
 
@@ -32,18 +32,18 @@ function Open() {
   const found = find(text.value, {
     services: store.services.all(),
     hosts: store.hosts.all(),
-    not: whyNot('operator'),
+    not: missingPermission('operator'),
   });
   const index = Math.min(chosen.value, found.length - 1);
   useEffect(() => {
     document.getElementById(`found-${index}`)?.scrollIntoView({ block: 'nearest' });
   }, [index]);
-  const open = (one: Found | undefined): void => {
+  const open = (one: SearchResult | undefined): void => {
     if (one === undefined || one.not !== undefined) return;
     isOpen.value = false;
     const { opens } = one;
     // Wait until this dialog has restored the focus, so that the next dialog returns it to the same element.
-    if ('call' in opens) requestAnimationFrame(() => consider(opens));
+    if ('call' in opens) requestAnimationFrame(() => confirmAction(opens));
     else {
       go(at(opens.path, opens.query));
       scrollTo(0, 0);

@@ -18,7 +18,7 @@ import type { LogChoice } from './source.ts';
 /**
  * The number of start attempts in the selector. Hosts keep twenty, and the older ones can be reached by scrolling up.
  */
-const triesShown = 6;
+const attemptsShown = 6;
 
 interface LogBarProps {
   readonly choice: LogChoice;
@@ -107,9 +107,9 @@ function Choices({
         }}
       >
         <option value="">All attempts</option>
-        {Array.from({ length: triesShown }, (_, i) => (
+        {Array.from({ length: attemptsShown }, (_, i) => (
           <option key={i} value={String(i)}>
-            {tryWords(i)}
+            {attemptLabel(i)}
           </option>
         ))}
       </select>
@@ -117,7 +117,7 @@ function Choices({
   );
 }
 
-function tryWords(attempt: number): string {
+function attemptLabel(attempt: number): string {
   if (attempt === 0) return 'Current attempt';
   return attempt === 1 ? 'Previous attempt' : `${attempt} attempts ago`;
 }

@@ -5,19 +5,19 @@
 import { computed } from '@preact/signals';
 import type { ReadonlySignal } from '@preact/signals';
 import { useMemo } from 'preact/hooks';
-import { endWords } from './feed.ts';
+import { formatExit } from './feed.ts';
 import { foundInBlock, marked } from './find.ts';
-import { inkedOf } from './ink.ts';
-import { LineDeeds } from './line-deeds.tsx';
-import type { LogLook } from './log-look.ts';
+import { parseAnsi } from './ansi.ts';
+import { LineActions } from './line-actions.tsx';
+import type { LogViewState } from './view-state.ts';
 import { isEnd } from './rows.ts';
 import type { LogRow } from './rows.ts';
-import { dayOf, dayWords, secondOf, timeOf } from './times.ts';
+import { dayOf, formatDay, formatTime, formatTimeWithMs } from './times.ts';
 import type { Block } from './window.ts';
 
 interface BlockProps {
   readonly block: Block;
-  readonly look: LogLook;
+  readonly look: LogViewState;
   /** The day of the preceding line as returned by `dayOf`, or '' if there is no preceding line. */
   readonly dayBefore: string;
   readonly isLast: boolean;
@@ -54,7 +54,7 @@ export function LogBlock({ block, look, dayBefore, isLast }: BlockProps) {
           return [
             isNewDay && (
               <p key={day} class="log-day">
-                {dayWords(row.at)}
+                {formatDay(row.at)}
               </p>
             ),
             <div
@@ -65,7 +65,7 @@ export function LogBlock({ block, look, dayBefore, isLast }: BlockProps) {
               tabIndex={row === active || (isLast && i === rows.length - 1) ? 0 : -1}
             >
               <Line row={row} isMany={isMany} find={found.has(row) ? find : ''} />
-              {row === active && <LineDeeds row={row} look={look} />}
+              {row === active && <LineActions row={row} look={look} />}
             </div>,
           ];
         })}
@@ -89,16 +89,16 @@ function Line({ row, isMany, find }: LineProps) {
   if (isEnd(row))
     return (
       <span class="log-ended">
-        ── {secondOf(row.at)} {isMany && `${row.instance} `}
-        {endWords(row)} ──
+        ── {formatTime(row.at)} {isMany && `${row.instance} `}
+        {formatExit(row)} ──
       </span>
     );
   return (
     <>
-      <time title={row.at}>{timeOf(row.at)}</time>
+      <time title={row.at}>{formatTimeWithMs(row.at)}</time>
       {from}
       <span class="log-said">
-        {marked(inkedOf(row.text), find).map(({ text, look, isFound }, i) =>
+        {marked(parseAnsi(row.text), find).map(({ text, look, isFound }, i) =>
           isFound ? (
             <mark key={i} class={look}>
               {text}

@@ -8,17 +8,17 @@ export function copyLines(event: ClipboardEvent): void {
   const selection = getSelection();
   if (selection === null || selection.rangeCount === 0 || event.clipboardData === null) return;
   const range = selection.getRangeAt(0);
-  const said = (node: Node): Element | null =>
+  const messageElement = (node: Node): Element | null =>
     (node instanceof Element ? node : node.parentElement)?.closest('.log-said') ?? null;
-  const isPart = said(range.startContainer) !== null;
-  if (isPart && said(range.startContainer) === said(range.endContainer)) return;
+  const isPart = messageElement(range.startContainer) !== null;
+  if (isPart && messageElement(range.startContainer) === messageElement(range.endContainer)) return;
   const log = event.currentTarget as HTMLElement;
   const lines = [...log.querySelectorAll('.log-line')].filter((line) => range.intersectsNode(line));
-  event.clipboardData.setData('text/plain', lines.map((line) => `${textOf(line)}\n`).join(''));
+  event.clipboardData.setData('text/plain', lines.map((line) => `${lineText(line)}\n`).join(''));
   event.preventDefault();
 }
 
-function textOf(line: Element): string {
+function lineText(line: Element): string {
   const parts = areTimesShown.peek()
     ? 'time, .log-from, .log-said, .log-ended'
     : '.log-from, .log-said, .log-ended';

@@ -1,7 +1,7 @@
 /** Downloads a log as a plain text file, with UTC timestamps and without color codes. */
 import { save } from '../data/save.ts';
-import { endWords } from './feed.ts';
-import { plainOf } from './ink.ts';
+import { formatExit } from './feed.ts';
+import { stripAnsi } from './ansi.ts';
 import { inOrder, isEnd } from './rows.ts';
 import type { LogRow } from './rows.ts';
 import { readPast } from './source.ts';
@@ -20,7 +20,7 @@ export function fileText(rows: readonly LogRow[]): string {
   const isMany = new Set(rows.map(({ instance }) => instance)).size > 1;
   return inOrder(rows)
     .map((row) => {
-      const text = isEnd(row) ? `-- ${endWords(row)} --` : plainOf(row.text);
+      const text = isEnd(row) ? `-- ${formatExit(row)} --` : stripAnsi(row.text);
       return `${row.at} ${isMany ? `${row.instance} ` : ''}${text}\n`;
     })
     .join('');

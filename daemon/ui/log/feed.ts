@@ -4,7 +4,7 @@
  * duplicated.
  */
 import { batch, signal } from '@preact/signals';
-import { isEnd, momentAfter, msOf, placeOf } from './rows.ts';
+import { isEnd, nextTimestamp, msOf, sourceKey } from './rows.ts';
 import type { LogRow, Page } from './rows.ts';
 import { LogWindow, rowsMax } from './window.ts';
 import type { Block } from './window.ts';
@@ -76,7 +76,7 @@ const floodRowsKept = 500;
  * scrolls up.
  */
 const behindMsMax = 10_000;
-const pausesMs = [250, 1_000, 2_000, 5_000] as const;
+const retryDelaysMs = [250, 1_000, 2_000, 5_000] as const;
 const quietMs = 20_000;
 const beginMs = 3_000;
 /**
@@ -96,7 +96,7 @@ export class LogFeed {
   /** The error that interrupted the stream while it is being retried, or null. */
   readonly trouble = signal<string | null>(null);
   /** The error from loading an older or newer page, or null. */
-  readonly turnTrouble = signal<string | null>(null);
+  readonly pageError = signal<string | null>(null);
   readonly missing = signal<readonly MissingOutput[]>([]);
   readonly hasOlder = signal(false);
   /** The number of rows that arrived while the user was reading older ones. */
@@ -104,7 +104,7 @@ export class LogFeed {
   /** Whether the view scrolls automatically to show new rows. */
   readonly isFollowing = signal(true);
   /** Whether an older or newer page is being loaded. */
-  readonly isTurning = signal(false);
+  readonly isLoadingPage = signal(false);
 
   readonly #options: FeedOptions;
   readonly #at: string | null;
@@ -112,14 +112,14 @@ export class LogFeed {
   #isOpen = false;
   /** The timestamp of the newest row from each instance and host, even if that row is not in the window. */
   readonly #newest = new Map<string, string>();
-  #came: LogRow[] = [];
+  #buffered: LogRow[] = [];
   /** The time from which the loaded rows are complete, or '' to use the time of the first row. */
   #from = '';
   #isDrawDue = false;
   #spanMs = spanMsFirst;
   #ending = new AbortController();
   #stream = new AbortController();
-  #turning: AbortController | null = null;
+  #pageRequest: AbortController | null = null;
 
   /** Opens the log around the time `at`, or at the newest rows if `at` is null. */
   constructor(options: FeedOptions, at: string | null) {
@@ -132,19 +132,19 @@ export class LogFeed {
   async start(): Promise<void> {
     this.stop();
     const { signal } = this.#ending;
-    for (let tries = 0; !this.#isOpen && !signal.aborted; tries++) {
+    for (let attempts = 0; !this.#isOpen && !signal.aborted; attempts++) {
       try {
         await (this.#at === null ? this.#openEnd(signal) : this.#openAt(this.#at, signal));
         this.trouble.value = null;
       } catch (error) {
-        this.trouble.value = this.#wordsOf(error, signal);
-        await this.#pause(tries, signal);
+        this.trouble.value = this.#errorMessage(error, signal);
+        await this.#pause(attempts, signal);
       }
     }
     if (signal.aborted) return;
     // If the feed was stopped while jumping to the newest rows, finish the jump.
     if (this.state.peek() === 'past' && this.isFollowing.peek()) await this.toEnd();
-    else this.#goOn();
+    else this.#resume();
   }
 
   /** Pauses the feed, for example when the tab is hidden or the session has ended. */
@@ -166,7 +166,7 @@ export class LogFeed {
     });
     if (this.state.peek() !== 'past') return;
     this.endTurn();
-    await this.#turn(async (signal) => {
+    await this.#loadPage(async (signal) => {
       const page = await this.#options.source.past({}, signal).catch((error: unknown) => {
         // Stop following, so that the user sees the error and can decide when to retry.
         if (!signal.aborted) this.stay();
@@ -175,14 +175,14 @@ export class LogFeed {
       this.#window = new LogWindow();
       this.#reachEnd(page);
     });
-    this.#goOn();
+    this.#resume();
   }
 
   /** Loads the page before the oldest loaded row. */
   async older(): Promise<void> {
     const { first } = this.#window;
     if (first === undefined || !this.hasOlder.peek()) return;
-    await this.#turn(async (signal) => {
+    await this.#loadPage(async (signal) => {
       const page = await this.#options.source.past({ before: first.at }, signal);
       // During a flood the oldest rows may have been dropped in the meantime, so this page would leave a gap.
       if (this.#window.first !== first) return;
@@ -204,7 +204,7 @@ export class LogFeed {
     if (before === undefined || !this.hasOlder.peek()) return false;
     let isFound = false;
     this.endTurn();
-    await this.#turn(async (signal) => {
+    await this.#loadPage(async (signal) => {
       while (before !== undefined && !isFound) {
         const page = await this.#options.source.past({ before, isLong: true }, signal);
         const place = page.rows.findLastIndex(has);
@@ -229,14 +229,14 @@ export class LogFeed {
 
   /** Cancels the page that is being loaded, because the user has navigated elsewhere. */
   endTurn(): void {
-    this.#turning?.abort();
+    this.#pageRequest?.abort();
   }
 
   /** Loads the page after the newest loaded row, if an older range is being shown. */
   async newer(): Promise<void> {
     if (this.state.peek() !== 'past') return;
-    await this.#turn((signal) => this.#forward(signal, ''));
-    this.#goOn();
+    await this.#loadPage((signal) => this.#forward(signal, ''));
+    this.#resume();
   }
 
   async #openEnd(signal: AbortSignal): Promise<void> {
@@ -252,7 +252,7 @@ export class LogFeed {
   }
 
   async #openAt(at: string, signal: AbortSignal): Promise<void> {
-    const page = await this.#options.source.past({ before: momentAfter(at) }, signal);
+    const page = await this.#options.source.past({ before: nextTimestamp(at) }, signal);
     this.#takePage(page);
     this.hasOlder.value = page.isCut;
     this.missing.value = page.missing;
@@ -265,7 +265,7 @@ export class LogFeed {
     const after = this.#window.last?.at ?? from;
     let isAll = false;
     let count = 0;
-    for (let tries = 0; tries < spanTriesMax && !isAll && count === 0; tries++) {
+    for (let attempts = 0; attempts < spanTriesMax && !isAll && count === 0; attempts++) {
       const untilMs = msOf(after) + this.#spanMs;
       const isToNow = untilMs >= nowMs();
       const before = isToNow ? {} : { before: new Date(untilMs).toISOString() };
@@ -284,28 +284,28 @@ export class LogFeed {
     this.#show(this.#window.dropOldest() || this.hasOlder.peek());
   }
 
-  async #turn(work: (signal: AbortSignal) => Promise<void>): Promise<void> {
-    if (this.#turning?.signal.aborted === false) return;
+  async #loadPage(work: (signal: AbortSignal) => Promise<void>): Promise<void> {
+    if (this.#pageRequest?.signal.aborted === false) return;
     const turning = new AbortController();
     const signal = AbortSignal.any([this.#ending.signal, turning.signal]);
-    this.#turning = turning;
-    this.isTurning.value = true;
-    let trouble: string | null = null;
+    this.#pageRequest = turning;
+    this.isLoadingPage.value = true;
+    let problem: string | null = null;
     try {
       await work(signal);
     } catch (error) {
-      trouble = this.#wordsOf(error, signal);
+      problem = this.#errorMessage(error, signal);
     }
-    if (this.#turning !== turning) return;
-    this.#turning = null;
+    if (this.#pageRequest !== turning) return;
+    this.#pageRequest = null;
     batch(() => {
-      this.turnTrouble.value = trouble;
-      this.isTurning.value = false;
+      this.pageError.value = problem;
+      this.isLoadingPage.value = false;
     });
   }
 
   /** Starts streaming new rows if the end of the log is loaded. */
-  #goOn(): void {
+  #resume(): void {
     const state = this.state.peek();
     if (state === 'live' || state === 'quiet') void this.#follow(this.#ending.signal);
   }
@@ -315,17 +315,17 @@ export class LogFeed {
     this.#stream.abort();
     this.#stream = new AbortController();
     const signal = AbortSignal.any([outer, this.#stream.signal]);
-    for (let tries = 0; !signal.aborted; tries++) {
+    for (let attempts = 0; !signal.aborted; attempts++) {
       const ended = new AbortController();
-      const isWell = (): void => {
-        tries = 0;
+      const markHealthy = (): void => {
+        attempts = 0;
         this.trouble.value = null;
       };
       const hooks: FollowHooks = {
-        onBegin: () => void this.#begin(AbortSignal.any([signal, ended.signal]), isWell),
+        onBegin: () => void this.#begin(AbortSignal.any([signal, ended.signal]), markHealthy),
         onGap: (at) => this.#jump(at),
         onRow: (row) => {
-          isWell();
+          markHealthy();
           this.#take(row);
         },
       };
@@ -333,11 +333,11 @@ export class LogFeed {
         await source.follow?.(this.#newest, hooks, signal).finally(() => ended.abort());
         if (signal.aborted) return;
         this.state.value = 'quiet';
-        isWell();
+        markHealthy();
         await wait(quietMs, signal);
       } catch (error) {
-        this.trouble.value = this.#wordsOf(error, signal);
-        await this.#pause(tries, signal);
+        this.trouble.value = this.#errorMessage(error, signal);
+        await this.#pause(attempts, signal);
       }
     }
   }
@@ -346,12 +346,12 @@ export class LogFeed {
    * Marks the stream as live only after it has stayed open for a while. A stream ends immediately if nothing is running
    * or the host rejects it.
    */
-  async #begin(stream: AbortSignal, isWell: () => void): Promise<void> {
+  async #begin(stream: AbortSignal, markHealthy: () => void): Promise<void> {
     if (this.state.peek() === 'quiet' || this.trouble.peek() !== null)
       await this.#options.wait(beginMs, stream);
     if (stream.aborted) return;
     this.state.value = 'live';
-    isWell();
+    markHealthy();
   }
 
   /**
@@ -361,7 +361,7 @@ export class LogFeed {
   #jump(at: string): void {
     if (!this.isFollowing.peek()) return this.#leaveEnd();
     this.#window = new LogWindow();
-    this.#came = [];
+    this.#buffered = [];
     this.#from = at;
     this.hasOlder.value = true;
   }
@@ -377,10 +377,10 @@ export class LogFeed {
   }
 
   #take(row: LogRow): void {
-    this.#know(placeOf(row), row.at);
-    this.#came.push(row);
+    this.#know(sourceKey(row), row.at);
+    this.#buffered.push(row);
     // A hidden tab renders no frames, so flush the buffer here to keep it from growing without limit.
-    if (this.#came.length >= rowsMax) this.#absorb();
+    if (this.#buffered.length >= rowsMax) this.#absorb();
     if (this.#isDrawDue) return;
     this.#isDrawDue = true;
     this.#options.onDraw(() => {
@@ -391,8 +391,8 @@ export class LogFeed {
   }
 
   #absorb(): void {
-    const came = this.#came;
-    this.#came = [];
+    const came = this.#buffered;
+    this.#buffered = [];
     if (this.state.peek() === 'past') return;
     // Ignore rows that are older than the loaded range.
     const first = this.hasOlder.peek() ? (this.#window.first?.at ?? this.#from) : '';
@@ -424,19 +424,22 @@ export class LogFeed {
     });
   }
 
-  #wordsOf(error: unknown, signal: AbortSignal): string | null {
+  #errorMessage(error: unknown, signal: AbortSignal): string | null {
     const words = signal.aborted ? null : this.#options.wordsOf(error);
     if (words === null && !signal.aborted) throw error;
     return words;
   }
 
-  async #pause(tries: number, signal: AbortSignal): Promise<void> {
-    await this.#options.wait(pausesMs[Math.min(tries, pausesMs.length - 1)] ?? 0, signal);
+  async #pause(attempts: number, signal: AbortSignal): Promise<void> {
+    await this.#options.wait(
+      retryDelaysMs[Math.min(attempts, retryDelaysMs.length - 1)] ?? 0,
+      signal,
+    );
   }
 }
 
 /** Describes how a container ended, such as 'exited with code 1'. */
-export function endWords(row: LogRow): string {
+export function formatExit(row: LogRow): string {
   if (!isEnd(row)) return '';
   return row.isOwn === true || row.exitCode === null
     ? row.ended

@@ -9,7 +9,7 @@ import type { LogFeed } from './feed.ts';
 import { findFurther } from './find-further.ts';
 import { foundIn } from './find.ts';
 import type { LogRow } from './rows.ts';
-import { secondOf } from './times.ts';
+import { formatTime } from './times.ts';
 
 interface FindBarProps {
   readonly feed: LogFeed;
@@ -43,7 +43,7 @@ export function FindBar({ feed, text, current }: FindBarProps) {
       {text.value !== '' && (
         <>
           <span role="status" class="muted">
-            {looking ?? wordsOf({ nowhere, here, count: found.length })}
+            {looking ?? formatMatches({ nowhere, here, count: found.length })}
           </span>
           {looking !== null && (
             <button type="button" onClick={stop}>
@@ -94,14 +94,14 @@ function useSearch({ feed, text, current }: FindBarProps): Searching {
       isUp,
       onPage: (count, at) => {
         lines += count;
-        looking.value = `Searched ${lines.toLocaleString('en-GB')} older lines, back to ${secondOf(at)}…`;
+        looking.value = `Searched ${lines.toLocaleString('en-GB')} older lines, back to ${formatTime(at)}…`;
       },
       signal: own.signal,
     });
     if (own.signal.aborted) return;
     stop();
     if (next !== null) current.value = next;
-    else if (feed.turnTrouble.peek() === null) {
+    else if (feed.pageError.peek() === null) {
       const isAll = isUp ? feed.state.peek() !== 'past' : !feed.hasOlder.peek();
       nowhere.value = isAll
         ? 'in the log'
@@ -113,7 +113,7 @@ function useSearch({ feed, text, current }: FindBarProps): Searching {
   return { looking: looking.value, nowhere: nowhere.value, jump, stop };
 }
 
-function wordsOf(state: { nowhere: string | null; here: number; count: number }): string {
+function formatMatches(state: { nowhere: string | null; here: number; count: number }): string {
   const { nowhere, here, count } = state;
   if (count === 0)
     return `No matches ${nowhere ?? 'in the loaded lines; press Enter to search older ones'}`;

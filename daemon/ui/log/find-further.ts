@@ -23,7 +23,7 @@ export async function findFurther(feed: LogFeed, search: Search): Promise<LogRow
     while (!signal.aborted) {
       const next = nextFound(foundIn(feed.blocks.peek(), text), from, isUp);
       if (next !== null) return next;
-      const isMore = isUp ? feed.seek((row) => hasText(row, wanted), onPage) : goOn(feed);
+      const isMore = isUp ? feed.seek((row) => hasText(row, wanted), onPage) : loadNewer(feed);
       if (!(await isMore)) break;
     }
     return null;
@@ -32,9 +32,9 @@ export async function findFurther(feed: LogFeed, search: Search): Promise<LogRow
   }
 }
 
-async function goOn(feed: LogFeed): Promise<boolean> {
+async function loadNewer(feed: LogFeed): Promise<boolean> {
   if (feed.state.peek() !== 'past') return false;
   feed.endTurn();
   await feed.newer();
-  return feed.turnTrouble.peek() === null;
+  return feed.pageError.peek() === null;
 }

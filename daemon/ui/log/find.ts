@@ -1,6 +1,6 @@
 /** Searches the loaded log rows. Results are cached per block, so unchanged blocks are not searched again. */
-import { plainOf } from './ink.ts';
-import type { Inked } from './ink.ts';
+import { stripAnsi } from './ansi.ts';
+import type { StyledText } from './ansi.ts';
 import { isEnd } from './rows.ts';
 import type { LogRow } from './rows.ts';
 import type { Block } from './window.ts';
@@ -24,15 +24,15 @@ export function foundInBlock(block: Block, text: string): readonly LogRow[] {
 
 /** Whether a row contains `wanted`, which must be lowercase. */
 export function hasText(row: LogRow, wanted: string): boolean {
-  return !isEnd(row) && plainOf(row.text).toLowerCase().includes(wanted);
+  return !isEnd(row) && stripAnsi(row.text).toLowerCase().includes(wanted);
 }
 
-export interface Marked extends Inked {
+export interface Marked extends StyledText {
   readonly isFound: boolean;
 }
 
 /** Splits the colored segments of a line at the start and end of each match. A match can span several segments. */
-export function marked(parts: readonly Inked[], text: string): readonly Marked[] {
+export function marked(parts: readonly StyledText[], text: string): readonly Marked[] {
   if (text === '') return parts.map((part) => ({ ...part, isFound: false }));
   const line = parts.map((part) => part.text).join('');
   const spans = spansOf(line.toLowerCase(), text.toLowerCase());

@@ -4,7 +4,7 @@ import { useLayoutEffect, useRef } from 'preact/hooks';
 import { nowMs } from '../data/clock.ts';
 import { Icon } from '../parts/icon.tsx';
 import { LogBlock } from './block.tsx';
-import type { LogLook } from './log-look.ts';
+import type { LogViewState } from './view-state.ts';
 import { copyLines } from './copy.ts';
 import type { LogFeed } from './feed.ts';
 import { chooseLine } from './line-keys.ts';
@@ -13,7 +13,7 @@ import { useLogScroll } from './scroll.ts';
 import { areTimesShown, isWrapped } from './settings.ts';
 import { dayOf } from './times.ts';
 
-export function LogLines({ feed, look }: { readonly feed: LogFeed; readonly look: LogLook }) {
+export function LogLines({ feed, look }: { readonly feed: LogFeed; readonly look: LogViewState }) {
   const element = useRef<HTMLDivElement>(null);
   const content = useRef<HTMLDivElement>(null);
   const onScroll = useLogScroll(element, content, feed);
@@ -89,12 +89,12 @@ function EndButton({ feed }: { readonly feed: LogFeed }) {
   return (
     <button type="button" class="log-end" onClick={() => void feed.toEnd()}>
       <Icon shapes={arrowDown} />
-      {unseenWords(unseen, isPast)}
+      {newLinesLabel(unseen, isPast)}
     </button>
   );
 }
 
-function unseenWords(unseen: number, isPast: boolean): string {
+function newLinesLabel(unseen: number, isPast: boolean): string {
   if (unseen === 0) return 'Jump to latest';
   const lines = unseen === 1 ? '1 new line' : `${unseen.toLocaleString('en-GB')} new lines`;
   return isPast ? `More than ${lines}` : lines;

@@ -13,7 +13,7 @@ export function isEnd(row: LogRow): row is OutputEnd {
 /**
  * Returns the 'host/instance' key of a row, in the format that the API uses. An instance may have run on several hosts.
  */
-export function placeOf({ host, instance }: Pick<LogRow, 'host' | 'instance'>): string {
+export function sourceKey({ host, instance }: Pick<LogRow, 'host' | 'instance'>): string {
   return `${host}/${instance}`;
 }
 
@@ -59,7 +59,7 @@ export function pageOf(given: readonly LogRow[], tail: number): Page {
   const places = new Map<string, { lines: number; oldest: string }>();
   const newest = new Map<string, string>();
   for (const row of given) {
-    const place = placeOf(row);
+    const place = sourceKey(row);
     if (row.at > (newest.get(place) ?? '')) newest.set(place, row.at);
     if (isEnd(row)) continue;
     const known = places.get(place);
@@ -83,7 +83,7 @@ const exactPattern = /^(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)\.(\d{9})Z$/;
 const nanosecondsMax = 999_999_999;
 
 /** Returns the timestamp immediately after `at`, so that an exclusive upper bound includes `at`. */
-export function momentAfter(at: string): string {
+export function nextTimestamp(at: string): string {
   const [, second = '', fraction = ''] = exactPattern.exec(at) ?? [];
   if (second === '' || Number(fraction) === nanosecondsMax)
     return new Date(msOf(at) + 1).toISOString();

@@ -18,7 +18,7 @@ export function useLogScroll(
   content: RefObject<HTMLElement | null>,
   feed: LogFeed,
 ): () => void {
-  const place = useMemo(() => new ReadingPlace(element, feed), [feed]);
+  const place = useMemo(() => new ScrollAnchor(element, feed), [feed]);
   const blocks = feed.blocks.value;
   useLayoutEffect(() => place.keep(), [blocks, feed.isFollowing.value]);
   useEffect(() => place.lookForMore(), [blocks, place]);
@@ -36,7 +36,7 @@ export function useLogScroll(
   };
 }
 
-class ReadingPlace {
+class ScrollAnchor {
   readonly #element: RefObject<HTMLElement | null>;
   readonly #feed: LogFeed;
   #line: { readonly element: Element; readonly px: number } | null = null;

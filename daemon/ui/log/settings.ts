@@ -1,7 +1,7 @@
 /** The user's log display preferences, which are saved in the browser. */
 import { signal } from '@preact/signals';
 import type { Signal } from '@preact/signals';
-import { keep } from '../data/kept.ts';
+import { saveToStorage } from '../data/browser-storage.ts';
 
 export const isWrapped = kept('wrap', true);
 export const areTimesShown = kept('times', true);
@@ -9,6 +9,6 @@ export const areTimesShown = kept('times', true);
 function kept(name: string, initial: boolean): Signal<boolean> {
   const place = `trellis.log.${name}`;
   const made = signal((localStorage.getItem(place) ?? String(initial)) === 'true');
-  made.subscribe((value) => keep(localStorage, place, String(value)));
+  made.subscribe((value) => saveToStorage(localStorage, place, String(value)));
   return made;
 }

@@ -1,8 +1,8 @@
 /** Fetches and streams the logs of a service or instance from the API. */
 import type { OutputEnd, OutputGap, OutputText } from '../../operations/wire.ts';
 import { ApiError, call } from '../data/api.ts';
-import { Silence } from '../data/silence.ts';
-import { Turns } from '../data/turns.ts';
+import { IdleTimeout } from '../data/idle-timeout.ts';
+import { TimeSlicer } from '../data/time-slicer.ts';
 import type { LogSource, MissingOutput } from './feed.ts';
 import { pageOf } from './rows.ts';
 import type { LogRow } from './rows.ts';
@@ -35,7 +35,10 @@ export function sourceOf(choice: LogChoice, instances: number): LogSource {
   const share = (rows: number): number => Math.max(shareMin, Math.ceil(rows / count));
   const past: LogSource['past'] = async ({ isLong, ...span }, signal) => {
     const tail = share(isLong === true ? longPageRows : pageRows);
-    const { rows, missing } = await whereItIs(readPast(choice, { ...span, tail }, signal), nothing);
+    const { rows, missing } = await unlessNotFound(
+      readPast(choice, { ...span, tail }, signal),
+      nothing,
+    );
     return { ...pageOf(rows, tail), missing };
   };
   // An earlier attempt produces no new output, so there is nothing to follow.
@@ -43,8 +46,8 @@ export function sourceOf(choice: LogChoice, instances: number): LogSource {
   return {
     past,
     follow: async (after, { onBegin, onRow, onGap }, signal) => {
-      const silence = new Silence(signal, silenceMsMax);
-      const turns = new Turns();
+      const silence = new IdleTimeout(signal, silenceMsMax);
+      const turns = new TimeSlicer();
       const params = {
         ...paramsOf(choice),
         follow: true,
@@ -67,7 +70,7 @@ export function sourceOf(choice: LogChoice, instances: number): LogSource {
             },
           },
         );
-        await whereItIs(following, undefined);
+        await unlessNotFound(following, undefined);
       } finally {
         silence.end();
       }
@@ -78,7 +81,7 @@ export function sourceOf(choice: LogChoice, instances: number): LogSource {
 const nothing = { rows: [], missing: [] };
 
 /** Returns `otherwise` on NOT_FOUND. A service that was just added has no instances yet, so its log is simply empty. */
-async function whereItIs<Answer>(answer: Promise<Answer>, otherwise: Answer): Promise<Answer> {
+async function unlessNotFound<Answer>(answer: Promise<Answer>, otherwise: Answer): Promise<Answer> {
   try {
     return await answer;
   } catch (error) {
@@ -94,8 +97,8 @@ export async function readPast(
   signal: AbortSignal,
 ): Promise<{ readonly rows: readonly LogRow[]; readonly missing: readonly MissingOutput[] }> {
   const rows: LogRow[] = [];
-  const turns = new Turns();
-  const silence = new Silence(signal, pageMsMax);
+  const turns = new TimeSlicer();
+  const silence = new IdleTimeout(signal, pageMsMax);
   try {
     const { failed } = await call<{ readonly failed: readonly MissingOutput[] }>(
       'service/logs',

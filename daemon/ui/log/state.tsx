@@ -1,5 +1,5 @@
 /** Shows the status of a log view, including warnings when the stream is interrupted or some output is missing. */
-import { Sign } from '../parts/sign.tsx';
+import { StatusIcon } from '../parts/status-icon.tsx';
 import type { FeedState, LogFeed } from './feed.ts';
 
 const words: Readonly<Record<FeedState, string>> = {
@@ -11,26 +11,26 @@ const words: Readonly<Record<FeedState, string>> = {
 };
 
 export function LogState({ feed }: { readonly feed: LogFeed }) {
-  const trouble = feed.trouble.value ?? feed.turnTrouble.value;
+  const problem = feed.trouble.value ?? feed.pageError.value;
   const missing = feed.missing.value;
   const isBehind = feed.state.value === 'past' && feed.isFollowing.value;
   const state = isBehind ? 'Loading the latest lines…' : words[feed.state.value];
   return (
     <div class="log-state" role="status">
-      {trouble !== null && (
+      {problem !== null && (
         <p class="warning">
-          <Sign tone="warn" word="Warning" />
+          <StatusIcon tone="warn" word="Warning" />
           <span>
             {feed.trouble.value === null
-              ? `Could not load more lines: ${trouble}`
-              : `The log stream was interrupted: ${trouble}. Retrying…`}
+              ? `Could not load more lines: ${problem}`
+              : `The log stream was interrupted: ${problem}. Retrying…`}
           </span>
         </p>
       )}
-      {trouble === null && state !== '' && <p class="muted">{state}</p>}
+      {problem === null && state !== '' && <p class="muted">{state}</p>}
       {missing.map(({ instance, host, reason }) => (
         <p key={`${host}/${instance}`} class="warning">
-          <Sign tone="unknown" word="Missing" />
+          <StatusIcon tone="unknown" word="Missing" />
           <span>
             Logs are unavailable for {instance} on {host}: {reason}
           </span>

@@ -7,14 +7,14 @@ import { msOf } from './rows.ts';
 const two = (value: number): string => String(value).padStart(2, '0');
 
 /** Formats a time with milliseconds, such as '14:02:11.034'. */
-export function timeOf(at: string): string {
+export function formatTimeWithMs(at: string): string {
   const then = new Date(msOf(at));
   const ms = String(then.getMilliseconds()).padStart(3, '0');
-  return `${secondOf(at)}.${ms}`;
+  return `${formatTime(at)}.${ms}`;
 }
 
 /** Formats a time with seconds, such as '14:02:11'. */
-export function secondOf(at: string): string {
+export function formatTime(at: string): string {
   const then = new Date(msOf(at));
   return `${two(then.getHours())}:${two(then.getMinutes())}:${two(then.getSeconds())}`;
 }
@@ -26,7 +26,7 @@ export function dayOf(at: string): string {
 }
 
 /** Formats a date for a heading, such as 'Sunday, 20 December'. */
-export function dayWords(at: string): string {
+export function formatDay(at: string): string {
   return new Date(msOf(at)).toLocaleDateString('en-GB', {
     weekday: 'long',
     day: 'numeric',

@@ -2,15 +2,15 @@
 import { computed, effect, untracked } from '@preact/signals';
 import { useEffect, useMemo, useRef } from 'preact/hooks';
 import { ApiError } from '../data/api.ts';
-import { isAttended } from '../data/attention.ts';
+import { isPageActive } from '../data/visibility.ts';
 import { nowMs } from '../data/clock.ts';
-import { broken } from '../data/live.ts';
+import { streamError } from '../data/live.ts';
 import { store } from '../data/store.ts';
 import { LogFeed } from './feed.ts';
 import { sourceOf } from './source.ts';
 import type { LogChoice } from './source.ts';
 
-const isConnected = computed(() => broken.value === null);
+const isConnected = computed(() => streamError.value === null);
 
 /**
  * Returns a feed that runs while the log is visible. Changing the selection creates a new feed, but linking to an
@@ -41,7 +41,7 @@ export function useFeed(choice: LogChoice, instances: number, at: string | null)
     const ending = effect(() => {
       // Restart the log stream whenever the connection drops or recovers, because the old stream may hang.
       void isConnected.value;
-      if (isAttended.value) untracked(() => void feed.start());
+      if (isPageActive.value) untracked(() => void feed.start());
       else feed.stop();
     });
     return () => {

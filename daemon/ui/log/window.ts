@@ -76,11 +76,11 @@ export class LogWindow {
   }
 
   /** Splits rows into blocks, reusing the IDs of the previous blocks where possible. */
-  #inBlocks(rows: readonly LogRow[], former: readonly Block[]): readonly Block[] {
+  #inBlocks(rows: readonly LogRow[], previous: readonly Block[]): readonly Block[] {
     const blocks: Block[] = [];
     for (let at = 0; at < rows.length; at += blockRowsMax) {
       const part = rows.slice(at, at + blockRowsMax);
-      blocks.push({ id: former[blocks.length]?.id ?? this.#ids++, rows: part });
+      blocks.push({ id: previous[blocks.length]?.id ?? this.#ids++, rows: part });
     }
     return blocks;
   }

@@ -4,7 +4,7 @@ import { capitalize } from './sentence.ts';
  * Removes the instance and host from the start of a reason when the table row already shows them. For example, 'mail-1
  * on h2 exited 3 times' becomes 'Exited 3 times'.
  */
-export function causeBeside(
+export function shortenCause(
   cause: string,
   { instance, host }: { instance: string; host: string },
 ): string {

@@ -4,14 +4,14 @@ import { copyText } from './copy-text.ts';
 import { Icon } from './icon.tsx';
 
 export function CopyButton({ text }: { readonly text: string }) {
-  const said = useSignal('Copy');
+  const label = useSignal('Copy');
   const take = async (): Promise<void> => {
-    said.value = (await copyText(text)) ? 'Copied' : 'Copy failed; select the text manually';
+    label.value = (await copyText(text)) ? 'Copied' : 'Copy failed; select the text manually';
   };
   return (
     <button type="button" class="main" onClick={() => void take()}>
       <Icon shapes={copy} />
-      {said}
+      {label}
     </button>
   );
 }

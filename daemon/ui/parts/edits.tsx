@@ -5,9 +5,9 @@
 import type { HistoryRow } from '../../operations/history/history-answers.ts';
 import { useAnswer } from '../data/answer.ts';
 import { cluster } from '../data/store.ts';
-import { Undo } from '../deeds/undo.tsx';
+import { Undo } from '../actions/undo.tsx';
 import { Clock } from './age.tsx';
-import { changeWords } from './change-words.ts';
+import { formatChanges } from './format-changes.ts';
 import { DataTable, Row } from './data-table.tsx';
 import { Problem } from './problem.tsx';
 import { capitalizeMessage } from './sentence.ts';
@@ -41,7 +41,7 @@ export function Edits({ object, max = editsShown }: EditsProps) {
 
 export function EditRow({ row }: { readonly row: HistoryRow }) {
   const { operator, at, message, changes = [], more = 0 } = row;
-  const words = changeWords(changes);
+  const words = formatChanges(changes);
   const shown = words.slice(0, changesShown);
   const left = words.length - shown.length + more;
   return (

@@ -8,7 +8,7 @@ import { ApiError } from '../data/api.ts';
 import { store } from '../data/store.ts';
 import { isEnd } from '../log/rows.ts';
 import { readPast } from '../log/source.ts';
-import { lastWords } from './last-words.ts';
+import { lastLineBeforeExit } from './line-before-exit.ts';
 import { toneOfWork } from './tone.ts';
 
 /** Fetch several lines, because the last one may be empty. */
@@ -30,19 +30,20 @@ export function LastLine({ service, of }: { readonly service: string; readonly o
 async function lastLineOf(service: string, signal: AbortSignal): Promise<string | null> {
   const { marks = [] } = store.services.row(service) ?? {};
   const tones = marks.map(({ condition }) => toneOfWork(condition));
-  const ill = marks.find(
+  const failing = marks.find(
     ({ host }, i) => host !== null && ['bad', 'warn'].includes(tones[i] ?? ''),
   );
   // If the failing instance has no host, the output of the healthy instances is irrelevant.
-  if (ill === undefined && tones.includes('ok')) return null;
-  const choice = { service, instance: ill?.slot ?? null };
+  if (failing === undefined && tones.includes('ok')) return null;
+  const choice = { service, instance: failing?.slot ?? null };
   const read = async (attempt: number | null) =>
     (await readPast({ ...choice, attempt }, { tail: linesAsked }, signal)).rows;
   try {
     const newest = await read(null);
     // An instance in a crash loop may have written more lines since its restart, so read the previous attempt instead.
-    const isAnew = ill !== undefined && toneOfWork(ill.condition) === 'bad' && !newest.some(isEnd);
-    return (isAnew ? lastWords(await read(1)) : null) ?? lastWords(newest);
+    const hasRestarted =
+      failing !== undefined && toneOfWork(failing.condition) === 'bad' && !newest.some(isEnd);
+    return (hasRestarted ? lastLineBeforeExit(await read(1)) : null) ?? lastLineBeforeExit(newest);
   } catch (error) {
     // Ignore API errors here. The service's page explains why the log is unavailable.
     if (signal.aborted || error instanceof ApiError) return null;

@@ -38,13 +38,13 @@ function shareLine(word: string, values: LoadSeries, total: number): LoadLine {
   return { word, shares, now: now === null ? 'No data yet' : `${Math.round(100 * now)}%` };
 }
 
-function peakLine(word: string, values: LoadSeries, wordsOf: (value: number) => string): LoadLine {
+function peakLine(word: string, values: LoadSeries, format: (value: number) => string): LoadLine {
   const peak = Math.max(...values.map((value) => value ?? 0));
   const now = lastOf(values);
   return {
     word,
     shares: values.map((value) => (value === null || peak === 0 ? null : value / peak)),
-    now: now === null ? 'No data yet' : wordsOf(now),
+    now: now === null ? 'No data yet' : format(now),
   };
 }
 

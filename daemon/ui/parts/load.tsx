@@ -2,9 +2,9 @@
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import { ApiError, call } from '../data/api.ts';
-import { isAttended } from '../data/attention.ts';
+import { isPageActive } from '../data/visibility.ts';
 
-const againMs = 30_000;
+const refreshMs = 30_000;
 const [width, height] = [120, 24];
 
 export interface LoadLine {
@@ -27,11 +27,11 @@ interface LoadProps {
 
 export function Load({ ask, params, linesOf }: LoadProps) {
   const lines = useSignal<readonly LoadLine[]>([]);
-  const isSeen = isAttended.value;
+  const isSeen = isPageActive.value;
   useEffect(() => {
     if (!isSeen) return;
     let ending = new AbortController();
-    const look = async (): Promise<void> => {
+    const refresh = async (): Promise<void> => {
       // Cancel the previous request, so that requests to an unresponsive host do not pile up.
       ending.abort();
       ending = new AbortController();
@@ -43,8 +43,8 @@ export function Load({ ask, params, linesOf }: LoadProps) {
         if (!signal.aborted && !(error instanceof ApiError)) throw error;
       }
     };
-    void look();
-    const timer = setInterval(() => void look(), againMs);
+    void refresh();
+    const timer = setInterval(() => void refresh(), refreshMs);
     return () => {
       clearInterval(timer);
       ending.abort();
@@ -57,7 +57,7 @@ export function Load({ ask, params, linesOf }: LoadProps) {
         <div key={line.word}>
           <dt>{line.word}</dt>
           <dd>
-            <Line shares={line.shares} /> {line.now}
+            <Sparkline shares={line.shares} /> {line.now}
           </dd>
         </div>
       ))}
@@ -65,7 +65,7 @@ export function Load({ ask, params, linesOf }: LoadProps) {
   );
 }
 
-function Line({ shares }: Pick<LoadLine, 'shares'>) {
+function Sparkline({ shares }: Pick<LoadLine, 'shares'>) {
   const step = width / Math.max(1, shares.length - 1);
   const point = (share: number, i: number): string =>
     `${(i * step).toFixed(1)} ${(height - 1 - Math.min(1, share) * (height - 2)).toFixed(1)}`;

@@ -5,9 +5,9 @@
 import { useSignal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { useMemo } from 'preact/hooks';
-import { MomentBeside } from '../activity/moment-beside.tsx';
+import { ActivityPanel } from '../activity/activity-panel.tsx';
 import { LogBar } from '../log/bar.tsx';
-import type { LogLook } from '../log/log-look.ts';
+import type { LogViewState } from '../log/view-state.ts';
 import { LogLines } from '../log/lines.tsx';
 import type { LogRow } from '../log/rows.ts';
 import type { LogChoice } from '../log/source.ts';
@@ -32,7 +32,7 @@ export function Log({ choice, instances, at, onChoose, children }: LogProps) {
   const active = useSignal<LogRow | null>(null);
   const then = useSignal<string | null>(null);
   const isMany = choice.instance === null && instances.length > 1;
-  const look: LogLook = {
+  const look: LogViewState = {
     service: choice.service,
     instance: choice.instance,
     isMany,
@@ -58,7 +58,7 @@ export function Log({ choice, instances, at, onChoose, children }: LogProps) {
       <div class={then.value === null ? 'log-parts' : 'log-parts two'}>
         <LogLines feed={feed} look={look} />
         {then.value !== null && (
-          <MomentBeside at={then.value} onClose={() => (then.value = null)} />
+          <ActivityPanel at={then.value} onClose={() => (then.value = null)} />
         )}
       </div>
     </div>

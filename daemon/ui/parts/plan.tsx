@@ -7,7 +7,7 @@ import { stepVerb } from '../../operations/planning/format-steps.ts';
 import { Badge } from './badge.tsx';
 import { DataTable, Row } from './data-table.tsx';
 import { capitalize, capitalizeMessage, sentence } from './sentence.ts';
-import { Sign } from './sign.tsx';
+import { StatusIcon } from './status-icon.tsx';
 
 const stepsShown = 100;
 const servicesShown = 100;
@@ -26,14 +26,14 @@ export function Plan({ plan, effects = [] }: PlanProps & { readonly effects?: re
   const { steps, warnings, unplaceable, summary, powers = [] } = plan;
   return (
     <div class="plan">
-      {powers.map((power) => (
-        <p key={power} class="warning">
-          <Sign tone="bad" word="Privileged" /> <span>{capitalizeMessage(power)}</span>
+      {powers.map((privilege) => (
+        <p key={privilege} class="warning">
+          <StatusIcon tone="bad" word="Privileged" /> <span>{capitalizeMessage(privilege)}</span>
         </p>
       ))}
       {effects.map((effect) => (
         <p key={effect} class="warning">
-          <Sign tone="warn" word="Warning" /> <span>{effect}</span>
+          <StatusIcon tone="warn" word="Warning" /> <span>{effect}</span>
         </p>
       ))}
       {steps.length + effects.length + (plan.services?.length ?? 0) === 0 && (
@@ -42,13 +42,13 @@ export function Plan({ plan, effects = [] }: PlanProps & { readonly effects?: re
       {steps.length > 0 && Boolean(summary) && <p>{sentence(summary)}</p>}
       {warnings.map((warning) => (
         <p key={warning} class="warning">
-          <Sign tone="warn" word="Warning" /> <span>{capitalizeMessage(warning)}</span>
+          <StatusIcon tone="warn" word="Warning" /> <span>{capitalizeMessage(warning)}</span>
         </p>
       ))}
       <Changed plan={plan} />
       {unplaceable.map(({ service, slot, perHost }) => (
         <p key={`${service}-${slot}`} class="warning">
-          <Sign tone="bad" word="Cannot be placed" />{' '}
+          <StatusIcon tone="bad" word="Cannot be placed" />{' '}
           <span>
             No host can run {service}-{slot}
             {perHost.length > 0 &&
@@ -82,7 +82,7 @@ function Changed({ plan: { steps, services, unchanged = 0, interrupts } }: PlanP
       )}
       {steps.length > 0 && (
         <details>
-          <summary>{stepsOf({ steps })} in detail</summary>
+          <summary>{formatStepCount({ steps })} in detail</summary>
           <Steps steps={steps} />
         </details>
       )}
@@ -120,7 +120,7 @@ function Steps({ steps }: Pick<PlanAnswer, 'steps'>) {
               <>
                 <b>{capitalize(stepVerb(step))}</b> {nameOf(step)}
               </>,
-              placeOf(step),
+              formatStepHost(step),
               capitalizeMessage(step.reason),
             ]}
           />
@@ -135,12 +135,12 @@ function nameOf({ object, service, slot }: Step): string {
   return object === 'storage' ? `storage ${service}` : `${service}-${slot}`;
 }
 
-function placeOf({ from, host, lease }: Step): string {
+function formatStepHost({ from, host, lease }: Step): string {
   if (host === '') return lease === undefined ? '' : `Holder of ${lease}`;
   return from === undefined ? host : `${from} → ${host}`;
 }
 
 /** Formats the number of steps in a plan, such as '4 steps'. */
-export function stepsOf({ steps }: Pick<PlanAnswer, 'steps'>): string {
+export function formatStepCount({ steps }: Pick<PlanAnswer, 'steps'>): string {
   return steps.length === 1 ? '1 step' : `${steps.length} steps`;
 }

@@ -1,6 +1,6 @@
 /** The reason for a status. It is truncated to fit a table row, and expands to the full text and the suggested fix. */
 import { capitalizeMessage } from './sentence.ts';
-import { Words } from './words.tsx';
+import { MessageText } from './message-text.tsx';
 
 /** A reason up to this length is shown in full if there is no suggested fix. */
 const shortCharsMax = 100;
@@ -12,17 +12,18 @@ interface ReasonProps {
 
 export function Reason({ text, todo = null }: ReasonProps) {
   const hasTodo = todo !== null && todo !== '';
-  if (!hasTodo && text.length <= shortCharsMax) return <Words text={capitalizeMessage(text)} />;
+  if (!hasTodo && text.length <= shortCharsMax)
+    return <MessageText text={capitalizeMessage(text)} />;
   return (
     <details class="reason">
       <summary>
         <span>
-          <Words text={capitalizeMessage(text)} />
+          <MessageText text={capitalizeMessage(text)} />
         </span>
       </summary>
       {hasTodo && (
         <p class="muted">
-          <b>Next step:</b> <Words text={todo} />
+          <b>Next step:</b> <MessageText text={todo} />
         </p>
       )}
     </details>

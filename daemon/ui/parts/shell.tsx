@@ -7,7 +7,7 @@ import type { Signal } from '@preact/signals';
 import { useEffect, useRef } from 'preact/hooks';
 import type { OutputChunk } from '../../operations/wire.ts';
 import { ApiError, call } from '../data/api.ts';
-import { whyNot } from '../data/rights.ts';
+import { missingPermission } from '../data/permissions.ts';
 import { ShellInput } from '../shell/input.ts';
 import type { OpenTerminal } from '../shell/terminal.ts';
 import { theme } from '../theme.ts';
@@ -39,7 +39,7 @@ export function Shell({ service, instances, instance, onClose }: ShellProps) {
   const close = useRef<HTMLButtonElement>(null);
   const section = useRef<HTMLElement>(null);
   useEffect(() => section.current?.scrollIntoView({ block: 'nearest' }), []);
-  const not = whyNot('operator');
+  const not = missingPermission('operator');
   const { value } = state;
   return (
     <section ref={section} class="shell" aria-label={`Shell in ${service}`}>

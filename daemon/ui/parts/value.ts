@@ -10,13 +10,13 @@ const [isolate, isolateEnd] = ['\u2068', '\u2069'];
  * Formats a desired-state value for display, using JSON for anything but strings. Right-to-left text is isolated,
  * because it would otherwise reverse the order of `old → new`.
  */
-export function textOf(value: unknown, charsMax = Infinity): string {
-  const text = plainTextOf(value);
+export function formatValue(value: unknown, charsMax = Infinity): string {
+  const text = stringify(value);
   const short = text.length > charsMax ? `${text.slice(0, charsMax)}…` : text;
   return fromRight.test(short) ? `${isolate}${short}${isolateEnd}` : short;
 }
 
-function plainTextOf(value: unknown): string {
+function stringify(value: unknown): string {
   if (value === null || value === undefined) return '(not set)';
   return typeof value === 'string' ? value : JSON.stringify(value);
 }

@@ -31,9 +31,9 @@ export function focusHeading(): void {
     if (main === null || document.querySelector('dialog[open]') !== null) return;
     // The command palette restored the focus to an element that is unrelated to the new view.
     if (document.activeElement instanceof HTMLElement) document.activeElement.blur();
-    if (take(main)) return;
+    if (tryFocusHeading(main)) return;
     const watch = new MutationObserver(() => {
-      if (take(main)) end();
+      if (tryFocusHeading(main)) end();
     });
     const timer = setTimeout(end, waitMsMax);
     function end(): void {
@@ -47,7 +47,7 @@ export function focusHeading(): void {
 /**
  * Focuses the view's heading, unless the user has already moved the focus. Returns false if there is no heading yet.
  */
-function take(main: HTMLElement): boolean {
+function tryFocusHeading(main: HTMLElement): boolean {
   const { activeElement } = document;
   const isElsewhere = activeElement !== null && activeElement !== document.body;
   const heading = main.querySelector<HTMLElement>('h1, h2');

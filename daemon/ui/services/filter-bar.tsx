@@ -4,7 +4,7 @@ import { Choice, choicesOf } from '../parts/choice.tsx';
 import { Filter as Words } from '../parts/filter.tsx';
 import { statusLabel } from '../parts/tone.ts';
 import { setQuery } from '../route.ts';
-import { filterNames, isFiltering, projectInAddress, wrong } from './filter.ts';
+import { filterNames, isFiltering, projectInAddress, anyProblem } from './filter.ts';
 import type { Filter } from './filter.ts';
 import { projectName, projectOf } from './list-order.ts';
 
@@ -18,7 +18,7 @@ export function FilterBar({ filter }: { readonly filter: Filter }) {
         name="state"
         all="All statuses"
         choices={[
-          [wrong, 'Any problem'],
+          [anyProblem, 'Any problem'],
           ...choicesOf(
             services.map(({ condition }) => condition),
             statusLabel,

@@ -1,20 +1,20 @@
 /** Filters the service list. All filters are stored in the URL, so that a filtered list can be shared. */
 import type { LiveService } from '../../live/topics.ts';
 import { matches } from '../parts/matches.ts';
-import { isWrong, projectName, projectOf } from './list-order.ts';
+import { hasProblem, projectName, projectOf } from './list-order.ts';
 
 export interface Filter {
   /** The search text. Each word must occur in the service's name, role, project, image, status or hosts. */
   readonly find: string;
-  /** A service condition such as 'failing', or `wrong` to match any problem. */
+  /** A service condition such as 'failing', or `anyProblem` to match any problem. */
   readonly state: string;
   readonly role: string;
   readonly project: string;
   readonly host: string;
 }
 
-/** The filter value that matches every service with a problem. See `isWrong`. */
-export const wrong = 'wrong';
+/** The filter value that matches every service with a problem. See `hasProblem`. */
+export const anyProblem = 'wrong';
 /** The URL value for services that do not belong to a project. */
 const noProject = '-';
 
@@ -39,9 +39,9 @@ export function projectInAddress(source: string): string {
   return source === '' ? noProject : source;
 }
 
-export function passes(service: LiveService, filter: Filter): boolean {
+export function matchesFilter(service: LiveService, filter: Filter): boolean {
   const { state, role, project, host } = filter;
-  if (state === wrong ? !isWrong(service) : state !== '' && service.condition !== state)
+  if (state === anyProblem ? !hasProblem(service) : state !== '' && service.condition !== state)
     return false;
   if (role !== '' && service.role !== role) return false;
   if (project !== '' && projectInAddress(projectOf(service)) !== project) return false;

@@ -3,7 +3,7 @@ import type { InstanceRow } from '../../operations/services/service-answers.ts';
 import { store } from '../data/store.ts';
 import { Age } from '../parts/age.tsx';
 import { Badge } from '../parts/badge.tsx';
-import { causeBeside } from '../parts/cause.ts';
+import { shortenCause } from '../parts/cause.ts';
 import { DataTable, Row } from '../parts/data-table.tsx';
 import { Reason } from '../parts/reason.tsx';
 import { statusLabel, toneOfWork } from '../parts/tone.ts';
@@ -39,7 +39,7 @@ function Instance({ row }: { readonly row: InstanceRow }) {
         <Badge tone={toneOfWork(condition)} label={statusLabel(condition)} />,
         <a href={at(['hosts', host])}>{host}</a>,
         <>
-          {cause !== null && <Reason text={causeBeside(cause, row)} />}
+          {cause !== null && <Reason text={shortenCause(cause, row)} />}
           {epoch !== null && <small>Lease holder (epoch {epoch})</small>}
         </>,
         since === null ? 'Never started' : <Age of={since} />,

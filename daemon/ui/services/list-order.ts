@@ -63,7 +63,7 @@ export function arrange(services: readonly Sorted[]): readonly Group[] {
   for (const service of sorted) {
     const project = projectOf(service);
     if (project !== '' && !groups.has(project)) groups.set(project, []);
-    const source = isOne || !isWrong(service) ? project : null;
+    const source = isOne || !hasProblem(service) ? project : null;
     const group = groups.get(source);
     if (group === undefined) groups.set(source, [service.name]);
     else group.push(service.name);
@@ -83,7 +83,7 @@ function urgencyOf({ condition }: Pick<LiveService, 'condition'>): number {
 }
 
 /** Whether a service has a problem. A service that is starting or stopping does not count. */
-export function isWrong(service: Pick<LiveService, 'condition'>): boolean {
+export function hasProblem(service: Pick<LiveService, 'condition'>): boolean {
   return urgencyOf(service) < urgencies.busy;
 }
 
@@ -94,7 +94,7 @@ export interface Settled {
 }
 
 /** Keeps the displayed order, and appends new services to the end of their groups. */
-export function settle(shown: readonly Group[], wanted: readonly Group[]): Settled {
+export function keepOrder(shown: readonly Group[], wanted: readonly Group[]): Settled {
   const known = new Set(shown.flatMap(({ services }) => services));
   const fresh = new Map(
     wanted.map(({ source, services }) => [source, services.filter((name) => !known.has(name))]),
@@ -113,11 +113,11 @@ export function settle(shown: readonly Group[], wanted: readonly Group[]): Settl
   const places = new Map(wanted.flatMap(({ services }) => services).map((name, i) => [name, i]));
   const now = groups.flatMap(({ services }) => services.map((name) => places.get(name) ?? null));
   const there = now.filter((place) => place !== null);
-  return { groups, moved: now.length - longestRise(there) };
+  return { groups, moved: now.length - longestIncreasingLength(there) };
 }
 
 /** Returns the length of the longest increasing subsequence, which is the number of rows that do not need to move. */
-function longestRise(places: readonly number[]): number {
+function longestIncreasingLength(places: readonly number[]): number {
   // For each length, the smallest value that ends an increasing subsequence of that length.
   const ends: number[] = [];
   for (const place of places) {

@@ -11,13 +11,13 @@ function isPublished({ host, protocol, expose }: Port): boolean {
 }
 
 /** Formats a port, such as '8080 → 80' for a host port and its container port. */
-export function portWords({ host, container, protocol }: Port): string {
+export function formatPort({ host, container, protocol }: Port): string {
   const inside = protocol === 'tcp' ? `${container}` : `${container}/${protocol}`;
   return host === null ? inside : `${host} → ${inside}`;
 }
 
 /** Returns the service's TCP ports if none of them is published, and an empty list otherwise. */
-export function portsInside(ports: readonly Port[]): readonly Port[] {
+export function unpublishedPorts(ports: readonly Port[]): readonly Port[] {
   return ports.some(isPublished) ? [] : ports.filter(({ protocol }) => protocol === 'tcp');
 }
 

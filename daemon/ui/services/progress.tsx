@@ -3,27 +3,27 @@
  * button.
  */
 import type { ChangeAnswer } from '../../operations/services/rollout-answers.ts';
-import { consider } from '../deeds/deed.ts';
+import { confirmAction } from '../actions/action.ts';
 import { Age } from '../parts/age.tsx';
 import { Badge } from '../parts/badge.tsx';
 import { DataTable, Row } from '../parts/data-table.tsx';
 import { Reason } from '../parts/reason.tsx';
-import { RightButton } from '../parts/right-button.tsx';
+import { OperatorButton } from '../parts/operator-button.tsx';
 import { sentence } from '../parts/sentence.ts';
-import { Sign } from '../parts/sign.tsx';
-import { Words } from '../parts/words.tsx';
+import { StatusIcon } from '../parts/status-icon.tsx';
+import { MessageText } from '../parts/message-text.tsx';
 import { at } from '../route.ts';
 import {
-  changedWords,
-  mayHurry,
+  describeCompletedRollout,
+  canSkipWait,
   nextStep,
   progressTitle,
   progressTone,
   slotDetails,
   slotLabel,
   slotTone,
-} from './progress-words.ts';
-import { changeNow, keepFormer, rollback } from './service-deeds.ts';
+} from './rollout-format.ts';
+import { updateNow, keepPrevious, rollback } from './service-actions.ts';
 
 const slotsShown = 50;
 const columns = ['Instance', 'Status', 'Host', 'Version', 'Details'];
@@ -39,11 +39,11 @@ export function Progress({ change }: ProgressProps) {
   return (
     <section class="card about" aria-labelledby="progress">
       <h2 id="progress">
-        <Sign tone={progressTone(change)} /> {progressTitle(change)}
+        <StatusIcon tone={progressTone(change)} /> {progressTitle(change)}
       </h2>
       {cause !== null && (
         <p>
-          <Words text={sentence(cause)} /> {todo}
+          <MessageText text={sentence(cause)} /> {todo}
         </p>
       )}
       <p class="muted">
@@ -74,42 +74,46 @@ export function Progress({ change }: ProgressProps) {
           {slots.length - slotsShown} more not shown; {there} of {slots.length} updated
         </p>
       )}
-      <WaysOn change={change} />
+      <RolloutActions change={change} />
     </section>
   );
 }
 
-function WaysOn({ change }: ProgressProps) {
+function RolloutActions({ change }: ProgressProps) {
   const { service, state, from, back } = change;
   const isBack = state === 'back';
   return (
     <div class="buttons">
-      {mayHurry(change) && (
-        <RightButton onClick={() => consider(changeNow(service))}>Update now</RightButton>
+      {canSkipWait(change) && (
+        <OperatorButton onClick={() => confirmAction(updateNow(service))}>
+          Update now
+        </OperatorButton>
       )}
       {back !== null && (
-        <RightButton
-          onClick={() => consider(isBack ? keepFormer(service, from) : rollback(service, from))}
+        <OperatorButton
+          onClick={() =>
+            confirmAction(isBack ? keepPrevious(service, from) : rollback(service, from))
+          }
         >
           {isBack ? `Keep ${from}` : `Roll back to ${from}`}
-        </RightButton>
+        </OperatorButton>
       )}
     </div>
   );
 }
 
 /** Shows a completed rollout as one line with a rollback button. */
-export function Changed({ change, image }: ProgressProps & { readonly image: string }) {
+export function CompletedRollout({ change, image }: ProgressProps & { readonly image: string }) {
   const { service, from, back } = change;
   return (
     <p class="changed">
       <span>
-        <Sign tone="ok" /> {changedWords(change, image)}
+        <StatusIcon tone="ok" /> {describeCompletedRollout(change, image)}
       </span>
       {back !== null && (
-        <RightButton onClick={() => consider(rollback(service, from))}>
+        <OperatorButton onClick={() => confirmAction(rollback(service, from))}>
           Roll back to {from}
-        </RightButton>
+        </OperatorButton>
       )}
     </p>
   );

@@ -6,18 +6,18 @@ import type { ApplyAnswer } from '../../operations/desired/desired-answers.ts';
 import type { VolumeRow } from '../../operations/images/image-answers.ts';
 import type { StorageRow } from '../../operations/storage/storage-answers.ts';
 import { ApiError, call } from '../data/api.ts';
-import { consider, notice } from '../deeds/deed.ts';
+import { confirmAction, notice } from '../actions/action.ts';
 import { at, go } from '../route.ts';
-import { desiredPart, nothing } from './desired-part.ts';
+import { exportService, emptyFile } from './export-service.ts';
 import type { Details } from './details.ts';
 import { projectName } from './list-order.ts';
-import { whatStays, whatStaysOfProject } from './what-stays.ts';
+import { describeServiceRemoval, describeProjectRemoval } from './removal-notes.ts';
 
 export async function askToRemove(details: Details): Promise<void> {
   const { name } = details;
   try {
     const [was, storage, volumes] = await Promise.all([
-      desiredPart(name),
+      exportService(name),
       call<readonly StorageRow[]>('storage/ls'),
       call<readonly VolumeRow[]>('volume/ls'),
     ]);
@@ -25,18 +25,18 @@ export async function askToRemove(details: Details): Promise<void> {
       notice.value = { text: `${name} has already been removed`, hash: null };
       return;
     }
-    consider({
+    confirmAction({
       title: `Remove ${name}`,
       call: 'desired/apply',
-      params: { text: nothing, was, fileName: name },
-      about: whatStays(details, storage, volumes),
+      params: { text: emptyFile, was, fileName: name },
+      about: describeServiceRemoval(details, storage, volumes),
       word: `Remove ${name}`,
       typed: name,
       done: `Removed ${name}. Its instances are stopping.`,
       onDone: () => go(at(['services'])),
     });
   } catch (error) {
-    tellOf(name, error);
+    reportFailure(name, error);
   }
 }
 
@@ -45,28 +45,28 @@ export async function askToRemoveAll(source: string): Promise<void> {
   const name = projectName(source);
   // Overwriting is safe here, because the dialog shows the current state, including changes made since the file was
   // applied.
-  const params = { source, fileName: source, text: nothing, prune: true, overwrite: true };
+  const params = { source, fileName: source, text: emptyFile, prune: true, overwrite: true };
   try {
     const [{ pruned }, storage, volumes] = await Promise.all([
       call<ApplyAnswer>('desired/apply', { ...params, dryRun: true }),
       call<readonly StorageRow[]>('storage/ls'),
       call<readonly VolumeRow[]>('volume/ls'),
     ]);
-    consider({
+    confirmAction({
       title: `Remove project ${name}`,
       call: 'desired/apply',
       params,
-      about: whatStaysOfProject(source, pruned, storage, volumes),
+      about: describeProjectRemoval(source, pruned, storage, volumes),
       word: `Remove project ${name}`,
       typed: name,
       done: `Removed project ${name}. Its instances are stopping.`,
     });
   } catch (error) {
-    tellOf(name, error);
+    reportFailure(name, error);
   }
 }
 
-function tellOf(name: string, error: unknown): void {
+function reportFailure(name: string, error: unknown): void {
   if (!(error instanceof ApiError)) throw error;
   notice.value = {
     text: `Could not remove ${name}: ${error.message}`,

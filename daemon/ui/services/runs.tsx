@@ -5,26 +5,26 @@ import { formatSkipped } from '../../operations/jobs/skipped-runs.ts';
 import { useAnswer } from '../data/answer.ts';
 import { nowMs } from '../data/clock.ts';
 import { duration } from '../data/duration.ts';
-import { consider } from '../deeds/deed.ts';
+import { confirmAction } from '../actions/action.ts';
 import { Clock } from '../parts/age.tsx';
 import { Badge } from '../parts/badge.tsx';
 import { DataTable, Row } from '../parts/data-table.tsx';
 import { Problem } from '../parts/problem.tsx';
-import { RightButton } from '../parts/right-button.tsx';
+import { OperatorButton } from '../parts/operator-button.tsx';
 import { statusLabel } from '../parts/tone.ts';
-import { runDetails, scheduleOf, toneOfRun } from './run-words.ts';
-import { runNow } from './service-deeds.ts';
+import { runDetails, scheduleOf, toneOfRun } from './run-format.ts';
+import { runNow } from './service-actions.ts';
 
 /** How often to reload the run history, which the live stream does not include. */
-const againMs = 5_000;
+const refreshMs = 5_000;
 const columns = ['Started', 'Status', 'Host', 'Duration', 'Trigger', 'Details'];
 
 export function Runs({ job }: { readonly job: string }) {
   const asked = useSignal(0);
-  const because = `${asked.value} ${Math.floor(nowMs.value / againMs)}`;
+  const because = `${asked.value} ${Math.floor(nowMs.value / refreshMs)}`;
   const { answer, problem } = useAnswer<JobHistory>('job/history', { job }, because);
   const history = answer.value;
-  const deed = {
+  const action = {
     ...runNow(
       job,
       history?.runs.find(({ state }) => state === 'running'),
@@ -45,9 +45,9 @@ export function Runs({ job }: { readonly job: string }) {
         </>
       )}
       <div class="buttons">
-        <RightButton disabled={history?.enabled === false} onClick={() => consider(deed)}>
+        <OperatorButton disabled={history?.enabled === false} onClick={() => confirmAction(action)}>
           Run now
-        </RightButton>
+        </OperatorButton>
       </div>
     </section>
   );

@@ -1,9 +1,9 @@
 /** A dialog that asks for the new number of instances and then shows the plan. */
 import { useSignal } from '@preact/signals';
-import { consider } from '../deeds/deed.ts';
+import { confirmAction } from '../actions/action.ts';
 import { Dialog } from '../parts/dialog.tsx';
 import type { Details } from './details.ts';
-import { scaleTo } from './service-deeds.ts';
+import { scaleTo } from './service-actions.ts';
 
 const countMax = 10_000;
 
@@ -22,7 +22,7 @@ export function ScaleDialog({ details: { name, spec, desired }, onClose }: Scale
   const go = (event: Event): void => {
     event.preventDefault();
     onClose();
-    consider(scaleTo(name, count.value, isPerHost));
+    confirmAction(scaleTo(name, count.value, isPerHost));
   };
   return (
     <Dialog title={`Scale ${name}`} onClose={onClose}>

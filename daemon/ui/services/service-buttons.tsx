@@ -1,9 +1,9 @@
 /** The action buttons on a service's page. */
 import externalLink from 'icon:external-link';
 import type { LiveService } from '../../live/topics.ts';
-import { whyNot } from '../data/rights.ts';
+import { missingPermission } from '../data/permissions.ts';
 import { store } from '../data/store.ts';
-import { consider } from '../deeds/deed.ts';
+import { confirmAction } from '../actions/action.ts';
 import { Icon } from '../parts/icon.tsx';
 import { Menu } from '../parts/menu.tsx';
 import { at, route, setQuery } from '../route.ts';
@@ -12,7 +12,7 @@ import { composeProjectOf } from './list-order.ts';
 import { openPorts } from './open-ports.ts';
 import { ScaleDialog } from './scale-dialog.tsx';
 import { askToRemove } from './removal.ts';
-import { restart, start, stop } from './service-deeds.ts';
+import { restart, start, stop } from './service-actions.ts';
 
 const linksMax = 3;
 
@@ -25,7 +25,7 @@ export function ServiceButtons({ row, details }: ServiceButtonsProps) {
   const { name, enabled, exclusive } = row;
   const project = composeProjectOf(row);
   const isScaling = route.value.query.get('do') === 'scale';
-  const not = whyNot('operator');
+  const not = missingPermission('operator');
   const notScaled =
     not ?? (exclusive ? 'An exclusive service runs only one instance at a time' : undefined);
   return (
@@ -43,7 +43,7 @@ export function ServiceButtons({ row, details }: ServiceButtonsProps) {
         type="button"
         disabled={not !== undefined || !enabled}
         title={not ?? (enabled ? undefined : 'The service is stopped')}
-        onClick={() => consider(restart(name))}
+        onClick={() => confirmAction(restart(name))}
       >
         Restart
       </button>
@@ -57,8 +57,8 @@ export function ServiceButtons({ row, details }: ServiceButtonsProps) {
         label={`More actions for ${name}`}
         entries={[
           enabled
-            ? { word: 'Stop', not, act: () => consider(stop(name)) }
-            : { word: 'Start', not, act: () => consider(start(name)) },
+            ? { word: 'Stop', not, act: () => confirmAction(stop(name)) }
+            : { word: 'Start', not, act: () => confirmAction(start(name)) },
           {
             word: 'Remove…',
             not: not ?? (details === null ? 'The service details are still loading' : undefined),

@@ -1,19 +1,19 @@
 /** One collapsible project in the service list. The browser remembers which projects are collapsed. */
 import { signal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
-import { whyNot } from '../data/rights.ts';
+import { missingPermission } from '../data/permissions.ts';
 import { store } from '../data/store.ts';
-import { consider } from '../deeds/deed.ts';
+import { confirmAction } from '../actions/action.ts';
 import { DataTable } from '../parts/data-table.tsx';
 import { useGradual } from '../parts/gradual.ts';
 import { Menu } from '../parts/menu.tsx';
 import type { MenuEntry } from '../parts/menu.tsx';
-import { Sign } from '../parts/sign.tsx';
+import { StatusIcon } from '../parts/status-icon.tsx';
 import { toneOfWork } from '../parts/tone.ts';
 import { at, go } from '../route.ts';
-import { composeProjectOf, isWrong, projectName } from './list-order.ts';
+import { composeProjectOf, hasProblem, projectName } from './list-order.ts';
 import { askToRemoveAll } from './removal.ts';
-import { projectDeed } from './service-deeds.ts';
+import { projectAction } from './service-actions.ts';
 import { serviceColumns, ServiceRow } from './service-row.tsx';
 
 const place = 'trellis.folded';
@@ -96,12 +96,12 @@ interface ProjectProps {
 function Project({ source, children }: ProjectProps) {
   if (source === '') return <>{children}</>;
   const name = projectName(source);
-  const not = whyNot('operator');
+  const not = missingPermission('operator');
   const isCompose = store.services.all().some((service) => composeProjectOf(service) === source);
-  const deed = (word: string, command: Parameters<typeof projectDeed>[0]): MenuEntry => ({
+  const menuEntry = (word: string, command: Parameters<typeof projectAction>[0]): MenuEntry => ({
     word,
     not,
-    act: () => consider(projectDeed(command, { source, name })),
+    act: () => confirmAction(projectAction(command, { source, name })),
   });
   return (
     <div class="project">
@@ -110,9 +110,9 @@ function Project({ source, children }: ProjectProps) {
         label={`Actions for project ${name}`}
         entries={[
           ...(isCompose ? [{ word: 'Edit', act: () => go(at(['projects', source, 'edit'])) }] : []),
-          deed('Restart all', 'restart'),
-          deed('Stop all', 'stop'),
-          deed('Start all', 'start'),
+          menuEntry('Restart all', 'restart'),
+          menuEntry('Stop all', 'stop'),
+          menuEntry('Start all', 'start'),
           { word: 'Remove all…', not, act: () => void askToRemoveAll(source) },
         ]}
       />
@@ -125,13 +125,13 @@ function Project({ source, children }: ProjectProps) {
  */
 function Summary({ services }: Pick<ServiceGroupProps, 'services'>) {
   const rows = services.flatMap((name) => store.services.row(name) ?? []);
-  const wrongs = rows.filter(isWrong);
-  const isBad = wrongs.some(({ condition }) => toneOfWork(condition) === 'bad');
+  const unhealthy = rows.filter(hasProblem);
+  const isBad = unhealthy.some(({ condition }) => toneOfWork(condition) === 'bad');
   return (
     <span class="muted">
-      {wrongs.length > 0 && <Sign tone={isBad ? 'bad' : 'warn'} />}{' '}
+      {unhealthy.length > 0 && <StatusIcon tone={isBad ? 'bad' : 'warn'} />}{' '}
       {rows.length === 1 ? '1 service' : `${rows.length} services`}
-      {wrongs.length > 0 && `, ${wrongs.length} unhealthy`}
+      {unhealthy.length > 0 && `, ${unhealthy.length} unhealthy`}
     </span>
   );
 }

@@ -7,7 +7,7 @@ import { Reason } from '../parts/reason.tsx';
 import { statusLabel, toneOfWork } from '../parts/tone.ts';
 import { at } from '../route.ts';
 import { projectName, projectOf } from './list-order.ts';
-import { causeOf, countsOf } from './state-words.ts';
+import { causeOf, countsOf } from './status-format.ts';
 
 /** The number of instance markers that fit in the column. */
 const marksMax = 10;

@@ -5,7 +5,7 @@ import { FitAddon } from '@xterm/addon-fit';
 import { Terminal } from '@xterm/xterm';
 import type { ITheme } from '@xterm/xterm';
 import styles from 'file:@xterm/xterm/css/xterm.css';
-import { page } from '../data/place.ts';
+import { page } from '../data/base-path.ts';
 import { obeyPolicy } from './page-policy.ts';
 
 const linesKept = 5_000;
@@ -63,15 +63,15 @@ function loadStyles(): Promise<void> {
 /** Builds the terminal theme from the same colors that the log view uses. */
 function themeOf(): ITheme {
   const style = getComputedStyle(document.documentElement);
-  const colour = (name: string): string => style.getPropertyValue(`--${name}`).trim();
-  const [text, muted] = [colour('text'), colour('muted')];
+  const color = (name: string): string => style.getPropertyValue(`--${name}`).trim();
+  const [text, muted] = [color('text'), color('muted')];
   const hues = {
-    red: colour('bad'),
-    green: colour('ok'),
-    yellow: colour('warn'),
-    blue: colour('accent'),
-    magenta: colour('violet'),
-    cyan: colour('teal'),
+    red: color('bad'),
+    green: color('ok'),
+    yellow: color('warn'),
+    blue: color('accent'),
+    magenta: color('violet'),
+    cyan: color('teal'),
   };
   return {
     ...hues,
@@ -86,10 +86,10 @@ function themeOf(): ITheme {
     brightBlack: muted,
     brightWhite: text,
     foreground: text,
-    background: colour('sunken'),
-    cursor: colour('accent'),
-    cursorAccent: colour('sunken'),
-    selectionBackground: colour('accent'),
-    selectionForeground: colour('on-accent'),
+    background: color('sunken'),
+    cursor: color('accent'),
+    cursorAccent: color('sunken'),
+    selectionBackground: color('accent'),
+    selectionForeground: color('on-accent'),
   };
 }

@@ -9,9 +9,9 @@ import { Field } from '../add/field.tsx';
 import { call } from '../data/api.ts';
 import { discard, draft } from '../data/drafts.ts';
 import { store } from '../data/store.ts';
-import { consider } from '../deeds/deed.ts';
+import { confirmAction } from '../actions/action.ts';
 import { Problem } from '../parts/problem.tsx';
-import { RightButton } from '../parts/right-button.tsx';
+import { OperatorButton } from '../parts/operator-button.tsx';
 import { at, go } from '../route.ts';
 
 const names = [
@@ -27,7 +27,7 @@ const names = [
 ] as const;
 
 /** Opens the confirmation dialog for the new site. Rejects if the user name or password is invalid. */
-async function look(password: string): Promise<void> {
+async function showPlan(password: string): Promise<void> {
   const user = draft('site.user').value.trim();
   const hashed =
     user + password === '' ? null : await call('site/hash-password', { user, password });
@@ -41,7 +41,7 @@ async function look(password: string): Promise<void> {
       ]),
   );
   const domain = String(params['domain']);
-  consider({
+  confirmAction({
     title: `Add site ${domain}`,
     call: 'site/add',
     params: {
@@ -109,14 +109,14 @@ export function AddSite() {
   const password = useSignal('');
   const problem = useSignal<string | null>(null);
   const field = (name: (typeof names)[number]) => draft(`site.${name}`);
-  const isSaid = (name: (typeof names)[number]): boolean => field(name).value.trim() !== '';
+  const isFilled = (name: (typeof names)[number]): boolean => field(name).value.trim() !== '';
   return (
     <form
       class="form-wide"
       onSubmit={(event) => {
         event.preventDefault();
         problem.value = null;
-        look(password.value).catch((error: Error) => (problem.value = error.message));
+        showPlan(password.value).catch((error: Error) => (problem.value = error.message));
       }}
     >
       <h1>Add site</h1>
@@ -161,13 +161,13 @@ export function AddSite() {
       </section>
       <Problem text={problem.value} />
       <div class="buttons">
-        <RightButton
+        <OperatorButton
           type="submit"
           class="main"
-          disabled={!isSaid('domain') || !(isSaid('service') || isSaid('image'))}
+          disabled={!isFilled('domain') || !(isFilled('service') || isFilled('image'))}
         >
           Show plan
-        </RightButton>
+        </OperatorButton>
       </div>
     </form>
   );

@@ -5,19 +5,19 @@ import { formatDnsStatus } from '../../operations/sites/format-dns.ts';
 import type { CertificateRow, SiteDetails } from '../../operations/sites/site-answers.ts';
 import { useAnswer } from '../data/answer.ts';
 import { nowMs } from '../data/clock.ts';
-import { consider } from '../deeds/deed.ts';
+import { confirmAction } from '../actions/action.ts';
 import { Badge } from '../parts/badge.tsx';
 import { DataTable, Row } from '../parts/data-table.tsx';
 import { Problem } from '../parts/problem.tsx';
 import { Reason } from '../parts/reason.tsx';
-import { RightButton } from '../parts/right-button.tsx';
+import { OperatorButton } from '../parts/operator-button.tsx';
 import { capitalize } from '../parts/sentence.ts';
-import { Sign } from '../parts/sign.tsx';
+import { StatusIcon } from '../parts/status-icon.tsx';
 import type { Tone } from '../parts/tone.ts';
 import { statusLabel } from '../parts/tone.ts';
-import { Words } from '../parts/words.tsx';
+import { MessageText } from '../parts/message-text.tsx';
 import { at, go } from '../route.ts';
-import { lookEveryMs, toneOf } from './site-tones.ts';
+import { pollIntervalMs, toneOf } from './site-tones.ts';
 
 const httpColumns = ['Host', 'Status', 'Details', 'Requests', '5xx responses', 'Active'];
 const tcpColumns = ['Host', 'Status', 'Details', 'Connections', 'Active'];
@@ -30,15 +30,15 @@ interface PartProps {
 }
 
 export function SitePage({ name }: { readonly name: string }) {
-  const turn = useComputed(() => String(Math.floor(nowMs.value / lookEveryMs)));
-  const { answer, problem } = useAnswer<SiteDetails>('site/show', { site: name }, turn.value);
+  const refreshKey = useComputed(() => String(Math.floor(nowMs.value / pollIntervalMs)));
+  const { answer, problem } = useAnswer<SiteDetails>('site/show', { site: name }, refreshKey.value);
   const site = answer.value;
   const tone = (state: string): Tone => (problem.value === null ? toneOf(state) : 'unknown');
   return (
     <>
       <div class="over-list">
         <h1>{name}</h1>
-        {site !== null && <RightButton onClick={() => remove(site.name)}>Remove</RightButton>}
+        {site !== null && <OperatorButton onClick={() => remove(site.name)}>Remove</OperatorButton>}
       </div>
       <Problem text={problem.value} />
       {site === null && problem.value === null && <p class="muted">Loading…</p>}
@@ -60,7 +60,7 @@ function About({ site, tone }: PartProps) {
     <section class="card about" aria-label="Site details">
       <p>
         <Badge tone={tone(state)} label={statusLabel(state)} />{' '}
-        {reason !== null && <Words text={`${reason}${todo === null ? '' : `; ${todo}`}`} />}
+        {reason !== null && <MessageText text={`${reason}${todo === null ? '' : `; ${todo}`}`} />}
       </p>
       <p>
         {url !== null && (
@@ -80,7 +80,7 @@ function About({ site, tone }: PartProps) {
       {stripPrefix === true && <p>The path prefix is removed from requests.</p>}
       {failing.map(({ host, answer }) => (
         <p key={host}>
-          <Sign tone="warn" /> Health check failing on {host}: {answer}
+          <StatusIcon tone="warn" /> Health check failing on {host}: {answer}
         </p>
       ))}
     </section>
@@ -144,9 +144,9 @@ function Names({ site: { certificates, names }, tone }: PartProps) {
               cells={[
                 <b>{row.name}</b>,
                 <Badge tone={tone(row.state)} label={statusLabel(row.state)} />,
-                <Words text={capitalize(formatCertificateStatus(row, nowMs.value))} />,
+                <MessageText text={capitalize(formatCertificateStatus(row, nowMs.value))} />,
                 row.kind === 'acme' && row.state !== 'valid' && (
-                  <RightButton onClick={() => renew(row)}>Request now</RightButton>
+                  <OperatorButton onClick={() => renew(row)}>Request now</OperatorButton>
                 ),
               ]}
             />
@@ -158,7 +158,7 @@ function Names({ site: { certificates, names }, tone }: PartProps) {
 }
 
 function remove(site: string): void {
-  consider({
+  confirmAction({
     title: `Remove site ${site}`,
     call: 'site/rm',
     params: { site },
@@ -169,7 +169,7 @@ function remove(site: string): void {
 }
 
 function renew({ name }: CertificateRow): void {
-  consider({
+  confirmAction({
     title: `Request a certificate for ${name}`,
     call: 'cert/renew',
     params: { name },

@@ -1,7 +1,7 @@
 /** The tones of site and certificate states, and the polling interval. The live stream does not include sites. */
 import type { Tone } from '../parts/tone.ts';
 
-export const lookEveryMs = 3_000;
+export const pollIntervalMs = 3_000;
 
 const tones: Readonly<Record<string, Tone>> = {
   serving: 'ok',

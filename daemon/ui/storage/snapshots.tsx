@@ -1,11 +1,11 @@
 /** Lists the snapshots of one storage, with buttons to take, restore and delete them. */
 import type { SnapshotRow, SnapshotsAnswer } from '../../operations/storage/storage-answers.ts';
 import { useAnswer } from '../data/answer.ts';
-import { consider } from '../deeds/deed.ts';
+import { confirmAction } from '../actions/action.ts';
 import { Clock } from '../parts/age.tsx';
 import { DataTable, Row } from '../parts/data-table.tsx';
 import { Problem } from '../parts/problem.tsx';
-import { RightButton } from '../parts/right-button.tsx';
+import { OperatorButton } from '../parts/operator-button.tsx';
 
 const columns = ['Time', 'Label', 'Type', 'Hosts', 'Actions'];
 
@@ -14,7 +14,7 @@ export function Snapshots({ name, refresh }: { readonly name: string; readonly r
   const { answer, problem } = useAnswer<SnapshotsAnswer>('storage/snapshots', { name }, refresh);
   const { snapshots = [], unreachable = [] } = answer.value ?? {};
   const take = (): void =>
-    consider({
+    confirmAction({
       title: `Take a snapshot of ${name}`,
       call: 'storage/snapshot',
       params: { name },
@@ -26,7 +26,7 @@ export function Snapshots({ name, refresh }: { readonly name: string; readonly r
       <div class="over-list">
         <h3>Snapshots</h3>
         <div class="buttons">
-          <RightButton onClick={take}>Take snapshot…</RightButton>
+          <OperatorButton onClick={take}>Take snapshot…</OperatorButton>
         </div>
       </div>
       <Problem text={problem.value} />
@@ -50,7 +50,7 @@ function Snapshot({ name, snapshot }: { readonly name: string; readonly snapshot
   const { id, label, at, reason, hosts } = snapshot;
   const called = label === '' ? id : label;
   const rollBack = (): void =>
-    consider({
+    confirmAction({
       title: `Roll back ${name} to ${called}`,
       call: 'storage/rollback',
       params: { name, to: id },
@@ -58,7 +58,7 @@ function Snapshot({ name, snapshot }: { readonly name: string; readonly snapshot
       done: `Rolled back ${name}. To undo this, roll back to its newest before-rollback snapshot`,
     });
   const remove = (): void =>
-    consider({
+    confirmAction({
       title: `Delete snapshot ${called} of ${name}`,
       call: 'storage/snapshot',
       params: { name, rm: id },
@@ -77,8 +77,8 @@ function Snapshot({ name, snapshot }: { readonly name: string; readonly snapshot
         // The latest snapshot is the current data, and is replaced with every write.
         reason !== 'latest' && (
           <div class="buttons">
-            <RightButton onClick={rollBack}>Roll back…</RightButton>
-            <RightButton onClick={remove}>Delete…</RightButton>
+            <OperatorButton onClick={rollBack}>Roll back…</OperatorButton>
+            <OperatorButton onClick={remove}>Delete…</OperatorButton>
           </div>
         ),
       ]}

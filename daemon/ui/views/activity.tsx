@@ -4,39 +4,41 @@
  */
 import { effect, useComputed, useSignal } from '@preact/signals';
 import { useEffect, useMemo, useRef } from 'preact/hooks';
-import { ActivityFeed, happeningsMax } from '../activity/activity-feed.ts';
+import { ActivityFeed, entriesMax } from '../activity/activity-feed.ts';
 import { ActivityFilters, filterIn } from '../activity/filters.tsx';
-import { happeningsAt } from '../activity/happenings.ts';
+import { fetchActivity } from '../activity/fetch-activity.ts';
 import { MinuteList } from '../activity/minute-list.tsx';
-import { passes } from '../activity/minutes.ts';
-import { MomentRows, useMoment } from '../activity/moment-beside.tsx';
-import { Unheard } from '../activity/unheard.tsx';
+import { matchesFilter } from '../activity/minutes.ts';
+import { ActivityRows, useActivityAround } from '../activity/activity-panel.tsx';
+import { UnreachableHosts } from '../activity/unreachable-hosts.tsx';
 import { ApiError } from '../data/api.ts';
-import { isAttended } from '../data/attention.ts';
+import { isPageActive } from '../data/visibility.ts';
 import { nowMs } from '../data/clock.ts';
 import { cluster, store } from '../data/store.ts';
-import { dayWords, secondOf } from '../log/times.ts';
+import { formatDay, formatTime } from '../log/times.ts';
 import { Problem } from '../parts/problem.tsx';
 import { at as addressOf, route } from '../route.ts';
 
 export default function Activity() {
   const { query } = route.value;
-  const at = momentIn(query.get('at'));
-  const until = momentIn(query.get('until'));
-  if (at !== null) return <Moment at={at} />;
+  const at = validTime(query.get('at'));
+  const until = validTime(query.get('until'));
+  if (at !== null) return <SingleMinute at={at} />;
   return <List key={until} until={until} />;
 }
 
-function momentIn(text: string | null): string | null {
+function validTime(text: string | null): string | null {
   return text === null || Number.isNaN(Date.parse(text)) ? null : text;
 }
 
-function Moment({ at }: { readonly at: string }) {
-  const { found, problem } = useMoment(at);
+function SingleMinute({ at }: { readonly at: string }) {
+  const { found, problem } = useActivityAround(at);
   const { query } = route.value;
   const filter = filterIn(query);
   const shown =
-    found === null ? null : { ...found, rows: found.rows.filter((row) => passes(row, filter)) };
+    found === null
+      ? null
+      : { ...found, rows: found.rows.filter((row) => matchesFilter(row, filter)) };
   // Keep the filters when moving to another minute.
   const step = (minutes: number): string =>
     addressOf(['activity'], {
@@ -46,8 +48,8 @@ function Moment({ at }: { readonly at: string }) {
   return (
     <>
       <div class="over-list">
-        <h1>Activity around {secondOf(at)}</h1>
-        <span class="muted">{dayWords(at)}</span>
+        <h1>Activity around {formatTime(at)}</h1>
+        <span class="muted">{formatDay(at)}</span>
         <div class="buttons">
           <a class="button" href={step(-1)}>
             Previous minute
@@ -62,10 +64,10 @@ function Moment({ at }: { readonly at: string }) {
       </div>
       <ActivityFilters filter={filter} />
       <section class="card activity">
-        <MomentRows
+        <ActivityRows
           found={shown}
           problem={problem}
-          none={found?.rows.length === 0 ? undefined : nothingSo}
+          none={found?.rows.length === 0 ? undefined : noMatches}
         />
       </section>
     </>
@@ -74,7 +76,7 @@ function Moment({ at }: { readonly at: string }) {
 
 function List({ until }: { readonly until: string | null }) {
   const feed = useMemo(
-    () => new ActivityFeed({ load: happeningsAt, nowMs: () => nowMs.peek(), until }),
+    () => new ActivityFeed({ load: fetchActivity, nowMs: () => nowMs.peek(), until }),
     [],
   );
   const problem = useSignal<string | null>(null);
@@ -91,23 +93,23 @@ function List({ until }: { readonly until: string | null }) {
   };
   const older = (): void => void attempt(feed.older(ending.current.signal));
   useEffect(() => () => ending.current.abort(), []);
-  useNews(() => void attempt(feed.newer(ending.current.signal)));
+  useActivityUpdates(() => void attempt(feed.newer(ending.current.signal)));
   const filter = filterIn(route.value.query);
-  const rows = feed.rows.value.filter((row) => passes(row, filter));
+  const rows = feed.rows.value.filter((row) => matchesFilter(row, filter));
   return (
     <>
       <div class="over-list">
         <h1>Activity</h1>
         {until !== null && (
           <span class="muted">
-            Up to {secondOf(until)}, {dayWords(until)}
+            Up to {formatTime(until)}, {formatDay(until)}
           </span>
         )}
         {until !== null && <a href={addressOf(['activity'])}>Jump to latest</a>}
       </div>
       <ActivityFilters filter={filter} />
       <section class="card activity">
-        <Unheard hosts={feed.unheard.value} />
+        <UnreachableHosts hosts={feed.unheard.value} />
         <MinuteList rows={rows} />
         <Problem text={problem.value} />
         <End feed={feed} count={rows.length} isFailed={problem.value !== null} onMore={older} />
@@ -120,18 +122,18 @@ function List({ until }: { readonly until: string | null }) {
  * Calls the callback when there may be new activity: an event, a change in a service's status, or a configuration
  * change.
  */
-function useNews(look: () => void): void {
-  const latest = useRef(look);
-  latest.current = look;
+function useActivityUpdates(onUpdate: () => void): void {
+  const latest = useRef(onUpdate);
+  latest.current = onUpdate;
   useEffect(() => {
     let timer: ReturnType<typeof setTimeout> | undefined;
     const ending = effect(() => {
       void [store.events.all(), store.services.all(), cluster()?.newestEdit];
-      if (!isAttended.value) return;
+      if (!isPageActive.value) return;
       timer ??= setTimeout(() => {
         timer = undefined;
         latest.current();
-      }, newsMsMin);
+      }, refreshMsMin);
     });
     return () => {
       ending();
@@ -141,7 +143,7 @@ function useNews(look: () => void): void {
 }
 
 /** The minimum time between refreshes, because each refresh queries every host. */
-const newsMsMin = 3_000;
+const refreshMsMin = 3_000;
 
 interface EndProps {
   readonly feed: ActivityFeed;
@@ -155,7 +157,7 @@ function End({ feed, count, isFailed, onMore }: EndProps) {
   const element = useRef<HTMLDivElement>(null);
   const isSeen = useSignal(false);
   const isWanted = useComputed(
-    () => isSeen.value && feed.hasOlder.value && !feed.isLoading.value && isAttended.value,
+    () => isSeen.value && feed.hasOlder.value && !feed.isLoading.value && isPageActive.value,
   ).value;
   useEffect(() => {
     const observer = new IntersectionObserver(
@@ -177,11 +179,11 @@ function End({ feed, count, isFailed, onMore }: EndProps) {
           Retry
         </button>
       )}
-      {!feed.hasOlder.value && all.length < happeningsMax && endWords(all.length, count)}
-      {!feed.hasOlder.value && all.length >= happeningsMax && (
+      {!feed.hasOlder.value && all.length < entriesMax && endOfListMessage(all.length, count)}
+      {!feed.hasOlder.value && all.length >= entriesMax && (
         <a href={addressOf(['activity'], { until: all.at(-1)?.at ?? '' })}>
           {all.length.toLocaleString('en-GB')} entries shown. Continue from{' '}
-          {secondOf(all.at(-1)?.at ?? '')}
+          {formatTime(all.at(-1)?.at ?? '')}
         </a>
       )}
     </div>
@@ -189,9 +191,9 @@ function End({ feed, count, isFailed, onMore }: EndProps) {
 }
 
 /** The message to show when the filters hide all entries. */
-const nothingSo = 'No activity matches the filters.';
+const noMatches = 'No activity matches the filters.';
 
-function endWords(all: number, shown: number): string {
+function endOfListMessage(all: number, shown: number): string {
   if (all === 0) return 'No activity yet.';
-  return shown === 0 ? nothingSo : 'No older activity.';
+  return shown === 0 ? noMatches : 'No older activity.';
 }

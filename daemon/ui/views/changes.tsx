@@ -8,15 +8,15 @@ import type { ConflictRow } from '../../operations/history/history-answers.ts';
 import type { PlanAnswer } from '../../operations/edit-answers.ts';
 import { ApiError, call } from '../data/api.ts';
 import { cluster, store } from '../data/store.ts';
-import { consider } from '../deeds/deed.ts';
+import { confirmAction } from '../actions/action.ts';
 import { Clock } from '../parts/age.tsx';
 import { Badge } from '../parts/badge.tsx';
 import { DataTable, Row } from '../parts/data-table.tsx';
 import { Edits } from '../parts/edits.tsx';
-import { Plan, stepsOf } from '../parts/plan.tsx';
+import { Plan, formatStepCount } from '../parts/plan.tsx';
 import { Problem } from '../parts/problem.tsx';
-import { RightButton } from '../parts/right-button.tsx';
-import { textOf } from '../parts/value.ts';
+import { OperatorButton } from '../parts/operator-button.tsx';
+import { formatValue } from '../parts/value.ts';
 import { Recommendations } from './recommendations.tsx';
 
 /** Values longer than this are not repeated in the button label. */
@@ -29,7 +29,7 @@ export function Changes() {
   return (
     <>
       <h1>Changes</h1>
-      {steps > 0 && <Waiting steps={steps} />}
+      {steps > 0 && <PendingPlan steps={steps} />}
       {conflicts.map((row) => (
         <Conflict key={row.id} row={row} />
       ))}
@@ -49,11 +49,11 @@ export function Changes() {
  * Shows the pending plan. It is reloaded whenever the number of steps changes, so that the user reviews the current
  * plan.
  */
-function Waiting({ steps }: { readonly steps: number }) {
+function PendingPlan({ steps }: { readonly steps: number }) {
   const plan = useSignal<PlanAnswer | null>(null);
   const problem = useSignal<string | null>(null);
   const isBusy = useSignal(false);
-  const look = async (): Promise<void> => {
+  const loadPlan = async (): Promise<void> => {
     plan.value = await call<PlanAnswer>('plan/show');
   };
   const attempt = async (work: () => Promise<void>): Promise<void> => {
@@ -68,14 +68,14 @@ function Waiting({ steps }: { readonly steps: number }) {
       isBusy.value = false;
     }
   };
-  useEffect(() => void attempt(look), [steps]);
+  useEffect(() => void attempt(loadPlan), [steps]);
   const apply = (): Promise<void> =>
     attempt(async () => {
       try {
         await call('plan/apply', { id: plan.value?.id });
       } finally {
         // Reload the plan even on failure. If the cluster has changed, the user must review and confirm the new plan.
-        await look();
+        await loadPlan();
       }
     });
   return (
@@ -85,13 +85,13 @@ function Waiting({ steps }: { readonly steps: number }) {
       {plan.value !== null && <Plan plan={plan.value} />}
       <Problem text={problem.value} />
       <div class="buttons">
-        <RightButton
+        <OperatorButton
           class="main"
           disabled={isBusy.value || (plan.value?.steps ?? []).length === 0}
           onClick={() => void apply()}
         >
-          {plan.value === null ? 'Apply' : `Apply ${stepsOf(plan.value)}`}
-        </RightButton>
+          {plan.value === null ? 'Apply' : `Apply ${formatStepCount(plan.value)}`}
+        </OperatorButton>
       </div>
     </section>
   );
@@ -101,7 +101,7 @@ function Conflict({ row }: { readonly row: ConflictRow }) {
   const { id, subject, pointer, values } = row;
   const field = pointer.slice(1);
   const pick = (n: number, value: string, word: string): void =>
-    consider({
+    confirmAction({
       title: `${subject}, ${field}: ${value}`,
       call: 'conflicts/pick',
       params: { id, choice: n },
@@ -118,18 +118,18 @@ function Conflict({ row }: { readonly row: ConflictRow }) {
         its plan.
       </p>
       <DataTable label="Conflicting values" columns={conflictColumns}>
-        {values.map(({ n, value, operator, at, inForce }) => {
-          const text = textOf(value);
-          const word = `${inForce ? 'Keep' : 'Use'} ${text.length > wordCharsMax ? 'this value' : text}`;
+        {values.map(({ n, value, operator, at, inForce: active }) => {
+          const text = formatValue(value);
+          const word = `${active ? 'Keep' : 'Use'} ${text.length > wordCharsMax ? 'this value' : text}`;
           return (
             <Row
               key={n}
               cells={[
                 <code>{text}</code>,
-                <Badge tone={inForce ? 'ok' : 'idle'} label={inForce ? 'Active' : 'Inactive'} />,
+                <Badge tone={active ? 'ok' : 'idle'} label={active ? 'Active' : 'Inactive'} />,
                 operator,
                 <Clock of={at} />,
-                <RightButton onClick={() => pick(n, text, word)}>{word}</RightButton>,
+                <OperatorButton onClick={() => pick(n, text, word)}>{word}</OperatorButton>,
               ]}
             />
           );

@@ -5,13 +5,13 @@ import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import type { DisplayAnswer, DisplayRow } from '../../operations/cluster/cluster-answers.ts';
 import { ApiError, call } from '../data/api.ts';
-import { whyNot } from '../data/rights.ts';
+import { missingPermission } from '../data/permissions.ts';
 import { Clock } from '../parts/age.tsx';
 import { CopyButton } from '../parts/copy-button.tsx';
 import { DataTable, Row } from '../parts/data-table.tsx';
-import { useLedTo } from '../parts/led-to.ts';
+import { useLinkTarget } from '../parts/link-target.ts';
 import { Problem } from '../parts/problem.tsx';
-import { RightButton } from '../parts/right-button.tsx';
+import { OperatorButton } from '../parts/operator-button.tsx';
 
 const columns = ['Display', 'Added', 'Added by', 'Actions'];
 
@@ -35,9 +35,14 @@ export function Displays() {
     made.value = await call<DisplayAnswer>('display/add', { name: name.value.trim() });
     name.value = '';
   };
-  const not = whyNot('operator');
+  const not = missingPermission('operator');
   return (
-    <section class="card form" aria-labelledby="displays" ref={useLedTo('displays')} tabIndex={-1}>
+    <section
+      class="card form"
+      aria-labelledby="displays"
+      ref={useLinkTarget('displays')}
+      tabIndex={-1}
+    >
       <h2 id="displays">Wall displays</h2>
       <p class="muted">
         Each display gets a read-only link that shows the cluster status without a login.
@@ -52,18 +57,18 @@ export function Displays() {
                 <b>{row.name}</b>,
                 <Clock of={row.since} />,
                 row.operator,
-                <RightButton
+                <OperatorButton
                   aria-label={`Remove ${row.name}`}
                   onClick={() => void act(() => call('display/rm', { name: row.name }))}
                 >
                   Remove
-                </RightButton>,
+                </OperatorButton>,
               ]}
             />
           ))}
         </DataTable>
       )}
-      {made.value !== null && <Made {...made.value} />}
+      {made.value !== null && <DisplayLink {...made.value} />}
       <form
         class="buttons"
         onSubmit={(event) => {
@@ -86,7 +91,7 @@ export function Displays() {
   );
 }
 
-function Made({ name, url }: DisplayAnswer) {
+function DisplayLink({ name, url }: DisplayAnswer) {
   return (
     <div role="status">
       <p>Open this link in the browser of the display {name}. It will not be shown again.</p>

@@ -6,9 +6,9 @@ import { useComputed, useSignal } from '@preact/signals';
 import type { FileDetails, FileRow, ValueRow } from '../../operations/files/files-answers.ts';
 import { useAnswer } from '../data/answer.ts';
 import { nowMs } from '../data/clock.ts';
-import { whyNot } from '../data/rights.ts';
+import { missingPermission } from '../data/permissions.ts';
 import { store } from '../data/store.ts';
-import { consider, notice } from '../deeds/deed.ts';
+import { confirmAction, notice } from '../actions/action.ts';
 import { Badge } from '../parts/badge.tsx';
 import { DataTable, Row } from '../parts/data-table.tsx';
 import { Dialog } from '../parts/dialog.tsx';
@@ -18,13 +18,13 @@ import { Problem } from '../parts/problem.tsx';
 import { at, route } from '../route.ts';
 
 /** The polling interval. The live stream does not include values or files. */
-const lookEveryMs = 10_000;
+const pollIntervalMs = 10_000;
 const valueColumns = ['Name', 'Value', 'Source', 'Used by', 'Actions'];
 const mountColumns = ['Path', 'Used by'];
 
 export default function Files() {
   const turn = useComputed(
-    () => `${Math.floor(nowMs.value / lookEveryMs)} ${notice.value?.hash ?? ''}`,
+    () => `${Math.floor(nowMs.value / pollIntervalMs)} ${notice.value?.hash ?? ''}`,
   );
   const values = useAnswer<readonly ValueRow[]>('config/ls', {}, turn.value);
   const files = useAnswer<readonly FileRow[]>('file/ls', {}, turn.value);
@@ -90,9 +90,9 @@ const origins = {
 function Value({ row }: { readonly row: ValueRow }) {
   const { name, value, from, setBy, usedBy, description } = row;
   const isOpen = useSignal(false);
-  const not = whyNot('operator');
+  const not = missingPermission('operator');
   const unset = (): void =>
-    consider({
+    confirmAction({
       title: `Reset ${name} to its default`,
       call: 'config/unset',
       params: { name },
@@ -140,7 +140,7 @@ function SetDialog({ row, onClose }: { readonly row: ValueRow; readonly onClose:
   const go = (event: Event): void => {
     event.preventDefault();
     onClose();
-    consider({
+    confirmAction({
       title: `Set ${name}`,
       call: 'config/set',
       params: { name, text: text.value },
@@ -235,7 +235,7 @@ function Texts({ name, turn }: { readonly name: string; readonly turn: string })
       <Problem text={problem.value} />
       {shown.map(({ when, text }, index) => (
         <div key={index}>
-          {shown.length > 1 && <p class="muted">{hostWords(when)}</p>}
+          {shown.length > 1 && <p class="muted">{variantLabel(when)}</p>}
           {text === null ? (
             <p>The file is binary or too large to display.</p>
           ) : (
@@ -247,7 +247,7 @@ function Texts({ name, turn }: { readonly name: string; readonly turn: string })
   );
 }
 
-function hostWords(when: Readonly<Record<string, string>> | null): string {
+function variantLabel(when: Readonly<Record<string, string>> | null): string {
   if (when === null) return 'For all other hosts';
   const pairs = Object.entries(when).map(([key, text]) => `${key}=${text}`);
   return `For hosts with ${pairs.join(', ')}`;

@@ -8,7 +8,7 @@ import { Row } from '../parts/data-table.tsx';
 import { LastLine } from '../parts/last-line.tsx';
 import { Problem } from '../parts/problem.tsx';
 import { Reason } from '../parts/reason.tsx';
-import { RightButton } from '../parts/right-button.tsx';
+import { OperatorButton } from '../parts/operator-button.tsx';
 import { at, route, setQuery } from '../route.ts';
 import { logNames, ServiceLog } from './service-log.tsx';
 
@@ -24,8 +24,8 @@ export function FindingRow({ finding }: { readonly finding: Finding }) {
   // not help.
   const service = objects[0]?.kind === 'service' ? objects[0] : undefined;
   const isOpen = route.value.query.get('log') === finding.id;
-  const place = placeOf(finding);
-  const see = async (): Promise<void> => {
+  const place = linkFor(finding);
+  const acknowledge = async (): Promise<void> => {
     try {
       await call('alert/ack', { id: finding.id });
       problem.value = null;
@@ -68,9 +68,12 @@ export function FindingRow({ finding }: { readonly finding: Finding }) {
             </a>
           )}
           {acknowledged === null && (
-            <RightButton aria-label={`Acknowledge: ${subject}`} onClick={() => void see()}>
+            <OperatorButton
+              aria-label={`Acknowledge: ${subject}`}
+              onClick={() => void acknowledge()}
+            >
               Acknowledge
-            </RightButton>
+            </OperatorButton>
           )}
         </div>,
       ]}
@@ -87,7 +90,7 @@ export function FindingRow({ finding }: { readonly finding: Finding }) {
 }
 
 /** Returns a link to the view where a finding can be resolved, or null if it requires the suggested CLI command. */
-function placeOf({
+function linkFor({
   kind,
   objects,
 }: Finding): { readonly word: string; readonly address: string } | null {

@@ -15,23 +15,29 @@ import {
 import { useAnswer } from '../data/answer.ts';
 import { nowMs } from '../data/clock.ts';
 import { store } from '../data/store.ts';
-import { consider } from '../deeds/deed.ts';
-import { allow, keep, policies, setPolicy, strike } from '../deeds/firewall-deeds.ts';
+import { confirmAction } from '../actions/action.ts';
+import {
+  allow,
+  confirmRules,
+  policies,
+  setPolicy,
+  closePort,
+} from '../actions/firewall-actions.ts';
 import { Badge } from '../parts/badge.tsx';
 import { Choice, choicesOf } from '../parts/choice.tsx';
 import { DataTable, Row } from '../parts/data-table.tsx';
 import { Filter } from '../parts/filter.tsx';
 import { matches } from '../parts/matches.ts';
 import { Problem } from '../parts/problem.tsx';
-import { RightButton } from '../parts/right-button.tsx';
+import { OperatorButton } from '../parts/operator-button.tsx';
 import { capitalize, capitalizeMessage, sentence } from '../parts/sentence.ts';
-import { Sign } from '../parts/sign.tsx';
+import { StatusIcon } from '../parts/status-icon.tsx';
 import type { Tone } from '../parts/tone.ts';
-import { Words } from '../parts/words.tsx';
+import { MessageText } from '../parts/message-text.tsx';
 import { route } from '../route.ts';
 
 /** The polling interval. The live stream does not include the packet counters. */
-const lookEveryMs = 10_000;
+const pollIntervalMs = 10_000;
 /** The maximum number of ports to list. The filter finds the others. */
 const rowsShown = 200;
 const columns = ['Port', 'Allowed from', 'Details', 'Traffic', 'Actions'];
@@ -46,12 +52,12 @@ const tones: Readonly<Record<FirewallAnswer['state'], Tone>> = {
 };
 
 export default function Firewall() {
-  const turn = useComputed(() => String(Math.floor(nowMs.value / lookEveryMs)));
+  const refreshKey = useComputed(() => String(Math.floor(nowMs.value / pollIntervalMs)));
   const host = route.value.query.get('host') ?? '';
   const { answer, problem } = useAnswer<FirewallAnswer>(
     'firewall/show',
     host === '' ? {} : { host },
-    turn.value,
+    refreshKey.value,
   );
   const data = answer.value;
   return (
@@ -89,29 +95,29 @@ function State({ data, isStale }: { readonly data: FirewallAnswer; readonly isSt
       </p>
       {reason !== undefined && (
         <p>
-          <Words text={sentence(reason)} />
+          <MessageText text={sentence(reason)} />
         </p>
       )}
       {[...data.refused.map(formatBlocked), ...data.others.map(formatOtherFirewall)].map((line) => (
         <p key={line} class="warning">
-          <Sign tone="warn" />{' '}
+          <StatusIcon tone="warn" />{' '}
           <span>
-            <Words text={line} />
+            <MessageText text={line} />
           </span>
         </p>
       ))}
       <div class="buttons">
         {(state === 'trial' || state === 'taken-back') && (
-          <RightButton onClick={() => consider(keep(host, state === 'trial'))}>
+          <OperatorButton onClick={() => confirmAction(confirmRules(host, state === 'trial'))}>
             {state === 'trial' ? 'Confirm rules' : 'Retry rules'}
-          </RightButton>
+          </OperatorButton>
         )}
         {Object.entries(policies).map(
           ([other, about]) =>
             other !== policy && (
-              <RightButton key={other} onClick={() => consider(setPolicy(other, about))}>
+              <OperatorButton key={other} onClick={() => confirmAction(setPolicy(other, about))}>
                 Set policy to {other}
-              </RightButton>
+              </OperatorButton>
             ),
         )}
       </div>
@@ -152,10 +158,14 @@ function Port({ host, row }: { readonly host: string; readonly row: FirewallRow 
         formatCounters(row),
         <>
           {(kind === 'taken-over' || kind === 'allowed') && (
-            <RightButton onClick={() => consider(strike(host, port))}>Close {port}</RightButton>
+            <OperatorButton onClick={() => confirmAction(closePort(host, port))}>
+              Close {port}
+            </OperatorButton>
           )}
           {kind === 'closed' && (
-            <RightButton onClick={() => consider(allow(host, port))}>Allow {port}</RightButton>
+            <OperatorButton onClick={() => confirmAction(allow(host, port))}>
+              Allow {port}
+            </OperatorButton>
           )}
         </>,
       ]}

@@ -3,7 +3,7 @@
  * done.
  */
 import { store } from '../data/store.ts';
-import { Sign } from '../parts/sign.tsx';
+import { StatusIcon } from '../parts/status-icon.tsx';
 import { at } from '../route.ts';
 
 export function FirstSteps() {
@@ -38,7 +38,7 @@ export function FirstSteps() {
       <ol class="new-cluster">
         {steps.map(({ isDone, word, path, command, why }) => (
           <li key={word}>
-            <Sign tone={isDone ? 'ok' : 'idle'} word={isDone ? 'Done' : 'To do'} />
+            <StatusIcon tone={isDone ? 'ok' : 'idle'} word={isDone ? 'Done' : 'To do'} />
             <span>
               <span>
                 {isDone ? word : <a href={at(path)}>{word}</a>}, {why}

@@ -1,7 +1,7 @@
 /** Asks for the new address of a host that is offline. */
 import { useSignal } from '@preact/signals';
-import { consider } from '../deeds/deed.ts';
-import { reconnect } from '../deeds/host-deeds.ts';
+import { confirmAction } from '../actions/action.ts';
+import { reconnect } from '../actions/host-actions.ts';
 import { Dialog } from '../parts/dialog.tsx';
 
 interface HostAddressProps {
@@ -18,7 +18,7 @@ export function HostAddress({ name, onClose }: HostAddressProps) {
         onSubmit={(event) => {
           event.preventDefault();
           onClose();
-          consider(reconnect(name, address.value.trim()));
+          confirmAction(reconnect(name, address.value.trim()));
         }}
       >
         <label>

@@ -10,7 +10,7 @@ import { byHealth, HostTable } from './host-table.tsx';
 export function HostList() {
   const all = store.hosts.all();
   const wanted = route.value.query.get('find') ?? '';
-  const shown = all.filter((host) => matches(wanted, wordsOf(host))).toSorted(byHealth);
+  const shown = all.filter((host) => matches(wanted, searchTerms(host))).toSorted(byHealth);
   return (
     <>
       <div class="over-list">
@@ -26,16 +26,23 @@ export function HostList() {
         </section>
       )}
       {shown.length === 0 && <p class="muted">No hosts match “{wanted}”.</p>}
-      {all.length === 1 && <Alone />}
+      {all.length === 1 && <SingleHostHint />}
     </>
   );
 }
 
-function wordsOf({ name, state, roles, addresses, version, system }: LiveHost): readonly string[] {
+function searchTerms({
+  name,
+  state,
+  roles,
+  addresses,
+  version,
+  system,
+}: LiveHost): readonly string[] {
   return [name, state, statusLabel(state), ...roles, ...addresses, version ?? '', system ?? ''];
 }
 
-function Alone() {
+function SingleHostHint() {
   return (
     <section class="card empty">
       <h2>This cluster has only one host</h2>

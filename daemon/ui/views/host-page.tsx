@@ -5,23 +5,23 @@ import { useEffect } from 'preact/hooks';
 import type { LiveDrain, LiveHost } from '../../live/topics.ts';
 import type { InstanceRow } from '../../operations/services/service-answers.ts';
 import { open } from '../data/live.ts';
-import { whyNot } from '../data/rights.ts';
+import { missingPermission } from '../data/permissions.ts';
 import { store } from '../data/store.ts';
-import { consider } from '../deeds/deed.ts';
-import { drain, drainNow, drainUntilBoot, undrain } from '../deeds/host-deeds.ts';
+import { confirmAction } from '../actions/action.ts';
+import { drain, drainNow, drainUntilBoot, undrain } from '../actions/host-actions.ts';
 import { Age } from '../parts/age.tsx';
 import { Badge } from '../parts/badge.tsx';
-import { causeBeside } from '../parts/cause.ts';
+import { shortenCause } from '../parts/cause.ts';
 import { DataTable, Row } from '../parts/data-table.tsx';
 import { HostBadge } from '../parts/host-state.tsx';
 import { Load } from '../parts/load.tsx';
 import { hostLines } from '../parts/load-lines.ts';
-import { machineOf } from '../parts/machine.ts';
+import { formatHardware } from '../parts/hardware.ts';
 import { Menu } from '../parts/menu.tsx';
 import type { MenuEntry } from '../parts/menu.tsx';
 import { Reason } from '../parts/reason.tsx';
-import { RightButton } from '../parts/right-button.tsx';
-import { Sign } from '../parts/sign.tsx';
+import { OperatorButton } from '../parts/operator-button.tsx';
+import { StatusIcon } from '../parts/status-icon.tsx';
 import { statusLabel, toneOfWork } from '../parts/tone.ts';
 import { at, go, route, setQuery } from '../route.ts';
 import { HostAddress } from './host-address.tsx';
@@ -44,15 +44,15 @@ export function HostPage({ name }: { readonly name: string }) {
         <a href={at(['hosts'])}>All hosts</a>
       </section>
     );
-  return <Known host={host} />;
+  return <HostDetails host={host} />;
 }
 
-function Known({ host }: { readonly host: LiveHost }) {
-  const dialog = whyNot('operator') === undefined ? route.value.query.get('do') : null;
+function HostDetails({ host }: { readonly host: LiveHost }) {
+  const dialog = missingPermission('operator') === undefined ? route.value.query.get('do') : null;
   const { name, state, roles, addresses, system, version, silentSince, meta } = host;
   const about = [
     addresses[0],
-    ...machineOf(host),
+    ...formatHardware(host),
     system,
     version === null ? null : `Trellis ${version}`,
   ].filter((part) => part !== null && part !== undefined);
@@ -66,7 +66,7 @@ function Known({ host }: { readonly host: LiveHost }) {
           <HostBadge host={host} />
         </span>
         <div class="buttons">
-          <RightButton onClick={() => setQuery({ do: 'roles' })}>Roles</RightButton>
+          <OperatorButton onClick={() => setQuery({ do: 'roles' })}>Roles</OperatorButton>
           <DrainButton host={host} />
           <Menu label={`More actions for ${name}`} entries={entriesFor(host)} />
         </div>
@@ -92,7 +92,7 @@ function Known({ host }: { readonly host: LiveHost }) {
         )}
         {silentSince !== null && (
           <p class="warning">
-            <Sign tone="warn" />
+            <StatusIcon tone="warn" />
             <span>
               {state === 'dead'
                 ? 'Check the host’s power and network connection. Services that can run elsewhere move to other hosts, and return automatically when this host is back online.'
@@ -112,8 +112,8 @@ function Known({ host }: { readonly host: LiveHost }) {
 
 function DrainButton({ host: { name, state } }: { readonly host: LiveHost }) {
   const isDrained = state === 'draining' || state === 'drained';
-  const ask = (): void => consider(isDrained ? undrain(name) : drain(name));
-  return <RightButton onClick={ask}>{isDrained ? 'Undrain' : 'Drain'}</RightButton>;
+  const ask = (): void => confirmAction(isDrained ? undrain(name) : drain(name));
+  return <OperatorButton onClick={ask}>{isDrained ? 'Undrain' : 'Drain'}</OperatorButton>;
 }
 
 interface DrainedProps {
@@ -123,7 +123,7 @@ interface DrainedProps {
 
 /** Shows the status of a drain and the instances that remain on the host. */
 function Drained({ name, drain: { since, endsWithBoot, left } }: DrainedProps) {
-  const isHeld = left.some(({ reason }) => reason.endsWith(hurry));
+  const isHeld = left.some(({ reason }) => reason.endsWith(nowSuffix));
   return (
     <section class="card about" aria-labelledby="drained">
       <h2 id="drained">{left.some(({ stays }) => !stays) ? 'Draining' : 'Drained'}</h2>
@@ -145,7 +145,9 @@ function Drained({ name, drain: { since, endsWithBoot, left } }: DrainedProps) {
               cells={[
                 <b>{instance}</b>,
                 <Badge tone={stays ? 'warn' : 'busy'} label={stays ? 'Not moving' : 'Draining'} />,
-                <Reason text={reason.endsWith(hurry) ? reason.slice(0, -hurry.length) : reason} />,
+                <Reason
+                  text={reason.endsWith(nowSuffix) ? reason.slice(0, -nowSuffix.length) : reason}
+                />,
               ]}
             />
           ))}
@@ -153,9 +155,9 @@ function Drained({ name, drain: { since, endsWithBoot, left } }: DrainedProps) {
       )}
       {isHeld && (
         <div class="buttons">
-          <RightButton onClick={() => consider(drainNow(name, { endsWithBoot }))}>
+          <OperatorButton onClick={() => confirmAction(drainNow(name, { endsWithBoot }))}>
             Move now
-          </RightButton>
+          </OperatorButton>
         </div>
       )}
     </section>
@@ -163,10 +165,10 @@ function Drained({ name, drain: { since, endsWithBoot, left } }: DrainedProps) {
 }
 
 /** The suffix that the daemon adds to a reason when `--now` would skip the wait. The web UI shows a button instead. */
-const hurry = ' (--now)';
+const nowSuffix = ' (--now)';
 
 function entriesFor({ name, state, isSelf }: LiveHost): readonly MenuEntry[] {
-  const isAway = state === 'dead';
+  const isOffline = state === 'dead';
   const isDrained = state === 'draining' || state === 'drained';
   const notSelf =
     store.hosts.all().length === 1
@@ -176,22 +178,22 @@ function entriesFor({ name, state, isSelf }: LiveHost): readonly MenuEntry[] {
   return [
     {
       word: 'Drain until next reboot',
-      not: whyNot('operator') ?? (isAway ? 'The host is offline' : notDrained),
-      act: () => consider(drainUntilBoot(name)),
+      not: missingPermission('operator') ?? (isOffline ? 'The host is offline' : notDrained),
+      act: () => confirmAction(drainUntilBoot(name)),
     },
     {
       word: 'Reconnect at a new address…',
-      not: whyNot('operator') ?? (isAway ? undefined : 'The host is online'),
+      not: missingPermission('operator') ?? (isOffline ? undefined : 'The host is online'),
       act: () => setQuery({ do: 'reconnect' }),
     },
     {
       word: 'Remove…',
-      not: whyNot('operator') ?? (isSelf ? notSelf : undefined),
+      not: missingPermission('operator') ?? (isSelf ? notSelf : undefined),
       act: () =>
-        consider({
+        confirmAction({
           title: `Permanently remove ${name}`,
           call: 'host/remove',
-          params: { host: name, ...(isAway ? {} : { force: true }) },
+          params: { host: name, ...(isOffline ? {} : { force: true }) },
           word: `Remove ${name}`,
           typed: name,
           done: `Removed ${name}`,
@@ -221,7 +223,7 @@ function Instances({ host: { silentSince, instances } }: { readonly host: LiveHo
 }
 
 /** Describes where an instance from an unreachable host is running now. Returns null if the host is reachable. */
-function placeNow({ service, instance, host, condition }: InstanceRow): string | null {
+function currentLocation({ service, instance, host, condition }: InstanceRow): string | null {
   if (condition !== 'unknown') return null;
   const marks = store.services.row(service)?.marks ?? [];
   const now = marks.find(({ slot }) => slot === instance);
@@ -236,7 +238,7 @@ const up: ReadonlySet<string> = new Set(['running', 'done', 'unhealthy', 'outdat
 
 function InstanceLine({ row }: { readonly row: InstanceRow }) {
   const { service, instance, condition, cause, image, since, epoch } = row;
-  const reason = placeNow(row) ?? (cause === null ? null : causeBeside(cause, row));
+  const reason = currentLocation(row) ?? (cause === null ? null : shortenCause(cause, row));
   return (
     <Row
       cells={[

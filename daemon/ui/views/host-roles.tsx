@@ -2,9 +2,9 @@
 import { useSignal } from '@preact/signals';
 import type { LiveHost } from '../../live/topics.ts';
 import { store } from '../data/store.ts';
-import { consider } from '../deeds/deed.ts';
-import type { Deed } from '../deeds/deed.ts';
-import { giveRole, takeRole } from '../deeds/host-deeds.ts';
+import { confirmAction } from '../actions/action.ts';
+import type { Action } from '../actions/action.ts';
+import { addRole, removeRole } from '../actions/host-actions.ts';
 import { Dialog } from '../parts/dialog.tsx';
 
 interface HostRolesProps {
@@ -21,9 +21,9 @@ export function HostRoles({ host, onClose }: HostRolesProps) {
       ...store.hosts.all().flatMap(({ roles }) => roles),
     ]),
   ].toSorted();
-  const change = (deed: Deed): void => {
+  const change = (action: Action): void => {
     onClose();
-    consider(deed);
+    confirmAction(action);
   };
   return (
     <Dialog title={`Roles of ${host.name}`} onClose={onClose}>
@@ -35,7 +35,7 @@ export function HostRoles({ host, onClose }: HostRolesProps) {
               <span>{role}</span>
               <button
                 type="button"
-                onClick={() => change(has ? takeRole(host.name, role) : giveRole(host.name, role))}
+                onClick={() => change(has ? removeRole(host.name, role) : addRole(host.name, role))}
               >
                 {has ? 'Remove' : 'Add'}
               </button>
@@ -47,7 +47,7 @@ export function HostRoles({ host, onClose }: HostRolesProps) {
         class="inline"
         onSubmit={(event) => {
           event.preventDefault();
-          change(giveRole(host.name, added.value.trim()));
+          change(addRole(host.name, added.value.trim()));
         }}
       >
         <label>

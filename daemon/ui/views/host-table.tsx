@@ -7,8 +7,8 @@ import { store } from '../data/store.ts';
 import { DataTable, Row } from '../parts/data-table.tsx';
 import { HostBadge } from '../parts/host-state.tsx';
 import { lastOf } from '../parts/load-lines.ts';
-import { formatCores } from '../parts/machine.ts';
-import { Sign } from '../parts/sign.tsx';
+import { formatCores } from '../parts/hardware.ts';
+import { StatusIcon } from '../parts/status-icon.tsx';
 import { toneOfHost } from '../parts/tone.ts';
 import { at } from '../route.ts';
 
@@ -84,7 +84,7 @@ function Meter({ used, total, format }: MeterProps) {
   return (
     <span class={`meter tone-${percent >= highPercent ? 'warn' : 'busy'}`}>
       <span>
-        {percent >= highPercent && <Sign tone="warn" word="High" />} {percent}%{' '}
+        {percent >= highPercent && <StatusIcon tone="warn" word="High" />} {percent}%{' '}
         <span class="muted">of {format(total)}</span>
       </span>
       <i>

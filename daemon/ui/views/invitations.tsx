@@ -7,7 +7,7 @@ import { nowMs } from '../data/clock.ts';
 import { duration } from '../data/duration.ts';
 import { DataTable, Row } from '../parts/data-table.tsx';
 import { Problem } from '../parts/problem.tsx';
-import { RightButton } from '../parts/right-button.tsx';
+import { OperatorButton } from '../parts/operator-button.tsx';
 
 const columns = ['ID', 'Roles', 'Uses', 'Expires in', 'Created by', 'Actions'];
 
@@ -44,12 +44,12 @@ export function Invitations({ newest }: { readonly newest: string | null }) {
               `${row.used} of ${row.uses}`,
               duration(Date.parse(row.expiresAt) - nowMs.value),
               row.madeBy,
-              <RightButton
+              <OperatorButton
                 aria-label={`Revoke ${row.id.slice(0, 8)}`}
                 onClick={() => void act(() => call('invite/revoke', { id: row.id }))}
               >
                 Revoke
-              </RightButton>,
+              </OperatorButton>,
             ]}
           />
         ))}

@@ -7,16 +7,16 @@ import { formatInviteProgress } from '../../operations/cluster/format-invite-pro
 import { Field } from '../add/field.tsx';
 import { useAnswer } from '../data/answer.ts';
 import { ApiError, call } from '../data/api.ts';
-import { isAttended } from '../data/attention.ts';
+import { isPageActive } from '../data/visibility.ts';
 import { nowMs } from '../data/clock.ts';
 import { duration } from '../data/duration.ts';
 import { draft } from '../data/drafts.ts';
 import { firstRole } from '../data/first-role.ts';
 import { CopyButton } from '../parts/copy-button.tsx';
 import { Problem } from '../parts/problem.tsx';
-import { RightButton } from '../parts/right-button.tsx';
+import { OperatorButton } from '../parts/operator-button.tsx';
 import { capitalizeMessage } from '../parts/sentence.ts';
-import { Sign } from '../parts/sign.tsx';
+import { StatusIcon } from '../parts/status-icon.tsx';
 import type { Tone } from '../parts/tone.ts';
 import { at } from '../route.ts';
 import { Invitations } from './invitations.tsx';
@@ -29,7 +29,7 @@ interface Invitation {
   readonly notes?: readonly string[];
 }
 
-const lookMs = 1_500;
+const pollIntervalMs = 1_500;
 
 export function InviteHost() {
   const made = useSignal<Invitation | null>(null);
@@ -39,16 +39,16 @@ export function InviteHost() {
         <a href={at(['hosts'])}>Hosts</a> / Invite host
       </h1>
       {made.value === null ? (
-        <Choose onMade={(invitation) => (made.value = invitation)} />
+        <InviteForm onMade={(invitation) => (made.value = invitation)} />
       ) : (
-        <Made invitation={made.value} onAgain={() => (made.value = null)} />
+        <JoinCommand invitation={made.value} onAgain={() => (made.value = null)} />
       )}
       <Invitations newest={made.value?.id ?? null} />
     </>
   );
 }
 
-function Choose({ onMade }: { readonly onMade: (invitation: Invitation) => void }) {
+function InviteForm({ onMade }: { readonly onMade: (invitation: Invitation) => void }) {
   const roles = draft('invite.roles');
   const uses = draft('invite.uses', '1');
   const problem = useSignal<string | null>(null);
@@ -97,26 +97,26 @@ function Choose({ onMade }: { readonly onMade: (invitation: Invitation) => void 
       </label>
       <Problem text={problem.value} />
       <div class="buttons">
-        <RightButton type="submit" class="main" disabled={isBusy.value}>
+        <OperatorButton type="submit" class="main" disabled={isBusy.value}>
           {isBusy.value ? 'Creating…' : 'Create join command'}
-        </RightButton>
+        </OperatorButton>
       </div>
     </form>
   );
 }
 
-interface MadeProps {
+interface JoinCommandProps {
   readonly invitation: Invitation;
   readonly onAgain: () => void;
 }
 
-function Made({ invitation, onAgain }: MadeProps) {
+function JoinCommand({ invitation, onAgain }: JoinCommandProps) {
   const { id, command, expiresAt, roles, notes = [] } = invitation;
   const progress = useSignal<readonly InvitedHost[]>([]);
-  const isSeen = isAttended.value;
+  const isSeen = isPageActive.value;
   useEffect(() => {
     if (!isSeen) return undefined;
-    const look = async (): Promise<void> => {
+    const poll = async (): Promise<void> => {
       try {
         const rows = await call<readonly InviteRow[]>('invite/ls');
         progress.value = rows.find((row) => row.id === id)?.progress ?? [];
@@ -125,8 +125,8 @@ function Made({ invitation, onAgain }: MadeProps) {
         if (!(error instanceof ApiError)) throw error;
       }
     };
-    void look();
-    const timer = setInterval(() => void look(), lookMs);
+    void poll();
+    const timer = setInterval(() => void poll(), pollIntervalMs);
     return () => clearInterval(timer);
   }, [id, isSeen]);
   const leftMs = Date.parse(expiresAt) - nowMs.value;
@@ -136,7 +136,7 @@ function Made({ invitation, onAgain }: MadeProps) {
         <p>Run this command as root on the new host. It expires in {duration(leftMs)}.</p>
       ) : (
         <p class="warning">
-          <Sign tone="warn" word="Warning" />{' '}
+          <StatusIcon tone="warn" word="Warning" />{' '}
           <span>This join command has expired. Create a new one.</span>
         </p>
       )}
@@ -150,7 +150,7 @@ function Made({ invitation, onAgain }: MadeProps) {
       </p>
       {notes.map((note) => (
         <p key={note} class="warning">
-          <Sign tone="warn" /> <span>{capitalizeMessage(note)}</span>
+          <StatusIcon tone="warn" /> <span>{capitalizeMessage(note)}</span>
         </p>
       ))}
       <div class="buttons">
@@ -162,12 +162,12 @@ function Made({ invitation, onAgain }: MadeProps) {
       <ul aria-live="polite" class="progress">
         {progress.value.length === 0 && (
           <li>
-            <Sign tone="busy" /> <span>Waiting for the new host…</span>
+            <StatusIcon tone="busy" /> <span>Waiting for the new host…</span>
           </li>
         )}
         {progress.value.map((host) => (
           <li key={`${host.host} ${host.address}`}>
-            <Sign tone={tones[host.step]} /> <span>{formatInviteProgress(host)}</span>
+            <StatusIcon tone={tones[host.step]} /> <span>{formatInviteProgress(host)}</span>
           </li>
         ))}
       </ul>

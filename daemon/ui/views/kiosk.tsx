@@ -8,7 +8,7 @@ import { cluster, store } from '../data/store.ts';
 import { Connection } from '../frame/connection.tsx';
 import { Login } from '../frame/login.tsx';
 import { Age } from '../parts/age.tsx';
-import { Sign } from '../parts/sign.tsx';
+import { StatusIcon } from '../parts/status-icon.tsx';
 import { statusLabel, toneOfHost, toneOfWork } from '../parts/tone.ts';
 import type { Tone } from '../parts/tone.ts';
 
@@ -38,12 +38,12 @@ export function Kiosk() {
       <ul class="urgent">
         {findings.length === 0 && known !== undefined && (
           <li class="tone-ok">
-            <Sign tone="ok" /> <b>No problems</b>
+            <StatusIcon tone="ok" /> <b>No problems</b>
           </li>
         )}
         {findings.slice(0, findingsShown).map(({ id, severity, subject, text, since }) => (
           <li key={id} class={`tone-${severity}`}>
-            <Sign tone={severity} /> <b>{subject}</b> <span>{text}</span>
+            <StatusIcon tone={severity} /> <b>{subject}</b> <span>{text}</span>
             {since !== null && <span>{duration(nowMs.value - Date.parse(since))}</span>}
           </li>
         ))}
@@ -119,7 +119,7 @@ function Group({ title, things, isFull }: GroupProps) {
       <ul>
         {shown.map(({ id, tone, name, state }) => (
           <li key={id} class={tone === 'idle' ? 'muted' : ''}>
-            <Sign tone={tone} /> <b>{name}</b> {state}
+            <StatusIcon tone={tone} /> <b>{name}</b> {state}
           </li>
         ))}
         {isFull && <li>{things.length - shown.length} others have no problems</li>}

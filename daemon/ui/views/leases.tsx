@@ -11,9 +11,9 @@ import type {
 import { useAnswer } from '../data/answer.ts';
 import { nowMs } from '../data/clock.ts';
 import { duration } from '../data/duration.ts';
-import { whyNot } from '../data/rights.ts';
+import { missingPermission } from '../data/permissions.ts';
 import { cluster, store } from '../data/store.ts';
-import { consider } from '../deeds/deed.ts';
+import { confirmAction } from '../actions/action.ts';
 import { Clock } from '../parts/age.tsx';
 import { Badge } from '../parts/badge.tsx';
 import { DataTable, Row } from '../parts/data-table.tsx';
@@ -31,7 +31,7 @@ type Lease = LiveRows['leases'];
 
 const columns = ['Lease', 'Status', 'Holder', 'Failover order', 'Details', 'Actions'];
 const candidateColumns = ['Candidate', 'Status', 'Details'];
-const turnsShown = 12;
+const termsShown = 12;
 /** The problem that the daemon reports for a lease without a holder. The status badge shows it instead. */
 const noHolder = 'no host holds it';
 
@@ -50,7 +50,7 @@ export function Leases() {
       {rows.length > 0 && (
         <section class="card">
           <DataTable label="Leases" columns={columns} class="leases">
-            {rows.toSorted(byTrouble).map(({ name }) => (
+            {rows.toSorted(byUrgency).map(({ name }) => (
               <LeaseRow key={name} name={name} isOpen={opened === name} />
             ))}
           </DataTable>
@@ -65,7 +65,7 @@ function isPlanner({ name }: Lease): boolean {
   return name.startsWith('planner/');
 }
 
-function byTrouble(a: Lease, b: Lease): number {
+function byUrgency(a: Lease, b: Lease): number {
   return (
     Number(toneOf(a) !== 'bad') - Number(toneOf(b) !== 'bad') ||
     Number(isPlanner(a)) - Number(isPlanner(b)) ||
@@ -155,9 +155,10 @@ function entriesFor({ title, holder }: Lease): readonly MenuEntry[] {
   return [
     {
       word: 'Release',
-      not: whyNot('operator') ?? (holder === null ? 'The lease has no holder' : undefined),
+      not:
+        missingPermission('operator') ?? (holder === null ? 'The lease has no holder' : undefined),
       act: () =>
-        consider({
+        confirmAction({
           title: `Release the lease of ${title}`,
           call: 'lease/release',
           params: { name: title },
@@ -182,7 +183,7 @@ interface HandOverProps {
 
 function HandOver({ row: { title, holder }, others }: HandOverProps) {
   const not =
-    whyNot('operator') ??
+    missingPermission('operator') ??
     (holder === null
       ? 'The lease has no holder'
       : others.length === 0
@@ -201,7 +202,7 @@ function HandOver({ row: { title, holder }, others }: HandOverProps) {
       entries={others.map((to) => ({
         word: `To ${to}`,
         act: () =>
-          consider({
+          confirmAction({
             title: `Hand over ${title} to ${to}`,
             call: 'lease/switch',
             params: { name: title, to },
@@ -224,7 +225,7 @@ function Details({ row }: { readonly row: Lease }) {
   return (
     <>
       <Problem text={problem.value} />
-      <Turns history={history} />
+      <Timeline history={history} />
       <DataTable label={`Candidates for ${row.title}`} columns={candidateColumns}>
         {candidates.map((candidate) => (
           <Candidate
@@ -262,12 +263,12 @@ function Candidate({ candidate: { host, isHolder, mayTake, reasons }, position }
 }
 
 /** A timeline of the lease's holders. Longer terms are wider, but every term is wide enough for its host name. */
-function Turns({ history }: { readonly history: readonly LeaseHistoryRow[] }) {
-  const turns = turnsOf(history).slice(-turnsShown);
-  if (turns.length === 0) return null;
+function Timeline({ history }: { readonly history: readonly LeaseHistoryRow[] }) {
+  const terms = termsOf(history).slice(-termsShown);
+  if (terms.length === 0) return null;
   return (
     <ol class="turns" aria-label="Lease history">
-      {turns.map(({ epoch, host, from, untilMs }) => (
+      {terms.map(({ epoch, host, from, untilMs }) => (
         <li
           key={epoch}
           style={{
@@ -285,14 +286,14 @@ function Turns({ history }: { readonly history: readonly LeaseHistoryRow[] }) {
   );
 }
 
-interface Turn {
+interface Term {
   readonly epoch: number;
   readonly host: string;
   readonly from: string;
   readonly untilMs: number | null;
 }
 
-function turnsOf(history: readonly LeaseHistoryRow[]): readonly Turn[] {
+function termsOf(history: readonly LeaseHistoryRow[]): readonly Term[] {
   const begins = history.filter(
     (row, i) => history.findIndex(({ epoch }) => epoch === row.epoch) === i,
   );

@@ -44,7 +44,7 @@ export default function ClusterMap() {
     void guarded(problem, null, () => download(map.value?.cluster ?? 'cluster'));
   return (
     <>
-      {map.value !== null && <PaperHead map={map.value} />}
+      {map.value !== null && <PrintHeading map={map.value} />}
       <div class="over-list on-screen">
         <h1>Map</h1>
         <span class="muted">
@@ -68,7 +68,7 @@ export default function ClusterMap() {
       {map.value === null ? (
         <p class="muted">Loading…</p>
       ) : (
-        <Picture map={map.value} selected={selected} />
+        <Diagram map={map.value} selected={selected} />
       )}
       <p class="muted on-screen">
         Click a box to show its connections. Click it again to open its page.
@@ -81,7 +81,7 @@ export default function ClusterMap() {
  * The heading of a printed map, with the cluster name and the time. It uses the same text as the map that the API
  * exports.
  */
-function PaperHead({ map }: { readonly map: MapAnswer }) {
+function PrintHeading({ map }: { readonly map: MapAnswer }) {
   const [name, ...about] = headerShapes(map).flatMap((shape) =>
     shape.kind === 'text' ? shape.lines : [],
   );
@@ -95,12 +95,12 @@ function PaperHead({ map }: { readonly map: MapAnswer }) {
   );
 }
 
-interface PictureProps {
+interface DiagramProps {
   readonly map: MapAnswer;
   readonly selected: string | null;
 }
 
-function Picture({ map, selected }: PictureProps) {
+function Diagram({ map, selected }: DiagramProps) {
   const selection = selected === null ? null : selectionOf(map, selected);
   return (
     <div class="map" tabIndex={0} role="group" aria-label="Map of the cluster">

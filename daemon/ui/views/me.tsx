@@ -5,11 +5,11 @@ import type { LoginRow, LoginsAnswer } from '../../operations/operators/operator
 import { ApiError, call } from '../data/api.ts';
 import { nowMs } from '../data/clock.ts';
 import { duration } from '../data/duration.ts';
-import { whyNot } from '../data/rights.ts';
+import { missingPermission } from '../data/permissions.ts';
 import { forget, session } from '../data/session.ts';
 import { areKeysOn } from '../keys.ts';
 import { DataTable, Row } from '../parts/data-table.tsx';
-import { useLedTo } from '../parts/led-to.ts';
+import { useLinkTarget } from '../parts/link-target.ts';
 import { Problem } from '../parts/problem.tsx';
 import { theme } from '../theme.ts';
 import type { Theme } from '../theme.ts';
@@ -38,14 +38,14 @@ export function Me() {
       </div>
       <Logins />
       <Displays />
-      <ThisPage />
+      <Preferences />
     </>
   );
 }
 
-function ThisPage() {
+function Preferences() {
   return (
-    <section class="card form" aria-labelledby="look" ref={useLedTo('look')} tabIndex={-1}>
+    <section class="card form" aria-labelledby="look" ref={useLinkTarget('look')} tabIndex={-1}>
       <h2 id="look">Preferences</h2>
       <label>
         Theme
@@ -137,7 +137,11 @@ interface LoginProps {
 function Login({ login: { id, operator, host, until, isHeard }, onEnd }: LoginProps) {
   const isThis = isThisPage({ id });
   const isOwn = operator === session.value?.operator;
-  const not = isThis ? 'Use Log out to end this session' : isOwn ? undefined : whyNot('admin');
+  const not = isThis
+    ? 'Use Log out to end this session'
+    : isOwn
+      ? undefined
+      : missingPermission('admin');
   const left = duration(Date.parse(until) - nowMs.value);
   return (
     <Row

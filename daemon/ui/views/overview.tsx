@@ -10,11 +10,11 @@ import { Marks } from '../parts/marks.tsx';
 import { QuorumStatus } from '../parts/quorum-status.tsx';
 import { statusLabel, toneOfHost, toneOfWork } from '../parts/tone.ts';
 import { at } from '../route.ts';
-import { counts, totalsOf } from '../services/state-words.ts';
+import { counts, totalsOf } from '../services/status-format.ts';
 import { findingColumns, FindingRow } from './finding-row.tsx';
 import { FirstSteps } from './first-steps.tsx';
 import { byHealth, HostTable } from './host-table.tsx';
-import { Lately } from './lately.tsx';
+import { RecentActivity } from './recent-activity.tsx';
 
 const findingsShown = 7;
 const hostsShown = 8;
@@ -27,7 +27,7 @@ export function Overview() {
       <NeedsAttention />
       <FirstSteps />
       <HostResources />
-      <Lately />
+      <RecentActivity />
     </>
   );
 }

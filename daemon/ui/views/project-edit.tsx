@@ -3,8 +3,8 @@
  * changes are written.
  */
 import { projectText } from '../../compose/compose-export.ts';
-import { bringChanged } from '../add/bring-file.ts';
-import { EditedText } from '../add/edited-text.tsx';
+import { prepareEditedFile } from '../add/prepare-file.ts';
+import { DesiredStateEditor } from '../add/desired-state-editor.tsx';
 import { call } from '../data/api.ts';
 import { useLoaded } from '../parts/loaded.ts';
 import { Problem } from '../parts/problem.tsx';
@@ -21,20 +21,20 @@ export default function ProjectEdit() {
       </h1>
       <Problem text={problem} />
       {was !== null && (
-        <EditedText
+        <DesiredStateEditor
           key={was}
           name={name}
           label={`Compose file of ${name}`}
           fileName="compose.yaml"
           was={was}
-          bring={(text) => bringChanged(name, was, text)}
+          bring={(text) => prepareEditedFile(name, was, text)}
           next={at(['services'])}
         >
           <p class="muted">
             This is the current configuration of {name} with its variables substituted. The original
             Compose file is not updated, so make the same change there.
           </p>
-        </EditedText>
+        </DesiredStateEditor>
       )}
     </>
   );

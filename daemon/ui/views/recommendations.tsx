@@ -5,10 +5,10 @@
 import { useSignal } from '@preact/signals';
 import type { Answer } from '../client/api.ts';
 import { ApiError, call } from '../data/api.ts';
-import { consider } from '../deeds/deed.ts';
-import { wayOf } from '../deeds/recommended.ts';
+import { confirmAction } from '../actions/action.ts';
+import { remedyFor } from '../actions/recommended.ts';
 import { Problem } from '../parts/problem.tsx';
-import { RightButton } from '../parts/right-button.tsx';
+import { OperatorButton } from '../parts/operator-button.tsx';
 import { sentence } from '../parts/sentence.ts';
 import { at } from '../route.ts';
 
@@ -22,7 +22,7 @@ export function Recommendations() {
   const found = useSignal<readonly Recommendation[] | null>(null);
   const progress = useSignal<string | null>(null);
   const problem = useSignal<string | null>(null);
-  const look = async (): Promise<void> => {
+  const load = async (): Promise<void> => {
     progress.value = 'Analyzing…';
     try {
       const onProgress = (text: string): void => void (progress.value = text);
@@ -37,7 +37,7 @@ export function Recommendations() {
   // Reload all recommendations after one is applied, because they were computed for the previous cluster state.
   const renew = (): void => {
     found.value = null;
-    void look();
+    void load();
   };
   return (
     <section class="card about" aria-labelledby="recommended">
@@ -53,13 +53,13 @@ export function Recommendations() {
       )}
       <ul class="choices">
         {found.value?.map((one) => (
-          <One key={one.command} recommendation={one} onDone={renew} />
+          <RecommendationItem key={one.command} recommendation={one} onDone={renew} />
         ))}
       </ul>
       <Problem text={problem.value} />
       <div class="buttons">
         <span role="status">{progress.value}</span>
-        <button type="button" disabled={progress.value !== null} onClick={() => void look()}>
+        <button type="button" disabled={progress.value !== null} onClick={() => void load()}>
           {found.value === null ? 'Get recommendations' : 'Refresh'}
         </button>
       </div>
@@ -67,13 +67,16 @@ export function Recommendations() {
   );
 }
 
-interface OneProps {
+interface RecommendationItemProps {
   readonly recommendation: Recommendation;
   readonly onDone: () => void;
 }
 
-function One({ recommendation: { text, command }, onDone }: OneProps) {
-  const way = wayOf(command);
+function RecommendationItem({
+  recommendation: { text, command },
+  onDone,
+}: RecommendationItemProps) {
+  const way = remedyFor(command);
   return (
     <li>
       <span>{sentence(text)}</span>
@@ -84,12 +87,12 @@ function One({ recommendation: { text, command }, onDone }: OneProps) {
           Invite host
         </a>
       ) : (
-        <RightButton
+        <OperatorButton
           aria-label={`Show plan: ${way.title}`}
-          onClick={() => consider({ ...way, onDone })}
+          onClick={() => confirmAction({ ...way, onDone })}
         >
           Show plan
-        </RightButton>
+        </OperatorButton>
       )}
     </li>
   );

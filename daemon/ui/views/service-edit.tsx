@@ -1,17 +1,17 @@
 /** Edits the desired state of one service in the Trellis file format. */
-import { EditedText } from '../add/edited-text.tsx';
+import { DesiredStateEditor } from '../add/desired-state-editor.tsx';
 import { pastedIntoFile } from '../add/pasted.ts';
 import { store } from '../data/store.ts';
 import { useLoaded } from '../parts/loaded.ts';
 import { Problem } from '../parts/problem.tsx';
 import { at, route } from '../route.ts';
-import { desiredPart } from '../services/desired-part.ts';
+import { exportService } from '../services/export-service.ts';
 import { composeProjectOf, projectOf } from '../services/list-order.ts';
 
 export function ServiceEdit() {
   const name = route.value.path[1] ?? '';
   const { value: was, problem } = useLoaded(name, `Service not found: ${name}`, (signal) =>
-    desiredPart(name, signal),
+    exportService(name, signal),
   );
   return (
     <>
@@ -20,7 +20,7 @@ export function ServiceEdit() {
       </h1>
       <Problem text={problem} />
       {was !== null && (
-        <EditedText
+        <DesiredStateEditor
           key={was}
           name={name}
           label={`Desired state of ${name}`}
@@ -31,7 +31,7 @@ export function ServiceEdit() {
           onPasted={pastedIntoFile}
         >
           <Origin name={name} />
-        </EditedText>
+        </DesiredStateEditor>
       )}
     </>
   );

@@ -8,7 +8,7 @@ import { store } from '../data/store.ts';
 import type { LogChoice } from '../log/source.ts';
 import { Icon } from '../parts/icon.tsx';
 import { Log } from '../parts/log.tsx';
-import { RightButton } from '../parts/right-button.tsx';
+import { OperatorButton } from '../parts/operator-button.tsx';
 import { Shell } from '../parts/shell.tsx';
 import { route, setQuery } from '../route.ts';
 
@@ -46,10 +46,10 @@ export function ServiceLog({ service, instance }: ServiceLogProps) {
         at={at === null || Number.isNaN(Date.parse(at)) ? null : at}
         onChoose={choose}
       >
-        <RightButton disabled={isShellOpen.value} onClick={() => (isShellOpen.value = true)}>
+        <OperatorButton disabled={isShellOpen.value} onClick={() => (isShellOpen.value = true)}>
           <Icon shapes={squareTerminal} />
           Shell
-        </RightButton>
+        </OperatorButton>
       </Log>
       {isShellOpen.value && (
         <Shell

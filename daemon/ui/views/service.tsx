@@ -5,20 +5,20 @@ import { open } from '../data/live.ts';
 import { store } from '../data/store.ts';
 import { Badge } from '../parts/badge.tsx';
 import { Edits } from '../parts/edits.tsx';
-import { useLedTo } from '../parts/led-to.ts';
+import { useLinkTarget } from '../parts/link-target.ts';
 import { serviceLines } from '../parts/load-lines.ts';
 import { Load } from '../parts/load.tsx';
 import { sentence } from '../parts/sentence.ts';
 import { statusLabel, toneOfWork } from '../parts/tone.ts';
-import { Words } from '../parts/words.tsx';
+import { MessageText } from '../parts/message-text.tsx';
 import { at } from '../route.ts';
 import { useDetails } from '../services/details.ts';
 import { Instances } from '../services/instances.tsx';
-import { portsInside, portWords } from '../services/open-ports.ts';
-import { Changed, Progress } from '../services/progress.tsx';
+import { unpublishedPorts, formatPort } from '../services/open-ports.ts';
+import { CompletedRollout, Progress } from '../services/progress.tsx';
 import { Runs } from '../services/runs.tsx';
 import { ServiceButtons } from '../services/service-buttons.tsx';
-import { countsOf } from '../services/state-words.ts';
+import { countsOf } from '../services/status-format.ts';
 import { ServiceLog } from './service-log.tsx';
 
 export function Service({ name }: { readonly name: string }) {
@@ -28,7 +28,7 @@ export function Service({ name }: { readonly name: string }) {
     open({ service: name });
     return () => open({});
   }, [name]);
-  if (row === undefined) return <Gone name={name} />;
+  if (row === undefined) return <ServiceNotFound name={name} />;
   const { condition, todo, image, role, change } = row;
   // If the cause comes from a rollout, it is shown in the rollout section instead.
   const cause = row.cause === change?.cause ? null : row.cause;
@@ -49,11 +49,11 @@ export function Service({ name }: { readonly name: string }) {
       <section class="card about" aria-label="Service details">
         {cause !== null && (
           <p>
-            <Words text={sentence(cause)} />
+            <MessageText text={sentence(cause)} />
             {todo !== null && (
               <>
                 {' '}
-                <Words text={sentence(todo)} />
+                <MessageText text={sentence(todo)} />
               </>
             )}
           </p>
@@ -65,17 +65,19 @@ export function Service({ name }: { readonly name: string }) {
           <span>Role: {role}</span>
           {details !== null && (
             <span>
-              Internal address: <code>{insideOf(details)}</code>
+              Internal address: <code>{internalAddress(details)}</code>
             </span>
           )}
           {details !== null && details.ports.length > 0 && (
             <span>
               {details.ports.length === 1 ? 'Port:' : 'Ports:'}{' '}
-              {details.ports.map(portWords).join(', ')}
+              {details.ports.map(formatPort).join(', ')}
             </span>
           )}
         </p>
-        {details !== null && <Inside name={name} ports={portsInside(details.ports)} />}
+        {details !== null && (
+          <UnpublishedPorts name={name} ports={unpublishedPorts(details.ports)} />
+        )}
         <Instances service={name} />
         <Load
           ask="service/load"
@@ -85,21 +87,21 @@ export function Service({ name }: { readonly name: string }) {
         <div>
           <h2>Last change</h2>
           <Edits object={`service ${name}`} max={1} />
-          {last?.state === 'done' && <Changed change={last} image={image} />}
+          {last?.state === 'done' && <CompletedRollout change={last} image={image} />}
         </div>
       </section>
-      <LogPlace service={name} />
+      <LogSection service={name} />
     </>
   );
 }
 
-interface InsideProps {
+interface UnpublishedPortsProps {
   readonly name: string;
-  readonly ports: ReturnType<typeof portsInside>;
+  readonly ports: ReturnType<typeof unpublishedPorts>;
 }
 
 /** Explains why a service with only unpublished ports has no Open button. */
-function Inside({ name, ports }: InsideProps) {
+function UnpublishedPorts({ name, ports }: UnpublishedPortsProps) {
   if (ports.length === 0) return null;
   const numbers = ports.map(({ container }) => container).join(', ');
   return (
@@ -112,21 +114,21 @@ function Inside({ name, ports }: InsideProps) {
   );
 }
 
-function LogPlace({ service }: { readonly service: string }) {
+function LogSection({ service }: { readonly service: string }) {
   return (
-    <section id="log" class="card" ref={useLedTo('log')} tabIndex={-1} aria-label="Logs">
+    <section id="log" class="card" ref={useLinkTarget('log')} tabIndex={-1} aria-label="Logs">
       <ServiceLog service={service} />
     </section>
   );
 }
 
 /** How long to wait for a newly added service to appear in the live stream before reporting it as not found. */
-const newsMsMax = 2_000;
+const appearMsMax = 2_000;
 
-function Gone({ name }: { readonly name: string }) {
+function ServiceNotFound({ name }: { readonly name: string }) {
   const isSure = useSignal(false);
   useEffect(() => {
-    const timer = setTimeout(() => (isSure.value = true), newsMsMax);
+    const timer = setTimeout(() => (isSure.value = true), appearMsMax);
     return () => clearTimeout(timer);
   }, []);
   if (!isSure.value) return <p class="muted">Loading…</p>;
@@ -140,7 +142,7 @@ function Gone({ name }: { readonly name: string }) {
 }
 
 /** Formats a service's internal address with all of its ports, such as 'mail.prod.internal:25'. */
-function insideOf({
+function internalAddress({
   address,
   ports,
 }: {

@@ -10,12 +10,12 @@ import { Icon } from '../parts/icon.tsx';
 import { lazy } from '../parts/lazy.tsx';
 import { at, go, route } from '../route.ts';
 import { FilterBar } from '../services/filter-bar.tsx';
-import { filterNames, filterOf, isFiltering, passes } from '../services/filter.ts';
+import { filterNames, filterOf, isFiltering, matchesFilter } from '../services/filter.ts';
 import { FirstSteps } from '../services/first-steps.tsx';
-import { arrange, settle } from '../services/list-order.ts';
+import { arrange, keepOrder } from '../services/list-order.ts';
 import type { Group } from '../services/list-order.ts';
 import { ServiceGroup } from '../services/service-group.tsx';
-import { totalsOf } from '../services/state-words.ts';
+import { totalsOf } from '../services/status-format.ts';
 import { Service } from './service.tsx';
 
 const ServiceNew = lazy(async () => (await import('./service-new.tsx')).ServiceNew);
@@ -34,7 +34,7 @@ function List() {
   const filter = filterOf(route.value.query);
   useEffect(() => addKeys(rowKeys), []);
   if (all.length === 0) return <FirstSteps />;
-  const found = all.filter((service) => passes(service, filter));
+  const found = all.filter((service) => matchesFilter(service, filter));
   return (
     <>
       <div class="over-list">
@@ -73,7 +73,7 @@ function Groups({ wanted, of, isFiltered }: GroupsProps) {
   shownOf.current = of;
   const sorted = useSignal(0);
   void sorted.value;
-  const { groups, moved } = settle(shown.current, wanted);
+  const { groups, moved } = keepOrder(shown.current, wanted);
   shown.current = groups;
   const sort = (): void => {
     shown.current = wanted;

@@ -4,7 +4,7 @@ import { formatCertificateStatus } from '../../operations/sites/format-certifica
 import type { SiteRow } from '../../operations/sites/site-answers.ts';
 import { useAnswer } from '../data/answer.ts';
 import { nowMs } from '../data/clock.ts';
-import { notice } from '../deeds/deed.ts';
+import { notice } from '../actions/action.ts';
 import { Badge } from '../parts/badge.tsx';
 import { DataTable, Row } from '../parts/data-table.tsx';
 import { Filter } from '../parts/filter.tsx';
@@ -15,7 +15,7 @@ import { statusLabel } from '../parts/tone.ts';
 import { at, route } from '../route.ts';
 import { AddSite } from '../sites/add-site.tsx';
 import { SitePage } from '../sites/site-page.tsx';
-import { lookEveryMs, toneOf } from '../sites/site-tones.ts';
+import { pollIntervalMs, toneOf } from '../sites/site-tones.ts';
 
 const shownMax = 200;
 const columns = ['Site', 'Status', 'Details', 'Service', 'Load balancers', 'Certificate'];
@@ -28,8 +28,10 @@ export default function Sites() {
 }
 
 function List() {
-  const turn = useComputed(() => `${Math.floor(nowMs.value / lookEveryMs)} ${notice.value?.text}`);
-  const { answer, problem } = useAnswer<readonly SiteRow[]>('site/ls', {}, turn.value);
+  const refreshKey = useComputed(
+    () => `${Math.floor(nowMs.value / pollIntervalMs)} ${notice.value?.text}`,
+  );
+  const { answer, problem } = useAnswer<readonly SiteRow[]>('site/ls', {}, refreshKey.value);
   const rows = answer.value;
   const wanted = route.value.query.get('find') ?? '';
   const found = (rows ?? []).filter((row) =>

@@ -7,10 +7,10 @@ import type {
 } from '../../operations/storage/storage-answers.ts';
 import { useAnswer } from '../data/answer.ts';
 import { nowMs } from '../data/clock.ts';
-import { whyNot } from '../data/rights.ts';
+import { missingPermission } from '../data/permissions.ts';
 import { size } from '../data/size.ts';
 import { store } from '../data/store.ts';
-import { consider, notice } from '../deeds/deed.ts';
+import { confirmAction, notice } from '../actions/action.ts';
 import { Age } from '../parts/age.tsx';
 import { Badge } from '../parts/badge.tsx';
 import { DataTable, Row } from '../parts/data-table.tsx';
@@ -19,25 +19,27 @@ import { matches } from '../parts/matches.ts';
 import { Menu } from '../parts/menu.tsx';
 import { Problem } from '../parts/problem.tsx';
 import { Reason } from '../parts/reason.tsx';
-import { RightButton } from '../parts/right-button.tsx';
+import { OperatorButton } from '../parts/operator-button.tsx';
 import { ServiceLinks } from '../parts/service-links.tsx';
-import { Sign } from '../parts/sign.tsx';
-import { Words } from '../parts/words.tsx';
+import { StatusIcon } from '../parts/status-icon.tsx';
+import { MessageText } from '../parts/message-text.tsx';
 import { at, route } from '../route.ts';
-import { replicaStatus, whyNotBegin } from '../storage/copy-words.ts';
+import { replicaStatus, whyCannotInitialize } from '../storage/replica-status.ts';
 import { Snapshots } from '../storage/snapshots.tsx';
 
 /** The polling interval. The live stream does not include the replication status. */
-const lookEveryMs = 10_000;
+const pollIntervalMs = 10_000;
 const columns = ['Host', 'Status', 'Details', 'Size', 'Actions'];
 
 export default function Storage() {
   // Also refresh after an action completes, which changes the notification.
-  const turn = useComputed(() => `${Math.floor(nowMs.value / lookEveryMs)} ${notice.value?.text}`);
-  const { answer, problem } = useAnswer<readonly StorageRow[]>('storage/ls', {}, turn.value);
+  const refreshKey = useComputed(
+    () => `${Math.floor(nowMs.value / pollIntervalMs)} ${notice.value?.text}`,
+  );
+  const { answer, problem } = useAnswer<readonly StorageRow[]>('storage/ls', {}, refreshKey.value);
   const rows = answer.value;
   const wanted = route.value.query.get('find') ?? '';
-  const shown = (rows ?? []).filter((row) => matches(wanted, wordsOf(row)));
+  const shown = (rows ?? []).filter((row) => matches(wanted, searchTerms(row)));
   return (
     <>
       <div class="over-list">
@@ -50,7 +52,7 @@ export default function Storage() {
       {rows === null && problem.value === null && <p class="muted">Loading…</p>}
       {rows?.length === 0 && <None />}
       {shown.map((row) => (
-        <Card key={row.id === '' ? row.path : row.id} row={row} refresh={turn.value} />
+        <Card key={row.id === '' ? row.path : row.id} row={row} refresh={refreshKey.value} />
       ))}
       {rows !== null && rows.length > 0 && shown.length === 0 && (
         <p class="muted">No storage matches the filter.</p>
@@ -59,7 +61,7 @@ export default function Storage() {
   );
 }
 
-function wordsOf({ name, path, role, services, hosts }: StorageRow): readonly string[] {
+function searchTerms({ name, path, role, services, hosts }: StorageRow): readonly string[] {
   return [name, path, role, ...services, ...hosts.map(({ host }) => host)];
 }
 
@@ -96,20 +98,20 @@ function Card({ row, refresh }: { readonly row: StorageRow; readonly refresh: st
             'No longer in the configuration'
           )}
         </span>
-        {isWanted && <Deeds row={row} />}
+        {isWanted && <StorageActions row={row} />}
       </div>
       {isWanted && <UsedBy services={services} />}
       {lostWrites !== undefined && (
         <p class="warning">
-          <Sign tone="warn" word="Warning" />{' '}
+          <StatusIcon tone="warn" word="Warning" />{' '}
           <span>
-            <Words text={`${name} ${lostWrites.text}; ${lostWrites.todo}.`} />
+            <MessageText text={`${name} ${lostWrites.text}; ${lostWrites.todo}.`} />
           </span>
         </p>
       )}
       <DataTable label={`Hosts of ${name}`} columns={columns} class="replicas">
         {hosts.map((copy) => (
-          <Copy key={copy.host} row={row} copy={copy} />
+          <HostRows key={copy.host} row={row} copy={copy} />
         ))}
       </DataTable>
       {method === 'snapshots' && <Snapshots name={name} refresh={refresh} />}
@@ -126,10 +128,10 @@ function UsedBy({ services }: Pick<StorageRow, 'services'>) {
   );
 }
 
-function Deeds({ row }: { readonly row: StorageRow }) {
+function StorageActions({ row }: { readonly row: StorageRow }) {
   const { name, role, lease } = row;
   const held = store.leases.all().find(({ title }) => title === lease);
-  const not = whyNot('operator') ?? whyNotBegin(row);
+  const not = missingPermission('operator') ?? whyCannotInitialize(row);
   const hosts = store.hosts.all().filter(({ roles }) => roles.includes(role));
   return (
     <div class="buttons">
@@ -146,7 +148,7 @@ function Deeds({ row }: { readonly row: StorageRow }) {
           entries={hosts.map(({ name: on }) => ({
             word: on,
             act: () =>
-              consider({
+              confirmAction({
                 title: `Initialize ${name} from the files on ${on}`,
                 call: 'storage/begin',
                 params: { name, on },
@@ -167,17 +169,17 @@ function Deeds({ row }: { readonly row: StorageRow }) {
 function Convert({ name, method }: { readonly name: string; readonly method: string }) {
   const to = method === 'rsync' ? 'snapshots' : 'rsync';
   const ask = (): void =>
-    consider({
+    confirmAction({
       title: `Convert ${name} to ${to}`,
       call: 'storage/convert',
       params: { name, to },
       word: `Convert to ${to}`,
       done: `Converted ${name} to ${to}`,
     });
-  return <RightButton onClick={ask}>Convert to {to}…</RightButton>;
+  return <OperatorButton onClick={ask}>Convert to {to}…</OperatorButton>;
 }
 
-function Copy({ row, copy }: { readonly row: StorageRow; readonly copy: StorageCopyRow }) {
+function HostRows({ row, copy }: { readonly row: StorageRow; readonly copy: StorageCopyRow }) {
   const { host, asides, bytes } = copy;
   const { tone, label, details } = replicaStatus(row, copy);
   const link = (
@@ -210,21 +212,21 @@ function Copy({ row, copy }: { readonly row: StorageRow; readonly copy: StorageC
         />
       )}
       {asides.map((aside) => (
-        <Aside key={aside.name} of={row.name} host={host} aside={aside} />
+        <QuarantinedData key={aside.name} of={row.name} host={host} aside={aside} />
       ))}
     </>
   );
 }
 
-interface AsideProps {
+interface QuarantinedDataProps {
   readonly of: string;
   readonly host: string;
   readonly aside: AsideRow;
 }
 
-function Aside({ of, host, aside: { name, at: since, bytes } }: AsideProps) {
+function QuarantinedData({ of, host, aside: { name, at: since, bytes } }: QuarantinedDataProps) {
   const ask = (): void =>
-    consider({
+    confirmAction({
       title: `Permanently delete the quarantined data ${name} of ${of} from ${host}`,
       call: 'storage/discard',
       params: { name: of, aside: name, host },
@@ -233,7 +235,7 @@ function Aside({ of, host, aside: { name, at: since, bytes } }: AsideProps) {
       done: `Deleted ${name} of ${of} from ${host}`,
     });
   const restore = (): void =>
-    consider({
+    confirmAction({
       title: `Restore ${of} from the quarantined data ${name} on ${host}`,
       call: 'storage/restore',
       params: { name: of, aside: name, host },
@@ -255,8 +257,8 @@ function Aside({ of, host, aside: { name, at: since, bytes } }: AsideProps) {
         </>,
         bytes !== null && size(bytes),
         <div class="buttons">
-          <RightButton onClick={restore}>Restore…</RightButton>
-          <RightButton onClick={ask}>Delete…</RightButton>
+          <OperatorButton onClick={restore}>Restore…</OperatorButton>
+          <OperatorButton onClick={ask}>Delete…</OperatorButton>
         </div>,
       ]}
     />

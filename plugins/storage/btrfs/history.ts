@@ -27,7 +27,7 @@ export class History {
   constructor(parts: StorageParts, subvolumes: Subvolumes, found: readonly Snapshot[]) {
     this.#parts = parts;
     this.#subvolumes = subvolumes;
-    this.#all = this.#inherited = sortSnapshots(found, parts.standing.desired.id);
+    this.#all = this.#inherited = sortSnapshots(found, parts.status.desired.id);
   }
 
   /** All snapshots, oldest first. */
@@ -37,11 +37,11 @@ export class History {
 
   /** The snapshot that the saved state refers to: the replica on a standby, or the latest snapshot on the primary. */
   get current(): Snapshot | undefined {
-    return this.#all.find(({ name }) => name === this.#parts.standing.state.snapshot);
+    return this.#all.find(({ name }) => name === this.#parts.status.state.snapshot);
   }
 
   add(snapshot: Snapshot): void {
-    this.#all = sortSnapshots([...this.#all, snapshot], this.#parts.standing.desired.id);
+    this.#all = sortSnapshots([...this.#all, snapshot], this.#parts.status.desired.id);
   }
 
   /**
@@ -59,8 +59,8 @@ export class History {
   }
 
   reasons(): ReadonlyMap<string, KeepReason> {
-    const { standing, ports, context } = this.#parts;
-    const { id, hosts = [], retention = {} } = standing.desired;
+    const { status, ports, context } = this.#parts;
+    const { id, hosts = [], retention = {} } = status.desired;
     const facts = ports.facts();
     const others = hosts.filter((host) => host !== context.self.hostId);
     const rows = others.map((host) =>
@@ -90,7 +90,7 @@ export class History {
    * transfers are kept.
    */
   async evictIfFull(): Promise<void> {
-    const { context, standing } = this.#parts;
+    const { context, status } = this.#parts;
     if (context.clock.monotonicMs() < this.#evictedMs + evictionIntervalMs) return;
     const { freeBytes, floorBytes } = await diskSpaceAt(this.#subvolumes.directory);
     if (freeBytes >= 2 * floorBytes) return;
@@ -100,7 +100,7 @@ export class History {
     this.#evictedMs = context.clock.monotonicMs();
     await this.remove([oldest]);
     context.log.warn('storage.snapshot-evicted', {
-      storage: standing.desired.name,
+      storage: status.desired.name,
       snapshot: oldest.name,
       freeBytes,
     });
@@ -113,6 +113,6 @@ export class History {
   }
 
   #inUse(): readonly string[] {
-    return [this.#parts.standing.state.snapshot ?? '', ...this.#reading];
+    return [this.#parts.status.state.snapshot ?? '', ...this.#reading];
   }
 }

@@ -8,7 +8,7 @@ import { localOptions } from '../rsync/copy.ts';
 import { isSubvolume, noTimeoutMs, run, syncFileSystem } from './commands.ts';
 import type { Subvolumes } from './subvolumes.ts';
 
-type Parts = Pick<StorageParts, 'standing' | 'stopped'>;
+type Parts = Pick<StorageParts, 'status' | 'stopped'>;
 
 /** A wrapper that ignores rsync's exit codes for files that vanished or shrank while they were read. */
 const tolerateChanges = 'rsync "$@"; code=$?; [ $code = 23 ] || [ $code = 24 ] || exit $code';
@@ -37,7 +37,7 @@ export async function prepareImport(source: string, subvolumes: Subvolumes): Pro
 
 /** Makes a first pass while services are still writing, which shortens their downtime. */
 export async function copyFirstPass(parts: Parts, source: string, target: string): Promise<void> {
-  parts.standing.progress = `copying ${formatBytes(await bytesIn(source))} of files`;
+  parts.status.progress = `copying ${formatBytes(await bytesIn(source))} of files`;
   await whileSpaceLasts(target, parts.stopped, (signal) =>
     run(['sh', '-c', tolerateChanges, 'sh', ...rsyncArguments(source, target)], {
       signal,
@@ -48,7 +48,7 @@ export async function copyFirstPass(parts: Parts, source: string, target: string
 
 /** Makes `target` identical to `source`, verifies it by checksum, and flushes it to disk. */
 export async function copyVerified(parts: Parts, source: string, target: string): Promise<void> {
-  const { standing, stopped } = parts;
+  const { status, stopped } = parts;
   const rsync = (options: readonly string[]): Promise<string> =>
     whileSpaceLasts(target, stopped, (signal) =>
       run(['rsync', ...options, ...rsyncArguments(source, target)], {
@@ -57,9 +57,9 @@ export async function copyVerified(parts: Parts, source: string, target: string)
       }),
     );
   const compare = (): Promise<string> => rsync(['--checksum', '--dry-run', '--out-format=%n']);
-  standing.progress = 'copying files';
+  status.progress = 'copying files';
   await rsync([]);
-  standing.progress = 'verifying the copied files';
+  status.progress = 'verifying the copied files';
   if ((await compare()) !== '') {
     // Copy again by checksum, because writes through mmap can change a file without updating its timestamp.
     await rsync(['--checksum']);

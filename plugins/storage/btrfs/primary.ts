@@ -53,10 +53,10 @@ export class SnapshotPrimary {
    * regardless of the interval.
    */
   async poll(isFinal = false): Promise<void> {
-    const { standing, changes } = this.#parts;
+    const { status, changes } = this.#parts;
     const { directory, pool } = this.#subvolumes;
     await this.recognition.look();
-    standing.isLost = false;
+    status.isLost = false;
     this.#measure();
     const current = this.#current();
     const isBusy = this.#busyRounds > busyCheckEvery && this.#busyRounds % busyCheckEvery !== 0;
@@ -70,41 +70,41 @@ export class SnapshotPrimary {
       );
       if (nested !== undefined)
         throw new Error(
-          `${join(this.#subvolumes.path, nested)} is a nested subvolume, which snapshots do not include; replace it with a directory, or run \`trellis storage convert ${standing.desired.name} --to rsync\``,
+          `${join(this.#subvolumes.path, nested)} is a nested subvolume, which snapshots do not include; replace it with a directory, or run \`trellis storage convert ${status.desired.name} --to rsync\``,
         );
       if (!hasChanged) {
-        standing.lookedMs = asOfMs;
+        status.lookedMs = asOfMs;
         this.#busyRounds = 0;
         this.#isDirty = false;
         return;
       }
       this.#isDirty = true;
     }
-    const isAlone = (standing.desired.hosts?.length ?? 0) <= 1;
-    const intervalMs = Math.max(intervalMsOf(standing.desired), isAlone ? aloneIntervalMs : 0);
+    const isAlone = (status.desired.hosts?.length ?? 0) <= 1;
+    const intervalMs = Math.max(intervalMsOf(status.desired), isAlone ? aloneIntervalMs : 0);
     const isDue = this.#nowMs() - this.#startedMs >= intervalMs - pollJitterMs;
     if (isFinal || isDue || current === undefined) await this.take('auto');
   }
 
   /** Takes a snapshot of the live data as the next version. */
   async take(kind: SnapshotKind, label = ''): Promise<Snapshot> {
-    const { standing, layout, context } = this.#parts;
-    const { id, epoch } = standing.state;
-    const version = Math.max(standing.state.version, standing.heardVersion) + 1;
+    const { status, layout, context } = this.#parts;
+    const { id, epoch } = status.state;
+    const version = Math.max(status.state.version, status.heardVersion) + 1;
     const atMs = Math.round(context.clock.wallMs());
     const taken = createSnapshot({ storage: id, epoch, version, atMs, kind, label });
     const startedMs = this.#nowMs();
     try {
       const into = await this.#subvolumes.begin(taken.name);
       await snapshot(this.#subvolumes.live, join(into, 'files'), 'read-only');
-      await layout.write({ ...standing.state, version, snapshot: taken.name });
+      await layout.write({ ...status.state, version, snapshot: taken.name });
     } catch (error) {
       await this.#subvolumes.discard(taken.name);
       throw error;
     }
     await this.#subvolumes.commit(taken.name);
-    standing.state = { ...standing.state, version, snapshot: taken.name };
-    standing.lookedMs = this.#startedMs = startedMs;
+    status.state = { ...status.state, version, snapshot: taken.name };
+    status.lookedMs = this.#startedMs = startedMs;
     this.#finishedMs = this.#nowMs();
     this.#isDirty = this.#isMeasured = false;
     this.#busyRounds++;
@@ -115,7 +115,7 @@ export class SnapshotPrimary {
   }
 
   async serve({ from, request, stream }: IncomingRequest): Promise<void> {
-    const { standing, alone, pipes } = this.#parts;
+    const { status, alone, pipes } = this.#parts;
     const theirs = new Set(request.snapshots);
     const isUpToDate = (): boolean => (this.#current()?.version ?? 0) <= request.have;
     if (request.isLast) await alone(() => this.#pollForMove());
@@ -123,7 +123,7 @@ export class SnapshotPrimary {
     const current = this.#current();
     if (current === undefined || isUpToDate())
       return await stream.send(jsonPart({ isOk: true, wallMs: Date.now() }));
-    standing.assertServable(request, current.version);
+    status.assertServable(request, current.version);
     // A standby that is behind skips automatic snapshots, but receives all other kinds, because users may want to
     // restore them.
     const isSkipped = ({ storage, epoch, version, kind }: Snapshot): boolean =>
@@ -137,7 +137,7 @@ export class SnapshotPrimary {
     const offer = {
       name: next.name,
       parent: parent?.name ?? null,
-      ageMs: next === current ? Math.round(this.#nowMs() - standing.lookedMs) : null,
+      ageMs: next === current ? Math.round(this.#nowMs() - status.lookedMs) : null,
     };
     const files = this.#subvolumes.filesOf(next.name);
     const base = parent === undefined ? null : this.#subvolumes.filesOf(parent.name);
@@ -149,7 +149,7 @@ export class SnapshotPrimary {
   }
 
   async #pollForMove(): Promise<void> {
-    if (this.#parts.standing.state.role !== 'active')
+    if (this.#parts.status.state.role !== 'active')
       throw new CopyError('STORAGE_NOT_ACTIVE', 'this host is no longer the primary');
     await this.poll(true);
   }
@@ -166,7 +166,7 @@ export class SnapshotPrimary {
 
   /** Returns the snapshot of the current version, or undefined if there is none yet, as after a promotion. */
   #current(): Snapshot | undefined {
-    const { state, heardVersion } = this.#parts.standing;
+    const { state, heardVersion } = this.#parts.status;
     const { current } = this.#history;
     const isCurrent = current?.epoch === state.epoch && current.version === state.version;
     return state.role === 'active' && isCurrent && state.version >= heardVersion
@@ -176,14 +176,14 @@ export class SnapshotPrimary {
 
   /** Updates the size of the data in the background. */
   #measure(): void {
-    const { standing, context } = this.#parts;
+    const { status, context } = this.#parts;
     const startedMs = this.#nowMs();
     if (this.#isMeasured || startedMs < this.#measureAtMs) return;
     this.#isMeasured = true;
     this.#measureAtMs = Infinity;
     void bytesIn(this.#subvolumes.live)
       .then(
-        (bytes) => (standing.bytes = bytes),
+        (bytes) => (status.bytes = bytes),
         (error: unknown) => context.log.debug('storage.size-unknown', { reason: reasonOf(error) }),
       )
       .finally(() => {

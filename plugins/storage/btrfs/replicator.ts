@@ -35,7 +35,7 @@ export class SnapshotReplicator implements Replicator {
   }
 
   static async open(parts: StorageParts, subvolumes: Subvolumes): Promise<SnapshotReplicator> {
-    const { role, epoch, snapshot } = parts.standing.state;
+    const { role, epoch, snapshot } = parts.status.state;
     await subvolumes.recover(snapshot);
     const opened = new SnapshotReplicator(parts, subvolumes, await subvolumes.list());
     if (role === 'copy' && opened.#history.current === undefined)
@@ -55,25 +55,25 @@ export class SnapshotReplicator implements Replicator {
   }
 
   async promote(epoch: number): Promise<void> {
-    const { standing, layout } = this.#parts;
-    const { snapshot, role } = standing.state;
+    const { status, layout } = this.#parts;
+    const { snapshot, role } = status.state;
     this.#isInFstab = false;
     if (role !== 'copy' || snapshot === undefined) {
       await this.subvolumes.mount('in-the-way');
-      standing.state = await layout.promote(standing.state, epoch);
+      status.state = await layout.promote(status.state, epoch);
       return;
     }
     await this.#retireLive(`before-${epoch}`);
     await this.subvolumes.replaceLive(this.subvolumes.filesOf(snapshot));
     const roots = await rootsOf(this.subvolumes.live, []);
     const state = {
-      ...promoted(standing.state, epoch),
+      ...promoted(status.state, epoch),
       role: 'active',
       roots,
       boot: null,
     } as const;
     await layout.write(state);
-    standing.state = state;
+    status.state = state;
   }
 
   async poll(): Promise<void> {
@@ -89,15 +89,15 @@ export class SnapshotReplicator implements Replicator {
   }
 
   async demote(epoch: number): Promise<boolean> {
-    const { standing } = this.#parts;
+    const { status } = this.#parts;
     const { subvolumes } = this;
     const isTakenOver =
-      standing.isTakenOver(epoch) &&
+      status.isTakenOver(epoch) &&
       (await subvolumes.hasLive()) &&
-      (await subvolumes.isLiveSameAs(standing.state.snapshot));
+      (await subvolumes.isLiveSameAs(status.state.snapshot));
     // Quarantine the data before changing the state, and delete it afterward, so that a crash in between loses nothing.
     if (!isTakenOver && (await subvolumes.hasLive()))
-      await subvolumes.setAside(subvolumes.live, `${standing.state.epoch}`);
+      await subvolumes.setAside(subvolumes.live, `${status.state.epoch}`);
     await this.#save({ role: isTakenOver ? 'copy' : 'none' });
     await subvolumes.removeLive(null);
     return isTakenOver;
@@ -117,11 +117,11 @@ export class SnapshotReplicator implements Replicator {
 
   async restore(name: string): Promise<void> {
     const { layout } = this.#parts;
-    const aside = await layout.asides.get(name);
-    const isSnapshot = (await lstat(aside.path)).isSymbolicLink();
+    const quarantined = await layout.asides.get(name);
+    const isSnapshot = (await lstat(quarantined.path)).isSymbolicLink();
     const source = isSnapshot
-      ? await realpath(aside.path)
-      : await importDirectory(this.#parts, aside.path, this.subvolumes);
+      ? await realpath(quarantined.path)
+      : await importDirectory(this.#parts, quarantined.path, this.subvolumes);
     await this.subvolumes.setAside(this.subvolumes.live, 'replaced');
     await this.#replaceLive(source);
     if (!isSnapshot) await deleteSubvolumes([source]);
@@ -156,7 +156,7 @@ export class SnapshotReplicator implements Replicator {
   async remove(name: string): Promise<boolean> {
     const found = this.#history.all.find((one) => one.name === name);
     if (found === undefined) return false;
-    if (found === this.#history.current && this.#parts.standing.state.role === 'active')
+    if (found === this.#history.current && this.#parts.status.state.role === 'active')
       await this.#primary.take('auto');
     if (found === this.#history.current)
       throw new Error('the snapshot is the current replica on this host; try again in a moment');
@@ -192,14 +192,14 @@ export class SnapshotReplicator implements Replicator {
    */
   async #retireLive(asideName: string): Promise<void> {
     if (!(await this.subvolumes.hasLive())) return;
-    const { role, snapshot } = this.#parts.standing.state;
+    const { role, snapshot } = this.#parts.status.state;
     const isRedundant = role === 'copy' && (await this.subvolumes.isLiveSameAs(snapshot));
     await this.subvolumes.removeLive(isRedundant ? null : asideName);
   }
 
   async #save(changes: Partial<StorageState>): Promise<void> {
-    const { standing, layout } = this.#parts;
-    await layout.write({ ...standing.state, ...changes });
-    standing.state = { ...standing.state, ...changes };
+    const { status, layout } = this.#parts;
+    await layout.write({ ...status.state, ...changes });
+    status.state = { ...status.state, ...changes };
   }
 }

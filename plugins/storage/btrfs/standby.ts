@@ -40,8 +40,8 @@ export class SnapshotStandby {
   }
 
   async pull(active: Active, isLast: boolean, signal: AbortSignal): Promise<void> {
-    const { standing, ports } = this.#parts;
-    const { id, role, epoch, version } = standing.state;
+    const { status, ports } = this.#parts;
+    const { id, role, epoch, version } = status.state;
     const have = role === 'copy' && epoch === active.epoch ? version : 0;
     const request = { id, epoch: active.epoch, isSnapshot: true, isLast, have, args: [] };
     const stream = withTimeouts(await ports.open(active.host, signal), undefined, signal);
@@ -53,7 +53,7 @@ export class SnapshotStandby {
       this.isWaiting = false;
       const offeredMs = this.#nowMs();
       if (offer === undefined) {
-        if (isLast) standing.copied({ epoch, version }, offeredMs);
+        if (isLast) status.copied({ epoch, version }, offeredMs);
         return;
       }
       const snapshot = parseSnapshot(offer.name);
@@ -63,11 +63,11 @@ export class SnapshotStandby {
       if (isNew) await this.#receive(offer, this.#chunks(messages, offer), signal);
       await this.#adopt(snapshot, isNew);
       // Nothing is written during the final transfer, so the replica is current however long it took.
-      if (isLast) standing.copied(snapshot, this.#nowMs());
-      else if (offer.ageMs !== null) standing.copied(snapshot, offeredMs - offer.ageMs);
+      if (isLast) status.copied(snapshot, this.#nowMs());
+      else if (offer.ageMs !== null) status.copied(snapshot, offeredMs - offer.ageMs);
     } finally {
       this.isWaiting = false;
-      standing.progress = null;
+      status.progress = null;
       stream.abort('the transfer finished');
     }
     // Skip pruning after the final transfer, so that a move does not wait for it.
@@ -85,8 +85,8 @@ export class SnapshotStandby {
     chunks: AsyncIterable<Uint8Array>,
     stop: AbortSignal,
   ): Promise<void> {
-    const { standing, pipes } = this.#parts;
-    if (parent === null) await this.#subvolumes.reserve(standing.newestBytes);
+    const { status, pipes } = this.#parts;
+    if (parent === null) await this.#subvolumes.reserve(status.newestBytes);
     const into = await this.#subvolumes.begin(name);
     try {
       await whileSpaceLasts(into, stop, (signal) =>
@@ -109,9 +109,9 @@ export class SnapshotStandby {
    * `recover` renames it.
    */
   async #adopt(snapshot: Snapshot, isNew: boolean): Promise<void> {
-    const { standing, layout } = this.#parts;
+    const { status, layout } = this.#parts;
     const { epoch, version, name } = snapshot;
-    const content = copied(standing.state, { epoch, version, past: standing.pastOf(epoch) });
+    const content = copied(status.state, { epoch, version, past: status.pastOf(epoch) });
     const state = { ...content, role: 'copy', snapshot: name } as const;
     try {
       await layout.write(state);
@@ -123,8 +123,8 @@ export class SnapshotStandby {
       await this.#subvolumes.commit(name);
       this.#history.add(snapshot);
     }
-    standing.state = state;
-    standing.bytes = standing.newestBytes;
+    status.state = state;
+    status.bytes = status.newestBytes;
   }
 
   /** Yields the bytes of the send stream until the primary confirms that it is complete. */
@@ -132,7 +132,7 @@ export class SnapshotStandby {
     messages: AsyncIterator<Uint8Array>,
     { parent }: SnapshotOffer,
   ): AsyncIterable<Uint8Array> {
-    const { standing } = this.#parts;
+    const { status } = this.#parts;
     const startedMs = this.#nowMs();
     for (let bytes = 0; ;) {
       const part = await nextPart(messages);
@@ -143,10 +143,10 @@ export class SnapshotStandby {
       bytes += part.bytes.length;
       if (this.#nowMs() - startedMs > progressAfterMs) {
         // Clear the previous failure, since this long transfer is making progress.
-        standing.fault = null;
-        standing.progress =
+        status.fault = null;
+        status.progress =
           parent === null
-            ? `initial copy: ${formatBytes(bytes)} of about ${formatBytes(standing.newestBytes)}`
+            ? `initial copy: ${formatBytes(bytes)} of about ${formatBytes(status.newestBytes)}`
             : `catching up: ${formatBytes(bytes)} received`;
       }
       yield part.bytes;

@@ -24,24 +24,24 @@ export class RsyncPrimary {
   readonly recognition: DirectoryIdentity;
   readonly #parts: StorageParts;
   readonly #layout: Layout;
-  readonly #standing: StorageStatus;
+  readonly #status: StorageStatus;
   readonly #flush: Flush;
   #busy: Scan['busy'] = { bytes: 0, largest: '', largestBytes: 0 };
   #busyBytesMax = busyBytesMax;
 
   constructor(parts: StorageParts) {
-    const { context, ports, layout, standing } = parts;
+    const { context, ports, layout, status } = parts;
     this.#parts = parts;
     this.#layout = layout;
-    this.#standing = standing;
+    this.#status = status;
     this.#flush = new Flush(layout.path);
     this.recognition = new DirectoryIdentity(parts, layout.path);
     this.staging = new StagingCopy({
       from: layout.path,
       to: layout.snapshot,
-      bytes: () => standing.bytes,
+      bytes: () => status.bytes,
       monotonicMs: () => context.clock.monotonicMs(),
-      pause: (maxMs) => ports.pause(standing.desired.id, maxMs),
+      pause: (maxMs) => ports.pause(status.desired.id, maxMs),
       flush: () => this.#flushed(),
       count: async () => {
         await this.recognition.look();
@@ -59,27 +59,27 @@ export class RsyncPrimary {
     scan: (root: string) => Promise<Scan> = scanTree,
   ): Promise<Pick<Scan, 'fingerprint' | 'isSettled'> & { version: number }> {
     // Only the primary may count versions. Otherwise an old replica would look like a new one.
-    if (this.#standing.state.role !== 'active')
+    if (this.#status.state.role !== 'active')
       throw new CopyError('STORAGE_NOT_ACTIVE', 'the host is no longer the primary');
     const beganMs = this.#parts.context.clock.monotonicMs();
     await this.recognition.look();
     const { fingerprint, isSettled, bytes, busy } = await scan(this.#layout.path);
     this.#busy = busy;
-    this.#standing.bytes = bytes;
-    this.#standing.isLost = false;
+    this.#status.bytes = bytes;
+    this.#status.isLost = false;
     if (
-      fingerprint !== this.#standing.state.fingerprint ||
-      this.#standing.state.version < this.#standing.heardVersion
+      fingerprint !== this.#status.state.fingerprint ||
+      this.#status.state.version < this.#status.heardVersion
     )
       await this.#count(isSettled ? fingerprint : '');
-    this.#standing.lookedMs = beganMs;
-    return { fingerprint, isSettled, version: this.#standing.state.version };
+    this.#status.lookedMs = beganMs;
+    return { fingerprint, isSettled, version: this.#status.state.version };
   }
 
   /** Assigns and saves the next version. */
   async #count(fingerprint: string): Promise<number> {
-    const { version } = this.#standing.counted(fingerprint);
-    await this.#layout.write(this.#standing.state);
+    const { version } = this.#status.counted(fingerprint);
+    await this.#layout.write(this.#status.state);
     return version;
   }
 
@@ -88,7 +88,7 @@ export class RsyncPrimary {
     if (!request.isSnapshot) return await this.#serveOpen(request, stream, messages);
     await this.staging.lend(request.have, async (version) => {
       await this.recognition.look();
-      this.#standing.assertServable(request, version);
+      this.#status.assertServable(request, version);
       await stream.send(jsonPart({ isOk: true, wallMs: Date.now() }));
       const { exit, why } = await serve(request, this.#layout.snapshot, stream, messages);
       await stream.send(jsonPart({ exit, version, why }));
@@ -101,7 +101,7 @@ export class RsyncPrimary {
     const file = `${join(this.#layout.path, largest)} (${formatBytes(largestBytes)})`;
     throw new CopyError(
       'STORAGE_COPY_FAILED',
-      `${file} keeps changing, and rsync can replicate at most ${formatBytes(this.#busyBytesMax)} of such files; run \`trellis storage convert ${this.#standing.desired.name}\``,
+      `${file} keeps changing, and rsync can replicate at most ${formatBytes(this.#busyBytesMax)} of such files; run \`trellis storage convert ${this.#status.desired.name}\``,
     );
   }
 
@@ -124,7 +124,7 @@ export class RsyncPrimary {
       return this.look(request.isLast ? scanAtRest : scan);
     });
     wallMs ??= Date.now();
-    this.#standing.assertServable(request, before.version);
+    this.#status.assertServable(request, before.version);
     await stream.send(jsonPart({ isOk: true, wallMs }));
     const { exit, why } = await serve(request, this.#layout.path, stream, messages);
     const after = before.isSettled ? await scanTree(this.#layout.path) : null;

@@ -37,19 +37,19 @@ export class RsyncReplicator implements Replicator {
   }
 
   async promote(epoch: number): Promise<void> {
-    const { standing, layout } = this.#parts;
-    standing.state = await layout.promote(standing.state, epoch);
+    const { status, layout } = this.#parts;
+    status.state = await layout.promote(status.state, epoch);
   }
 
   async poll(): Promise<void> {
-    const { context, standing } = this.#parts;
+    const { context, status } = this.#parts;
     const startedMs = context.clock.monotonicMs();
     if (startedMs < this.#scanAtMs) return;
     await this.#primary.look();
     const endedMs = context.clock.monotonicMs();
     this.#scanAtMs = Math.max(
       endedMs + Math.min(scanPauseMsMax, (endedMs - startedMs) * 4),
-      startedMs + intervalMsOf(standing.desired) - 1_000,
+      startedMs + intervalMsOf(status.desired) - 1_000,
     );
   }
 
@@ -57,25 +57,25 @@ export class RsyncReplicator implements Replicator {
     return this.#primary.serve(incoming);
   }
 
-  async restore(aside: string): Promise<void> {
-    const { standing, layout } = this.#parts;
+  async restore(quarantined: string): Promise<void> {
+    const { status, layout } = this.#parts;
     await this.#primary.staging.drop();
-    const roots = await layout.restore(aside);
+    const roots = await layout.restore(quarantined);
     // The replicas have the data that was just quarantined, so make the next scan count a new version.
-    standing.state = { ...standing.state, roots, fingerprint: '' };
-    await layout.write(standing.state);
+    status.state = { ...status.state, roots, fingerprint: '' };
+    await layout.write(status.state);
   }
 
   async demote(epoch: number): Promise<boolean> {
-    const { standing, layout } = this.#parts;
+    const { status, layout } = this.#parts;
     await this.#primary.staging.drop();
     // Count the writes since the last scan too. No data is lost only if the new primary started with them.
     const isSame = !(await this.recognition.isAnother());
     if (isSame) await this.#primary.look(scanAtRest);
-    const isTakenOver = isSame && standing.isTakenOver(epoch);
-    standing.state = await layout.leave(standing.state);
-    standing.state = await layout.demote(standing.state, isTakenOver);
-    if (isTakenOver) void this.#writeBack(standing.state.epoch);
+    const isTakenOver = isSame && status.isTakenOver(epoch);
+    status.state = await layout.leave(status.state);
+    status.state = await layout.demote(status.state, isTakenOver);
+    if (isTakenOver) void this.#writeBack(status.state.epoch);
     return isTakenOver;
   }
 
@@ -84,8 +84,8 @@ export class RsyncReplicator implements Replicator {
   }
 
   async setReplicaAside(name: string): Promise<void> {
-    const { standing, layout } = this.#parts;
-    standing.state = await layout.giveUpCopy(standing.state, name);
+    const { status, layout } = this.#parts;
+    status.state = await layout.giveUpCopy(status.state, name);
   }
 
   stop(): Promise<void> {
@@ -94,17 +94,17 @@ export class RsyncReplicator implements Replicator {
 
   /** Flushes a demoted primary's replica to disk in the background, since there may be a lot to write. */
   async #writeBack(epoch: number): Promise<void> {
-    const { standing, layout, context, alone, stopped } = this.#parts;
+    const { status, layout, context, alone, stopped } = this.#parts;
     try {
       await promisify(execFile)('sync', ['-f', layout.copy]);
       await alone(async () => {
-        const { role, epoch: now } = standing.state;
+        const { role, epoch: now } = status.state;
         // Another replica may have replaced it by now.
         if (stopped.aborted || role !== 'copy' || now !== epoch) return;
-        standing.state = await layout.writtenBack(standing.state);
+        status.state = await layout.writtenBack(status.state);
       });
     } catch (error) {
-      const [storage, reason] = [standing.desired.name, reasonOf(error)];
+      const [storage, reason] = [status.desired.name, reasonOf(error)];
       context.log.warn('storage.not-written-back', { storage, reason });
     }
   }

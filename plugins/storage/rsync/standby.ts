@@ -25,7 +25,7 @@ const stampMsMax = 1_000;
 export class RsyncStandby {
   readonly #parts: StorageParts;
   readonly #layout: Layout;
-  readonly #standing: StorageStatus;
+  readonly #status: StorageStatus;
   /** Until this time, a staging copy is requested right away, because the storage changed during every pass. */
   #restlessUntilMs = Number.NEGATIVE_INFINITY;
   /** True after a transfer ran out of disk space. The next one only starts when there is enough for all of it. */
@@ -34,7 +34,7 @@ export class RsyncStandby {
   constructor(parts: StorageParts) {
     this.#parts = parts;
     this.#layout = parts.layout;
-    this.#standing = parts.standing;
+    this.#status = parts.status;
   }
 
   async pull(active: Active, isLast: boolean, stop: AbortSignal): Promise<void> {
@@ -46,7 +46,7 @@ export class RsyncStandby {
       );
       this.#wasDiskFull = false;
       await this.#finish(active.epoch, version);
-      this.#standing.copied({ epoch: active.epoch, version }, atMs);
+      this.#status.copied({ epoch: active.epoch, version }, atMs);
     } catch (error) {
       if (error instanceof NoRoomError) await this.#freeSpace();
       throw error;
@@ -85,10 +85,10 @@ export class RsyncStandby {
    * take no space.
    */
   async #checkFreeSpace(): Promise<void> {
-    const basis = await this.#layout.basis(this.#standing.state);
+    const basis = await this.#layout.basis(this.#status.state);
     const isBegun = (await readdir(this.#layout.next)).length > 0;
     if (this.#wasDiskFull || !(isBegun || basis?.isProven === true))
-      await assertFreeSpace(this.#layout.next, this.#standing.newestBytes);
+      await assertFreeSpace(this.#layout.next, this.#status.newestBytes);
   }
 
   /** Deletes the partial transfer, which is useless on a full disk. */
@@ -106,7 +106,7 @@ export class RsyncStandby {
     kind: Pick<CopyRequest, 'isSnapshot' | 'isLast'>,
     signal: AbortSignal,
   ): Promise<number | null> {
-    const { role, epoch, version } = this.#standing.state;
+    const { role, epoch, version } = this.#status.state;
     const have = role === 'copy' && epoch === active.epoch ? version : 0;
     let beganWallMs: number | null = null;
     let copied: number | null = null;
@@ -114,9 +114,9 @@ export class RsyncStandby {
       const end = await pull({
         relay: this.#parts.relay,
         to: this.#layout.next,
-        basis: await this.#layout.basis(this.#standing.state),
+        basis: await this.#layout.basis(this.#status.state),
         open: () => this.#parts.ports.open(active.host, signal),
-        request: { id: this.#standing.desired.id, epoch: active.epoch, ...kind, have },
+        request: { id: this.#status.desired.id, epoch: active.epoch, ...kind, have },
         onBegin: (wallMs) => (beganWallMs = wallMs),
         signal,
       });
@@ -132,14 +132,14 @@ export class RsyncStandby {
 
   async #finish(epoch: number, version: number): Promise<void> {
     await syncFileSystem(this.#layout.next);
-    const past = this.#standing.pastOf(epoch);
-    this.#standing.state = await this.#layout.adoptNext(this.#standing.state, {
+    const past = this.#status.pastOf(epoch);
+    this.#status.state = await this.#layout.adoptNext(this.#status.state, {
       epoch,
       version,
       past,
     });
     const { bytes } = await scanTree(this.#layout.copy);
-    this.#standing.bytes = bytes;
+    this.#status.bytes = bytes;
   }
 
   #nowMs(): number {

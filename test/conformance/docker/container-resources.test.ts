@@ -258,20 +258,20 @@ test("applies a container's settings, and uses defaults for those it omits", asy
     await host.docker.getContainer(`${prefix}-${name}-0`).inspect();
   const plain = await inspect('plain');
   expect(plain.HostConfig).toMatchObject({ Init: true, SecurityOpt: ['no-new-privileges'] });
-  const said = await inspect('said');
-  expect(said.Config).toMatchObject({
+  const output = await inspect('said');
+  expect(output.Config).toMatchObject({
     Entrypoint: ['sleep'],
     Hostname: 'main.store',
     User: '1000:1000',
   });
-  expect(said.HostConfig).toMatchObject({
+  expect(output.HostConfig).toMatchObject({
     Init: false,
     ShmSize: 128 << 20,
     Ulimits: [{ Name: 'nofile', Soft: 2000, Hard: 3000 }],
   });
-  expect(said.HostConfig.SecurityOpt ?? []).toEqual([]);
-  expect(said.Config.Labels).toMatchObject({ 'a.b': 'c' });
-  expect(said.Config.Labels['trellis.spec']).not.toBe('forged');
+  expect(output.HostConfig.SecurityOpt ?? []).toEqual([]);
+  expect(output.Config.Labels).toMatchObject({ 'a.b': 'c' });
+  expect(output.Config.Labels['trellis.spec']).not.toBe('forged');
   expect(await run('said', 'sh', '-c', 'id -u; busybox pwd; busybox hostname')).toBe(
     '1000\n/data\nmain.store',
   );

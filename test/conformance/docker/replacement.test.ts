@@ -85,9 +85,9 @@ describe('container replacement', { timeout: 600_000 }, () => {
     await new Promise((resolve) => client?.once('message', resolve));
   };
   const answers = async (): Promise<Answers> => {
-    const told = new Promise<Answers>((resolve) => client?.once('message', resolve as never));
+    const reported = new Promise<Answers>((resolve) => client?.once('message', resolve as never));
     client?.send('end');
-    const all = await told;
+    const all = await reported;
     client = null;
     return all;
   };
@@ -451,8 +451,8 @@ describe('container replacement', { timeout: 600_000 }, () => {
     await eventually(async () => (await names()).length === 2, { withinMs });
     const { containerId } = await plugin.fact('client-0');
     await host.docker.getContainer(containerId).stop({ t: 10 });
-    const [said] = await plugin.call.logs(containerId, { tail: 1 });
-    const seen = JSON.parse(said?.text ?? '') as Answers;
+    const [output] = await plugin.call.logs(containerId, { tail: 1 });
+    const seen = JSON.parse(output?.text ?? '') as Answers;
     expect(failedOf(seen)).toEqual([]);
     expect(seen.fresh).toMatchObject({ 1: expect.any(Number), 2: expect.any(Number) });
   });

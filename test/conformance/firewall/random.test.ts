@@ -186,8 +186,8 @@ function isMeantFromOutside(
   if (found !== undefined || made.hostPorts === null || (kind === 'udp' && port === 68))
     return true;
   return made.hostPorts.some(
-    ({ protocol: said, first, last, from }) =>
-      said === kind &&
+    ({ protocol: output, first, last, from }) =>
+      output === kind &&
       first <= port &&
       port <= last &&
       (typeof from === 'boolean' ? from : has(from)),

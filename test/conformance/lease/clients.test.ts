@@ -123,12 +123,12 @@ describe('invalid client messages', () => {
   test('responds with all fields that daemons of the first release expect', async () => {
     await holding();
     const file = new URL('../../fixtures/golden/spoken-v1.json', import.meta.url);
-    const { guard: said } = JSON.parse(readFileSync(file, 'utf8')) as {
+    const { guard: output } = JSON.parse(readFileSync(file, 'utf8')) as {
       guard: Record<'hello' | 'status', unknown>;
     };
-    expect(missingPaths(daemon.status, said.status)).toEqual([]);
+    expect(missingPaths(daemon.status, output.status)).toEqual([]);
     const hello = daemon.lines.find(({ kind }) => kind === 'hello');
-    expect(missingPaths(hello, said.hello)).toEqual([]);
+    expect(missingPaths(hello, output.hello)).toEqual([]);
   });
 
   test('ignores an unknown message from a newer release, and replies if it expects a response', async () => {

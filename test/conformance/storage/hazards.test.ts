@@ -166,9 +166,9 @@ test('does not change quarantined files when the storage is written to later', a
   await rig.hold(a, 3);
   // Overwrite the file in place, as databases do.
   writeFileSync(join(a.path, 'table'), 'THE NEXT', { flag: 'r+' });
-  const aside = join(workOf(a), 'aside-1');
-  expect(readFileSync(join(aside, 'row'), 'utf8')).toBe('of nobody else');
-  expect(readFileSync(join(aside, 'table'), 'utf8')).toBe('the same on both');
+  const quarantined = join(workOf(a), 'aside-1');
+  expect(readFileSync(join(quarantined, 'row'), 'utf8')).toBe('of nobody else');
+  expect(readFileSync(join(quarantined, 'table'), 'utf8')).toBe('the same on both');
 });
 
 test('does not trust the timestamps of quarantined files, whose content a power loss may have destroyed', async () => {

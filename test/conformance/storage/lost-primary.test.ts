@@ -69,15 +69,15 @@ describe("when the primary's directory is deleted and recreated", () => {
     await inSync(a, b);
     expect([quarantinedRows(a), quarantinedRows(b)]).toEqual([[], ['precious']]);
     // Restoring the quarantined files quarantines the current ones once, and updates the other host's replica.
-    const [aside = ''] = readdirSync(workOf(b)).filter((name) => name.startsWith('aside-'));
-    await b.running?.restoreAside(storageId, aside);
+    const [quarantined = ''] = readdirSync(workOf(b)).filter((name) => name.startsWith('aside-'));
+    await b.running?.restoreAside(storageId, quarantined);
     expect(get(b, 'row')).toBe('precious');
     await until(() =>
       expect(readFileSync(join(workOf(a), 'copy', 'row'), 'utf8')).toBe('precious'),
     );
     expect([quarantinedRows(a), quarantinedRows(b)]).toEqual([[], ['begun anew']]);
-    await expect(b.running?.restoreAside(storageId, aside)).rejects.toThrow(
-      `quarantined data ${aside} not found`,
+    await expect(b.running?.restoreAside(storageId, quarantined)).rejects.toThrow(
+      `quarantined data ${quarantined} not found`,
     );
   });
 
@@ -134,8 +134,8 @@ test('quarantines the replica when a mounted subdirectory is deleted and recreat
   mkdirSync(mount.source);
   await reconcileWhenAsked(a, 1, before);
   await until(() => expect(quarantinedRows(b)).toEqual(['beside it']));
-  const [aside = ''] = readdirSync(workOf(b)).filter((name) => name.startsWith('aside-'));
-  expect(readFileSync(join(workOf(b), aside, 'data', 'row'), 'utf8')).toBe('precious');
+  const [quarantined = ''] = readdirSync(workOf(b)).filter((name) => name.startsWith('aside-'));
+  expect(readFileSync(join(workOf(b), quarantined, 'data', 'row'), 'utf8')).toBe('precious');
 });
 
 test('keeps using a primary directory that was moved away and back, and quarantines nothing', async () => {

@@ -173,8 +173,8 @@ describe('replicated storage', () => {
     await until(() => expect(b.row()?.version).toBeGreaterThan(0));
     await rig.hold(b, 2);
     await inSync(a);
-    const aside = join(dirname(a.path), '.db.trellis', 'aside-1', 'row');
-    expect(readFileSync(aside, 'utf8')).toBe('written too late');
+    const quarantined = join(dirname(a.path), '.db.trellis', 'aside-1', 'row');
+    expect(readFileSync(quarantined, 'utf8')).toBe('written too late');
     await a.running?.activate(storageId, 3);
     expect(get(a, 'row')).toBe('the new truth');
   });
@@ -336,19 +336,19 @@ describe('replicated storage', () => {
     await b.running?.activate(storageId, 2);
     expect(get(b, 'old')).toBe('of a');
     const work = join(dirname(b.path), '.db.trellis');
-    const aside = readdirSync(work).find((name) => name.startsWith('aside')) ?? '';
-    expect(readFileSync(join(work, aside, 'old'), 'utf8')).toBe('of b');
+    const quarantined = readdirSync(work).find((name) => name.startsWith('aside')) ?? '';
+    expect(readFileSync(join(work, quarantined, 'old'), 'utf8')).toBe('of b');
   });
 
   test('sends no data to a host outside its role', async () => {
     await rig.hold(a, 1);
     put(a, 'row', 'secret');
-    const stranger = await rig.add('dddd');
-    rig.hosts.delete(stranger.id);
+    const outsider = await rig.add('dddd');
+    rig.hosts.delete(outsider.id);
     await rig.hold(a, 1);
-    rig.hosts.set(stranger.id, stranger);
-    await stranger.desire({ epoch: null, active: a.id, activeEpoch: 1 });
-    await until(() => expect(stranger.row()?.reason).toMatch(/FORBIDDEN/), 10_000);
+    rig.hosts.set(outsider.id, outsider);
+    await outsider.desire({ epoch: null, active: a.id, activeEpoch: 1 });
+    await until(() => expect(outsider.row()?.reason).toMatch(/FORBIDDEN/), 10_000);
   });
 });
 
@@ -548,8 +548,8 @@ describe('a storage that is reconfigured while in use', () => {
     await until(() => expect(b.row()).toMatchObject({ state: 'active', epoch: 2 }), 5_000);
     await rig.hold(b, 2);
     await inSync(a);
-    const aside = join(dirname(a.path), '.db.trellis', 'aside-1', 'row');
-    expect(readFileSync(aside, 'utf8')).toBe('copied');
+    const quarantined = join(dirname(a.path), '.db.trellis', 'aside-1', 'row');
+    expect(readFileSync(quarantined, 'utf8')).toBe('copied');
     await rig.hold(a, 3);
     expect(get(a, 'row')).toBe('written where nothing was copied');
   });

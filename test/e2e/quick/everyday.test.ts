@@ -94,8 +94,8 @@ it('logs and exec with stdin work for an instance on any host from any other hos
     '-c',
     'wc -c; echo err >&2; exit 7',
   ];
-  const said = await cluster.bed.host(from).exec(wc, { input: 'x'.repeat(300_000) });
-  expect([said.code, said.stdout.trim(), said.stderr]).toEqual([7, '300000', 'err\n']);
+  const output = await cluster.bed.host(from).exec(wc, { input: 'x'.repeat(300_000) });
+  expect([output.code, output.stdout.trim(), output.stderr]).toEqual([7, '300000', 'err\n']);
   await cluster.json(from, [
     'exec',
     'shop',

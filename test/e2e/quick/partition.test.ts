@@ -73,9 +73,9 @@ it('after the partition heals, all hosts have the edits of both sides and agree 
   }, 'one conflict everywhere');
   const [conflict] = listed.answer;
   expect(conflict?.values.map(({ value }) => value).toSorted()).toEqual(['high', 'low']);
-  expect(conflict?.values.find(({ inForce }) => inForce)?.value).toBe(answer['shelf']);
+  expect(conflict?.values.find(({ inForce: active }) => active)?.value).toBe(answer['shelf']);
 
-  const picked = conflict?.values.find(({ inForce }) => !inForce);
+  const picked = conflict?.values.find(({ inForce: active }) => !active);
   await cluster.json(other, ['conflicts', 'pick', conflict?.id ?? '', String(picked?.n), '--wait']);
   expect((await agreed(conflicts, 'no conflict anywhere')).answer).toEqual([]);
   for (const index of everywhere) expect(await shelfOf(index, 'h1')).toBe(picked?.value);

@@ -140,7 +140,7 @@ function play(voters: string, steps: readonly Step[], forgets: ChainWorld['forge
 }
 
 test('a voter with a slow disk does not overwrite a newer configuration with an older one that arrives during the write', () => {
-  const heard = (other: string): Step[] => [
+  const received = (other: string): Step[] => [
     { kind: 'meet', letter: 'a', other },
     { kind: 'deliver', at: 0 },
     { kind: 'deliver', at: 0 },
@@ -156,8 +156,8 @@ test('a voter with a slow disk does not overwrite a newer configuration with an 
     ...changes('a', 'cd', [100]),
     { kind: 'crash', letter: 'a' },
     ...changes('d', 'b', [1_000, 7_000, 1_000, 7_000]),
-    ...heard('b'),
-    ...heard('c'),
+    ...received('b'),
+    ...received('c'),
     { kind: 'calm', ms: 100 },
     { kind: 'crash', letter: 'a' },
   ]);

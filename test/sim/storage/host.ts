@@ -1,6 +1,6 @@
 /**
  * A host in the storage simulation. It imitates `plugins/storage/managed.ts` with numbers instead of files, and uses
- * the real replication rules (`standing.ts`, `state.ts`, `known.ts`).
+ * the real replication rules (`status.ts`, `state.ts`, `known.ts`).
  */
 import type { HostId, ObjectId } from '../../../crdt/ids.ts';
 import type { StorageFact, StorageVersion } from '../../../crdt/facts/storage-fact.ts';
@@ -46,7 +46,7 @@ export class StorageHost {
     copy: 0,
   };
   /** The storage status, or null while the host's daemon is down. */
-  standing: StorageStatus | null = null;
+  status: StorageStatus | null = null;
   isOn = true;
   /** The host's network partition. Only hosts in the same group can reach each other. */
   group = 0;
@@ -67,13 +67,13 @@ export class StorageHost {
 
   startDaemon(nowMs: number): void {
     const state = withKnownVersion(this.disk.state, this.disk.known);
-    this.standing = new StorageStatus({ self: this.id, desired: this.#desired(null), state });
+    this.status = new StorageStatus({ self: this.id, desired: this.#desired(null), state });
     this.roundMs = nowMs;
     this.hearing = new CatchUp();
   }
 
   stopDaemon(): void {
-    this.standing = null;
+    this.status = null;
     this.copying = null;
     this.facts.clear();
     this.heardMs.clear();
@@ -85,50 +85,47 @@ export class StorageHost {
    * epoch if this host holds the lease.
    */
   round(nowMs: number, held: number | null): void {
-    const { standing } = this;
-    if (standing === null) return;
-    standing.desired = this.#desired(held);
+    const { status } = this;
+    if (status === null) return;
+    status.desired = this.#desired(held);
     this.learn(nowMs);
-    const successor = standing.successor();
+    const successor = status.successor();
     if (successor !== null) this.#demote(successor);
     if (held !== null) this.look(nowMs);
     else this.#remember();
   }
 
   learn(nowMs: number): void {
-    const facts = [...this.facts].map(([host, { fact, saidMs }]) => ({
+    const facts = [...this.facts].map(([host, { fact, saidMs: reportedMs }]) => ({
       host,
       fact,
       // The status fact of a host that is still reachable counts as current.
-      ageMs: nowMs - Math.max(saidMs, this.heardMs.get(host) ?? 0),
+      ageMs: nowMs - Math.max(reportedMs, this.heardMs.get(host) ?? 0),
     }));
     const { holder } = this;
     const heldAgoMs = holder === null || holder.host === this.id ? null : nowMs - holder.seenMs;
-    this.standing?.learn(facts, nowMs, heldAgoMs);
+    this.status?.learn(facts, nowMs, heldAgoMs);
   }
 
   say(nowMs: number): void {
-    if (this.standing === null) return;
+    if (this.status === null) return;
     this.learn(nowMs);
-    const storage = [this.standing.row(nowMs)];
+    const storage = [this.status.row(nowMs)];
     this.facts.set(this.id, { fact: { v: 1, storage }, saidMs: nowMs });
   }
 
   /** Whether this host is the primary for the newest epoch it has seen, so that no other host can have newer data. */
   get hasOriginal(): boolean {
-    return this.disk.epoch === 0 || this.standing?.activeEpoch === this.disk.epoch;
+    return this.disk.epoch === 0 || this.status?.activeEpoch === this.disk.epoch;
   }
 
   look(nowMs: number): void {
-    const { standing, disk } = this;
-    if (standing?.state.role !== 'active') return;
+    const { status, disk } = this;
+    if (status?.state.role !== 'active') return;
     const fingerprint = String(disk.original);
-    if (
-      fingerprint !== standing.state.fingerprint ||
-      standing.state.version < standing.heardVersion
-    )
-      this.#keep(standing.counted(fingerprint));
-    standing.lookedMs = nowMs;
+    if (fingerprint !== status.state.fingerprint || status.state.version < status.heardVersion)
+      this.#keep(status.counted(fingerprint));
+    status.lookedMs = nowMs;
   }
 
   /**
@@ -136,13 +133,13 @@ export class StorageHost {
    * finds.
    */
   activate(epoch: number, nowMs: number): number {
-    const { standing, disk } = this;
-    if (standing === null) throw new Error('cannot start a workload without a daemon');
+    const { status, disk } = this;
+    if (status === null) throw new Error('cannot start a workload without a daemon');
     this.copying = null;
-    if (standing.state.role === 'copy') disk.original = disk.copy;
-    this.#keep({ ...promoted(standing.state, epoch), role: 'active', boot: null });
-    standing.fault = null;
-    standing.lookedMs = nowMs;
+    if (status.state.role === 'copy') disk.original = disk.copy;
+    this.#keep({ ...promoted(status.state, epoch), role: 'active', boot: null });
+    status.fault = null;
+    status.lookedMs = nowMs;
     return disk.original;
   }
 
@@ -151,15 +148,15 @@ export class StorageHost {
    * final sync.
    */
   follow(active: StorageHost, now: { nowMs: number; tookMs: number; isLast: boolean }): boolean {
-    const { standing } = this;
-    const source: Active | null = standing?.source(now.isLast) ?? null;
-    if (standing === null || source?.host !== active.id || this.copying !== null) return false;
-    if (active.standing?.activeEpoch !== source.epoch) return false;
-    if (standing.state.role === 'active') this.#demote(source.epoch);
-    else if (standing.state.role === 'copy' && !standing.isTakenOver(source.epoch))
-      this.#keep({ ...standing.state, role: 'none' });
+    const { status } = this;
+    const source: Active | null = status?.source(now.isLast) ?? null;
+    if (status === null || source?.host !== active.id || this.copying !== null) return false;
+    if (active.status?.activeEpoch !== source.epoch) return false;
+    if (status.state.role === 'active') this.#demote(source.epoch);
+    else if (status.state.role === 'copy' && !status.isTakenOver(source.epoch))
+      this.#keep({ ...status.state, role: 'none' });
     active.look(now.nowMs);
-    const { version } = active.standing.state;
+    const { version } = active.status.state;
     const number = active.disk.original;
     const doneMs = now.nowMs + now.tookMs;
     this.copying = { from: active.id, epoch: source.epoch, version, number, doneMs };
@@ -167,35 +164,35 @@ export class StorageHost {
   }
 
   finishCopy(): void {
-    const { copying, standing, disk } = this;
+    const { copying, status, disk } = this;
     this.copying = null;
-    if (copying === null || standing === null) return;
+    if (copying === null || status === null) return;
     const { epoch, version, number } = copying;
     disk.copy = number;
-    const past = standing.pastOf(epoch);
-    this.#keep({ ...copied(standing.state, { epoch, version, past }), role: 'copy' });
+    const past = status.pastOf(epoch);
+    this.#keep({ ...copied(status.state, { epoch, version, past }), role: 'copy' });
   }
 
   #demote(epoch: number): void {
-    const { standing, disk } = this;
-    if (standing?.state.role !== 'active') return;
+    const { status, disk } = this;
+    if (status?.state.role !== 'active') return;
     const fingerprint = String(disk.original);
-    if (fingerprint !== standing.state.fingerprint) standing.counted(fingerprint);
-    const isTakenOver = standing.isTakenOver(epoch);
+    if (fingerprint !== status.state.fingerprint) status.counted(fingerprint);
+    const isTakenOver = status.isTakenOver(epoch);
     if (isTakenOver) disk.copy = disk.original;
     disk.original = 0;
-    this.#keep({ ...standing.state, role: isTakenOver ? 'copy' : 'none' });
+    this.#keep({ ...status.state, role: isTakenOver ? 'copy' : 'none' });
   }
 
   #remember(): void {
-    const newest = this.standing?.toRemember() ?? null;
-    if (this.standing === null || newest === null) return;
-    this.standing.remembered = newest;
+    const newest = this.status?.toRemember() ?? null;
+    if (this.status === null || newest === null) return;
+    this.status.remembered = newest;
     this.disk.known = newest;
   }
 
   #keep(state: StorageState): void {
-    if (this.standing !== null) this.standing.state = state;
+    if (this.status !== null) this.status.state = state;
     this.disk.state = state;
   }
 

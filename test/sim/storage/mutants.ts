@@ -4,13 +4,13 @@
  */
 import type { Mutant } from '../lease/mutants.ts';
 
-const standing = 'plugins/storage/storage-status.ts';
+const status = 'plugins/storage/storage-status.ts';
 
 export const storageMutants: readonly Mutant[] = [
   {
     name: 'any-lag-will-do',
     breaks: 'a replica takes over only within the lag limit',
-    file: standing,
+    file: status,
     edits: [{ find: 'return lagMs > lagMsMax', replace: 'return false && lagMs > lagMsMax' }],
     falls: ['S1'],
     hunt: { count: 60 },

@@ -124,7 +124,7 @@ class StorageWorld {
     const untilMs = this.nowMs + convergeWithinMs;
     while (
       this.#holder === null ||
-      this.hosts.some((host) => host.standing?.fitness().isFit !== true)
+      this.hosts.some((host) => host.status?.fitness().isFit !== true)
     ) {
       if (this.nowMs > untilMs) throw new Violation('S3', 'not every host has a copy again');
       this.#step();
@@ -162,7 +162,7 @@ class StorageWorld {
     this.#holder = null;
     const able = this.hosts.filter(
       (host) =>
-        host.standing !== null && this.#hasMajority(host) && (host.hasHeard || host.hasOriginal),
+        host.status !== null && this.#hasMajority(host) && (host.hasHeard || host.hasOriginal),
     );
     const viewer = able.length === 0 ? null : this.#random.pick(able);
     const [next] =
@@ -249,20 +249,20 @@ class StorageWorld {
   // ---- Daemons ----
 
   #hear(host: StorageHost): void {
-    if (host.standing === null) return;
+    if (host.status === null) return;
     host.hasHeard = host.hearing.look(this.#hasMajority(host), this.nowMs);
     for (const other of this.hosts) {
       if (other === host || !this.#reaches(host, other)) continue;
       // The guard process announces the lease even if the daemon is down.
       if (this.#holder === other) {
         host.holder = { host: other.id, epoch: this.#epoch, seenMs: this.nowMs };
-        if (other.standing !== null) this.#witnessedMs = this.nowMs;
+        if (other.status !== null) this.#witnessedMs = this.nowMs;
       }
-      if (other.standing === null) continue;
+      if (other.status === null) continue;
       host.heardMs.set(other.id, this.nowMs);
-      for (const [of, heard] of other.facts)
-        if (of !== host.id && heard.saidMs > (host.facts.get(of)?.saidMs ?? -1))
-          host.facts.set(of, heard);
+      for (const [of, received] of other.facts)
+        if (of !== host.id && received.saidMs > (host.facts.get(of)?.saidMs ?? -1))
+          host.facts.set(of, received);
       host.disk.epoch = Math.max(host.disk.epoch, other.disk.epoch);
     }
     for (const { fact } of host.facts.values())
@@ -274,11 +274,11 @@ class StorageWorld {
     const { copying } = host;
     if (copying !== null) {
       const from = this.#hostOf(copying.from);
-      if (!this.#reaches(host, from) || from.standing === null) host.copying = null;
+      if (!this.#reaches(host, from) || from.status === null) host.copying = null;
       else if (this.nowMs >= copying.doneMs) host.finishCopy();
     }
     if (this.nowMs % 500 === 0) host.say(this.nowMs);
-    if (host.standing === null || this.nowMs < host.roundMs) return;
+    if (host.status === null || this.nowMs < host.roundMs) return;
     host.round(this.nowMs, this.#holder === host ? this.#epoch : null);
     const active = this.#holder;
     if (active !== null && active !== host && this.#reaches(host, active)) {
@@ -312,7 +312,7 @@ class StorageWorld {
         this.#healMs.set(host, this.nowMs + forMs);
         return;
       case 'daemon':
-        if (host.standing === null) return;
+        if (host.status === null) return;
         this.#note(`the daemon of ${hostName(host)} is down for ${forMs} ms`);
         host.stopDaemon();
         this.#healMs.set(host, this.nowMs + forMs);
@@ -333,19 +333,19 @@ class StorageWorld {
     this.#healMs.delete(host);
     host.isOn = true;
     host.group = 0;
-    if (host.standing === null) host.startDaemon(this.nowMs);
+    if (host.status === null) host.startDaemon(this.nowMs);
   }
 
   /** Performs a planned move: the application stops, and the target fetches the final changes before starting it. */
   #move(target: StorageHost): void {
     const holder = this.#holder;
     if (holder === null || holder === target || !this.#reaches(holder, target)) return;
-    if (holder.standing === null || target.standing === null || !this.#hasMajority(holder)) return;
+    if (holder.status === null || target.status === null || !this.#hasMajority(holder)) return;
     target.copying = null;
     target.round(this.nowMs, null);
     if (!target.follow(holder, { nowMs: this.nowMs, tookMs: 0, isLast: true })) return;
     target.finishCopy();
-    if (!target.standing.fitness().isFit) return;
+    if (!target.status.fitness().isFit) return;
     this.#note(`${hostName(holder)} hands over to ${hostName(target)}`);
     this.#begin(target, this.#number);
   }

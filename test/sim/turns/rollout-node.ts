@@ -2,7 +2,7 @@
  * A minimal node that wraps `Rollouts` with status facts, a plan and a container engine. It simulates rollouts much
  * faster than complete nodes do.
  */
-import type { TurnsFact } from '../../../crdt/facts/turns-fact.ts';
+import type { TurnsFact } from '../../../crdt/facts/rollout-steps-fact.ts';
 import type { ClusterId, HostId, NodeId } from '../../../crdt/ids.ts';
 import type { EnvView, HostView, Liveness } from '../../../crdt/model.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';

@@ -3,7 +3,7 @@
  * checks in `replacements.ts` cannot catch a coordinator that mistakes an unresponsive host for an outage, because
  * hosts decline such a step for an instance that is ready.
  */
-import type { TurnsFact } from '../../../crdt/facts/turns-fact.ts';
+import type { TurnsFact } from '../../../crdt/facts/rollout-steps-fact.ts';
 
 export class TermAcknowledgmentChecker {
   /** Every '<ticket> <term>' pair that a host has reported. */

@@ -88,16 +88,18 @@ const disk: DataDisk = {
 };
 
 test('reports an unwritable disk with the service directories that are on it', () => {
-  const told = (changes: Partial<DataDisk>) => diskFaults(300, 256, [{ ...disk, ...changes }]);
-  expect(told({})).toEqual([]);
-  expect(told({ freeBytes: 0 })).toMatchObject([
+  const reported = (changes: Partial<DataDisk>) => diskFaults(300, 256, [{ ...disk, ...changes }]);
+  expect(reported({})).toEqual([]);
+  expect(reported({ freeBytes: 0 })).toMatchObject([
     {
       subject: 'disk of /srv/shop',
       text: 'the disk containing /srv/shop is full (0 MiB of 24 MiB free): shop-db cannot write to it',
     },
   ]);
-  expect(told({ isReadOnly: true })[0]?.text).toMatch(/ is read-only: shop-db cannot write to it$/);
-  expect(told({ isOutOfFiles: true })[0]?.text).toMatch(/ is out of inodes: /);
+  expect(reported({ isReadOnly: true })[0]?.text).toMatch(
+    / is read-only: shop-db cannot write to it$/,
+  );
+  expect(reported({ isOutOfFiles: true })[0]?.text).toMatch(/ is out of inodes: /);
 });
 
 test('reports a full disk once when it contains both daemon state and service files', () => {

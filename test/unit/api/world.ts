@@ -114,7 +114,7 @@ export async function startWorld(
     login: (request) => logins.login(request),
     begin: (login, isKept) => logins.begin(login, isKept),
     enter: (request) => logins.enter(request),
-    beginBeside: (loginKey) => logins.beginBeside(loginKey),
+    openBrowserSession: (loginKey) => logins.openBrowserSession(loginKey),
     webPage: () => ({ addresses: ['127.0.0.1:8443'], fingerprint: 'AB:CD' }),
     keep: async (record) => void cluster.roster.add(record),
     logout: async (operator) => logins.logout(operator),

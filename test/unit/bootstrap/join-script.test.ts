@@ -296,8 +296,8 @@ describe('the join script', () => {
     expect(err).toMatch(/kernel: found \S+, need at least 99\.1/);
     expect(exit).toBe(3);
     // The failure is also reported to the cluster, because the inviting operator may not see this host's terminal.
-    const { trouble } = JSON.parse(good.seen.at(-1)?.body ?? '') as { trouble: string };
-    expect(trouble).toMatch(
+    const { trouble: problem } = JSON.parse(good.seen.at(-1)?.body ?? '') as { trouble: string };
+    expect(problem).toMatch(
       /^this host does not meet the minimum requirements; nothing was installed: cpu: found \d+, need at least 9999; memory: /,
     );
     answer = { status: 403, body: '{}' };

@@ -67,8 +67,8 @@ async function run(argv: readonly string[], more: Readonly<Record<string, Answer
   );
   const code = await runCli([...argv, '-f', dir], terminal, () => client);
   const applied = client.asked.filter(({ call }) => call === 'desired/apply');
-  const said = existsSync(calls) ? readFileSync(calls, 'utf8') : '';
-  return { code, calls: said, applied, out: terminal.stdout(), err: terminal.stderr() };
+  const output = existsSync(calls) ? readFileSync(calls, 'utf8') : '';
+  return { code, calls: output, applied, out: terminal.stdout(), err: terminal.stderr() };
 }
 
 test("builds an image with the daemon's container engine and then applies it", async () => {

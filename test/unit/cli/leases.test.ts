@@ -91,10 +91,10 @@ test('lease ls prints a table, or the raw rows with --json', async () => {
     state: 'free',
     expiresInMs: null,
   };
-  const rows = [row, { ...nobody, frozen: true, trouble: ['nobody holds it'] }];
+  const rows = [row, { ...nobody, frozen: true, trouble: ['no host holds it'] }];
   const { stdout } = await cli(['lease', 'ls'], { 'lease/ls': () => rows });
   expect(stdout).toMatch(/service db +h1 +7 +active +1\.2 s +h1,h2/);
-  expect(stdout).toMatch(/lock x +none +free +h1,h2 +nobody holds it; frozen by an operator/);
+  expect(stdout).toMatch(/lock x +none +free +h1,h2 +no host holds it; frozen by an operator/);
   const json = await cli(['lease', 'ls', '--json'], { 'lease/ls': () => rows });
   expect(JSON.parse(json.stdout)).toEqual(rows);
   expect((await cli(['lease', 'ls'], { 'lease/ls': () => [] })).stdout).toBe('no leases\n');
@@ -241,8 +241,8 @@ test('env show and env ls print environments', async () => {
   expect(shown.stdout).toMatch(/With only two hosts.*\n {2}- keep h1\n {2}- pair/);
   expect(shown.stdout).toMatch(/planner +h1, epoch 3/);
   const none = { ...data, quorum: { ...quorum, survives: -1 }, planner: null, choices: [] };
-  const trouble = await cli(['env', 'show'], { 'env/show': () => none });
-  expect(trouble.stdout).toContain('no quorum: leases cannot move to another host');
+  const problem = await cli(['env', 'show'], { 'env/show': () => none });
+  expect(problem.stdout).toContain('no quorum: leases cannot move to another host');
   const listed = await cli(['env', 'ls'], { 'env/ls': () => [{ ...data, hasQuorum: false }] });
   expect(listed.stdout).toMatch(/prod +2\/2 +h1 +no quorum, frozen/);
 });
@@ -321,13 +321,13 @@ test('status --redundancy shows how many failures each exclusive service tolerat
         epoch: 0,
         state: 'free',
         survives: -1,
-        limit: 'nobody holds it',
+        limit: 'no host holds it',
       },
     ],
   };
   const { stdout } = await cli(['status', '--redundancy'], { 'cluster/status': () => data });
   expect(stdout).toMatch(/db +h1 +1 more failure +voters/);
-  expect(stdout).toMatch(/q +none +down +nobody holds it/);
+  expect(stdout).toMatch(/q +none +down +no host holds it/);
   const plain = await cli(['status'], { 'cluster/status': () => data });
   expect(plain.stdout).not.toContain('TOLERATES');
 });

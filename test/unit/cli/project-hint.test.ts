@@ -22,7 +22,7 @@ afterEach(() => {
 const write = (text: string): void =>
   writeFileSync(path.join(dir, 'My_Shop', 'compose.yaml'), text);
 
-async function said(line: string, env = {}): Promise<string> {
+async function output(line: string, env = {}): Promise<string> {
   const terminal = fakeTerminal({ env });
   expect(await runCli(line.split(' '), terminal, () => fakeClient({}))).toBe(2);
   return terminal.stderr();
@@ -30,26 +30,26 @@ async function said(line: string, env = {}): Promise<string> {
 
 test("suggests the command for the current directory's project when a Compose command is typed", async () => {
   write('services: { db: { image: x } }');
-  expect(await said('restart')).toContain(
+  expect(await output('restart')).toContain(
     'for project my-shop in this directory, use `trellis project restart my-shop`',
   );
-  expect(await said('stop')).toContain('`trellis project stop my-shop`');
-  expect(await said('start')).toContain('`trellis project start my-shop`');
-  expect(await said('up -d')).toContain('`trellis apply --wait`');
-  expect(await said('pull')).toContain('`trellis apply --pull`');
-  expect(await said('logs -f')).toContain('`trellis logs --project my-shop`');
+  expect(await output('stop')).toContain('`trellis project stop my-shop`');
+  expect(await output('start')).toContain('`trellis project start my-shop`');
+  expect(await output('up -d')).toContain('`trellis apply --wait`');
+  expect(await output('pull')).toContain('`trellis apply --pull`');
+  expect(await output('logs -f')).toContain('`trellis logs --project my-shop`');
   // With an argument, the command refers to one service.
-  expect(await said('restart db')).toContain('`trellis service restart SERVICE`');
+  expect(await output('restart db')).toContain('`trellis service restart SERVICE`');
   write('name: ${NAME:-blog}\nservices: { db: { image: x } }');
-  expect(await said('restart')).toContain('`trellis project restart blog`');
-  expect(await said('restart', { NAME: 'wiki' })).toContain('`trellis project restart wiki`');
+  expect(await output('restart')).toContain('`trellis project restart blog`');
+  expect(await output('restart', { NAME: 'wiki' })).toContain('`trellis project restart wiki`');
 });
 
 test('outside a project, suggests both the project command and the service command', async () => {
   for (const word of ['restart', 'stop', 'start']) {
-    const words = await said(word);
+    const words = await output(word);
     expect(words).toContain(`\`trellis project ${word} PROJECT\``);
     expect(words).toContain(`\`trellis service ${word} SERVICE\``);
   }
-  expect(await said('logs')).toContain('specify a SERVICE, or use --project PROJECT');
+  expect(await output('logs')).toContain('specify a SERVICE, or use --project PROJECT');
 });

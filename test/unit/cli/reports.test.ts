@@ -1,7 +1,7 @@
 /** Tests the output of `apply`, `status` and `findings` against a simulated cluster. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { runNumber } from '../../../daemon/jobs/runs.ts';
-import { tellRuns } from '../../page/changing.ts';
+import { publishRuns } from '../../page/changing.ts';
 import { PageWorld } from '../../page/world.ts';
 import { runLine } from './simulated-cli.ts';
 
@@ -30,8 +30,11 @@ test.each(['service update site --env V=4 --wait', 'service restart site --wait'
   '`%s` prints its plan once, before the progress',
   async (line) => {
     const lines = (await outputOf(line)).split('\n');
-    const told = lines.filter((one) => /^(site {2}|the change is made)/.test(one));
-    expect(told).toEqual([expect.stringMatching(/^site/), expect.stringMatching(/^the change/)]);
+    const reported = lines.filter((one) => /^(site {2}|the change is made)/.test(one));
+    expect(reported).toEqual([
+      expect.stringMatching(/^site/),
+      expect.stringMatching(/^the change/),
+    ]);
   },
 );
 
@@ -57,7 +60,7 @@ test('a service is degraded while some instances are ready and others have no ho
 
 test("reports a job's skipped runs in its history, in `status` and as a finding", async () => {
   const number = runNumber(Math.floor(world.clock.wallMs() / 1_000) - 1_200, false);
-  tellRuns(world, 'sweep', [{ number, state: 'running', skipped: 18 }]);
+  publishRuns(world, 'sweep', [{ number, state: 'running', skipped: 18 }]);
   world.pass(2_000);
   expect(await outputOf('job history sweep')).toContain('running; 18 scheduled runs skipped');
   expect(await outputOf('status')).toMatch(

@@ -134,8 +134,8 @@ test('a plan reports service downtime, unless it comes from an older daemon', as
   const step = { kind: 'update', service: 'db', slot: '0', host: 'h1', reason: 'changed: image' };
   const answer = { id: 'abc', steps: [step], warnings: [], unplaceable: [] };
   const summary = '1 is recreated; db is down for at least 2 s, no other downtime';
-  const told = { ...answer, summary, interrupts: [] };
-  expect((await cli(['plan'], { 'plan/show': () => told })).stdout).toContain(summary);
+  const reported = { ...answer, summary, interrupts: [] };
+  expect((await cli(['plan'], { 'plan/show': () => reported })).stdout).toContain(summary);
   expect((await cli(['plan'], { 'plan/show': () => answer })).stdout).toContain('plan apply abc');
 });
 

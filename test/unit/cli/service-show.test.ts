@@ -12,7 +12,7 @@ test("service show prints a failing health check's full output, and ps only its 
     ports: [],
     cause,
   };
-  const said = {
+  const output = {
     since: null,
     epoch: null,
     condition: 'unhealthy',
@@ -22,7 +22,7 @@ test("service show prints a failing health check's full output, and ps only its 
     name: 'site',
     enabled: true,
     ports: [],
-    instances: [{ ...instance, ...said }],
+    instances: [{ ...instance, ...output }],
     running: 1,
     desired: 1,
     healthy: 0,

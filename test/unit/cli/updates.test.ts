@@ -45,8 +45,8 @@ test('a plan has one line per service and ends with the command that applies it'
 });
 
 test('a plan from an older daemon has one line per step', async () => {
-  const { services: _lines, unchanged: _number, ...former } = plan;
-  const { stdout } = await cli(['plan'], { 'plan/show': () => former });
+  const { services: _lines, unchanged: _number, ...previous } = plan;
+  const { stdout } = await cli(['plan'], { 'plan/show': () => previous });
   expect(stdout).toContain('~ recreate site-0 on h1  r');
 });
 

@@ -11,7 +11,7 @@ import type { ProjectSalt } from '../../../daemon/compose/salt.ts';
 import { tarOf } from '../../../daemon/compose/tar.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import { fileOperations } from '../../../daemon/operations/desired/file.ts';
-import { BesideFiles } from '../../../daemon/ui/add/beside.ts';
+import { ExtraFiles } from '../../../daemon/ui/add/extra-files.ts';
 import { FakeNode, runOperation } from '../operations/fake-node.ts';
 
 const password = new TextEncoder().encode('hunter2');
@@ -25,8 +25,8 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(dir, { recursive: true, force: true }));
 
-const bring = (): BesideFiles => new BesideFiles([{ path: 'password', bytes: password }]);
-const nameIn = (files: Pick<BesideFiles, 'pack'>): string => {
+const bring = (): ExtraFiles => new ExtraFiles([{ path: 'password', bytes: password }]);
+const nameIn = (files: Pick<ExtraFiles, 'pack'>): string => {
   const made = files.pack('password', { mode: 0o444, uid: 0, gid: 0 });
   return 'hash' in made ? made.hash : made.refusal;
 };

@@ -299,7 +299,7 @@ describe('a container that cannot be created while its lease is held', () => {
 
 test('keeps reporting a container as failed until its image starts to download', async () => {
   const wanted = instance();
-  const said: (string | undefined)[] = [];
+  const reported: (string | undefined)[] = [];
   const unreached = new Error('no such host');
   let seen = (): void => undefined;
   let comes = false;
@@ -309,12 +309,12 @@ test('keeps reporting a container as failed until its image starts to download',
     seen();
     return comes ? Promise.resolve('sha256:i') : Promise.reject(unreached);
   });
-  seen = () => said.push(containers.situations.of('db-0')?.state);
+  seen = () => reported.push(containers.situations.of('db-0')?.state);
   await reconcile();
   await reconcile();
   comes = true;
   await reconcile();
-  expect(said).toEqual(['pulling', 'pulling', 'failed', 'failed', 'failed', 'pulling']);
+  expect(reported).toEqual(['pulling', 'pulling', 'failed', 'failed', 'failed', 'pulling']);
   expect(containers.situations.of('db-0')).toBe(null);
 });
 
@@ -346,7 +346,7 @@ test.each([
   `failed to start shim: mkdir /run/containerd/moby/${'f'.repeat(64)}: file exists`,
 ])(
   'immediately recreates a container that the engine cannot restart after being killed: %s',
-  async (said) => {
+  async (reported) => {
     const wanted = instance({ spec: 's1' });
     const made: string[] = [];
     const { reconcile, container, containers } = rig(
@@ -361,7 +361,7 @@ test.each([
       made.length > 0
         ? Promise.resolve()
         : Promise.reject(
-            engineRejected('start db', Object.assign(new Error(said), { statusCode: 500 })),
+            engineRejected('start db', Object.assign(new Error(reported), { statusCode: 500 })),
           );
     const { failures, changes } = await reconcile();
     expect([made, failures, containers.situations.of('db-0')]).toEqual([['new'], [], null]);

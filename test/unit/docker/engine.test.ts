@@ -89,11 +89,11 @@ test.each([
   ['1.60', '/v1.52'],
   ['2.0', '/v1.52'],
   [undefined, ''],
-])('uses the newest API version that both sides support: %s', async (said, named) => {
+])('uses the newest API version that both sides support: %s', async (reported, named) => {
   const asked: string[] = [];
   const engine = await engineThat(({ url = '' }, response) => {
     asked.push(url);
-    if (said !== undefined) response.setHeader('Api-Version', said);
+    if (reported !== undefined) response.setHeader('Api-Version', reported);
     response.setHeader('content-type', 'application/json');
     response.end(url.endsWith('/version') ? '{"Version":"1","ApiVersion":"1"}' : '[]');
   });
@@ -126,7 +126,7 @@ test.each([
   ['Podman Engine', '5.2.5', undefined, ''],
 ])(
   'checks the compatibility of %s %s with the firewall backend %s',
-  async (Name, Version, Driver, said) => {
+  async (Name, Version, Driver, reported) => {
     const engine = await engineThat(({ url = '' }, response) => {
       response.setHeader('content-type', 'application/json');
       const version = { Version, ApiVersion: '1.52', Components: [{ Name, Version }] };
@@ -136,7 +136,7 @@ test.each([
     await engine.ping();
     const { product } = engine;
     const faults = product === null ? null : findEngineProblems(product, await engine.describe());
-    expect(faults).toHaveLength(said === '' ? 0 : 1);
-    expect(faults?.[0]?.text ?? '').toContain(said);
+    expect(faults).toHaveLength(reported === '' ? 0 : 1);
+    expect(faults?.[0]?.text ?? '').toContain(reported);
   },
 );

@@ -318,16 +318,16 @@ test('may postpone creating standby containers, but not those that this host mus
     failingMs: () => 0,
     onGates: () => undefined,
   });
-  const told: string[] = [];
+  const reported: string[] = [];
   const dueFor = (gate: GateState): number => {
     const action = { kind: 'create', wanted: { instance: db, bind: 'b', gate } } as const;
-    return exclusive.dueNow([action], ({ instance }, why) => told.push(`${instance}: ${why}`))
+    return exclusive.dueNow([action], ({ instance }, why) => reported.push(`${instance}: ${why}`))
       .length;
   };
   expect(dueFor('closed')).toBe(1);
   control.askLater((leases) => new Map([...leases].map((one) => [one, 'h1 starts it'])));
-  expect([dueFor('open'), told]).toEqual([1, []]);
-  expect([dueFor('closed'), told]).toEqual([0, ['db-0: h1 starts it']]);
+  expect([dueFor('open'), reported]).toEqual([1, []]);
+  expect([dueFor('closed'), reported]).toEqual([0, ['db-0: h1 starts it']]);
   expect(control.unpreparedReason(lease)).toBe('h1 starts it');
   control.askLater(() => new Map());
   expect([dueFor('closed'), control.unpreparedReason(lease)]).toEqual([

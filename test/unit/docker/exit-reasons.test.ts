@@ -250,15 +250,15 @@ describe('an exit caused by Trellis', () => {
     const labels = { 'trellis.instance': 'a-0', 'trellis.service': 'a', 'trellis.spec': 's' };
     const one = { id: 'c', name: 'c', state: 'failed', reason: deadReason, labels, ended: null };
     const view = { instances: [{ instance: 'a-0', containerName: 'c', ports: [] }], routes: [] };
-    const told = (isBusy: boolean) =>
+    const reported = (isBusy: boolean) =>
       factsOf({
         view: view as unknown as DesiredView,
         seen: [one] as unknown as ContainerState[],
         isBusy: () => isBusy,
       })[0];
-    expect(told(false)).toMatchObject({ state: 'failed', reason: deadReason });
-    expect(told(true)).toMatchObject({ state: 'exited' });
-    expect(told(true)?.reason).toBeUndefined();
+    expect(reported(false)).toMatchObject({ state: 'failed', reason: deadReason });
+    expect(reported(true)).toMatchObject({ state: 'exited' });
+    expect(reported(true)?.reason).toBeUndefined();
   });
 
   test('is reported without a failure reason', () => {
@@ -340,11 +340,15 @@ test('reports a job that finished on another host as done, although the local co
   const seen = [
     { id: 'c', name: 'c', state: 'created', labels, ended: null },
   ] as unknown as ContainerState[];
-  const told = (exitCode: number) =>
+  const reported = (exitCode: number) =>
     factsOf({ view, seen, endOf: () => ({ atMs: 1, exitCode, text: `exit code ${exitCode}` }) })[0];
-  expect(told(0)).toMatchObject({ state: 'exited', isDone: true, endedWork: 'w' });
-  expect(told(1)).toMatchObject({ state: 'exited', reason: 'EXITED: exit code 1', endedWork: 'w' });
-  expect(told(1)?.isDone).toBeUndefined();
+  expect(reported(0)).toMatchObject({ state: 'exited', isDone: true, endedWork: 'w' });
+  expect(reported(1)).toMatchObject({
+    state: 'exited',
+    reason: 'EXITED: exit code 1',
+    endedWork: 'w',
+  });
+  expect(reported(1)?.isDone).toBeUndefined();
   expect(factsOf({ view, seen })[0]).toMatchObject({ state: 'created' });
 });
 

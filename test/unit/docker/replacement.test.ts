@@ -206,15 +206,15 @@ describe('the trial of a new container', () => {
   });
 
   test('fails at the third exit, regardless of who restarts the container', () => {
-    const told = { refusal: 'exit code 1: no config' };
+    const reported = { refusal: 'exit code 1: no config' };
     expect(['a', 'b', 'c'].map((startedAt) => trial.judge({ ...ended, startedAt }, 0))).toEqual([
       'starting',
       'starting',
-      told,
+      reported,
     ]);
     trial = new Trial({ watchMs: 0, untilMs: 10_000 });
     expect([0, 1, 2].map((restarts) => trial.judge({ ...ended, restarts }, 0)).at(-1)).toEqual(
-      told,
+      reported,
     );
   });
 
@@ -311,8 +311,8 @@ test('uses the ports and health check from the spec that a container was created
   expect(descriptions.of(labels)).toMatchObject({ revision: 'r1', ports: [port(80)] });
   const restarted = new ContainerSpecs();
   expect(restarted.of(labels)).toBeNull();
-  const told = { ...labels, [label.serves]: servesText(old), [label.revision]: 'r1' };
-  expect(restarted.of(told)).toEqual({ revision: 'r1', ports: [port(80)] });
+  const reported = { ...labels, [label.serves]: servesText(old), [label.revision]: 'r1' };
+  expect(restarted.of(reported)).toEqual({ revision: 'r1', ports: [port(80)] });
 });
 
 test("counts inbound connections to a container's ports, but not its outbound connections", () => {

@@ -75,8 +75,8 @@ test('does not recreate a missing storage directory, and says what to do in the 
   expect(existsSync(storage)).toBe(false);
 });
 
-async function ownersFor(user: string, said?: string): Promise<string[]> {
-  const storage = join(dir, `storage-${user}-${said ?? ''}`);
+async function ownersFor(user: string, reported?: string): Promise<string[]> {
+  const storage = join(dir, `storage-${user}-${reported ?? ''}`);
   for (const name of ['', 'full', 'theirs', 'fresh/lost+found'])
     mkdirSync(join(storage, name), { recursive: true });
   writeFileSync(join(storage, 'full/file'), 'kept');
@@ -87,7 +87,7 @@ async function ownersFor(user: string, said?: string): Promise<string[]> {
   const mounts = [...parts, { source: join(storage, 'fresh') }];
   await partsFor(user).prepare(
     mounts.map((mount) => ({ ...mount, target: '/x', isReadOnly: false })),
-    { imageId: () => Promise.resolve('i'), formerly: () => Promise.resolve(null), user: said },
+    { imageId: () => Promise.resolve('i'), formerly: () => Promise.resolve(null), user: reported },
   );
   return ['new', 'full', 'theirs', 'fresh'].map((name) => {
     const { uid, gid } = statSync(join(storage, name));

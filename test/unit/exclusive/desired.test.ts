@@ -390,8 +390,10 @@ describe("the guard's desired state", () => {
       ],
     });
     const none = { ...copyOf(0, true).storage[0], state: 'absent', use: 0, hasFiles: false };
-    const said = new Map([h1, h2, h3].map((host) => [host, { v: 1, storage: [none] } as never]));
-    expect(leaseIn({ inputs: wanted, storageFacts: said }, name)?.mayAcquire).toBe(true);
+    const reported = new Map(
+      [h1, h2, h3].map((host) => [host, { v: 1, storage: [none] } as never]),
+    );
+    expect(leaseIn({ inputs: wanted, storageFacts: reported }, name)?.mayAcquire).toBe(true);
     expect(leaseIn({ inputs: wanted }, name)?.why).toContain(
       'is waiting for h1 to report its files',
     );
@@ -406,16 +408,16 @@ describe("the guard's desired state", () => {
     expect(lease).toMatchObject({ gate: expect.stringContaining('trellis-x-') });
     expect(lease?.forceable).toContain(h1);
     expect(lease?.forceable).not.toContain(h2);
-    expect(leaseIn({ inputs: wanted, storageFacts: said }, name)?.forceable).toBeUndefined();
+    expect(leaseIn({ inputs: wanted, storageFacts: reported }, name)?.forceable).toBeUndefined();
     // The report from h2 predates h1 becoming the primary.
-    const former = new Map([
+    const previous = new Map([
       [h1, copyOf(2, true)],
       [h2, copyOf(1, true)],
     ]);
-    expect(leaseIn({ inputs: wanted, storageFacts: former }, name)?.candidates).toEqual([h1]);
+    expect(leaseIn({ inputs: wanted, storageFacts: previous }, name)?.candidates).toEqual([h1]);
     // All hosts were shut down, and the last holder has not returned yet.
     const storageEpochs = new Map([[storage.id, 3]]);
-    const back = leaseIn({ inputs: wanted, storageFacts: former, storageEpochs }, name);
+    const back = leaseIn({ inputs: wanted, storageFacts: previous, storageEpochs }, name);
     expect([back?.candidates, back?.forceable]).toEqual([[], expect.arrayContaining([h1, h2])]);
   });
 });
@@ -446,10 +448,10 @@ describe('lease status facts', () => {
       lease({ name: 'a', mayAcquire: false, why: 'the container engine is hung' }),
       lease({ name: 'b', mayAcquire: false, why: 'no role', candidates: [h2] }),
     ];
-    const said = leaseFactOf(status(leases), 7441, h1, []);
-    expect(said.held).toEqual([{ name: db, epoch: 3, state: 'active' }]);
-    expect(said.unfit).toEqual([{ name: 'a', why: 'the container engine is hung' }]);
-    expect(readLeaseFact(structuredClone(said))).toEqual(said);
+    const reported = leaseFactOf(status(leases), 7441, h1, []);
+    expect(reported.held).toEqual([{ name: db, epoch: 3, state: 'active' }]);
+    expect(reported.unfit).toEqual([{ name: 'a', why: 'the container engine is hung' }]);
+    expect(readLeaseFact(structuredClone(reported))).toEqual(reported);
     const kept = lease({ state: 'waiting', onLoss: 'keep', gate: 'open' });
     expect(leaseFactOf(status([kept]), 7441, h1, []).held).toEqual([
       { name: db, epoch: 3, state: 'active' },
@@ -465,18 +467,18 @@ describe('lease status facts', () => {
     const own = chosen(4, 0, two);
     const says = (self: HostId, known: HostLeaseFact[], what = own) =>
       leaseFactOf({ ...status([]), chosen: what }, 7441, self, known).chosen;
-    const said = (host: HostId, what: ChosenConfig | null) => ({
+    const reported = (host: HostId, what: ChosenConfig | null) => ({
       host,
       fact: fact({ chosen: what }),
     });
-    expect(says(h1, [said(h1, own)])).toBe(own);
+    expect(says(h1, [reported(h1, own)])).toBe(own);
     expect(says(h2, [])).toBe(own);
-    expect(says(h2, [said(h1, null), said(h2, own)])).toBe(own);
-    expect(says(h2, [said(h1, chosen(3, 0, two))])).toBe(own);
-    expect(says(h2, [said(h1, chosen(9, 1, two))])).toBeNull();
-    expect(says(h2, [said(h1, chosen(4, 0, two))])).toBeNull();
+    expect(says(h2, [reported(h1, null), reported(h2, own)])).toBe(own);
+    expect(says(h2, [reported(h1, chosen(3, 0, two))])).toBe(own);
+    expect(says(h2, [reported(h1, chosen(9, 1, two))])).toBeNull();
+    expect(says(h2, [reported(h1, chosen(4, 0, two))])).toBeNull();
     // If the only voter loses its state, another host must know that a configuration existed.
-    expect(says(h2, [said(h1, chosen(4))], chosen(4))).toEqual(chosen(4));
+    expect(says(h2, [reported(h1, chosen(4))], chosen(4))).toEqual(chosen(4));
   });
 
   test('identify the holder by the highest epoch, and are ignored when invalid', () => {
@@ -499,7 +501,7 @@ describe('lease status facts', () => {
 
   test('pass a conflicting voter configuration with the same number to the guard', () => {
     const [own, other] = [chosen(2, 1), chosen(2, 1, [h2])];
-    const told = (facts: readonly ChosenConfig[]) =>
+    const announced = (facts: readonly ChosenConfig[]) =>
       guardDesired(
         input({
           ownChosen: own,
@@ -509,9 +511,9 @@ describe('lease status facts', () => {
           })),
         }),
       ).chosen;
-    expect(told([own, other])).toBe(other);
-    expect(told([other, structuredClone(own)])).toBe(other);
-    expect(told([other, chosen(3, 1)])).toEqual(chosen(3, 1));
+    expect(announced([own, other])).toBe(other);
+    expect(announced([other, structuredClone(own)])).toBe(other);
+    expect(announced([other, chosen(3, 1)])).toEqual(chosen(3, 1));
   });
 });
 

@@ -33,7 +33,7 @@ const docker = (state: InstanceFact['state'], more: Partial<InstanceFact> = {}):
 /** Returns the reason why h3 defers the lease, given the 'docker' fact of each host that could start it. */
 function turnOf(
   turns: FirstPlacement,
-  said: ReadonlyMap<HostId, unknown>,
+  reported: ReadonlyMap<HostId, unknown>,
   nowMs: number,
   more: Partial<FirstPlacementInput> = {},
 ): string | null {
@@ -43,7 +43,7 @@ function turnOf(
     known: [],
     held: new Map(),
     placements: [],
-    rival: (id) => (said.has(id) ? { name: `h${id[0]}`, docker: said.get(id) } : null),
+    rival: (id) => (reported.has(id) ? { name: `h${id[0]}`, docker: reported.get(id) } : null),
     ...more,
   });
   return refusals.get(lease) ?? null;
@@ -66,25 +66,27 @@ describe('a lease that has never been held', () => {
 
   test('goes to the best available host, and the others wait while it prepares', () => {
     const turns = new FirstPlacement();
-    const said = new Map<HostId, unknown>([
+    const reported = new Map<HostId, unknown>([
       [h1, docker('pulling')],
       [h2, docker('created')],
     ]);
-    expect(turnOf(turns, said, 0)).toBe('h1 is the preferred host and is preparing to start it');
-    expect(turnOf(turns, said, 29_000)).toBe(
+    expect(turnOf(turns, reported, 0)).toBe(
       'h1 is the preferred host and is preparing to start it',
     );
-    expect(turnOf(turns, said, 30_000)).toBeNull();
+    expect(turnOf(turns, reported, 29_000)).toBe(
+      'h1 is the preferred host and is preparing to start it',
+    );
+    expect(turnOf(turns, reported, 30_000)).toBeNull();
   });
 
   test('waits only briefly for a host that reports no progress, or is ready and does not start', () => {
     for (const fact of [undefined, docker('created'), docker('running', { lease: 'another' })]) {
       const turns = new FirstPlacement();
-      const said = new Map([[h2, fact]]);
-      expect(turnOf(turns, said, 1_000)).toBe(
+      const reported = new Map([[h2, fact]]);
+      expect(turnOf(turns, reported, 1_000)).toBe(
         'h2 is the preferred host and is preparing to start it',
       );
-      expect(turnOf(turns, said, 6_000)).toBeNull();
+      expect(turnOf(turns, reported, 6_000)).toBeNull();
     }
   });
 
@@ -95,22 +97,22 @@ describe('a lease that has never been held', () => {
 
   test('goes to the host that has the files from before the service became exclusive', () => {
     const placements = [{ service, host: h2 }];
-    const said = new Map<HostId, unknown>([
+    const reported = new Map<HostId, unknown>([
       [h1, docker('created')],
       [h2, docker('running', { lease: null })],
     ]);
     const turns = new FirstPlacement();
-    expect(turnOf(turns, said, 0, { placements })).toBe(
+    expect(turnOf(turns, reported, 0, { placements })).toBe(
       'h2 is the preferred host and is preparing to start it',
     );
-    expect(turnOf(turns, said, 29_000, { placements })).toBe(
+    expect(turnOf(turns, reported, 29_000, { placements })).toBe(
       'h2 is the preferred host and is preparing to start it',
     );
-    expect(turnOf(turns, said, 29_000, { placements, self: h2 })).toBeNull();
-    expect(turnOf(turns, said, 39_000, { placements })).toBe(
+    expect(turnOf(turns, reported, 29_000, { placements, self: h2 })).toBeNull();
+    expect(turnOf(turns, reported, 39_000, { placements })).toBe(
       'h2 is the preferred host and is preparing to start it',
     );
-    expect(turnOf(turns, said, 40_000, { placements })).toBeNull();
+    expect(turnOf(turns, reported, 40_000, { placements })).toBeNull();
     // The wait is shorter for a host that does not report the service at all.
     const silent = new Map<HostId, unknown>([[h2, undefined]]);
     expect(turnOf(new FirstPlacement(), silent, 0, { placements })).toBe(
@@ -143,13 +145,13 @@ describe('a lease that has never been held', () => {
   });
 
   test('delays only the first start, not a failover', () => {
-    const said = new Map([[h1, docker('pulling')]]);
+    const reported = new Map([[h1, docker('pulling')]]);
     const entry = { epoch: 1, host: h1, what: 'acquired', why: '', atWallMs: 0 } as const;
     for (const more of [
       { held: new Set([lease]) },
       { known: [{ name: lease, epoch: 4, history: [] }] },
       { known: [{ name: lease, epoch: 0, history: [entry] }] },
     ])
-      expect(turnOf(new FirstPlacement(), said, 0, more)).toBeNull();
+      expect(turnOf(new FirstPlacement(), reported, 0, more)).toBeNull();
   });
 });

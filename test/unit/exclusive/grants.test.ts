@@ -27,7 +27,7 @@ const voters = [h1, h2, h3];
 const db = 'service/prod/00000000000000aa';
 const files = 'storage/prod/00000000000000bb';
 
-function said(host: HostId, changes: Partial<LeaseFact> = {}): HostLeaseFact {
+function reported(host: HostId, changes: Partial<LeaseFact> = {}): HostLeaseFact {
   const fact = {
     v: 1,
     leasePort: 1,
@@ -84,42 +84,42 @@ function holderBy(facts: readonly HostLeaseFact[], alive = voters): HostId | und
 
 describe('the holder of a lease', () => {
   const world = [
-    said(h1, { ...held(7), ...granted(7, h1) }),
-    said(h2, granted(7, h1)),
-    said(h3, granted(7, h1)),
+    reported(h1, { ...held(7), ...granted(7, h1) }),
+    reported(h2, granted(7, h1)),
+    reported(h3, granted(7, h1)),
   ];
 
   test('is not a host that claims an epoch that a majority of voters never granted', () => {
-    expect(holderBy([...world, said(h4, held(9_000))])).toBe(h1);
-    const liar = said(h3, { ...held(9_000), ...granted(9_000, h3) });
+    expect(holderBy([...world, reported(h4, held(9_000))])).toBe(h1);
+    const liar = reported(h3, { ...held(9_000), ...granted(9_000, h3) });
     expect(holderBy([world[0]!, world[1]!, liar])).toBe(h1);
-    expect(holderBy([world[0]!, world[1]!, said(h3, held(7))])).toBe(h1);
+    expect(holderBy([world[0]!, world[1]!, reported(h3, held(7))])).toBe(h1);
   });
 
   test("is the next host once a majority granted it the lease, regardless of a dead host's last claim", () => {
     const [dead] = world;
-    const next = said(h2, { ...held(8), ...granted(8, h2) });
-    expect(holderBy([dead!, next, said(h3, granted(8, h2))], [h2, h3])).toBe(h2);
+    const next = reported(h2, { ...held(8), ...granted(8, h2) });
+    expect(holderBy([dead!, next, reported(h3, granted(8, h2))], [h2, h3])).toBe(h2);
     // One voter has not seen the new grant yet.
-    expect(holderBy([dead!, next, said(h3, granted(7, h1))], [h2, h3])).toBe(h2);
+    expect(holderBy([dead!, next, reported(h3, granted(7, h1))], [h2, h3])).toBe(h2);
   });
 
   test('must have the role if the voters granted nothing, but need not if they name that host', () => {
     const none = { granted: [] };
-    const idle = [said(h2, none), said(h3, none), said(h4, held(3))];
-    expect(holderBy([said(h1, none), ...idle])).toBeUndefined();
-    expect(holderBy([said(h1, { ...none, ...held(2) }), ...idle])).toBe(h1);
+    const idle = [reported(h2, none), reported(h3, none), reported(h4, held(3))];
+    expect(holderBy([reported(h1, none), ...idle])).toBeUndefined();
+    expect(holderBy([reported(h1, { ...none, ...held(2) }), ...idle])).toBe(h1);
     // After the holder's guard restarts, the voters may know a later epoch than it reports.
     for (const epoch of [3, 4]) {
-      const named = voters.map((host) => said(host, granted(epoch, h4)));
-      expect(holderBy([...named, said(h4, held(3))])).toBe(h4);
+      const named = voters.map((host) => reported(host, granted(epoch, h4)));
+      expect(holderBy([...named, reported(h4, held(3))])).toBe(h4);
     }
   });
 
   test('is the host that claims it if most voters report nothing because they are older or offline', () => {
-    const all = [said(h1, { ...held(7), ...granted(7, h1) }), said(h2), said(h3)];
-    expect(holderBy([...all, said(h4, held(9))])).toBe(h4);
-    expect(holderBy([...world, said(h4, held(9))], [h1])).toBe(h4);
+    const all = [reported(h1, { ...held(7), ...granted(7, h1) }), reported(h2), reported(h3)];
+    expect(holderBy([...all, reported(h4, held(9))])).toBe(h4);
+    expect(holderBy([...world, reported(h4, held(9))], [h1])).toBe(h4);
   });
 });
 
@@ -144,7 +144,7 @@ describe('voters', () => {
   });
 
   test('count only while they are alive', () => {
-    const values = new Map(voters.map((host) => [host, said(host, granted(7, h1)).fact]));
+    const values = new Map(voters.map((host) => [host, reported(host, granted(7, h1)).fact]));
     const states = new Map<HostId, string>(voters.map((host) => [host, 'alive']));
     const node = {
       hosts: () => voters.map((id) => ({ id, node: id, liveness: states.get(id) })),
@@ -171,7 +171,7 @@ test('ignores storage facts whose epoch the voters never granted, or granted to 
   });
   const grants = grantsOf(
     voters,
-    voters.map((host) => said(host, granted(5, h1, files))),
+    voters.map((host) => reported(host, granted(5, h1, files))),
   );
   const left = (host: HostId, changes: object): readonly object[] => {
     const fact = { v: 1, storage: [row(changes)] } as unknown as StorageFact;

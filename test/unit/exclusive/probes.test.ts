@@ -52,21 +52,21 @@ test.each([
       else mkdirSync(join(dir, one));
     }
     const { probes, look } = start();
-    const isSaid = (words: string) => async () => {
+    const isReported = (words: string) => async () => {
       await look();
       return probes.failing().join() === words;
     };
-    await eventually(isSaid(name), { withinMs: 10_000 });
+    await eventually(isReported(name), { withinMs: 10_000 });
     isHeld = false;
     for (let round = 0; round < 3; round += 1) {
       await look();
       // A slow write may also be reported, because the manual clock runs faster than real time.
       expect(probes.failing()).toContain(name);
     }
-    await eventually(isSaid(name), { withinMs: 10_000 });
+    await eventually(isReported(name), { withinMs: 10_000 });
     rmSync(join(dir, bad));
     mkdirSync(join(dir, bad));
-    await eventually(isSaid(''), { withinMs: 10_000 });
+    await eventually(isReported(''), { withinMs: 10_000 });
     probes.stop();
   },
 );

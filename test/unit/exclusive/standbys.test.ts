@@ -9,7 +9,10 @@ const [db, app] = ['00000000000000aa', '00000000000000bb'] as [ObjectId, ObjectI
 const lease = 'storage/prod/00000000000000cc';
 const why = 'h1 is starting it; this host will prepare as a standby afterward';
 
-const said = (serviceId: ObjectId, more: Partial<InstanceFact> = {}): Partial<InstanceFact> => ({
+const reported = (
+  serviceId: ObjectId,
+  more: Partial<InstanceFact> = {},
+): Partial<InstanceFact> => ({
   serviceId,
   lease,
   state: 'running',
@@ -36,7 +39,7 @@ function seen(
   };
 }
 
-const starting = [said(db), said(app, { state: 'created' })];
+const starting = [reported(db), reported(app, { state: 'created' })];
 
 describe('a standby host', () => {
   const laterOf = (input: StandbyInput, standbys = new Standbys()): string | null =>
@@ -45,26 +48,30 @@ describe('a standby host', () => {
   test('prepares once all services are running on the holder', () => {
     const standbys = new Standbys();
     expect(laterOf(seen(starting), standbys)).toBe(why);
-    expect(standbys.isDue(seen([said(db), said(app, { health: 'starting' })]))).toBe(false);
+    expect(standbys.isDue(seen([reported(db), reported(app, { health: 'starting' })]))).toBe(false);
     expect(standbys.isWaiting).toBe(true);
-    expect(standbys.isDue(seen([said(db), said(app, { health: 'healthy' })]))).toBe(true);
+    expect(standbys.isDue(seen([reported(db), reported(app, { health: 'healthy' })]))).toBe(true);
     expect(standbys.isWaiting).toBe(false);
   });
 
   test('does not wait for the next run of a job', () => {
-    expect(laterOf(seen([said(db), said(app, { state: 'created', isDone: true })]))).toBeNull();
+    expect(
+      laterOf(seen([reported(db), reported(app, { state: 'created', isDone: true })])),
+    ).toBeNull();
   });
 
   test('does not mistake instances from before a configuration change for current ones', () => {
-    const up = [said(db), said(app)];
+    const up = [reported(db), reported(app)];
     expect(laterOf(seen(up))).toBeNull();
     expect(laterOf(seen(up, { isOnPlan: false }))).toBe(why);
-    expect(laterOf(seen([said(db), said(app, { isDue: true })]))).toBe(why);
+    expect(laterOf(seen([reported(db), reported(app, { isDue: true })]))).toBe(why);
   });
 
   test('prepares immediately if the workload is failing or its holder is lost', () => {
-    for (const trouble of [{ state: 'failed' }, { health: 'unhealthy' }, { restarts: 3 }] as const)
-      expect(laterOf(seen([said(db, trouble), said(app, { state: 'created' })]))).toBeNull();
+    for (const problem of [{ state: 'failed' }, { health: 'unhealthy' }, { restarts: 3 }] as const)
+      expect(
+        laterOf(seen([reported(db, problem), reported(app, { state: 'created' })])),
+      ).toBeNull();
     expect(laterOf(seen(starting, { rival: () => null }))).toBeNull();
     expect(laterOf(seen(starting, { holders: new Map() }))).toBeNull();
     expect(laterOf(seen(starting, { self: h1 }))).toBeNull();

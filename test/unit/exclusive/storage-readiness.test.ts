@@ -25,10 +25,10 @@ const view = {
 /** Summarizes the instances that the engine is told to run and those that are left alone. */
 function on(ground: BackingDiskState): string {
   const now = applyStorageReadiness(view, { groundOf: () => ground });
-  const told = now.instances.map(
+  const reported = now.instances.map(
     (one) => `${one.instance} ${one.isEnabled ? one.restart : 'stopped'}`,
   );
-  return `${told.join(', ')} | ${now.keep.join(', ')}`;
+  return `${reported.join(', ')} | ${now.keep.join(', ')}`;
 }
 
 test('a workload without a storage lease starts only if its storage is on the expected disk', () => {

@@ -38,10 +38,10 @@ describe('eventually', () => {
 
 test('a machine that stands still brings no deadline nearer', async () => {
   let looks = 0;
-  const standing = (): boolean => {
+  const status = (): boolean => {
     if (++looks > 1) return true;
     for (const startMs = performance.now(); performance.now() - startMs < 1_000;);
     return false;
   };
-  expect(await eventually(standing, { withinMs: 300 })).toBe(true);
+  expect(await eventually(status, { withinMs: 300 })).toBe(true);
 });

@@ -146,9 +146,18 @@ describe('one lease with three voters', () => {
       if (message.ballot.counter !== first) return false;
       const { env: of, generation, n, name, ballot } = message;
       const link = { env: of, generation, n, name, ballot };
-      const said = { why: 'ballot', promisedCounter: first + 1, remainMs: 0, maxEpoch: 0 } as const;
+      const reported = {
+        why: 'ballot',
+        promisedCounter: first + 1,
+        remainMs: 0,
+        maxEpoch: 0,
+      } as const;
       world.later(() =>
-        asker.event({ kind: 'message', from: to, message: { kind: 'reject', ...link, ...said } }),
+        asker.event({
+          kind: 'message',
+          from: to,
+          message: { kind: 'reject', ...link, ...reported },
+        }),
       );
       return true;
     };
@@ -277,11 +286,11 @@ describe('a guard restart', () => {
     world.sent.length = 0;
     host.restart({ isIntact: true });
     world.run(100);
-    const told = world.sent.filter(
+    const announced = world.sent.filter(
       ({ from, message }) => from === host.self && message.kind === 'learn',
     );
-    expect(told.map(({ to }) => to)).toEqual([hostId(1), hostId(2)]);
-    expect(told[0]?.message).toMatchObject({ state: 'active', epoch: 1 });
+    expect(announced.map(({ to }) => to)).toEqual([hostId(1), hostId(2)]);
+    expect(announced[0]?.message).toMatchObject({ state: 'active', epoch: 1 });
   });
 
   test('after being killed along with the daemon raises an alarm, and moves the lease if so configured', () => {
@@ -492,7 +501,9 @@ describe('voters that store a lease parked by a dead host', () => {
       world.nowMs += 20_000;
       world.deliver({ from: holder!.self, to: host.self, message: message as ChainPrepare });
       world.settle();
-      expect(world.sent.map(({ message: said }) => said.kind)).not.toContain('chain-promise');
+      expect(world.sent.map(({ message: reported }) => reported.kind)).not.toContain(
+        'chain-promise',
+      );
     }
   });
 });
@@ -567,13 +578,13 @@ describe('parking a lease', () => {
   test('is not overridden if the operator named a different host', () => {
     for (const named of [2, null]) {
       const world = running();
-      const [holder, taker] = world.hosts;
+      const [holder, target] = world.hosts;
       holder!.command({ kind: 'park', name: db });
       world.run(100);
       const of = named === null ? null : world.ids[named]!;
-      const id = taker!.command({ kind: 'force-active', name: db, of });
+      const id = target!.command({ kind: 'force-active', name: db, of });
       world.run(60_000);
-      expect(taker!.replies.get(id)).toMatchObject({
+      expect(target!.replies.get(id)).toMatchObject({
         code: 'LEASE_BUSY',
         details: { holder: holder!.self },
       });
@@ -1066,10 +1077,10 @@ describe('messages in the steady state', () => {
         kind === 'accept' ? [`${from} ${to} ${atMs}`] : [],
       ),
     );
-    const told = others.filter(({ kind }) => kind === 'learn');
-    const news = told.filter(({ from, to, atMs }) => withRenewal.has(`${from} ${to} ${atMs}`));
+    const announced = others.filter(({ kind }) => kind === 'learn');
+    const news = announced.filter(({ from, to, atMs }) => withRenewal.has(`${from} ${to} ${atMs}`));
     // The remaining hints are responses to liveness queries.
-    expect(told.length - news.length).toBeLessThanOrEqual(greetings.length);
+    expect(announced.length - news.length).toBeLessThanOrEqual(greetings.length);
     expect(news.length).toBeGreaterThanOrEqual(2 * 3);
     expect(news.length).toBeLessThanOrEqual(2 * 4);
     const renewals = sent.filter(({ kind }) => isRenewal(kind)).length;
@@ -1181,8 +1192,8 @@ describe('messages in the steady state', () => {
       leaseOf({ candidates: world.ids.slice(0, 3) }),
     ];
     world.begin().runUntil(() => world.holder() !== null, 2_000);
-    const stranger = world.hosts[4]!;
-    const heard = () => stranger.lease().holder?.state ?? null;
+    const outsider = world.hosts[4]!;
+    const heard = () => outsider.lease().holder?.state ?? null;
     world.hosts[0]!.command({ kind: 'park', name: db });
     world.run(3_000);
     expect(heard()).toBe('parked');
@@ -1199,8 +1210,8 @@ describe('messages in the steady state', () => {
       leaseOf({ candidates: world.ids.slice(0, 3) }),
     ];
     world.begin().runUntil(() => world.holder() !== null, 2_000);
-    const [holder, stranger] = [world.hosts[0]!, world.hosts[4]!];
-    const heard = () => stranger.lease().holder?.owner.host ?? null;
+    const [holder, outsider] = [world.hosts[0]!, world.hosts[4]!];
+    const heard = () => outsider.lease().holder?.owner.host ?? null;
     for (let look = 0; look < 60; look++) {
       world.run(1_000);
       expect(heard()).toBe(holder.self);

@@ -33,15 +33,15 @@ test('has no findings in a healthy cluster', () => {
 test('reports quarantined data as one finding per storage, with sizes and hosts, and keeps status ok', () => {
   const { storage } = world.node.envView();
   const id = storage.get('shopdata')?.id ?? '';
-  const aside = { storage: id, path: '/srv/shop', atMs: 1_000, name: 'aside-copy-3-41' };
+  const quarantined = { storage: id, path: '/srv/shop', atMs: 1_000, name: 'aside-copy-3-41' };
   const row = { id, name: 'shopdata', state: 'replica', epoch: 3, version: 1, isInSync: false };
   const say = (host: string, ...asides: object[]): void =>
     world.node.setFact('storage', host, { v: 1, storage: [row], asides });
-  say('h2', { ...aside, bytes: 1_200_000_000 });
-  say('h3', { ...aside, bytes: 1_300_000_000, atMs: 2_000 });
+  say('h2', { ...quarantined, bytes: 1_200_000_000 });
+  say('h3', { ...quarantined, bytes: 1_300_000_000, atMs: 2_000 });
   // This data belongs to the previous storage at this path. It is deleted automatically once a replica exists again.
-  say('h4', { ...aside, bytes: 9, name: 'aside-copy-abcdefgh-3-41' });
-  say('h5', { ...aside, bytes: null, storage: 'gone', path: '/srv/old' });
+  say('h4', { ...quarantined, bytes: 9, name: 'aside-copy-abcdefgh-3-41' });
+  say('h5', { ...quarantined, bytes: null, storage: 'gone', path: '/srv/old' });
   expect(findings()).toMatchObject([
     {
       id: 'set-aside:shopdata',
@@ -414,13 +414,13 @@ services: { ${work('caddy')}, ${work('traefik')} }
   const why = `${other}: it already uses port 443, which caddy needs, for traefik`;
   const { differences } = statusIn(world.look());
   expect(differences.find((line) => line.startsWith('service caddy:'))).toContain(why);
-  const said: string[] = [];
+  const reported: string[] = [];
   const { node, leases } = world;
-  const onProgress = (line: string): void => void said.push(line);
+  const onProgress = (line: string): void => void reported.push(line);
   const context = { node, leases, onProgress };
   const rows = await runOperation(psOperations, 'service/ps', { service: 'caddy' }, context);
   expect(rows).toMatchObject([{ instance: 'caddy-0', host: home, state: 'unknown' }]);
-  expect(said.join()).toContain(why);
+  expect(reported.join()).toContain(why);
 });
 
 test('status names the dependency that a service is waiting for', async () => {

@@ -112,9 +112,9 @@ test('sends only the missed changes to a subscriber that reconnects with its las
   expect(Object.values(missed.set.hosts ?? {}).map(({ name }) => name)).toEqual(['h2']);
   await back.end();
 
-  const stranger = follow(node, { after: 'another.12' });
-  expect((await first(stranger.messages)).isWhole).toBe(true);
-  await stranger.end();
+  const outsider = follow(node, { after: 'another.12' });
+  expect((await first(outsider.messages)).isWhole).toBe(true);
+  await outsider.end();
 });
 
 test('closes open streams with the error when a poll fails, and accepts new streams afterward', async () => {

@@ -42,10 +42,10 @@ describe('host lanes', () => {
   });
 
   test('groups hosts by location once most of them have location metadata', () => {
-    const said = [...hosts.slice(0, 3), hostOf('h5', { meta: { dc: 'west' } })];
-    const map = layoutMap(knownOf({ hosts: said }));
+    const reported = [...hosts.slice(0, 3), hostOf('h5', { meta: { dc: 'west' } })];
+    const map = layoutMap(knownOf({ hosts: reported }));
     expect(laneNames(map)).toEqual(['dc=east', 'dc=west', 'without dc']);
-    expect(laneNames(layoutMap(knownOf({ hosts: said }), { by: 'network' }))).toContain(
+    expect(laneNames(layoutMap(knownOf({ hosts: reported }), { by: 'network' }))).toContain(
       '10.0.2.0/24',
     );
     expect(laneNames(layoutMap(knownOf({ hosts }), { by: 'rack' }))).toEqual([

@@ -14,9 +14,9 @@ test("a member's address comes from the join response until the member publishes
   const unheard = addresses(undefined);
   expect([unheard.of(node), unheard.apiOf(node)]).toEqual([[hint], null]);
   const fact = { advertise: '10.0.0.1', addresses: ['fd00::1', '10.0.0.1'] };
-  const heard = addresses({ ...fact, peerPort: 7440, apiPort: 8443 });
-  expect(heard.of(node)).toEqual(['/ip4/10.0.0.1/tcp/7440', '/ip6/fd00::1/tcp/7440', hint]);
-  expect(heard.apiOf(node)).toBe('10.0.0.1:8443');
+  const received = addresses({ ...fact, peerPort: 7440, apiPort: 8443 });
+  expect(received.of(node)).toEqual(['/ip4/10.0.0.1/tcp/7440', '/ip6/fd00::1/tcp/7440', hint]);
+  expect(received.apiOf(node)).toBe('10.0.0.1:8443');
 });
 
 test('an IPv6 API address is bracketed, and an API that is not listening has no address', () => {

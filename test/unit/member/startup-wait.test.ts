@@ -32,7 +32,7 @@ function world() {
     },
     clock,
     isGuardKnown: () => state.isGuardKnown,
-    onSight: () => state.seen++,
+    onWaitOver: () => state.seen++,
   });
   sight.start();
   return { clock, facts, state, member, sight };

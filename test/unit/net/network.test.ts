@@ -66,15 +66,15 @@ test('frames to a member that is not connected are dropped and counted', async (
 
 test('a non-member is rejected and counted, and can connect once it becomes a member', async () => {
   const a = await cluster.start();
-  const stranger = await cluster.start({ isStranger: true, limits: { redialMsMax: 300 } });
+  const outsider = await cluster.start({ isStranger: true, limits: { redialMsMax: 300 } });
   await eventually(() => a.network.counters().strangersRefused >= 2, { withinMs: 5_000 });
   expect(a.network.connected()).toEqual([]);
-  expect(stranger.network.connected()).toEqual([]);
-  expect(stranger.peerEvents).toEqual([]);
-  cluster.roster.add(stranger.id);
-  cluster.addresses.set(stranger.id, addressOf(stranger));
+  expect(outsider.network.connected()).toEqual([]);
+  expect(outsider.peerEvents).toEqual([]);
+  cluster.roster.add(outsider.id);
+  cluster.addresses.set(outsider.id, addressOf(outsider));
   cluster.changed();
-  await meshed([a, stranger]);
+  await meshed([a, outsider]);
 });
 
 test('a removed member is disconnected immediately', async () => {

@@ -208,8 +208,8 @@ describe('plans', () => {
       expect(plans.current('prod')?.hash).toBe(before);
     }
     expect(plans.refused()).toHaveLength(2);
-    const stranger = signedByHost(world, 1, { inputs, plan: honest }).signed;
-    const damaged = stranger.slice();
+    const outsider = signedByHost(world, 1, { inputs, plan: honest }).signed;
+    const damaged = outsider.slice();
     damaged[damaged.length - 1] = (damaged.at(-1) ?? 0) ^ 1;
     expect(plans.accept(damaged)).toBe('rejected');
   });

@@ -309,13 +309,13 @@ test('ignores the initial host for storage that already exists, and adds a note'
   const lease = `storage/prod/${node.envView().storage.get('data')?.id ?? ''}`;
   node.holders.set(lease, { host: node.host('h1').id, epoch: 1 });
   expect(await apply(file('sync'), { beginOn: 'h1' })).not.toHaveProperty('settled');
-  const said = async (driver: string) =>
+  const reported = async (driver: string) =>
     (await apply(file(driver), { beginOn: 'h2', dryRun: true })).settled?.map(
       formatExistingStorage,
     );
-  expect(await said('sync')).toEqual([
+  expect(await reported('sync')).toEqual([
     'storage data already exists and stays on h1: run `trellis lease switch data --to h2` to move it',
   ]);
   await apply(file('local'));
-  expect((await said('local'))?.[0]).toContain('`trellis storage init data --on h2`');
+  expect((await reported('local'))?.[0]).toContain('`trellis storage init data --on h2`');
 });

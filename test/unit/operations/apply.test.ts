@@ -417,7 +417,7 @@ storage:
     { role: web, driver: sync, exclusive: true, path: /srv/photos, placement: { policy: pinned, hosts: [${host}] } }
 `;
     const source = 'photos';
-    const said = async (answer: Promise<unknown>): Promise<readonly string[]> => {
+    const reported = async (answer: Promise<unknown>): Promise<readonly string[]> => {
       const { plan, warnings = plan?.warnings } = (await answer) as Partial<
         ApplyAnswer & PlanAnswer
       >;
@@ -425,12 +425,12 @@ storage:
     };
     const words = (host: string) =>
       `storage photos can only run on ${host}: no other host can take over if it fails`;
-    expect(await said(apply(pinned('h1'), { source, dryRun: true }))).toEqual([words('h1')]);
-    expect(await said(apply(pinned('h1'), { source }))).toEqual([words('h1')]);
-    expect(await said(apply(pinned('h1'), { source }))).toEqual([]);
-    expect(await said(run('plan/show', given(file())))).toEqual([]);
-    expect(await said(apply(file()))).toEqual([]);
-    expect(await said(apply(pinned('h2'), { source }))).toEqual([words('h2')]);
+    expect(await reported(apply(pinned('h1'), { source, dryRun: true }))).toEqual([words('h1')]);
+    expect(await reported(apply(pinned('h1'), { source }))).toEqual([words('h1')]);
+    expect(await reported(apply(pinned('h1'), { source }))).toEqual([]);
+    expect(await reported(run('plan/show', given(file())))).toEqual([]);
+    expect(await reported(apply(file()))).toEqual([]);
+    expect(await reported(apply(pinned('h2'), { source }))).toEqual([words('h2')]);
   });
 
   test('reports services that fit on no host, and runs the rest', async () => {
@@ -551,13 +551,15 @@ services:
         });
       },
     };
-    const said: string[] = [];
-    const options = { runtime, onProgress: (text: string) => said.push(text) };
+    const reported: string[] = [];
+    const options = { runtime, onProgress: (text: string) => reported.push(text) };
     expect((await apply(file('r.test/site:2'), {}, options)).pushed).toEqual(['r.test/site:2']);
     expect(node.envView().images.get('r.test/site:2')?.imageId).toBe('sha256:1');
     expect((await apply(file('r.test/site:2'), {}, options)).pushed).toEqual([]);
     expect((await apply(file('demo/none:1'), {}, options)).pushed).toEqual([]);
-    expect(said.join()).toContain('the hosts that run the image will try to pull it themselves');
+    expect(reported.join()).toContain(
+      'the hosts that run the image will try to pull it themselves',
+    );
     expect(asked).toEqual([
       ['r.test/site:2', true],
       ['demo/none:1', true],
@@ -692,7 +694,7 @@ services:
     test('warns when a host with another CPU architecture joins, and explains how to get an image for it', async () => {
       node.doc.edit(session.id, 'raise', [levelPut(knownLevel)]);
       kinds('x64', 'x64');
-      const said: string[] = [];
+      const reported: string[] = [];
       const platforms = ['linux/amd64', 'linux/arm64'];
       const atRegistry = () => Promise.resolve({ digest, platforms });
       const pushImage = (reference: string) =>
@@ -706,10 +708,10 @@ services:
         });
       const runtime = runtimeWith({ atRegistry, pushImage });
       const again = (more: object = {}) =>
-        apply(file('x:1'), more, { runtime, onProgress: (text) => said.push(text) });
+        apply(file('x:1'), more, { runtime, onProgress: (text) => reported.push(text) });
       await again();
       const hint = 'x:1 is built for amd64, but h2 is arm64; run `trellis apply` with `--pull`';
-      expect(said.join()).not.toContain('--pull');
+      expect(reported.join()).not.toContain('--pull');
       kinds('x64', 'arm64');
       node.host('h2').processors = ['arm64', 'arm'];
       const plan = (await run('plan/show', {})) as PlanAnswer;
@@ -719,13 +721,13 @@ services:
         ),
       );
       expect(await again()).toMatchObject({ hash: null });
-      expect(said.join('\n')).toContain(hint);
+      expect(reported.join('\n')).toContain(hint);
       await again({ pull: true });
       expect(node.envView().services.get('site')?.imageVersion).toBe(`x:1@${digest}`);
       expect(node.envView().images.has('x:1')).toBe(false);
-      said.length = 0;
+      reported.length = 0;
       expect(await again()).toMatchObject({ hash: null });
-      expect(said).toEqual([]);
+      expect(reported).toEqual([]);
     });
 
     test("rejects an image that no host can run before changing anything, and lists the hosts' architectures", async () => {
@@ -763,46 +765,46 @@ services:
     };
     await apply(file(), {}, { runtime });
     id = 'sha256:2';
-    const said: string[] = [];
-    const options = { runtime, onProgress: (text: string) => said.push(text) };
+    const reported: string[] = [];
+    const options = { runtime, onProgress: (text: string) => reported.push(text) };
     // Services from other files that use this image are also recreated, and the plan shows this in advance.
     const other =
       'apiVersion: trellis/v1\nservices: { other: { role: web, image: "demo/site:1" } }\n';
     const steps = ({ plan }: ApplyAnswer) =>
       plan?.steps.map(({ kind, service, reason }) => `${kind} ${service}: ${reason}`);
     const dry = await apply(other, { dryRun: true, source: 'other' }, options);
-    const anew = 'update site: demo/site:1 was rebuilt';
-    expect(steps(dry)).toContain(anew);
+    const recreated = 'update site: demo/site:1 was rebuilt';
+    expect(steps(dry)).toContain(recreated);
     const shown = await runOperation(
       applyOperations,
       'plan/show',
       given(other, { source: 'other' }),
       { node, ...options },
     );
-    expect(steps({ ...dry, plan: shown as PlanAnswer })).toContain(anew);
+    expect(steps({ ...dry, plan: shown as PlanAnswer })).toContain(recreated);
     const again = await apply(file(), {}, options);
     expect(again.pushed).toEqual(['demo/site:1']);
-    expect(steps(again)).toContain(anew);
-    expect(said.join()).toContain('demo/site:1 was rebuilt: 2 replaces 1');
+    expect(steps(again)).toContain(recreated);
+    expect(reported.join()).toContain('demo/site:1 was rebuilt: 2 replaces 1');
     expect(node.envView().images.get('demo/site:1')?.imageId).toBe('sha256:2');
     expect((await apply(file(), {}, options)).pushed).toEqual([]);
     // Applying from a host that has an older image does not downgrade the running services.
     [id, how] = ['sha256:3', 'older'];
     expect((await apply(other, { source: 'other' }, options)).pushed).toEqual([]);
-    expect(said.at(-1)).toContain('is older than the cluster');
+    expect(reported.at(-1)).toContain('is older than the cluster');
     // The cluster was rolled back from this host's image to an older one.
     [id, how] = ['sha256:1', 'newer'];
     expect((await apply(file(), {}, options)).pushed).toEqual([]);
-    expect(said.at(-1)).toContain('is the version that was rolled back');
+    expect(reported.at(-1)).toContain('is the version that was rolled back');
   });
 
   test('--wait returns once all hosts have the edit and all of its services are healthy', async () => {
-    const said: string[] = [];
+    const reported: string[] = [];
     node.missing = [node.host('h3').id];
     const waiting = apply(
       file(),
       { wait: true, timeoutMs: 5_000 },
-      { onProgress: (text) => said.push(text) },
+      { onProgress: (text) => reported.push(text) },
     );
     let isDone = false;
     const settled = waiting.then(() => (isDone = true));
@@ -810,7 +812,7 @@ services:
     expect(isDone).toBe(false);
     node.missing = [];
     node.changed();
-    await eventually(() => said.join().includes('waiting for site (0/2 healthy)'), {
+    await eventually(() => reported.join().includes('waiting for site (0/2 healthy)'), {
       withinMs: 5_000,
     });
     node.runEverything();
@@ -854,13 +856,15 @@ services:
   });
 
   test('warns that no other host has the edit yet when this host is isolated', async () => {
-    const said: string[] = [];
-    const onProgress = (words: string): void => void said.push(words);
+    const reported: string[] = [];
+    const onProgress = (words: string): void => void reported.push(words);
     await apply(file(), {}, { onProgress });
-    expect(said.join()).not.toContain('has this change');
+    expect(reported.join()).not.toContain('has this change');
     for (const name of ['h2', 'h3']) node.host(name).liveness = 'dead';
     await apply(file().replace('demo/site:1', 'demo/site:2'), {}, { onProgress });
-    expect(said.join()).toContain('no other host has this change yet: all of them are unreachable');
+    expect(reported.join()).toContain(
+      'no other host has this change yet: all of them are unreachable',
+    );
   });
 
   describe('--wait with a service that is not running', () => {
@@ -956,7 +960,7 @@ services:
 
     test('ignores failures that a host reported before it received the plan', async () => {
       const times = { nowMs: 0 };
-      const said: string[] = [];
+      const reported: string[] = [];
       const waiting = wait({
         clock: {
           monotonicMs: () => times.nowMs,
@@ -966,12 +970,12 @@ services:
             return { cancel: () => clearImmediate(timer) };
           },
         },
-        onProgress: (text) => said.push(text),
+        onProgress: (text) => reported.push(text),
       });
       await reportInstance({ state: 'exited', restarts: 5, lastEnd });
       const old = node.fact('docker', node.host(where()).node)?.value;
       node.setFact('docker', where(), old, 60_000);
-      await eventually(() => said.includes('waiting for crash (0/1 healthy)'), {
+      await eventually(() => reported.includes('waiting for crash (0/1 healthy)'), {
         withinMs: 5_000,
       });
       times.nowMs = 1_000;
@@ -1043,17 +1047,17 @@ services:
     });
 
     test('does not repeat a progress line', async () => {
-      const said: string[] = [];
-      const waiting = wait({ onProgress: (text) => said.push(text) });
+      const reported: string[] = [];
+      const waiting = wait({ onProgress: (text) => reported.push(text) });
       for (let round = 0; round < 3; round++) {
         await reportInstance({ state: 'created', sinceMs: 0 });
         node.setHostFact('h1', { isBusy: true });
       }
       await reportInstance({});
       await waiting;
-      expect(said).toContain('waiting for crash (0/1 healthy)');
-      expect(said.join()).not.toContain('healthy), host h1');
-      expect(new Set(said).size).toBe(said.length);
+      expect(reported).toContain('waiting for crash (0/1 healthy)');
+      expect(reported.join()).not.toContain('healthy), host h1');
+      expect(new Set(reported).size).toBe(reported.length);
     });
 
     test('succeeds when a process that started on its fourth attempt stays up for the watch period', async () => {
@@ -1098,14 +1102,14 @@ services:
           return { cancel: () => clearImmediate(timer) };
         },
       };
-      const said: string[] = [];
-      const options = { clock, onProgress: (text: string) => said.push(text) };
+      const reported: string[] = [];
+      const options = { clock, onProgress: (text: string) => reported.push(text) };
       const waiting = apply(only, { wait: true, timeoutMs: 100_000 }, options);
       const failed = expect(waiting).rejects.toThrow('image x is unavailable: no such host');
       const reason = 'IMAGE_UNAVAILABLE: image x is unavailable: no such host';
       await reportInstance({ state: 'failed', containerId: '', reason });
       // The retry period starts at the first poll, so wait for that poll before advancing the clock.
-      await eventually(() => said.some((text) => text.startsWith('waiting for crash')), {
+      await eventually(() => reported.some((text) => text.startsWith('waiting for crash')), {
         withinMs: 5_000,
       });
       times.nowMs = 5_000;
@@ -1263,10 +1267,10 @@ storage: { photos: { role: web, driver: sync, exclusive: true, path: /srv/photos
   test('--wait reports that nothing had to change when the state already matches', async () => {
     await apply(file());
     node.runEverything();
-    const said: string[] = [];
-    const onProgress = (text: string): void => void said.push(text);
+    const reported: string[] = [];
+    const onProgress = (text: string): void => void reported.push(text);
     await apply(file(), { wait: true, timeoutMs: 5_000 }, { onProgress });
-    expect(said[0]).toBe('nothing had to change; waiting until it is so');
+    expect(reported[0]).toBe('nothing had to change; waiting until it is so');
   });
 
   test('--wait times out with a message about what is still pending', async () => {
@@ -1291,8 +1295,8 @@ storage: { photos: { role: web, driver: sync, exclusive: true, path: /srv/photos
     await expect(waiting).rejects.toThrow(
       'the change was saved, and is blocked: h1: the engine cannot create networks; restart it',
     );
-    const { holdsUp: _, ...told } = alert;
-    node.setFact('alerts', 'h1', { v: 1, alerts: [told] });
+    const { holdsUp: _, ...announced } = alert;
+    node.setFact('alerts', 'h1', { v: 1, alerts: [announced] });
     await expect(apply(file(), { wait: true, timeoutMs: 30 })).rejects.toThrow(
       'it continues in the background',
     );
@@ -1538,10 +1542,10 @@ services:
 storage: { home: { role: web, driver: sync, exclusive: true, path: /srv/home } }
 `;
   const before = heads();
-  const said: string[] = [];
+  const reported: string[] = [];
   const onProgress = (line: string): void => {
     if (line.startsWith('warning: ')) expect(heads()).toBe(before);
-    said.push(line);
+    reported.push(line);
   };
   const having = new Set(['h2']);
   let silent = '';
@@ -1552,8 +1556,8 @@ storage: { home: { role: web, driver: sync, exclusive: true, path: /srv/home } }
   };
   const waiting = apply(text, { wait: true, timeoutMs: 30 }, { onProgress, remote });
   await expect(waiting).rejects.toMatchObject({ code: 'TIMED_OUT' });
-  expect(said).toContain('warning: home has full access to its host');
-  expect(said).toContain(
+  expect(reported).toContain('warning: home has full access to its host');
+  expect(reported).toContain(
     'warning: storage home can only run on h2, the only host that has /run/dbus: it cannot fail over if that host goes down',
   );
   having.clear();

@@ -167,10 +167,10 @@ describe('an exclusive service', () => {
   test('waits for its maintenance window in the dry run of a drain, unless --now is given', async () => {
     const host = await applyExclusive();
     await run('env/set', { key: 'window', value: 'Sun 02:00-05:00' });
-    const said = async (now: boolean) =>
+    const reported = async (now: boolean) =>
       (await run<EditAnswer>('host/drain', { host, dryRun: true, now })).plan?.join();
-    expect(await said(false)).toContain('waits for its maintenance window (Sun 02:00-05:00)');
-    expect(await said(true)).not.toContain('window');
+    expect(await reported(false)).toContain('waits for its maintenance window (Sun 02:00-05:00)');
+    expect(await reported(true)).not.toContain('window');
     await run('host/drain', { host });
     expect(presentPlan(node, mondayMs).warnings).toContain(
       `ex-0 on ${host} is waiting for Sun 02:00 UTC (--now)`,
@@ -257,8 +257,8 @@ test('plan advise reports only one host as unneeded, because the others are need
 
 test('the dry run of a drain explains what happens to a running job', async () => {
   const host = await applyExclusive("run: '@daily'");
-  const said = async (now: boolean) =>
+  const reported = async (now: boolean) =>
     (await run<EditAnswer>('host/drain', { host, dryRun: true, now })).plan?.join();
-  expect(await said(false)).toContain('a run in progress is allowed to finish');
-  expect(await said(true)).toContain('a run in progress is stopped');
+  expect(await reported(false)).toContain('a run in progress is allowed to finish');
+  expect(await reported(true)).toContain('a run in progress is stopped');
 });

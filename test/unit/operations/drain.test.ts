@@ -82,8 +82,8 @@ describe('draining a host', () => {
   test('lists the instances that are still moving, and their targets, when it times out', async () => {
     await applySite();
     const instance = slotOnH2();
-    const said: string[] = [];
-    const onProgress = (text: string): void => void said.push(text);
+    const reported: string[] = [];
+    const onProgress = (text: string): void => void reported.push(text);
     const { left } = await drain({ follow: true, timeoutMs: 10_000 }, { onProgress });
     expect(left).toEqual([
       {
@@ -94,7 +94,7 @@ describe('draining a host', () => {
         ) as string,
       },
     ]);
-    expect(said).toEqual([
+    expect(reported).toEqual([
       expect.stringMatching(
         /^1 remaining on h2: site-\d keeps running until its replacement on h[13] is ready$/,
       ),

@@ -115,14 +115,14 @@ describe('env set voters', () => {
 
   test('--wait returns when the requested voters are active', async () => {
     leases.chosen = createChosenConfig(ids('h1'));
-    const said: string[] = [];
+    const reported: string[] = [];
     const onProgress = (text: string) => {
-      said.push(text);
+      reported.push(text);
       leases.chosen = createChosenConfig(ids('h1', 'h2', 'h3'), 4);
     };
     const given = { key: 'voters', value: 'h1,h2,h3', wait: true, timeoutMs: 5_000 };
     await run('env/set', given, { onProgress });
-    expect(said).toEqual(['current voters: h1', 'current voters: h1, h2, h3']);
+    expect(reported).toEqual(['current voters: h1', 'current voters: h1, h2, h3']);
     const late = { ...given, value: 'h1,h2', timeoutMs: 50 };
     await expect(run('env/set', late)).rejects.toMatchObject({ code: 'TIMED_OUT' });
   });
@@ -352,8 +352,8 @@ describe('the only voter', () => {
     ['a prefix of its ID', (id: string) => [id.slice(0, 12)]],
   ])('that was removed counts as dead when --dead is given %s', async (_, deadOf) => {
     const id = removeVoter();
-    const { remedy: told, voters } = await run<EnvDetails>('env/show');
-    expect([told, voters]).toEqual([remedy, ['h3']]);
+    const { remedy: announced, voters } = await run<EnvDetails>('env/show');
+    expect([announced, voters]).toEqual([remedy, ['h3']]);
     const given = { voters: ['h1'], dead: deadOf(id) };
     const { plan } = await run<{ plan: string[] }>('env/force-voters', { ...given, dryRun: true });
     expect(plan.join()).toContain('first make sure that you have powered off h3');
@@ -367,8 +367,8 @@ describe('the only voter', () => {
   test('that was removed counts as lost, even if it was reachable a moment ago', async () => {
     const id = removeVoter();
     leases.unreachableVoters.clear();
-    const { remedy: told } = await run<EnvDetails>('env/show');
-    expect(told).toBe(remedy);
+    const { remedy: announced } = await run<EnvDetails>('env/show');
+    expect(announced).toBe(remedy);
     await run('env/force-voters', { voters: ['h1'], confirm: 'prod' });
     expect(leases.commands).toEqual([
       { kind: 'force-voters', voters: ids('h1'), assertDead: [id] },

@@ -384,14 +384,14 @@ test('file rm removes a file that was created by mistake', async () => {
 
 test('a plan mentions a reload only for files with `onChange: reload`', async () => {
   const mounts = '[{ file: told, mount: /a }, { file: quiet, mount: /b }]';
-  const text = (told: string, quiet: string): string =>
-    `files: { told: { content: ${told}, onChange: reload }, quiet: { content: ${quiet}, onChange: none } }
+  const text = (announced: string, quiet: string): string =>
+    `files: { told: { content: ${announced}, onChange: reload }, quiet: { content: ${quiet}, onChange: none } }
 services: { app: { role: web, image: "demo/a:1", files: ${mounts} } }`;
   await apply(text('a', 'a'));
-  const said = async (told: string, quiet: string): Promise<string> =>
-    (await apply(text(told, quiet), ['--dry-run'])).stdout;
-  expect(await said('a', 'b')).toContain('the process is not notified');
-  expect(await said('b', 'a')).toContain('reloaded');
+  const reported = async (announced: string, quiet: string): Promise<string> =>
+    (await apply(text(announced, quiet), ['--dry-run'])).stdout;
+  expect(await reported('a', 'b')).toContain('the process is not notified');
+  expect(await reported('b', 'a')).toContain('reloaded');
 });
 
 const secretFor = (user: string, more = ''): string => `apiVersion: trellis/v1

@@ -458,8 +458,8 @@ test('scaling a service on both sides of a partition causes a single conflict', 
   const conflicts = () => run<readonly ConflictRow[]>('conflicts/ls');
   const [conflict, ...others] = await conflicts();
   expect([conflict?.pointer, others]).toEqual(['/count/perRole', []]);
-  const [inForce, other] = conflict?.values ?? [];
-  expect(count(0)).toEqual({ min: inForce?.value, max: inForce?.value });
+  const [active, other] = conflict?.values ?? [];
+  expect(count(0)).toEqual({ min: active?.value, max: active?.value });
   await run('conflicts/pick', { id: conflict?.id, choice: 2 });
   world.converge({ withinMs: 60_000 });
   for (const on of [0, 1]) expect(count(on)).toEqual({ min: other?.value, max: other?.value });

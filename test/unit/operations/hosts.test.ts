@@ -344,13 +344,13 @@ describe('status and ps', () => {
     const text = `apiVersion: trellis/v1\nservices: { game: { role: web, image: x, ${ports} } }\n`;
     await run('desired/apply', { text });
     const port = { container: 9, host: null, number: null };
-    const said = [
+    const reported = [
       { ...port, name: 'voice' },
       { ...port, name: 'web' },
     ];
-    node.setInstances('h1', [{ instance: 'game-0', ports: said }]);
+    node.setInstances('h1', [{ instance: 'game-0', ports: reported }]);
     const [row] = await run<InstanceRow[]>('service/ps');
-    expect(row?.ports).toEqual([{ ...port, name: 'voice', protocol: 'udp' }, said[1]]);
+    expect(row?.ports).toEqual([{ ...port, name: 'voice', protocol: 'udp' }, reported[1]]);
   });
 
   test('show a difference when another process uses the port of a running service', async () => {
@@ -471,8 +471,8 @@ storage: { shop: { role: web, driver: sync, exclusive: true, path: /srv/shop } }
     for (const name of ['h1', 'h2', 'h3'])
       node.setInstances(name, [db, { ...web, state: 'failed', reason }]);
     const cause = 'web-0 on h1 cannot start: image nginx:alpin is unavailable: manifest unknown';
-    const told = (): readonly string[] => status().differences;
-    expect(told()).toEqual([
+    const announced = (): readonly string[] => status().differences;
+    expect(announced()).toEqual([
       'service db: 0 of 1 instances running (db starts together with web, which cannot start)',
       `service web: 0 of 1 instances running (${cause})`,
     ]);
@@ -484,7 +484,7 @@ storage: { shop: { role: web, driver: sync, exclusive: true, path: /srv/shop } }
     expect(serviceProblems(node, null)[0]?.todo).toContain('trellis image push nginx:alpin`');
     // No cause is shown while one host is still pulling the image, because that pull may succeed.
     node.setInstances('h2', [db, { ...web, state: 'pulling' }]);
-    expect(told()[1]).toBe('service web: 0 of 1 instances running');
+    expect(announced()[1]).toBe('service web: 0 of 1 instances running');
   });
 
   test('show storage without a holder as a difference, and storage in use cannot be deleted', async () => {

@@ -167,11 +167,11 @@ storage:
   });
   const why = 'already uses port 8080, which wiki needs, for cloud';
   expect(plan?.unplaceable[0]?.perHost[0]).toEqual({ host: 'h1', reason: why });
-  const { trouble } = await run<LeaseDetails>('lease/show', { name: 'wiki' });
-  expect(trouble.join()).toContain(`wiki-0 cannot be placed on any host: h1: ${why}`);
-  const said: string[] = [];
-  const onProgress = (text: string): void => void said.push(text);
+  const { trouble: problem } = await run<LeaseDetails>('lease/show', { name: 'wiki' });
+  expect(problem.join()).toContain(`wiki-0 cannot be placed on any host: h1: ${why}`);
+  const reported: string[] = [];
+  const onProgress = (text: string): void => void reported.push(text);
   const given = { service: 'wiki' };
   await runOperation(all, 'service/ps', given, { node, leases, onProgress });
-  expect(said.join()).toContain(why);
+  expect(reported.join()).toContain(why);
 });

@@ -288,14 +288,14 @@ describe('moving a lease', () => {
   test("sends the command to the holder's guard, shows progress, and returns the new holder", async () => {
     holdDb();
     const h2 = node.host('h2').id;
-    const said: string[] = [];
+    const reported: string[] = [];
     leases.answer = () => {
       const lease = leases.leases[0];
       if (lease !== undefined) lease.state = 'handing-over';
       leases.changed();
       return { isOk: true, epoch: 8, holder: h2 };
     };
-    const onProgress = (text: string) => said.push(text);
+    const onProgress = (text: string) => reported.push(text);
     const answer = await run<MoveAnswer>('lease/switch', { name: 'db', to: 'h2' }, { onProgress });
     expect(answer).toMatchObject({
       name: db,
@@ -310,7 +310,7 @@ describe('moving a lease', () => {
     expect(leases.commands).toEqual([
       { kind: 'switch', name: db, to: h2, reason: 'switched by ada' },
     ]);
-    expect(said).toEqual(['service db: handing-over on h1, epoch 7, local gate open']);
+    expect(reported).toEqual(['service db: handing-over on h1, epoch 7, local gate open']);
   });
 
   test('is forwarded to the holder at most once', async () => {
@@ -383,16 +383,16 @@ describe('moving a lease', () => {
   test('waits for a guard that is restarting, and times out quickly if it is gone', async () => {
     holdDb();
     const clock = new ManualClock();
-    const said: string[] = [];
+    const reported: string[] = [];
     const ask = (name: string, given: object) =>
-      run<MoveAnswer>(name, given, { clock, onProgress: (text) => said.push(text) });
+      run<MoveAnswer>(name, given, { clock, onProgress: (text) => reported.push(text) });
     leases.isConnected = false;
     leases.factList.clear();
     const moving = ask('lease/switch', { name: 'db', to: 'h2' });
     await clock.advance(900);
-    expect(said).toEqual([]);
+    expect(reported).toEqual([]);
     await clock.advance(600);
-    expect(said).toEqual(["waiting for this host's guard process"]);
+    expect(reported).toEqual(["waiting for this host's guard process"]);
     leases.isConnected = true;
     leases.answer = () => ({ isOk: true, epoch: 8, holder: node.host('h2').id });
     for (const { name } of node.hostList) leases.setFact(name, {});
@@ -471,10 +471,10 @@ describe('moving a lease', () => {
   test('reports every step, and repeats a step that takes a long time', async () => {
     const lease = holdDb();
     const clock = new ManualClock();
-    const said: string[] = [];
+    const reported: string[] = [];
     const answer = Promise.withResolvers<GuardReply>();
     leases.command = () => answer.promise;
-    const options = { clock, onProgress: (text: string) => said.push(text) };
+    const options = { clock, onProgress: (text: string) => reported.push(text) };
     const moved = run<MoveAnswer>('lease/switch', { name: 'db', to: 'h2' }, options);
     await clock.advance(10);
     for (const step of ['preparing', 'stopping', 'settling'] as const) {
@@ -484,7 +484,7 @@ describe('moving a lease', () => {
       leases.changed();
       await clock.advance(step === 'settling' ? 20_000 : 100);
     }
-    expect(said).toEqual([
+    expect(reported).toEqual([
       'service db: preparing h2; still running on h1',
       'service db: h2 is ready; stopping on h1',
       'service db: copying the latest writes to h2',

@@ -28,10 +28,10 @@ const line: AuditLine = {
   params: { roles: ['web'] },
   outcome: 'LOGIN_REQUIRED',
 };
-const stranger = { v: 1, atWallMs: 0, asked: 'operator login', address: '10.0.0.9' } as const;
+const outsider = { v: 1, atWallMs: 0, asked: 'operator login', address: '10.0.0.9' } as const;
 const tools = {
   auditLines: () => [line],
-  strangerLines: () => [{ ...stranger, outcome: 'LOGIN_REFUSED', count: 3 }],
+  strangerLines: () => [{ ...outsider, outcome: 'LOGIN_REFUSED', count: 3 }],
 } as Partial<HostTools> as HostTools;
 const all = [
   ...applyOperations,

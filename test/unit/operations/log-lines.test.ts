@@ -169,7 +169,7 @@ test('follows logs across process exits without repeating lines', async () => {
     lines: async function* (_, options) {
       since.push(options.since ?? options.tail);
       yield* log.filter(
-        ({ at: time, text: said }) => time >= (options.since ?? '') && said !== 'bye',
+        ({ at: time, text: reported }) => time >= (options.since ?? '') && reported !== 'bye',
       );
       await new Promise<void>((resolve) => (end = resolve));
     },

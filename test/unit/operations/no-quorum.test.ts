@@ -11,13 +11,13 @@ test('reports the status of an exclusive service on an unreachable host as unkno
   cluster.hold('db', 'h2');
   for (const name of ['h2', 'h3', 'h4', 'h5']) node.kill(name);
   for (const name of ['h2', 'h3']) leases.unreachableVoters.add(node.host(name).id);
-  const said = 'cannot determine whether db is running: no quorum';
-  const told = cluster.look();
-  expect(told.services.find(({ row }) => row.name === 'db')?.row.cause).toBe(said);
-  const texts = findingsIn(told).map(({ text }) => text);
+  const reported = 'cannot determine whether db is running: no quorum';
+  const announced = cluster.look();
+  expect(announced.services.find(({ row }) => row.name === 'db')?.row.cause).toBe(reported);
+  const texts = findingsIn(announced).map(({ text }) => text);
   expect(texts.join()).not.toMatch(/not running: |is down/);
   const rows = await runOperation(serviceOperations, 'service/ls', {}, { node, leases });
-  expect(rows).toContainEqual(expect.objectContaining({ name: 'db', cause: said }));
+  expect(rows).toContainEqual(expect.objectContaining({ name: 'db', cause: reported }));
 });
 
 test('does not guess whether an exclusive service runs without a quorum, and evaluates other services as usual', async () => {

@@ -40,9 +40,9 @@ describe('service rollback', () => {
   test('restores the previous version and keeps the instance count, and a second rollback undoes the first', async () => {
     await update('site', { image: 'demo/site:2', variables: { LOG: 'debug' } });
     await run('service/scale', { service: 'site', count: '2' });
-    const told = await run<EditAnswer>('service/rollback', { service: 'site', dryRun: true });
-    expect(told.plan?.[0]).toBe('roll back site to :1');
-    expect(told.planned?.services).toMatchObject([
+    const reported = await run<EditAnswer>('service/rollback', { service: 'site', dryRun: true });
+    expect(reported.plan?.[0]).toBe('roll back site to :1');
+    expect(reported.planned?.services).toMatchObject([
       { name: 'site', what: 'image demo/site:2 → :1, env LOG' },
     ]);
     expect(imageOf('site')).toBe('demo/site:2');

@@ -50,9 +50,9 @@ const revision = (image: string): string => {
 };
 /** Makes site-0 to site-2 report the given images, or the given instance status. */
 const runs = (...images: readonly (string | Partial<InstanceFact>)[]): void => {
-  for (const [slot, said] of images.entries()) {
+  for (const [slot, reported] of images.entries()) {
     const instance = `site-${slot}`;
-    const fact = typeof said === 'string' ? { revision: revision(said) } : said;
+    const fact = typeof reported === 'string' ? { revision: revision(reported) } : reported;
     world.node.setInstances(world.homeOf(instance), [{ instance, ...fact }]);
   }
 };
@@ -71,10 +71,10 @@ const turns = (next: string | null): void => {
   world.node.setFact('turns', 'h1', { v: 1, heeds: [3, 1], ticket: '1', busy: [], gives });
 };
 const gone = { id: '9'.repeat(32), node: 'n9', name: 'h9', liveness: 'dead' } as const;
-const record = (said: Partial<ServiceChange>): void => {
+const record = (reported: Partial<ServiceChange>): void => {
   const { committed } = world.node;
   if (committed === null) throw new Error('nothing is committed');
-  const changes = committed.inputs.changes?.map((one) => ({ ...one, ...said }));
+  const changes = committed.inputs.changes?.map((one) => ({ ...one, ...reported }));
   world.node.committed = { ...committed, inputs: { ...committed.inputs, changes: changes ?? [] } };
 };
 const markRolledBack = (): void => record({ isBack: true });
@@ -119,8 +119,8 @@ describe('a rollout in progress', () => {
       /^site-2 on h\d is running the old version and waiting for its rollout step$/,
     );
     expect(statusOf(world.node, 0).differences[0]).toContain('1 of 3 done');
-    const [trouble] = watchedServices(world.node, null);
-    expect(trouble).toMatchObject({
+    const [problem] = watchedServices(world.node, null);
+    expect(problem).toMatchObject({
       isTrying: true,
       awaits: `site-1 on ${world.homeOf('site-1')}`,
     });
@@ -197,15 +197,15 @@ describe('a rollout in progress', () => {
 
   test('makes --wait report the service as stopped if it is stopped meanwhile', async () => {
     for (const { name } of world.node.hostList) world.node.setHostFact(name, {});
-    const said: string[] = [];
+    const reported: string[] = [];
     const given = { text: text('demo/site:2'), wait: true, watchMs: 0, timeoutMs: 30_000 };
     const around = {
       node: world.node,
       leases: world.leases,
-      onProgress: (line: string) => said.push(line),
+      onProgress: (line: string) => reported.push(line),
     };
     const waiting = runOperation(operations, 'desired/apply', given, around);
-    await eventually(() => said.some((line) => line.startsWith('waiting for')), {
+    await eventually(() => reported.some((line) => line.startsWith('waiting for')), {
       withinMs: 10_000,
     });
     await run('service/stop', { service: 'site' });
@@ -341,9 +341,9 @@ test('reports a rollout as halted if the rollback version also fails to become r
   markRolledBack();
   const refused = { revision: revision('demo/site:1'), reason: '404 for /' };
   runs({ revision: 'earlier', refused }, 'demo/site:1', 'demo/site:1');
-  const told = await progress();
-  expect(told?.state).toBe('halted');
-  expect(told?.cause).toContain(`and neither did :1 on ${world.homeOf('site-0')}`);
+  const announced = await progress();
+  expect(announced?.state).toBe('halted');
+  expect(announced?.cause).toContain(`and neither did :1 on ${world.homeOf('site-0')}`);
 });
 
 test('fails with the reason when neither the new version nor any earlier one was ever ready', async () => {

@@ -226,8 +226,8 @@ describe('storage convert', () => {
     convert = async () => {
       reportStorage('h2', { method: 'rsync', progress: 'verifying the copied files' });
       await expect.poll(() => progress).toEqual(['verifying the copied files']);
-      const aside = { storage: id, path: '/srv/shop', atMs: 1, bytes: 1 };
-      reportStorage('h2', {}, { asides: [{ ...aside, name: 'aside-before-convert' }] });
+      const quarantined = { storage: id, path: '/srv/shop', atMs: 1, bytes: 1 };
+      reportStorage('h2', {}, { asides: [{ ...quarantined, name: 'aside-before-convert' }] });
     };
     expect(shown('storageConvert', await run('convert', { dryRun: true }))).toContain('stop pg');
     expect(shown('storageConvert', await run('convert'))).toContain(

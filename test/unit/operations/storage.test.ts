@@ -159,7 +159,11 @@ describe('a service whose data is on a dead host', () => {
   };
 
   test('is explained by status, ps and alerts with the host, path, age of the newest replica and next command', async () => {
-    const { service, rows, troubles } = await says('sync', { lagMs: 180_000, isInSync: false });
+    const {
+      service,
+      rows,
+      troubles: problems,
+    } = await says('sync', { lagMs: 180_000, isInSync: false });
     expect(service).toMatchObject({
       // With only two hosts, neither can tell whether the other is down or partitioned.
       condition: 'unknown',
@@ -168,7 +172,7 @@ describe('a service whose data is on a dead host', () => {
       todo: 'bring h1 back online, or continue from that replica: `trellis lease force-active dbdata --host h2`',
     });
     expect(rows).toMatchObject([{ instance: 'pg-0', host: 'h1', cause: service?.cause }]);
-    expect(troubles).toMatchObject([{ text: service?.cause, todo: service?.todo }]);
+    expect(problems).toMatchObject([{ text: service?.cause, todo: service?.todo }]);
   });
 
   test('is also explained if no replica exists or the storage is not replicated', async () => {

@@ -55,14 +55,14 @@ test('collects logs from the local host and from the hosts of the other instance
 
 test('returns the remaining logs when one host does not respond', async () => {
   const io = ioOf();
-  const said: string[] = [];
+  const reported: string[] = [];
   const runtime: RunOptions['runtime'] = { logs: () => output('here\n') };
-  const options = { node, runtime, io, onProgress: (words: string) => said.push(words) };
+  const options = { node, runtime, io, onProgress: (words: string) => reported.push(words) };
   const ask = () => runOperation(logsOperations, 'service/logs', { service: 'site' }, options);
   const silent = { instance: 'site-1', host: 'h2' };
   expect(await ask()).toMatchObject({ failed: [silent] });
   expect(io.sent.slice(1).map(text)).toEqual(['here\n']);
-  expect(said.join()).toContain('site-1 on h2');
+  expect(reported.join()).toContain('site-1 on h2');
   node.host('h2').liveness = 'dead';
   expect(await ask()).toEqual({ failed: [{ ...silent, reason: 'its host is dead' }] });
   node.setInstances('h1', [{ instance: 'site-0' }, { instance: 'site-1' }]);
@@ -138,7 +138,7 @@ test('follows logs across restarts, recreated containers and moves without repea
       return { cancel: () => clearImmediate(timer) };
     },
   };
-  const said: string[] = [];
+  const reported: string[] = [];
   const asked: unknown[] = [];
   let started: string | null = 'one';
   let end = (): void => undefined;
@@ -166,7 +166,7 @@ test('follows logs across restarts, recreated containers and moves without repea
       io,
       clock,
       signal: gone.signal,
-      onProgress: (words) => said.push(words),
+      onProgress: (words) => reported.push(words),
     },
   );
   const hears = (count: number) =>
@@ -176,7 +176,7 @@ test('follows logs across restarts, recreated containers and moves without repea
   end();
   started = 'two';
   await hears(2);
-  expect(said).toEqual(['talk-0 on h1 restarted']);
+  expect(reported).toEqual(['talk-0 on h1 restarted']);
   // An update creates a new container.
   started = null;
   end();
@@ -292,8 +292,9 @@ test('follows the output of a process that starts and exits between two polls, l
     { service: 'talk', follow: true },
     { node, runtime, remote, io },
   );
-  const said = () => io.sent.slice(1).map(text).filter(Boolean);
-  const hears = (count: number) => eventually(() => said().length === count, { withinMs: 5_000 });
+  const reported = () => io.sent.slice(1).map(text).filter(Boolean);
+  const hears = (count: number) =>
+    eventually(() => reported().length === count, { withinMs: 5_000 });
   // The start time becomes known only after the output was read, because it is not reported for a gated container.
   await eventually(() => looks > 1, { withinMs: 5_000 });
   started = '2020-01-01T00:00:00Z';
@@ -309,7 +310,7 @@ test('follows the output of a process that starts and exits between two polls, l
   node.setInstances('h1', []);
   node.setInstances('h2', [{ ...ended, containerId: 'b', sinceMs: 61_000 }]);
   await hears(3);
-  expect(said()).toEqual(['a one\n', 'a two\n', 'h2\n']);
+  expect(reported()).toEqual(['a one\n', 'a two\n', 'h2\n']);
   await runOperation(serviceOperations, 'service/stop', { service: 'talk' }, { node });
   await following;
 });

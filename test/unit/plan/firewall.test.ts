@@ -250,14 +250,18 @@ test('sites: load balancers open their ports and can reach the service, and all 
 });
 
 test('F6: a host rule overrides a role rule, which overrides a rule for all hosts', () => {
-  const said = (scope: string, from: PortSetting['from']): PortSetting => ({
+  const reported = (scope: string, from: PortSetting['from']): PortSetting => ({
     scope,
     from,
     protocol: 'tcp',
     first: 9100,
     last: 9100,
   });
-  const ports = [said('all', true), said('role web', ['10.0.0.0/8']), said('host w2', false)];
+  const ports = [
+    reported('all', true),
+    reported('role web', ['10.0.0.0/8']),
+    reported('host w2', false),
+  ];
   const on = (host: Name) =>
     firewallOn(host, { services: {}, settings: { ports } }).hostPorts.map(({ from, askedBy }) => [
       from,

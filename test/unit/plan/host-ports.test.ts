@@ -78,8 +78,8 @@ describe('a plan', () => {
   });
 
   test('uses the ports that a service declares, and those of its image only if it declares none', () => {
-    const said = { ...home, ports: [{ name: 'p', container: 9000, host: 9000 }] };
-    expect(planned([hub, said], [hostOf(0)])).toEqual(['s0 h0', 's1 h0']);
+    const reported = { ...home, ports: [{ name: 'p', container: 9000, host: 9000 }] };
+    expect(planned([hub, reported], [hostOf(0)])).toEqual(['s0 h0', 's1 h0']);
     expect(planned([hub, { ...home, image: 'demo/quiet:1' }], [hostOf(0)])).toHaveLength(2);
     expect(planned([hub, home], [hostOf(0)])[1]).toContain('use `expose` to list the ports');
   });
@@ -137,8 +137,8 @@ describe('a plan', () => {
       's1: port 127.0.0.1:8123 is taken by s0',
     );
     // A port on all addresses of a host conflicts with the cluster-wide port, as does that of a host-network service.
-    const said = { ...hub, ports: [{ name: 'p', container: 8123, host: 8123 }] };
-    for (const one of [{ ports: [port] }, said]) {
+    const reported = { ...hub, ports: [{ name: 'p', container: 8123, host: 8123 }] };
+    for (const one of [{ ports: [port] }, reported]) {
       expect(new Set(planned([open, one]).map((place) => place.split(' ')[1]))).toEqual(
         new Set(['h0', 'h1']),
       );
@@ -147,8 +147,10 @@ describe('a plan', () => {
       );
       expect(planned([open, one], here)[1]).toBe('s1: port 8123 is taken by s0');
     }
-    expect(planned([said, at('loopback')], here)).toHaveLength(2);
-    expect(planned([said, at('loopback')], here)[1]).toBe('s1: port 127.0.0.1:8123 is taken by s0');
+    expect(planned([reported, at('loopback')], here)).toHaveLength(2);
+    expect(planned([reported, at('loopback')], here)[1]).toBe(
+      's1: port 127.0.0.1:8123 is taken by s0',
+    );
     // While a host runs an older release, the plan allows only one owner per port number.
     const older = [hostOf(0, { level: 3 }), hostOf(1)];
     expect(planned([open, at('loopback')], older)[1]).toContain('belongs to s0 on every host');

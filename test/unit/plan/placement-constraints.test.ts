@@ -23,12 +23,12 @@ test('skips hosts whose CPU architecture does not match the platform of the serv
     hostOf(0, { processors: ['amd64', '386'] }),
     hostOf(1, { processors: ['arm64', 'arm'] }),
   ];
-  const said = serviceOf(0, { ...times(1), platform: 'linux/arm64' });
-  expect(planned([said], hosts).places).toEqual(['s0@h1']);
+  const reported = serviceOf(0, { ...times(1), platform: 'linux/arm64' });
+  expect(planned([reported], hosts).places).toEqual(['s0@h1']);
   const plain = serviceOf(0, times(1));
   const image = { reference: plain.image, platform: 'linux/arm64' } as ImageEntry;
   expect(planned([plain], hosts, [image]).places).toEqual(['s0@h1']);
-  expect(planned([said], hosts.slice(0, 1)).unplaceable).toEqual([
+  expect(planned([reported], hosts.slice(0, 1)).unplaceable).toEqual([
     { service: 's0', slot: '0', perHost: [{ host: 'h0', reason: 'is amd64, not arm64' }] },
   ]);
 });

@@ -207,14 +207,14 @@ test.each<[string, Partial<InstanceFact>[], boolean]>([
   ['have no image yet', [{ state: 'pulling', containerId: '' }], false],
 ])(
   'decides whether a first version is a rollback target when its instances %s',
-  (_, said, isKept) => {
-    const first = serviceOf(0, { ...perRole(said.length), image: 'site:1' });
+  (_, reported, isKept) => {
+    const first = serviceOf(0, { ...perRole(reported.length), image: 'site:1' });
     const world = new World([first]);
     world.needs = knownLevel;
     const revision = revisionOf(first, undefined, (bytes) => new SimCrypto().sha256(bytes));
     world.report(
       second,
-      said.map((how, slot) => instance(first, { revision, slot: String(slot), ...how })),
+      reported.map((how, slot) => instance(first, { revision, slot: String(slot), ...how })),
     );
     world.services = [{ ...first, image: 'site:2' }];
     const { changes = [] } = world.planning.inputs();

@@ -186,7 +186,7 @@ describe('exclusive services', () => {
   const lease = `service/prod/${serviceId(0)}`;
   const spec = { isExclusive: true as const, ports: http };
   const held = (epoch: number) => ({ held: new Map([[lease, epoch]]) });
-  const said = (host: number, epoch: number) => ({
+  const reported = (host: number, epoch: number) => ({
     holders: new Map([[lease, { host: hostId(host), epoch }]]),
   });
 
@@ -220,7 +220,7 @@ describe('exclusive services', () => {
   test('include the lease and gate in their spec hash, but not the epoch', () => {
     const specOf = (more: Partial<RenderInput>) => view([spec], more).instances[0]?.spec;
     expect(specOf(held(5))).toBe(specOf({}));
-    expect(specOf(held(6))).toBe(specOf(said(1, 9)));
+    expect(specOf(held(6))).toBe(specOf(reported(1, 9)));
     expect(specOf({ leaseRoot: '/elsewhere' })).not.toBe(specOf({}));
     expect(view([{ ports: http }]).instances[0]?.spec).not.toBe(specOf({}));
   });
@@ -233,16 +233,16 @@ describe('exclusive services', () => {
     };
     const here = '172.31.0.2';
     expect(to({})).toEqual([[], [], []]);
-    expect(to(said(1, 4))).toEqual([[], ['10.0.0.1'], []]);
+    expect(to(reported(1, 4))).toEqual([[], ['10.0.0.1'], []]);
     // A report from other hosts that this host is the holder counts only while the local guard holds the lease.
-    expect(to(said(0, 4))).toEqual([[], [], []]);
+    expect(to(reported(0, 4))).toEqual([[], [], []]);
     expect(to(held(4))).toEqual([[here], [], [here]]);
-    expect(to({ ...held(5), ...said(1, 4) })).toEqual([[here], [], [here]]);
-    expect(to({ ...held(4), ...said(1, 5) })).toEqual([[], ['10.0.0.1'], []]);
+    expect(to({ ...held(5), ...reported(1, 4) })).toEqual([[here], [], [here]]);
+    expect(to({ ...held(4), ...reported(1, 5) })).toEqual([[], ['10.0.0.1'], []]);
     const stopped = [live('s0', 1, { isRunning: false }), live('s0', 2)];
-    expect(to({ live: stopped, ...said(1, 4) })).toEqual([[], [], []]);
+    expect(to({ live: stopped, ...reported(1, 4) })).toEqual([[], [], []]);
     const gone = [live('s0', 1, { isDead: true, isHealthy: false }), live('s0', 2)];
-    expect(to({ live: gone, ...said(1, 4) })).toEqual([[], ['10.0.0.1'], []]);
+    expect(to({ live: gone, ...reported(1, 4) })).toEqual([[], ['10.0.0.1'], []]);
   });
 
   test('resolve to the address of their holder', () => {
@@ -252,7 +252,7 @@ describe('exclusive services', () => {
     const addressAt = (more: Partial<RenderInput>) =>
       view([spec, consumer], { live: all, ...more }).instances.find((one) => one.service === 's1')
         ?.env['AT'];
-    expect(addressAt(said(2, 1))).toBe('10.0.0.2');
+    expect(addressAt(reported(2, 1))).toBe('10.0.0.2');
     expect(addressAt({})).toBe('s0.prod.internal');
   });
 

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import type { Turn } from '../../../crdt/facts/turns-fact.ts';
+import type { Turn } from '../../../crdt/facts/rollout-steps-fact.ts';
 import type { HostId, ObjectId } from '../../../crdt/ids.ts';
 import {
   acceptSteps,

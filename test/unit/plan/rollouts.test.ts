@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import type { TurnsFact } from '../../../crdt/facts/turns-fact.ts';
+import type { TurnsFact } from '../../../crdt/facts/rollout-steps-fact.ts';
 import type { HostId } from '../../../crdt/ids.ts';
 import type { ServiceSpec } from '../../../crdt/kinds/service.ts';
 import type { HostView } from '../../../crdt/model.ts';

@@ -43,14 +43,14 @@ const instance = {
   restarts: 0,
 };
 
-const said = (instances: unknown): unknown => ({ engine: { state: 'ok' }, instances });
+const reported = (instances: unknown): unknown => ({ engine: { state: 'ok' }, instances });
 const firstOf = (changes: object) =>
-  readInstancesFact(said([{ ...instance, ...changes }]))?.instances[0];
+  readInstancesFact(reported([{ ...instance, ...changes }]))?.instances[0];
 
 test("reads this release's status facts unchanged and keeps unknown fields", () => {
   expect(readHostFact(host)).toEqual(host);
   expect(readHostFact({ ...host, v: 2, zone: 'b' })).toEqual({ ...host, zone: 'b' });
-  const fact = { ...(said([{ ...instance, gpu: 1 }]) as object), swarm: 3 } as unknown;
+  const fact = { ...(reported([{ ...instance, gpu: 1 }]) as object), swarm: 3 } as unknown;
   expect(readInstancesFact(fact)).toEqual(fact);
 });
 
@@ -73,7 +73,7 @@ describe('instances', () => {
     ['one without a slot', [{ ...instance, slot: undefined }]],
     ['one without a state', [{ ...instance, state: 7 }]],
   ])('are dropped from a report if malformed: %s', (_, instances) => {
-    expect(readInstancesFact(said(instances))?.instances).toEqual([]);
+    expect(readInstancesFact(reported(instances))?.instances).toEqual([]);
   });
 
   test('count as running in an unknown state, so that no duplicate is started', () => {
@@ -120,7 +120,7 @@ test('never throws and returns well-formed facts for arbitrary input', () => {
           ),
         ),
       )
-      .map(said),
+      .map(reported),
   );
   fc.assert(
     fc.property(fields, (value) => {

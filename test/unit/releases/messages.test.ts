@@ -42,13 +42,14 @@ describe('the guard process socket', () => {
 });
 
 describe('status facts', () => {
-  const said = (topic: keyof typeof golden.facts): unknown => decode(encode(golden.facts[topic]));
+  const reported = (topic: keyof typeof golden.facts): unknown =>
+    decode(encode(golden.facts[topic]));
 
   test('from the first release are read unchanged', () => {
-    expect(readFact('host', said('host'))).toEqual({ ...golden.facts.host, v: 1, level: 1 });
-    expect(readFact('docker', said('docker'))).toEqual(golden.facts.docker);
-    expect(readStorageFact(said('storage'))).toEqual(golden.facts.storage);
-    expect(readLeaseFact(said('lease'))).toMatchObject(golden.facts.lease);
+    expect(readFact('host', reported('host'))).toEqual({ ...golden.facts.host, v: 1, level: 1 });
+    expect(readFact('docker', reported('docker'))).toEqual(golden.facts.docker);
+    expect(readStorageFact(reported('storage'))).toEqual(golden.facts.storage);
+    expect(readLeaseFact(reported('lease'))).toMatchObject(golden.facts.lease);
   });
 
   test('about leases include every field that the first release reads', () => {

@@ -98,8 +98,8 @@ describe('the host list of a plan signed by a host', () => {
     ['metadata changed', [one, { ...two, meta: { rack: 'b' } }], false],
     ['a drain', [one, { ...two, isDrained: true }], false],
     ['an earlier release', [one, { ...two, level: 1 }], false],
-  ])('is checked against the local view: %s', (_, said, isRight) => {
-    expect(matchesKnownHosts(said, [known(one), known(two)])).toBe(isRight);
+  ])('is checked against the local view: %s', (_, reported, isRight) => {
+    expect(matchesKnownHosts(reported, [known(one), known(two)])).toBe(isRight);
   });
 
   test('may omit a host that has left or list it unchanged', () => {

@@ -90,6 +90,9 @@ export async function sampleState(): Promise<string> {
 }
 
 if (import.meta.main) {
-  const said = { wish: sampleGuardDesired(), state: JSON.parse(await sampleState()) as unknown };
-  process.stdout.write(`${JSON.stringify(said, null, 2)}\n`);
+  const reported = {
+    wish: sampleGuardDesired(),
+    state: JSON.parse(await sampleState()) as unknown,
+  };
+  process.stdout.write(`${JSON.stringify(reported, null, 2)}\n`);
 }

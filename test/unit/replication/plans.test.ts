@@ -112,7 +112,7 @@ class Peer {
       isMemberOf: (node, of) => of === env && node !== kit.host(9).node,
       compute,
       desired: () => decidedOf(this.now),
-      areHosts: (_env, said) => said.every(({ id }) => this.hosts.includes(id)),
+      areHosts: (_env, reported) => reported.every(({ id }) => this.hosts.includes(id)),
       level: 1,
       levelOf: () => this.level,
       nowMs: () => this.nowMs,
@@ -353,8 +353,8 @@ describe('plans signed by hosts', () => {
     const a = new Peer();
     a.commit(image('x:1'));
     const inputs = inputsOf([service('site')], ['h2']);
-    const said = { ...compute(inputs), warnings: ['said better'], hints: ['new'] };
-    expect(a.take(a.makeFrom(encode(said), encode(inputs), kit.host(1), {}))).toBe('adopted');
+    const reported = { ...compute(inputs), warnings: ['said better'], hints: ['new'] };
+    expect(a.take(a.makeFrom(encode(reported), encode(inputs), kit.host(1), {}))).toBe('adopted');
   });
 
   test('are accepted by a newly joined host if an operator signed their inputs, despite later edits', () => {

@@ -114,7 +114,7 @@ describe('roster', () => {
   });
 
   test('rejects forged and replayed records, and those of other clusters', () => {
-    const stranger = kit.host(9);
+    const outsider = kit.host(9);
     const other = new ClusterKit(crypto, { label: 'other' });
     const roster = rosterOf(...base, invite(5));
     const before = roster.digest();
@@ -124,19 +124,19 @@ describe('roster', () => {
         {
           ...head,
           kind: 'authority',
-          publicKey: stranger.keys.publicKey,
+          publicKey: outsider.keys.publicKey,
           name: 'x',
           caCertificate: new Uint8Array(),
         },
-        stranger.keys,
+        outsider.keys,
       ),
-      operatorAgain({}, stranger.keys),
+      operatorAgain({}, outsider.keys),
       operatorAgain({ isFirst: true, signedBy: login.session.id }, login.keys),
       admitted(kit.host(1), founder, { consent: new Uint8Array(64) }),
       admitted(kit.host(1), founder, { env: 'test' }),
       admitted(kit.host(1), founder, { roles: ['web', 'vault'] }),
       admitted(kit.host(1), founder, { invite: undefined }),
-      removal(founder.node, { keys: stranger.keys }),
+      removal(founder.node, { keys: outsider.keys }),
       removal(hex(kit.operator.publicKey), { keys: founder.keys, subject: 'operator' }),
       other.authorityRecord,
       other.member(other.host(0)),

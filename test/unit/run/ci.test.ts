@@ -56,9 +56,9 @@ test.each([
     `${good}; exit 1`,
     '  npm test ended with 1 and named no failure',
   ],
-])('counts a test run that %s as a failure', (_, tests, said) => {
+])('counts a test run that %s as a failure', (_, tests, reported) => {
   const { lines, status } = ci('true', tests);
-  expect(lines).toContain(said);
+  expect(lines).toContain(reported);
   expect(lines.at(-1)).toMatch(/^\d passed, 1 failed$/);
   expect(status).toBe(1);
 });

@@ -395,12 +395,9 @@ test('keeps every quarantined directory, even if their names would collide', asy
     'aside-3',
     'aside-3.2',
   ]);
-  expect(asides.map((aside) => readFileSync(join(aside.path, 'row'), 'utf8')).toSorted()).toEqual([
-    'another of the third',
-    'one',
-    'three',
-    'two',
-  ]);
+  expect(
+    asides.map((quarantined) => readFileSync(join(quarantined.path, 'row'), 'utf8')).toSorted(),
+  ).toEqual(['another of the third', 'one', 'three', 'two']);
   expect(await layout.asides.remove('aside-2')).toBe(true);
   expect(await layout.asides.remove('../db')).toBe(false);
   expect(readdirSync(work).filter((name) => name.startsWith('aside-'))).toHaveLength(3);

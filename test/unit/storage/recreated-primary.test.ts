@@ -138,7 +138,7 @@ test('detects a primary from an earlier release as replaced if it was missing at
 });
 
 describe('replicas of a primary that was recreated within its epoch', () => {
-  const anew = recreated(active({ from: { epoch: 2, version: 9 } }), 8, { '': '5' });
+  const fresh = recreated(active({ from: { epoch: 2, version: 9 } }), 8, { '': '5' });
   const afterReport = (state: StorageState) => {
     const { epoch, version, since, from, past } = state;
     const row = { id, name: 's', state: 'active', epoch, version, since, from, past, reason: null };
@@ -149,14 +149,14 @@ describe('replicas of a primary that was recreated within its epoch', () => {
   };
 
   test('contain unique data if they predate the recreation', () => {
-    const isTakenOver = afterReport(anew);
+    const isTakenOver = afterReport(fresh);
     expect([isTakenOver(7), isTakenOver(8), isTakenOver(9)]).toEqual([false, false, true]);
     expect(isTakenOver(9, 2)).toBe(false);
   });
 
   test('still contain unique data when they return in a later epoch', () => {
     const later: StorageState = {
-      ...promoted({ ...anew, version: 12 }, 4),
+      ...promoted({ ...fresh, version: 12 }, 4),
       role: 'active',
       boot: null,
     };

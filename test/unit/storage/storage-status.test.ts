@@ -17,18 +17,18 @@ test('remembers across a reboot that the primary kept running, even if no daemon
     active: null,
   } as const;
   const state = { ...freshState(id), role: 'copy', epoch: 3, version: 5 } as const;
-  const standing = new StorageStatus({ self, desired, state });
+  const status = new StorageStatus({ self, desired, state });
   const row = { name: 's', id, state: 'active', epoch: 3, version: 5, reason: null, bytes: 7 };
   const fact = { v: 1, storage: [row] } as unknown as StorageFact;
   const host = 'aa'.repeat(16) as HostId;
-  standing.learn([{ host, ageMs: 0, fact }], 0, 0);
-  expect([standing.fitness().isFit, standing.toRemember()]).toEqual([true, null]);
-  expect(standing.row(0).bytes).toBe(7);
+  status.learn([{ host, ageMs: 0, fact }], 0, 0);
+  expect([status.fitness().isFit, status.toRemember()]).toEqual([true, null]);
+  expect(status.row(0).bytes).toBe(7);
 
   // The holder's guard process keeps the lease, but its daemon has stopped reporting.
-  standing.learn([{ host, ageMs: 30_000, fact }], 30_000, 0);
-  expect(standing.fitness().isFit).toBe(false);
-  const remembered = standing.toRemember();
+  status.learn([{ host, ageMs: 30_000, fact }], 30_000, 0);
+  expect(status.fitness().isFit).toBe(false);
+  const remembered = status.toRemember();
   expect(remembered).toEqual({ epoch: 3, version: 6 });
 
   const afterBoot = (known: typeof remembered): boolean =>
@@ -49,50 +49,50 @@ function replica(settings = {}) {
     ...settings,
   } as const;
   const state = { ...freshState(id), role: 'copy', epoch: 3, version: 5 } as const;
-  const standing = new StorageStatus({ self: 'bb'.repeat(16) as HostId, desired, state });
+  const status = new StorageStatus({ self: 'bb'.repeat(16) as HostId, desired, state });
   const host = 'aa'.repeat(16) as HostId;
   const hear = (version: number, nowMs: number, ageMs = 0, epoch = 3): void => {
     const row = { name: 's', id, state: 'active', epoch, version, reason: null, bytes: 7 };
-    standing.learn(
+    status.learn(
       [{ host, ageMs, fact: { v: 1, storage: [row] } as unknown as StorageFact }],
       nowMs,
     );
   };
-  return { standing, hear, host };
+  return { status, hear, host };
 }
 
 test('does not list a replica as failed after a failover because of the previous primary', () => {
-  const { standing, hear } = replica();
+  const { status, hear } = replica();
   hear(5, 0);
-  standing.fault = 'HOST_UNREACHABLE';
+  status.fault = 'HOST_UNREACHABLE';
   hear(1, 2_000, 0, 4);
-  expect(standing.row(2_000)).toMatchObject({ state: 'replica', isInSync: false, reason: null });
+  expect(status.row(2_000)).toMatchObject({ state: 'replica', isInSync: false, reason: null });
 });
 
 test('does not list a replica that can take over as failed because its primary is unreachable', () => {
-  const { standing, hear } = replica();
+  const { status, hear } = replica();
   hear(5, 0);
-  standing.fault = 'HOST_UNREACHABLE';
-  expect(standing.row(0)).toMatchObject({ state: 'replica', isInSync: true });
+  status.fault = 'HOST_UNREACHABLE';
+  expect(status.row(0)).toMatchObject({ state: 'replica', isInSync: true });
   hear(9, 20_000);
-  expect(standing.row(20_000)).toMatchObject({ state: 'failed', isInSync: false });
+  expect(status.row(20_000)).toMatchObject({ state: 'failed', isInSync: false });
 });
 
 test('allows a replica more lag with a longer replication interval', () => {
-  const { standing, hear } = replica({ intervalMs: 30_000 });
+  const { status, hear } = replica({ intervalMs: 30_000 });
   hear(5, 0);
   hear(6, 35_000);
-  expect(standing.fitness().isFit).toBe(true);
+  expect(status.fitness().isFit).toBe(true);
   hear(7, 45_000);
-  expect(standing.fitness().isFit).toBe(false);
+  expect(status.fitness().isFit).toBe(false);
 });
 
 test('reports the age of the data after a failover, and how long the previous primary kept writing', () => {
-  const { standing, hear, host } = replica();
+  const { status, hear, host } = replica();
   hear(5, 10_000);
   hear(8, 13_000);
   hear(8, 15_000, 2_000);
-  expect(standing.failover({ monotonicMs: 15_000, wallMs: 1_015_000 })).toEqual({
+  expect(status.failover({ monotonicMs: 15_000, wallMs: 1_015_000 })).toEqual({
     host,
     epoch: 3,
     atMs: 1_015_000,

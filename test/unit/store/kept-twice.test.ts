@@ -16,30 +16,30 @@ afterEach(() => rmSync(dir, { recursive: true, force: true }));
 const parse = (bytes: Buffer): string | null =>
   bytes.toString().startsWith('good ') ? bytes.toString() : null;
 
-function read(): { found: ReturnType<typeof readMirrored<string>>; mended: string[] } {
-  const mended: string[] = [];
-  return { found: readMirrored(path, parse, mended), mended };
+function read(): { found: ReturnType<typeof readMirrored<string>>; repaired: string[] } {
+  const repaired: string[] = [];
+  return { found: readMirrored(path, parse, repaired), repaired };
 }
 
 test('a file can be read from either copy, and the damaged copy is repaired', () => {
   writeMirrored(path, Buffer.from('good one'));
   const value = { kind: 'found', value: 'good one' };
-  expect(read()).toEqual({ found: value, mended: [] });
+  expect(read()).toEqual({ found: value, repaired: [] });
   for (const spoil of [
     () => rmSync(path),
     () => writeFileSync(path, 'bad'),
     () => writeFileSync(path, ''),
   ]) {
     spoil();
-    expect(read()).toEqual({ found: value, mended: ['file'] });
-    expect(read()).toEqual({ found: value, mended: [] });
+    expect(read()).toEqual({ found: value, repaired: ['file'] });
+    expect(read()).toEqual({ found: value, repaired: [] });
   }
   for (const spoil of [
     () => rmSync(copyPathOf(path)),
     () => writeFileSync(copyPathOf(path), 'good but older'),
   ]) {
     spoil();
-    expect(read()).toEqual({ found: value, mended: [] });
+    expect(read()).toEqual({ found: value, repaired: [] });
     expect(readFileSync(copyPathOf(path), 'utf8')).toBe('good one');
   }
   for (const one of [path, copyPathOf(path)]) expect(statSync(one).mode & 0o777).toBe(0o600);
@@ -48,5 +48,5 @@ test('a file can be read from either copy, and the damaged copy is repaired', ()
 test('a file without a readable copy is reported as absent or damaged', () => {
   expect(read().found).toEqual({ kind: 'absent' });
   writeMirrored(path, Buffer.from('bad'));
-  expect(read()).toEqual({ found: { kind: 'damaged' }, mended: [] });
+  expect(read()).toEqual({ found: { kind: 'damaged' }, repaired: [] });
 });

@@ -149,11 +149,11 @@ test('a rejected join shows the reason and next step, even for a code that is no
   ]);
   expect(shown(made.id)[0]?.todo).toContain('trellis host remove h1');
   // The installer gives up on that host and is then run again.
-  const trouble = 'this host is below the minimum';
-  await h1.check({ ...codeIn(made), trouble }, '10.0.0.9');
+  const problem = 'this host is below the minimum';
+  await h1.check({ ...codeIn(made), trouble: problem }, '10.0.0.9');
   expect(shown(made.id).find(({ address }) => address === '10.0.0.9')).toMatchObject({
     step: 'refused',
-    reason: trouble,
+    reason: problem,
   });
   nowMs += 20_000;
   await h1.check(codeIn(made), '10.0.0.9');

@@ -241,15 +241,15 @@ describe('the proof of possession of the code', () => {
 describe('mutual verification between joining hosts and members', () => {
   test('a host skips members of other clusters, unreachable peers and wrong certificates, and tries the next peer', async () => {
     const foreign = await newCluster('shop');
-    const stranger = await startWorld(foreign);
+    const outsider = await startWorld(foreign);
     try {
       const made = cluster.invite();
       const joined = await joining(made.code, {
-        peers: [`127.0.0.1:${stranger.port}`, '127.0.0.1:1', peer],
+        peers: [`127.0.0.1:${outsider.port}`, '127.0.0.1:1', peer],
       });
       expect(joined.peer).toBe(peer);
       const none = await failure(
-        joining(cluster.invite().code, { peers: [`127.0.0.1:${stranger.port}`, '127.0.0.1:1'] }),
+        joining(cluster.invite().code, { peers: [`127.0.0.1:${outsider.port}`, '127.0.0.1:1'] }),
       );
       expect(none.code).toBe('JOIN_UNREACHABLE');
       expect(none.message).toMatch(/not a member of this cluster.*ECONNREFUSED/);
@@ -257,7 +257,7 @@ describe('mutual verification between joining hosts and members', () => {
         code: 'INVITE_REFUSED',
       });
     } finally {
-      await stranger.stop();
+      await outsider.stop();
     }
   });
 
@@ -333,8 +333,8 @@ describe('mutual verification between joining hosts and members', () => {
       meta: {},
       addresses: [],
     });
-    let told = (): void => {};
-    const telling = new Promise<void>((resolve) => (told = resolve));
+    let reported = (): void => {};
+    const telling = new Promise<void>((resolve) => (reported = resolve));
     const admission = cluster.admission({
       admit: (record) => {
         cluster.roster.add(record);
@@ -344,7 +344,7 @@ describe('mutual verification between joining hosts and members', () => {
     const first = admission.join(bodyOf(newHost()), 'a');
     const second = admission.join(bodyOf(newHost()), 'b');
     const third = await failure(admission.join(bodyOf(newHost()), 'c'));
-    told();
+    reported();
     expect([await failure(first), await failure(second)].map(({ code }) => code)).toEqual([
       'none',
       'none',
@@ -392,10 +392,10 @@ describe('introductions', () => {
       records: records.map((one) => Buffer.from(one).toString('base64')),
     });
     const foreign = await newCluster('other');
-    const stranger = newHost();
+    const outsider = newHost();
     const forged = seal(
-      { ...openAs('member', chain.at(-1)!)!.record, hostKey: stranger.keys.publicKey },
-      (bytes) => stranger.keys.sign(bytes),
+      { ...openAs('member', chain.at(-1)!)!.record, hostKey: outsider.keys.publicKey },
+      (bytes) => outsider.keys.sign(bytes),
     );
     for (const bad of [
       body([]),

@@ -6,14 +6,18 @@ import type {
   HistoryRow,
 } from '../../../daemon/operations/history/history-answers.ts';
 import { ActivityFeed } from '../../../daemon/ui/activity/activity-feed.ts';
-import type { AskedMoment, Happening, Happenings } from '../../../daemon/ui/activity/happening.ts';
-import { latelyOf } from '../../../daemon/ui/activity/lately.ts';
-import { minutesOf, passes } from '../../../daemon/ui/activity/minutes.ts';
+import type {
+  ActivityQuery,
+  ActivityEntry,
+  ActivityPage,
+} from '../../../daemon/ui/activity/entry.ts';
+import { recentActivity } from '../../../daemon/ui/activity/recent.ts';
+import { groupByMinute, matchesFilter } from '../../../daemon/ui/activity/minutes.ts';
 import type { ActivityFilter } from '../../../daemon/ui/activity/minutes.ts';
-import { changeWords } from '../../../daemon/ui/parts/change-words.ts';
+import { formatChanges } from '../../../daemon/ui/parts/format-changes.ts';
 
 const beginMs = Date.parse('2026-12-20T14:00:00Z');
-const happening = (s: number, text: string, more: Partial<Happening> = {}): Happening => ({
+const entry = (s: number, text: string, more: Partial<ActivityEntry> = {}): ActivityEntry => ({
   at: new Date(beginMs + s * 1_000).toISOString(),
   what: 'event',
   host: 'h1',
@@ -24,7 +28,7 @@ const happening = (s: number, text: string, more: Partial<Happening> = {}): Happ
 });
 
 /** Returns a fake of `cluster/moment` that serves the given entries, newest first. */
-function logOf(all: Happening[]): (asked: AskedMoment) => Promise<Happenings> {
+function logOf(all: ActivityEntry[]): (asked: ActivityQuery) => Promise<ActivityPage> {
   return ({ at, spanMs = 0, max = 1_000 }) => {
     const [until, fromMs] = [Date.parse(at), Date.parse(at) - spanMs];
     const found = all
@@ -44,8 +48,8 @@ function logOf(all: Happening[]): (asked: AskedMoment) => Promise<Happenings> {
 
 test('loads older entries across busy hours and quiet months, and adds new ones', async () => {
   const dayS = 86_400;
-  const busy = Array.from({ length: 700 }, (_, i) => happening(-i, `busy ${i}`));
-  const quiet = [30, 90, 200].map((days) => happening(-days * dayS, `${days} days ago`));
+  const busy = Array.from({ length: 700 }, (_, i) => entry(-i, `busy ${i}`));
+  const quiet = [30, 90, 200].map((days) => entry(-days * dayS, `${days} days ago`));
   const all = [...busy, ...quiet];
   let nowMs = beginMs + 500;
   const feed = new ActivityFeed({ load: logOf(all), nowMs: () => nowMs, until: null });
@@ -55,7 +59,7 @@ test('loads older entries across busy hours and quiet months, and adds new ones'
   for (let i = 0; i < 20 && feed.hasOlder.peek(); i++) await feed.older(signal);
   expect(feed.hasOlder.peek()).toBe(false);
   expect(feed.rows.peek()).toEqual(all);
-  all.push(happening(5, 'news'));
+  all.push(entry(5, 'news'));
   nowMs += 6_000;
   await feed.newer(signal);
   await feed.newer(signal);
@@ -69,12 +73,12 @@ test('loads older entries across busy hours and quiet months, and adds new ones'
 });
 
 test('adds new entries to an empty list', async () => {
-  const all: Happening[] = [];
+  const all: ActivityEntry[] = [];
   let nowMs = beginMs;
   const feed = new ActivityFeed({ load: logOf(all), nowMs: () => nowMs, until: null });
   const { signal } = new AbortController();
   while (feed.hasOlder.peek()) await feed.older(signal);
-  all.push(happening(5, 'news'));
+  all.push(entry(5, 'news'));
   nowMs += 6_000;
   await feed.newer(signal);
   expect(feed.rows.peek().map(({ text }) => text)).toEqual(['news']);
@@ -82,16 +86,14 @@ test('adds new entries to an empty list', async () => {
 
 test('groups entries by minute, merges duplicates, separates routine events and counts repeats', () => {
   const rows = [
-    happening(200, 'host h4 is dead', { host: 'h2' }),
-    happening(199, 'host h4 is dead', { host: 'h3' }),
-    happening(198, 'rules for 0 ports replaced', { kind: 'names.changed' }),
-    ...[190, 150, 100, 50, 10].map((s) =>
-      happening(s, 'mail-0 ended: exit code 1', { what: 'end' }),
-    ),
-    happening(5, 'apply', { what: 'edit', hash: 'e1', host: null }),
-    happening(4, 'apply', { what: 'edit', hash: 'e2', host: null }),
+    entry(200, 'host h4 is dead', { host: 'h2' }),
+    entry(199, 'host h4 is dead', { host: 'h3' }),
+    entry(198, 'rules for 0 ports replaced', { kind: 'names.changed' }),
+    ...[190, 150, 100, 50, 10].map((s) => entry(s, 'mail-0 ended: exit code 1', { what: 'end' })),
+    entry(5, 'apply', { what: 'edit', hash: 'e1', host: null }),
+    entry(4, 'apply', { what: 'edit', hash: 'e2', host: null }),
   ];
-  const told = minutesOf(rows).map(({ at, told: lines, routine }) => [
+  const told = groupByMinute(rows).map(({ at, told: lines, routine }) => [
     at.slice(14, 16),
     lines.map(({ row, hosts, again }) => [row.text, hosts.join(), again?.count ?? 1].join(' ')),
     routine.length,
@@ -120,16 +122,16 @@ test('filters by text, host, service and operator changes', () => {
     changes: [change('service mail', 'image', { to: 'mail:3.2' })],
   } as unknown as HistoryRow;
   const rows = {
-    end: happening(1, 'mail-0 ended: exit code 1', { what: 'end' }),
-    made: happening(2, 'created trellis-a11d3128-mail-f26d94-0', { host: 'h2' }),
-    other: happening(3, 'mail-gate-0 ended', { host: 'h2' }),
-    edit: happening(4, 'apply site.yaml', { what: 'edit', host: null, operator: 'anna', edit }),
-    dead: happening(5, 'host h2 is dead'),
+    end: entry(1, 'mail-0 ended: exit code 1', { what: 'end' }),
+    made: entry(2, 'created trellis-a11d3128-mail-f26d94-0', { host: 'h2' }),
+    other: entry(3, 'mail-gate-0 ended', { host: 'h2' }),
+    edit: entry(4, 'apply site.yaml', { what: 'edit', host: null, operator: 'anna', edit }),
+    dead: entry(5, 'host h2 is dead'),
   };
   const found = (filter: Partial<ActivityFilter>): readonly string[] =>
     Object.entries(rows)
       .filter(([, row]) =>
-        passes(row, { words: '', host: '', service: '', isPeople: false, ...filter }),
+        matchesFilter(row, { words: '', host: '', service: '', isPeople: false, ...filter }),
       )
       .map(([name]) => name);
   expect(found({})).toHaveLength(5);
@@ -140,7 +142,7 @@ test('filters by text, host, service and operator changes', () => {
 });
 
 test('formats configuration changes as readable text', () => {
-  const words = changeWords([
+  const words = formatChanges([
     change('service api', 'kind', { to: 'service' }),
     change('service api', 'image', { to: 'api:1' }),
     change('service mail', 'image', { from: 'mail:3.1', to: 'mail:3.2' }),
@@ -179,13 +181,13 @@ test('formats configuration changes as readable text', () => {
 
 test('merges recent events and configuration changes in time order', () => {
   const event = (s: number, text: string, host = 'h1'): EventRow => {
-    const { at } = happening(s, text);
+    const { at } = entry(s, text);
     return { at, host, seq: s, kind: 'host.dead', severity: 'warn', text };
   };
   const edit = (s: number, message: string): HistoryRow =>
-    ({ at: happening(s, '').at, hash: message, operator: 'anna', message }) as HistoryRow;
+    ({ at: entry(s, '').at, hash: message, operator: 'anna', message }) as HistoryRow;
   const events = [event(10, 'first'), event(400, 'last', 'h2'), event(401, 'last', 'h3')];
-  const told = latelyOf(events, [edit(200, 'restart mail'), edit(5, 'stop mail')], 3);
+  const told = recentActivity(events, [edit(200, 'restart mail'), edit(5, 'stop mail')], 3);
   expect(told.map(({ row, hosts }) => [row.text, hosts.join()])).toEqual([
     ['last', 'h3,h2'],
     ['restart mail', ''],

@@ -30,32 +30,32 @@ describe.each([
   ['dark', ":root[data-theme='dark']"],
 ])('colors of the %s theme', (_name, selector) => {
   const theme = themeOf(selector);
-  const colour = (name: string): string => {
+  const color = (name: string): string => {
     const found = theme.get(name);
     if (found === undefined) throw new Error(`no color ${name} in ${selector}`);
     return found;
   };
-  const grounds = ['page', 'surface', 'sunken'];
+  const backgrounds = ['page', 'surface', 'sunken'];
   const states = ['ok', 'busy', 'warn', 'bad', 'unknown'];
 
   test('text has enough contrast on every background', () => {
     const tints = states.map((state) => `${state}-tint`);
     const pairs = [
       ...['text', 'muted'].flatMap((name) =>
-        [...grounds, ...tints].map((ground) => [name, ground]),
+        [...backgrounds, ...tints].map((background) => [name, background]),
       ),
       ...['accent', 'violet', 'teal', ...states].flatMap((name) =>
-        grounds.map((ground) => [name, ground]),
+        backgrounds.map((background) => [name, background]),
       ),
       ...states.map((state) => [state, `${state}-tint`]),
       ['on-accent', 'accent'],
     ];
-    const weak = pairs.filter(([a = '', b = '']) => contrast(colour(a), colour(b)) < 4.5);
+    const weak = pairs.filter(([a = '', b = '']) => contrast(color(a), color(b)) < 4.5);
     expect(weak).toEqual([]);
   });
 
   test('input borders have enough contrast on every background', () => {
-    for (const ground of grounds)
-      expect(contrast(colour('edge'), colour(ground))).toBeGreaterThan(3);
+    for (const background of backgrounds)
+      expect(contrast(color('edge'), color(background))).toBeGreaterThan(3);
   });
 });

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { parse } from 'yaml';
 import { readCompose } from '../../../crdt/compose/read.ts';
-import { composeOfRun, isDockerRun } from '../../../daemon/ui/add/docker-run.ts';
+import { convertDockerRun, isDockerRun } from '../../../daemon/ui/add/docker-run.ts';
 
 interface File {
   readonly name: string;
@@ -11,7 +11,7 @@ interface File {
 }
 
 function fileOf(line: string): File & { readonly notes: readonly string[]; readonly text: string } {
-  const made = composeOfRun(line);
+  const made = convertDockerRun(line);
   if ('fault' in made) throw new Error(made.fault);
   return { ...(parse(made.text) as File), ...made };
 }
@@ -172,7 +172,7 @@ test.each([
   ],
   ['docker pull nginx', 'No `docker run` command was found.'],
 ])('rejects %s', (line, fault) => {
-  expect(composeOfRun(line)).toEqual({ fault });
+  expect(convertDockerRun(line)).toEqual({ fault });
 });
 
 test('distinguishes a `docker run` command from a YAML file', () => {

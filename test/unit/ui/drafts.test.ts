@@ -1,10 +1,13 @@
 import { afterAll, beforeEach, expect, test } from 'vitest';
 import { withoutSecrets } from '../../../daemon/ui/add/secrets.ts';
 import { discard, draft, exportDrafts, importDrafts } from '../../../daemon/ui/data/drafts.ts';
-import { Kept } from './kept.ts';
+import { FakeStorage } from './fake-storage.ts';
 
 beforeEach(() => {
-  Object.defineProperty(globalThis, 'sessionStorage', { value: new Kept(), configurable: true });
+  Object.defineProperty(globalThis, 'sessionStorage', {
+    value: new FakeStorage(),
+    configurable: true,
+  });
   discard('');
 });
 
@@ -41,7 +44,7 @@ test('updates an open field from imported drafts, and ignores malformed ones', (
 test('keeps a draft in memory if it does not fit in browser storage, and preserves the last stored version', () => {
   const field = draft('file');
   field.value = 'short';
-  const long = 'x'.repeat(Kept.charsMax + 1);
+  const long = 'x'.repeat(FakeStorage.charsMax + 1);
   field.value = long;
   expect(field.value).toBe(long);
   expect(exportDrafts()).toEqual({ text: '[["file","short"]]', areTooLong: false });

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { alikeIn, othersIn } from '../../../daemon/ui/frame/environments.ts';
+import { peersInEnvironment, otherEnvironments } from '../../../daemon/ui/frame/environments.ts';
 
 test('lists the peers of the same environment, and one peer of each other environment', () => {
   const peer = (host: string, env?: string) => ({
@@ -9,6 +9,8 @@ test('lists the peers of the same environment, and one peer of each other enviro
   });
   const peers = [peer('h2', 'prod'), peer('s1', 'staging'), peer('s2', 'staging'), peer('old')];
   const seen = { env: 'prod', peers };
-  expect(alikeIn(seen).map(({ host }) => host)).toEqual(['h2', 'old']);
-  expect([...othersIn(seen)].map(([env, { host }]) => [env, host])).toEqual([['staging', 's1']]);
+  expect(peersInEnvironment(seen).map(({ host }) => host)).toEqual(['h2', 'old']);
+  expect([...otherEnvironments(seen)].map(([env, { host }]) => [env, host])).toEqual([
+    ['staging', 's1'],
+  ]);
 });

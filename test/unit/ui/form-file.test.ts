@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { parseDesiredFile } from '../../../crdt/file/desired-file.ts';
-import { faultsOf, fieldAt, fileOfForm, formFields } from '../../../daemon/ui/add/form-file.ts';
+import { validateForm, fieldAt, formToYaml, formFields } from '../../../daemon/ui/add/form-file.ts';
 import type { Form } from '../../../daemon/ui/add/form-file.ts';
 
 const empty = Object.fromEntries(formFields.map((name) => [name, ''])) as unknown as Form;
@@ -14,7 +14,7 @@ const form = (given: Partial<Form>): Form => ({
 
 /** Converts the form to a file, and parses it with the same validation as the daemon. */
 function read(given: Partial<Form>, mayMove = true) {
-  const file = parseDesiredFile(fileOfForm(form(given), { mayMove }), 'form');
+  const file = parseDesiredFile(formToYaml(form(given), { mayMove }), 'form');
   if ('errors' in file) throw new Error(JSON.stringify(file.errors));
   return file.ok;
 }
@@ -74,8 +74,8 @@ test.each([
   [{ data: 'data' }, 'data'],
   [{ health: '/healthz' }, 'health'],
 ])('reports %j as an error in its field', (given, field) => {
-  expect(Object.keys(faultsOf(form(given)))).toEqual([field]);
-  expect(faultsOf(form({}))).toEqual({});
+  expect(Object.keys(validateForm(form(given)))).toEqual([field]);
+  expect(validateForm(form({}))).toEqual({});
 });
 
 test('maps the path of a validation error to its form field', () => {

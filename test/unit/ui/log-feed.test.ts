@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { LogFeed } from '../../../daemon/ui/log/feed.ts';
 import type { LogSource } from '../../../daemon/ui/log/feed.ts';
 import { findFurther } from '../../../daemon/ui/log/find-further.ts';
-import { pageOf, placeOf } from '../../../daemon/ui/log/rows.ts';
+import { pageOf, sourceKey } from '../../../daemon/ui/log/rows.ts';
 import type { LogRow } from '../../../daemon/ui/log/rows.ts';
 import { rowsMax } from '../../../daemon/ui/log/window.ts';
 import { eventually } from '../../await.ts';
@@ -46,7 +46,7 @@ class FakeLogs implements LogSource {
     if (this.isBroken) throw new Error('gone');
     const until = before.replace(/(\.\d{3})Z/, '$1000000Z');
     const asked = this.rows.filter(({ at }) => at > after && at < until);
-    const places = Map.groupBy(asked, placeOf);
+    const places = Map.groupBy(asked, sourceKey);
     const rows = [...places.values()].flatMap((ofPlace) => ofPlace.slice(-this.tail));
     return { ...pageOf(rows, this.tail), missing: [] };
   };
@@ -59,7 +59,7 @@ class FakeLogs implements LogSource {
     if (this.isBroken) throw new Error('gone');
     onBegin();
     if (this.isRefusing) throw new Error('refused');
-    const news = this.rows.filter((row) => row.at > (after.get(placeOf(row)) ?? ''));
+    const news = this.rows.filter((row) => row.at > (after.get(sourceKey(row)) ?? ''));
     const newest = news.slice(-this.tail);
     if (newest.length < news.length) onGap(newest[0]?.at ?? '');
     for (const row of newest) onRow(row);
@@ -158,21 +158,21 @@ test('leaves no hidden gap when more than a page of lines was written during a d
   logs.say(400);
   const { feed } = feedOf(logs);
   await feed.start();
-  const away = async (count: number): Promise<void> => {
+  const disconnectFor = async (count: number): Promise<void> => {
     await eventually(() => feed.state.peek() === 'live' && feed.trouble.peek() === null, soon);
     logs.break();
     await eventually(() => feed.trouble.peek() === 'gone', soon);
     logs.say(count);
     logs.isBroken = false;
   };
-  await away(1_000);
+  await disconnectFor(1_000);
   await eventually(() => shown(feed).at(-1) === 1_399, soon);
   expect(shown(feed)).toEqual(from(1_100, 1_400));
   await feed.older();
   expect(shown(feed)).toEqual(from(800, 1_400));
   // If the user is reading the loaded lines, they are kept.
   feed.stay();
-  await away(1_000);
+  await disconnectFor(1_000);
   await eventually(() => feed.state.peek() === 'past', soon);
   expect(shown(feed)).toEqual(from(800, 1_400));
   feed.stop();
@@ -319,7 +319,7 @@ test('returns no match and no error when a search is canceled', async () => {
   const onPage = (): void => ending.abort();
   const search = { text: 'line 0 ', from: null, isUp: true, onPage, signal: ending.signal };
   expect(await findFurther(feed, search)).toBeNull();
-  expect([shown(feed), feed.turnTrouble.peek(), feed.isTurning.peek()]).toEqual([
+  expect([shown(feed), feed.pageError.peek(), feed.isLoadingPage.peek()]).toEqual([
     before,
     null,
     false,
@@ -370,7 +370,7 @@ test('resumes an interrupted jump to the newest lines, and reports a failure', a
   expect(feed.state.peek()).toBe('past');
   logs.isBroken = true;
   await feed.start();
-  expect([feed.turnTrouble.peek(), feed.isFollowing.peek()]).toEqual(['gone', false]);
+  expect([feed.pageError.peek(), feed.isFollowing.peek()]).toEqual(['gone', false]);
   logs.isBroken = false;
   await feed.toEnd();
   expect([feed.state.peek(), shown(feed).at(-1)]).toEqual(['live', 399]);

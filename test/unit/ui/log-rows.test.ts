@@ -1,8 +1,8 @@
 /** Tests log paging, ANSI colors and search. */
 import { describe, expect, test } from 'vitest';
 import { foundIn, marked, nextFound } from '../../../daemon/ui/log/find.ts';
-import { inkedOf, plainOf } from '../../../daemon/ui/log/ink.ts';
-import { momentAfter, pageOf } from '../../../daemon/ui/log/rows.ts';
+import { parseAnsi, stripAnsi } from '../../../daemon/ui/log/ansi.ts';
+import { nextTimestamp, pageOf } from '../../../daemon/ui/log/rows.ts';
 import type { LogRow } from '../../../daemon/ui/log/rows.ts';
 import { LogWindow } from '../../../daemon/ui/log/window.ts';
 
@@ -32,9 +32,9 @@ describe('log paging', () => {
   });
 
   test('computes the timestamp immediately after a line', () => {
-    expect(momentAfter('2026-12-20T14:02:11.034123456Z')).toBe('2026-12-20T14:02:11.034123457Z');
-    expect(momentAfter('2026-12-20T14:02:11.999999999Z')).toBe('2026-12-20T14:02:12.000Z');
-    expect(momentAfter('2026-12-20T14:02:11Z')).toBe('2026-12-20T14:02:11.001Z');
+    expect(nextTimestamp('2026-12-20T14:02:11.034123456Z')).toBe('2026-12-20T14:02:11.034123457Z');
+    expect(nextTimestamp('2026-12-20T14:02:11.999999999Z')).toBe('2026-12-20T14:02:12.000Z');
+    expect(nextTimestamp('2026-12-20T14:02:11Z')).toBe('2026-12-20T14:02:11.001Z');
   });
 
   test('inserts a late line in order without changing the neighboring blocks', () => {
@@ -95,13 +95,13 @@ describe('log output', () => {
     ['<b>a\u0000\u009bb</b>\u001b', [['<b>ab</b>', '']]],
     ['', []],
   ])('parses the ANSI escapes in %j', (text, parts) => {
-    const inked = inkedOf(text);
+    const inked = parseAnsi(text);
     expect(inked.map((part) => [part.text, part.look])).toEqual(parts);
-    expect(plainOf(text)).toBe(inked.map((part) => part.text).join(''));
+    expect(stripAnsi(text)).toBe(inked.map((part) => part.text).join(''));
   });
 
   test('highlights search matches, even across color changes', () => {
-    const parts = inkedOf('cannot \u001b[31mBIND\u001b[0m 0.0.0.0:25, bind');
+    const parts = parseAnsi('cannot \u001b[31mBIND\u001b[0m 0.0.0.0:25, bind');
     expect(
       marked(parts, 't bind').map(({ text, isFound }) => (isFound ? `[${text}]` : text)),
     ).toEqual(['canno', '[t ]', '[BIND]', ' 0.0.0.0:25, bind']);

@@ -1,8 +1,11 @@
 import { afterAll, expect, test } from 'vitest';
-import { Kept } from './kept.ts';
+import { FakeStorage } from './fake-storage.ts';
 
-Object.defineProperty(globalThis, 'sessionStorage', { value: new Kept(), configurable: true });
-const { add, fields, fileNow, markOf } = await import('../../../daemon/ui/add/new-file.ts');
+Object.defineProperty(globalThis, 'sessionStorage', {
+  value: new FakeStorage(),
+  configurable: true,
+});
+const { add, fields, fileNow, fingerprint } = await import('../../../daemon/ui/add/new-file.ts');
 afterAll(() => Reflect.deleteProperty(globalThis, 'sessionStorage'));
 
 const bring = (name: string, text: string): Promise<void> =>
@@ -12,9 +15,9 @@ test('invalidates the plan when a file is replaced by another with the same name
   fields().text.value =
     'services:\n  web: { image: nginx, volumes: ["./app.conf:/etc/app.conf"] }\n';
   await bring('app.conf', 'port=8080');
-  const looked = markOf(fileNow());
-  expect(markOf(fileNow())).toBe(looked);
+  const looked = fingerprint(fileNow());
+  expect(fingerprint(fileNow())).toBe(looked);
   await bring('app.conf', 'port=8081');
   expect(fileNow().beside).toHaveLength(1);
-  expect(markOf(fileNow())).not.toBe(looked);
+  expect(fingerprint(fileNow())).not.toBe(looked);
 });

@@ -1,8 +1,8 @@
 import { afterEach, expect, test } from 'vitest';
-import { notDone, notice } from '../../../daemon/ui/deeds/deed.ts';
-import { endSoon } from '../../../daemon/ui/deeds/notice-end.ts';
-import type { Later } from '../../../daemon/ui/deeds/notice-end.ts';
-import { isUndoable } from '../../../daemon/ui/deeds/undoable.ts';
+import { notifyFailure, notice } from '../../../daemon/ui/actions/action.ts';
+import { scheduleDismissal } from '../../../daemon/ui/actions/notice-dismissal.ts';
+import type { Later } from '../../../daemon/ui/actions/notice-dismissal.ts';
+import { isUndoable } from '../../../daemon/ui/actions/undoable.ts';
 
 afterEach(() => void (notice.value = null));
 
@@ -36,7 +36,7 @@ test('dismisses a success notification automatically, but not while the pointer 
   const { wait, pass } = time();
   notice.value = good;
   let isHeld = true;
-  endSoon(good, () => isHeld, wait);
+  scheduleDismissal(good, () => isHeld, wait);
   pass(60_000);
   expect(notice.value).toBe(good);
   isHeld = false;
@@ -47,10 +47,10 @@ test('dismisses a success notification automatically, but not while the pointer 
 test('keeps an error notification open, even when the timer of an earlier notification fires', () => {
   const { wait, pass } = time();
   notice.value = good;
-  endSoon(good, () => false, wait);
-  notDone('Restart mail', 'no room on h1');
+  scheduleDismissal(good, () => false, wait);
+  notifyFailure('Restart mail', 'no room on h1');
   const failed = notice.value;
-  if (failed !== null) endSoon(failed, () => false, wait);
+  if (failed !== null) scheduleDismissal(failed, () => false, wait);
   pass(600_000);
   expect(notice.value).toMatchObject({ isProblem: true });
 });

@@ -4,16 +4,16 @@ import type {
   ChangedSlot,
 } from '../../../daemon/operations/services/rollout-answers.ts';
 import {
-  changedWords,
-  mayHurry,
+  describeCompletedRollout,
+  canSkipWait,
   nextStep,
-  progressMark,
+  rolloutSummary,
   progressTitle,
   slotDetails,
   slotLabel,
   slotTone,
-} from '../../../daemon/ui/services/progress-words.ts';
-import { causeOf } from '../../../daemon/ui/services/state-words.ts';
+} from '../../../daemon/ui/services/rollout-format.ts';
+import { causeOf } from '../../../daemon/ui/services/status-format.ts';
 
 const slot = (state: ChangedSlot['state'], version: string | null, why: string | null = null) => ({
   instance: 'site-0',
@@ -59,7 +59,7 @@ test('summarizes a rollout in progress, and gives the full reason for a stalled 
   const line = (change: ChangeAnswer, cause = change.cause): string | null =>
     causeOf({ ...service, cause, change });
   expect(line(going)).toBe(':1 → :2, 1 of 3 updated');
-  expect(progressMark({ ...going, state: 'waiting' })).toBe(':1 → :2, 1 of 3 updated, waiting');
+  expect(rolloutSummary({ ...going, state: 'waiting' })).toBe(':1 → :2, 1 of 3 updated, waiting');
   const cause = 'site stands still between :1 and :2: :2 did not serve on h1';
   expect(line({ ...going, state: 'halted', cause })).toBe(cause);
   expect(line(going, 'site-1 on h2 has ended')).toBe('site-1 on h2 has ended');
@@ -72,14 +72,14 @@ test('offers a choice after an automatic rollback, and allows skipping a mainten
   expect(progressTitle({ ...back, slots: going.slots })).toBe('Automatically rolling back to :1');
   const cause = 'it may happen in Sun 02:00; `trellis service update site --now` is at once';
   const waiting = { ...going, state: 'waiting', cause } as const;
-  expect([mayHurry(waiting), mayHurry(going)]).toEqual([true, false]);
+  expect([canSkipWait(waiting), canSkipWait(going)]).toEqual([true, false]);
 });
 
 test('names a rollout after the changed settings if the image is the same', () => {
   const change = { ...going, what: 'env A', from: 'the former version', to: 'the new version' };
   expect(progressTitle({ ...change, state: 'waiting' })).toBe('Rollout of env A is waiting');
-  expect(progressMark(change)).toBe('env A, 1 of 3 updated');
-  expect(changedWords(change, 'demo/site:2')).toBe(
+  expect(rolloutSummary(change)).toBe('env A, 1 of 3 updated');
+  expect(describeCompletedRollout(change, 'demo/site:2')).toBe(
     'All 3 instances are running demo/site:2 with the latest settings.',
   );
 });

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { wayOf } from '../../../daemon/ui/deeds/recommended.ts';
+import { remedyFor } from '../../../daemon/ui/actions/recommended.ts';
 
 test.each([
   ['trellis host drain h3', { call: 'host/drain', params: { host: 'h3' } }],
@@ -11,10 +11,10 @@ test.each([
   ['trellis plan spread', { call: 'plan/spread' }],
   ['trellis invite --role web', { path: ['hosts', 'invite'] }],
 ])('maps `%s` to an action in the web UI', (command, way) => {
-  expect(wayOf(command)).toMatchObject(way);
+  expect(remedyFor(command)).toMatchObject(way);
 });
 
 test('has no action for an unknown command', () => {
-  expect(wayOf('trellis host drain h3 --until-boot')).toBeNull();
-  expect(wayOf('trellis quorum set 3')).toBeNull();
+  expect(remedyFor('trellis host drain h3 --until-boot')).toBeNull();
+  expect(remedyFor('trellis quorum set 3')).toBeNull();
 });

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { runDetails, scheduleOf, toneOfRun } from '../../../daemon/ui/services/run-words.ts';
+import { runDetails, scheduleOf, toneOfRun } from '../../../daemon/ui/services/run-format.ts';
 
 test.each([
   [{ state: 'running', why: null, exitCode: null }, 'busy', ''],

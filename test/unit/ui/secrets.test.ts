@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { missingIn, restored, withoutSecrets } from '../../../daemon/ui/add/secrets.ts';
+import { missingIn, restoreSecrets, withoutSecrets } from '../../../daemon/ui/add/secrets.ts';
 
 const x = '<not-kept>';
 
@@ -53,7 +53,7 @@ test('lists the secrets that must be entered again', () => {
 test('restores the secrets on unchanged lines from the original text', () => {
   const was = 'env:\n  A: 1\n  TOKEN: abc\n  OTHER_TOKEN: def\n';
   const typed = withoutSecrets(was).replace('A: 1', 'A: 2').replace('OTHER_TOKEN', 'NEW_TOKEN');
-  expect(restored(typed, was)).toBe(`env:\n  A: 2\n  TOKEN: abc\n  NEW_TOKEN: ${x}\n`);
+  expect(restoreSecrets(typed, was)).toBe(`env:\n  A: 2\n  TOKEN: abc\n  NEW_TOKEN: ${x}\n`);
 });
 
 // A quadratic implementation would exceed the test timeout on this input.

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { openPorts, portsInside, portWords } from '../../../daemon/ui/services/open-ports.ts';
-import { whatStays } from '../../../daemon/ui/services/what-stays.ts';
+import { openPorts, unpublishedPorts, formatPort } from '../../../daemon/ui/services/open-ports.ts';
+import { describeServiceRemoval } from '../../../daemon/ui/services/removal-notes.ts';
 
 const port = {
   name: 'http',
@@ -35,10 +35,10 @@ test('links a public port to a host that serves it', () => {
 
 test('lists unpublished ports only if the service has no published one', () => {
   const inside = { ...port, host: null, expose: 'members' };
-  expect(portsInside([inside])).toEqual([inside]);
-  expect(portsInside([{ ...inside, protocol: 'udp' }])).toEqual([]);
-  expect(portsInside([inside, port])).toEqual([]);
-  expect([port, inside, { ...inside, protocol: 'udp' }].map(portWords)).toEqual([
+  expect(unpublishedPorts([inside])).toEqual([inside]);
+  expect(unpublishedPorts([{ ...inside, protocol: 'udp' }])).toEqual([]);
+  expect(unpublishedPorts([inside, port])).toEqual([]);
+  expect([port, inside, { ...inside, protocol: 'udp' }].map(formatPort)).toEqual([
     '8080 → 80',
     '80',
     '80/udp',
@@ -49,16 +49,20 @@ test('explains which data is kept when a service is removed, and what would recr
   const storage = [{ name: 'shop', path: '/srv/trellis/shop' }];
   const volumes = [{ name: 'a1', host: 'h2', service: 'db' }];
   expect(
-    whatStays({ name: 'shop-db', source: 'shop', spec: { follows: 'shop' } }, storage, volumes),
+    describeServiceRemoval(
+      { name: 'shop-db', source: 'shop', spec: { follows: 'shop' } },
+      storage,
+      volumes,
+    ),
   ).toEqual([
     'All instances of shop-db will be stopped, and its configuration will be deleted.',
     'Its data is kept in storage shop at /srv/trellis/shop.',
     'shop still defines this service. Applying that file again will recreate it.',
   ]);
-  expect(whatStays({ name: 'db', source: 'command', spec: {} }, storage, volumes)).toContain(
-    'Its data is kept in a1 on h2. Run `trellis volume rm` to delete it.',
-  );
-  expect(whatStays({ name: 'web', source: '', spec: {} }, storage, volumes)).toContain(
+  expect(
+    describeServiceRemoval({ name: 'db', source: 'command', spec: {} }, storage, volumes),
+  ).toContain('Its data is kept in a1 on h2. Run `trellis volume rm` to delete it.');
+  expect(describeServiceRemoval({ name: 'web', source: '', spec: {} }, storage, volumes)).toContain(
     'The service has no persistent data.',
   );
 });

@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest';
 import type { LiveService } from '../../../daemon/live/topics.ts';
-import { filterOf, passes } from '../../../daemon/ui/services/filter.ts';
-import { arrange, settle } from '../../../daemon/ui/services/list-order.ts';
-import { causeOf, countsOf, totalsOf } from '../../../daemon/ui/services/state-words.ts';
-import { whatStaysOfProject } from '../../../daemon/ui/services/what-stays.ts';
+import { filterOf, matchesFilter } from '../../../daemon/ui/services/filter.ts';
+import { arrange, keepOrder } from '../../../daemon/ui/services/list-order.ts';
+import { causeOf, countsOf, totalsOf } from '../../../daemon/ui/services/status-format.ts';
+import { describeProjectRemoval } from '../../../daemon/ui/services/removal-notes.ts';
 
 function service(name: string, more: Partial<LiveService> = {}): LiveService {
   return {
@@ -65,7 +65,7 @@ describe('sorting the service list', () => {
     expect(groups.toSorted((a, b) => (a.source ?? '').localeCompare(b.source ?? ''))).toEqual(
       wanted,
     );
-    expect(settle(arrange([service('a')]), groups).groups).toContainEqual(wanted[2]);
+    expect(keepOrder(arrange([service('a')]), groups).groups).toContainEqual(wanted[2]);
   });
 
   test('does not move a service that becomes unhealthy until the list is sorted again', () => {
@@ -77,7 +77,7 @@ describe('sorting the service list', () => {
       service('d'),
     ]);
     expect(wanted[0]?.services).toEqual(['c', 'a', 'b', 'd']);
-    expect(settle(shown, wanted)).toEqual({ groups: shown, moved: 1 });
+    expect(keepOrder(shown, wanted)).toEqual({ groups: shown, moved: 1 });
   });
 
   test('appends new services to their group, and leaves removed ones in place', () => {
@@ -88,7 +88,7 @@ describe('sorting the service list', () => {
       service('x', { source: 'shop' }),
       service('y', { source: 'other' }),
     ]);
-    const { groups, moved } = settle(shown, wanted);
+    const { groups, moved } = keepOrder(shown, wanted);
     expect(groups).toEqual([
       { source: 'shop', services: ['x'] },
       { source: '', services: ['b', 'c', 'a'] },
@@ -100,7 +100,7 @@ describe('sorting the service list', () => {
 
   test('keeps the order when nothing has changed', () => {
     const groups = arrange([service('a'), service('b', { condition: 'down' })]);
-    expect(settle(groups, groups)).toEqual({ groups, moved: 0 });
+    expect(keepOrder(groups, groups)).toEqual({ groups, moved: 0 });
   });
 });
 
@@ -111,7 +111,8 @@ describe('filtering the service list', () => {
     condition: 'failing',
     marks: [{ slot: 'mail-0', host: 'h2', condition: 'failing' }],
   });
-  const isShown = (query: string): boolean => passes(mail, filterOf(new URLSearchParams(query)));
+  const isShown = (query: string): boolean =>
+    matchesFilter(mail, filterOf(new URLSearchParams(query)));
 
   test.each(['', 'find=MAI', 'find=h2 failing', 'find=office', 'state=wrong', 'state=failing'])(
     'shows the service for %j',
@@ -130,7 +131,7 @@ describe('filtering the service list', () => {
 
   test('treats standalone services as a project of their own', () => {
     const query = new URLSearchParams({ project: '-' });
-    expect(passes(service('a', { source: 'command' }), filterOf(query))).toBe(true);
+    expect(matchesFilter(service('a', { source: 'command' }), filterOf(query))).toBe(true);
   });
 });
 
@@ -161,7 +162,10 @@ test('does not count a starting service as a problem in the totals, the order or
   expect(totalsOf([service('a')])).toBe('1 healthy');
   expect(arrange(rows)[0]).toEqual({ source: null, services: ['c', 'e'] });
   const wrong = filterOf(new URLSearchParams('state=wrong'));
-  expect(rows.filter((row) => passes(row, wrong)).map(({ name }) => name)).toEqual(['c', 'e']);
+  expect(rows.filter((row) => matchesFilter(row, wrong)).map(({ name }) => name)).toEqual([
+    'c',
+    'e',
+  ]);
 });
 
 test('explains what is deleted and what is kept when a project is removed', () => {
@@ -172,7 +176,7 @@ test('explains what is deleted and what is kept when a project is removed', () =
   ];
   const volume = { name: 'v1', host: 'h1', service: 'shop-web' };
   const foreign = { name: 'v2', host: 'h1', service: 'other' };
-  expect(whatStaysOfProject('shop', gone, storage, [volume, foreign])).toEqual([
+  expect(describeProjectRemoval('shop', gone, storage, [volume, foreign])).toEqual([
     'The following will be removed: service shop-web, service shop-db, storage shop.',
     'Its files are kept in /srv/trellis/shop on h2.',
     'Its data is kept in v1 on h1. Run `trellis volume rm` to delete it.',

@@ -1,11 +1,11 @@
 /** Tests which API errors end a session, and how failed streams are handled. */
 import { afterAll, beforeEach, expect, test } from 'vitest';
-import { Kept } from './kept.ts';
+import { FakeStorage } from './fake-storage.ts';
 
 // Stub the browser globals before importing, because the modules read the session when they load.
 const real = { fetch };
 for (const name of ['sessionStorage', 'localStorage'])
-  Object.defineProperty(globalThis, name, { value: new Kept(), configurable: true });
+  Object.defineProperty(globalThis, name, { value: new FakeStorage(), configurable: true });
 Object.defineProperty(globalThis, 'location', { value: { pathname: '/ui/' }, configurable: true });
 const { ApiError, call } = await import('../../../daemon/ui/data/api.ts');
 const { begin, hasEnded } = await import('../../../daemon/ui/data/session.ts');

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { StorageCopyRow } from '../../../daemon/operations/storage/storage-answers.ts';
-import { replicaStatus, whyNotBegin } from '../../../daemon/ui/storage/copy-words.ts';
+import { replicaStatus, whyCannotInitialize } from '../../../daemon/ui/storage/replica-status.ts';
 
 const copy: StorageCopyRow = {
   host: 'h1',
@@ -43,7 +43,7 @@ test.each([
 );
 
 test('allows initializing a storage only if it is not replicated yet', () => {
-  expect(whyNotBegin(sync)).toContain('hand over its lease');
-  expect(whyNotBegin({ ...sync, hosts: [] })).toBeUndefined();
-  expect(whyNotBegin(local)).toBeUndefined();
+  expect(whyCannotInitialize(sync)).toContain('hand over its lease');
+  expect(whyCannotInitialize({ ...sync, hosts: [] })).toBeUndefined();
+  expect(whyCannotInitialize(local)).toBeUndefined();
 });

@@ -1,7 +1,7 @@
 import { effect } from '@preact/signals';
 import { expect, test } from 'vitest';
 import type { LiveMessage } from '../../../daemon/live/topics.ts';
-import { store, take } from '../../../daemon/ui/data/store.ts';
+import { store, applyMessage } from '../../../daemon/ui/data/store.ts';
 import { Table } from '../../../daemon/ui/data/table.ts';
 
 test('re-renders only the view of the row that changed', () => {
@@ -41,12 +41,15 @@ test('updates the view of a missing row when the row appears or reappears', () =
 test('drops instances that disappeared during a disconnect, and keeps other rows', () => {
   const message = (instances: object, isWhole: boolean, set: object = {}) =>
     ({ mark: 'a.1', at: '', isWhole, set: { ...set, instances }, gone: {} }) as LiveMessage;
-  take(message({ 'site-0/h1': {}, 'site-1/h2': {} }, true, { services: { site: {} } }), true);
-  take(message({ 'site-1/h3': {} }, false), false);
+  applyMessage(
+    message({ 'site-0/h1': {}, 'site-1/h2': {} }, true, { services: { site: {} } }),
+    true,
+  );
+  applyMessage(message({ 'site-1/h3': {} }, false), false);
   const shown = () =>
     ['site-0/h1', 'site-1/h2', 'site-1/h3'].filter((id) => store.instances.row(id));
   expect(shown()).toEqual(['site-0/h1', 'site-1/h2', 'site-1/h3']);
-  take(message({ 'site-0/h1': {}, 'site-1/h3': {} }, false), true);
+  applyMessage(message({ 'site-0/h1': {}, 'site-1/h3': {} }, false), true);
   expect(shown()).toEqual(['site-0/h1', 'site-1/h3']);
   expect(store.services.row('site')).toBeDefined();
 });

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { changeWords } from '../../../daemon/ui/parts/change-words.ts';
-import { textOf } from '../../../daemon/ui/parts/value.ts';
+import { formatChanges } from '../../../daemon/ui/parts/format-changes.ts';
+import { formatValue } from '../../../daemon/ui/parts/value.ts';
 
 test('isolates right-to-left text so that it does not reorder the line', () => {
   const change = {
@@ -10,7 +10,7 @@ test('isolates right-to-left text so that it does not reorder the line', () => {
     to: 'مرحبا',
     stands: true,
   };
-  expect(changeWords([change])).toEqual([
+  expect(formatChanges([change])).toEqual([
     'service site env/GREETING: \u2068שלום\u2069 → \u2068مرحبا\u2069',
   ]);
 });
@@ -22,12 +22,12 @@ test.each([
   ['a long one', 'a lo…'],
   ['שלום לכולם', '\u2068שלום…\u2069'],
 ])('formats the value %j', (value, text) => {
-  expect(textOf(value, text.includes('…') ? 4 : undefined)).toBe(text);
+  expect(formatValue(value, text.includes('…') ? 4 : undefined)).toBe(text);
 });
 
 test('describes the start of a drain instead of showing the raw field', () => {
   const change = { object: 'host h3', field: 'drain/sinceMs', from: null, to: 1_798_224_021_233 };
-  expect(changeWords([change as Parameters<typeof changeWords>[0][number]])).toEqual([
+  expect(formatChanges([change as Parameters<typeof formatChanges>[0][number]])).toEqual([
     'the drain of host h3 starts',
   ]);
 });

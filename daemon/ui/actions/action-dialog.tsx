@@ -1,0 +1,183 @@
+/**
+ * The confirmation dialog for an action, which shows its plan. After an error the dialog stays open so that the user
+ * can retry.
+ */
+import { useSignal } from '@preact/signals';
+import type { Signal } from '@preact/signals';
+import type { RefObject } from 'preact';
+import { useEffect, useRef } from 'preact/hooks';
+import { ApiError, call } from '../data/api.ts';
+import { Dialog } from '../parts/dialog.tsx';
+import { useIsShown } from '../parts/is-shown.ts';
+import { Plan, formatStepCount } from '../parts/plan.tsx';
+import { Problem } from '../parts/problem.tsx';
+import { capitalizeMessage } from '../parts/sentence.ts';
+import { MessageText } from '../parts/message-text.tsx';
+import { executeAction, currentLabels } from './execute.ts';
+import { current, notifyFailure, notice, planIn } from './action.ts';
+import type { Action, ActionAnswer, ActionLabels } from './action.ts';
+
+export function ActionDialog() {
+  const action = current.value;
+  // The key gives each action a fresh dialog, so that a previous action's plan is never shown.
+  return action === null ? null : <Confirmation key={action.title} deed={action} />;
+}
+
+function Confirmation({ deed: action }: { readonly deed: Action }) {
+  const problem = useSignal<string | null>(null);
+  const words = useSignal<ActionLabels>({});
+  const preview = usePreview(action, { problem, words });
+  const labeled = { ...action, ...words.value };
+  const progress = useSignal<string | null>(null);
+  const typed = useSignal('');
+  const isShown = useIsShown();
+  const make = async (event: Event): Promise<void> => {
+    event.preventDefault();
+    const seen = preview.value;
+    problem.value = null;
+    progress.value = 'Applying…';
+    await attempt(async () => {
+      const outcome = await executeAction(action, seen, (text) => (progress.value = text));
+      if ('now' in outcome) {
+        words.value = await currentLabels(action);
+        preview.value = outcome.now;
+        if (seen !== null) problem.value = 'The cluster has changed. Review the updated plan.';
+        return;
+      }
+      notice.value = { text: labeled.done, hash: outcome.done.hash ?? null };
+      if (isShown.current) action.onDone?.(outcome.done);
+      if (current.value === action) current.value = null;
+    }, problem);
+    progress.value = null;
+    if (!isShown.current && problem.value !== null) notifyFailure(labeled.title, problem.value);
+  };
+  // If the dry run failed, the main button retries it.
+  const isUnseen = preview.value === null && problem.value !== null;
+  const isReady = (preview.value !== null || isUnseen) && progress.value === null;
+  const next = useRef<HTMLButtonElement & HTMLInputElement>(null);
+  // Focus the confirmation field, or the main button so that Enter confirms the action.
+  useEffect(() => {
+    if (isReady) next.current?.focus();
+  }, [isReady]);
+  const isTyped = action.typed === undefined || typed.value.trim() === action.typed;
+  return (
+    <Dialog title={labeled.title} isWide onClose={() => (current.value = null)}>
+      <form onSubmit={(event) => void make(event)}>
+        {action.about?.map((line) => (
+          <p key={line}>
+            <MessageText text={line} />
+          </p>
+        ))}
+        <Preview
+          answer={preview.value}
+          isInLines={action.isToldInLines === true}
+          effects={labeled.effects ?? []}
+          isFailed={problem.value !== null}
+        />
+        <Problem text={problem.value} />
+        {action.typed !== undefined && <Typed name={action.typed} typed={typed} field={next} />}
+        <div class="buttons">
+          <span role="status">{progress.value}</span>
+          <button type="button" onClick={() => (current.value = null)}>
+            {progress.value === null ? 'Cancel' : 'Continue in background'}
+          </button>
+          <button
+            type="submit"
+            class="main"
+            disabled={!isReady || !(isTyped || isUnseen)}
+            {...(action.typed === undefined ? { ref: next } : {})}
+          >
+            {isUnseen ? 'Show plan' : confirmLabel(labeled, preview.value)}
+          </button>
+        </div>
+      </form>
+    </Dialog>
+  );
+}
+
+/** Performs the action's dry run. The result is null until the host responds. */
+function usePreview(
+  action: Action,
+  {
+    problem,
+    words,
+  }: { readonly problem: Signal<string | null>; readonly words: Signal<ActionLabels> },
+): Signal<ActionAnswer | null> {
+  const preview = useSignal<ActionAnswer | null>(action.hasNoPlan === true ? {} : null);
+  useEffect(() => {
+    if (action.hasNoPlan === true) return undefined;
+    const ending = new AbortController();
+    void attempt(async () => {
+      const params = { ...action.params, dryRun: true };
+      const answer = await call<ActionAnswer>(action.call, params, { signal: ending.signal });
+      // Fetch the labels after the plan. If the rollout changes in between, the plan is out of date and the host
+      // rejects it.
+      words.value = await currentLabels(action);
+      preview.value = answer;
+    }, problem);
+    return () => ending.abort();
+  }, [action]);
+  return preview;
+}
+
+interface TypedProps {
+  readonly name: string;
+  readonly typed: Signal<string>;
+  readonly field: RefObject<(HTMLButtonElement & HTMLInputElement) | null>;
+}
+
+function Typed({ name, typed, field }: TypedProps) {
+  return (
+    <label>
+      Type {name} to confirm
+      <input
+        ref={field}
+        value={typed}
+        autocomplete="off"
+        onInput={(event) => (typed.value = event.currentTarget.value)}
+      />
+    </label>
+  );
+}
+
+function Preview({
+  answer,
+  effects,
+  isFailed,
+  isInLines,
+}: {
+  readonly effects: readonly string[];
+  readonly answer: ActionAnswer | null;
+  readonly isFailed: boolean;
+  readonly isInLines: boolean;
+}) {
+  if (answer === null) return isFailed ? null : <p class="muted">Computing the plan…</p>;
+  const plan = planIn(answer);
+  if (plan !== null && !isInLines) return <Plan plan={plan} effects={effects} />;
+  const lines = Array.isArray(answer.plan) ? (answer.plan as readonly string[]) : [];
+  return lines.length === 0 ? null : (
+    <ul>
+      {[...lines, ...(isInLines ? (answer.warnings ?? []) : [])].map((line) => (
+        <li key={line}>{capitalizeMessage(line)}</li>
+      ))}
+    </ul>
+  );
+}
+
+function confirmLabel({ word }: Action, answer: ActionAnswer | null): string {
+  const plan = answer === null ? null : planIn(answer);
+  return word ?? (plan === null ? 'Apply' : `Apply ${formatStepCount(plan)}`);
+}
+
+/** Runs a request and stores the message of any API error in `problem`. */
+async function attempt(
+  work: () => Promise<void>,
+  problem: { value: string | null },
+): Promise<void> {
+  try {
+    await work();
+  } catch (error) {
+    if (error instanceof ApiError) problem.value = error.message;
+    else if (!(error instanceof DOMException && error.name === 'AbortError')) throw error;
+  }
+}

@@ -1,0 +1,79 @@
+/**
+ * Types and state for user actions that change the cluster. An action is previewed, then executed, and can often be
+ * undone.
+ */
+import { signal } from '@preact/signals';
+import type { PlanAnswer } from '../../operations/edit-answers.ts';
+import type { ChangeAnswer } from '../../operations/services/rollout-answers.ts';
+
+export interface Action {
+  /** The dialog title, such as 'Scale mail to 3'. */
+  readonly title: string;
+  /** The API operation, as '<group>/<command>'. It is first called with `dryRun` to get the plan. */
+  readonly call: string;
+  readonly params: Readonly<Record<string, unknown>>;
+  /** Explanations to show in the dialog in addition to the plan. */
+  readonly about?: readonly string[];
+  /** Warnings about effects that have no plan step, such as previously postponed work that now starts. */
+  readonly effects?: readonly string[];
+  /**
+   * Computes labels that depend on a service's latest rollout. They are refreshed with every plan, so that the button
+   * always matches the plan.
+   */
+  readonly ofChange?: { readonly service: string; words(change: ChangeAnswer): ActionLabels };
+  /** Set if the operation has no dry run. The dialog then shows only `about`. */
+  readonly hasNoPlan?: true;
+  /** Set to show the response's text lines instead of its plan, because they contain more information. */
+  readonly isToldInLines?: true;
+  /**
+   * The label of the confirm button, such as 'Scale to 3' or 'Remove h4'. If null, the label counts the steps, as in
+   * 'Apply 4 steps'.
+   */
+  readonly word: string | null;
+  /** For a permanent deletion, the name that the user must type to confirm. */
+  readonly typed?: string;
+  /** The message to show on success, such as 'Scaling mail to 3'. */
+  readonly done: string;
+  /** Called on success, but only if the dialog is still open, so that the user is not redirected after moving on. */
+  onDone?(answer: unknown): void;
+}
+
+export type ActionLabels = Partial<Pick<Action, 'title' | 'word' | 'done' | 'effects'>>;
+
+/** The response fields that all actions and their dry runs have in common. Some operations return only the plan. */
+export interface ActionAnswer extends Partial<Pick<PlanAnswer, 'steps'>> {
+  readonly hash?: string | null;
+  readonly planned?: PlanAnswer | null;
+  readonly plan?: readonly string[] | PlanAnswer | null;
+  readonly warnings?: readonly string[];
+}
+
+/** The action whose confirmation dialog is open, or null. */
+export const current = signal<Action | null>(null);
+
+export function confirmAction(action: Action): void {
+  current.value = action;
+}
+
+export interface Notice {
+  readonly text: string;
+  /** The hash of the configuration change, which is needed to undo it. */
+  readonly hash: string | null;
+  /** Set if the action failed. */
+  readonly isProblem?: true;
+}
+
+/** The notification about the most recent action. `notice-dismissal.ts` dismisses it. */
+export const notice = signal<Notice | null>(null);
+
+/** Shows a notification for an action that failed after its dialog was closed. */
+export function notifyFailure(title: string, reason: string): void {
+  notice.value = { text: `${title} failed: ${reason}`, hash: null, isProblem: true };
+}
+
+export function planIn(answer: ActionAnswer): PlanAnswer | null {
+  if (answer.steps !== undefined) return answer as PlanAnswer;
+  const { planned, plan } = answer;
+  if (planned !== undefined && planned !== null) return planned;
+  return plan !== undefined && plan !== null && 'steps' in plan ? plan : null;
+}

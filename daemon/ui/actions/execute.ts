@@ -1,0 +1,68 @@
+/**
+ * Executes an action exactly as it was previewed. The host rejects the request if the plan has changed in the meantime.
+ */
+import { ApiError, call } from '../data/api.ts';
+import type { CallOptions } from '../client/api.ts';
+import type { PlanAnswer } from '../../operations/edit-answers.ts';
+import type { ServiceDetails } from '../../operations/services/service-answers.ts';
+import { planIn } from './action.ts';
+import type { Action, ActionAnswer, ActionLabels } from './action.ts';
+
+export type Outcome =
+  | { readonly done: ActionAnswer }
+  /** The action was not executed because the cluster has changed. `now` contains the updated plan. */
+  | { readonly now: ActionAnswer };
+
+/** Executes an action. `seen` is the dry-run result that the user reviewed; if it is null, only a dry run is made. */
+export async function executeAction(
+  { call: name, params, hasNoPlan }: Pick<Action, 'call' | 'params' | 'hasNoPlan'>,
+  seen: ActionAnswer | null,
+  onProgress: NonNullable<CallOptions['onProgress']>,
+): Promise<Outcome> {
+  if (hasNoPlan === true) return { done: await call<ActionAnswer>(name, params, { onProgress }) };
+  const preview = (): Promise<ActionAnswer> =>
+    call<ActionAnswer>(name, { ...params, dryRun: true });
+  if (seen === null) return { now: await preview() };
+  const plan = planIn(seen);
+  if (plan === null) {
+    // Lease handovers have no plan ID for the host to check, so repeat the dry run and compare the results here.
+    const now = await preview();
+    if (JSON.stringify(now.plan) !== JSON.stringify(seen.plan)) return { now };
+  }
+  try {
+    const act = (more: object): Promise<ActionAnswer> =>
+      call<ActionAnswer>(name, { ...params, ...more }, { onProgress });
+    return { done: await applyReviewedPlan(plan, act) };
+  } catch (error) {
+    if (plan === null || !isStale(error)) throw error;
+    return { now: await preview() };
+  }
+}
+
+/** Returns the action's labels, updated from the current state of the service's latest rollout. */
+export async function currentLabels({ ofChange }: Pick<Action, 'ofChange'>): Promise<ActionLabels> {
+  if (ofChange === undefined) return {};
+  const { change } = await call<ServiceDetails>('service/show', { service: ofChange.service });
+  return change === undefined ? {} : ofChange.words(change);
+}
+
+/** Calls `act` with the ID of the plan that the user reviewed. */
+export async function applyReviewedPlan<Data>(
+  plan: Pick<PlanAnswer, 'id'> | null,
+  act: (more: { readonly seenPlan?: string }) => Promise<Data>,
+): Promise<Data> {
+  if (plan === null) return await act({});
+  try {
+    return await act({ seenPlan: plan.id });
+  } catch (error) {
+    // The host may have been downgraded to a release without `seenPlan` while the page was open. It rejected the
+    // request without making changes, so retrying is safe.
+    const fields = error instanceof ApiError && error.code === 'USAGE' && error.details['fields'];
+    if (Array.isArray(fields) && fields.includes('seenPlan')) return await act({});
+    throw error;
+  }
+}
+
+export function isStale(error: unknown): boolean {
+  return error instanceof ApiError && error.code === 'STALE';
+}

@@ -1,0 +1,42 @@
+/** Shows the result of the most recent action, with an Undo button if it can be undone. */
+import x from 'icon:x';
+import { useEffect, useRef } from 'preact/hooks';
+import { Icon } from '../parts/icon.tsx';
+import { StatusIcon } from '../parts/status-icon.tsx';
+import { notice } from './action.ts';
+import type { Notice } from './action.ts';
+import { scheduleDismissal } from './notice-dismissal.ts';
+import { UndoNow } from './undo.tsx';
+
+export function NoticeBar() {
+  const shown = notice.value;
+  const element = useRef<HTMLDivElement>(null);
+  const isHeld = (): boolean =>
+    document.hidden || element.current?.matches(':hover, :focus-within') === true;
+  useEffect(() => (shown === null ? undefined : scheduleDismissal(shown, isHeld)), [shown]);
+  return (
+    <div ref={element} class={shown === null ? 'notice none' : 'notice'} role="status">
+      {shown !== null && <NoticeContent {...shown} />}
+    </div>
+  );
+}
+
+function NoticeContent({ text, hash, isProblem }: Notice) {
+  return (
+    <>
+      <StatusIcon tone={isProblem === true ? 'bad' : 'ok'} />
+      <p>{text}</p>
+      <div class="buttons">
+        {hash !== null && <UndoNow hash={hash} what={text} />}
+        <button
+          type="button"
+          class="plain"
+          aria-label="Close"
+          onClick={() => (notice.value = null)}
+        >
+          <Icon shapes={x} />
+        </button>
+      </div>
+    </>
+  );
+}

@@ -1,0 +1,44 @@
+/** The Undo button for a configuration change. It is shown only if the change can be undone. */
+import undo from 'icon:undo-2';
+import type { HistoryRow } from '../../operations/history/history-answers.ts';
+import { useAnswer } from '../data/answer.ts';
+import { missingPermission } from '../data/permissions.ts';
+import { Icon } from '../parts/icon.tsx';
+import { confirmAction } from './action.ts';
+import { isUndoable } from './undoable.ts';
+
+interface UndoProps {
+  readonly edit: HistoryRow;
+  /** The description of the change for the dialog title. */
+  readonly what?: string;
+}
+
+export function Undo({ edit, what = edit.message }: UndoProps) {
+  if (!isUndoable(edit)) return null;
+  const ask = (): void =>
+    confirmAction({
+      title: `Undo: ${what}`,
+      call: 'history/undo',
+      params: { hash: edit.hash },
+      word: 'Undo',
+      done: `Reverted: ${what}`,
+    });
+  const not = missingPermission('operator');
+  return (
+    <button type="button" disabled={not !== undefined} title={not} onClick={ask}>
+      <Icon shapes={undo} />
+      Undo
+    </button>
+  );
+}
+
+/** How many recent changes to search, because other operators may have made changes in the meantime. */
+const newestAsked = 10;
+
+/** The Undo button for a change that was just made, which is looked up by its hash. */
+export function UndoNow({ hash, what }: { readonly hash: string; readonly what: string }) {
+  const asked = { values: true, max: newestAsked };
+  const { answer } = useAnswer<readonly HistoryRow[]>('history/ls', asked, hash);
+  const edit = answer.value?.find((row) => row.hash === hash);
+  return edit === undefined ? null : <Undo edit={edit} what={what} />;
+}

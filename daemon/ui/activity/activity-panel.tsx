@@ -1,0 +1,86 @@
+/** A side panel next to the log that shows the activity on all hosts around a given time. */
+import x from 'icon:x';
+import { useSignal } from '@preact/signals';
+import { useEffect, useRef } from 'preact/hooks';
+import { ApiError } from '../data/api.ts';
+import { formatTime } from '../log/times.ts';
+import { Icon } from '../parts/icon.tsx';
+import { Problem } from '../parts/problem.tsx';
+import { at as addressOf } from '../route.ts';
+import { fetchActivity } from './fetch-activity.ts';
+import type { ActivityPage } from './entry.ts';
+import { MinuteList } from './minute-list.tsx';
+import { UnreachableHosts } from './unreachable-hosts.tsx';
+
+interface ActivityPanelProps {
+  readonly at: string;
+  readonly onClose: () => void;
+}
+
+export function ActivityPanel({ at, onClose }: ActivityPanelProps) {
+  const { found, problem } = useActivityAround(at);
+  const place = useRef<HTMLElement>(null);
+  const heading = useRef<HTMLHeadingElement>(null);
+  useEffect(() => heading.current?.focus({ preventScroll: true }), [at]);
+  // Scroll the panel into view. On small screens it appears below the log, and it grows when its content loads.
+  useEffect(() => place.current?.scrollIntoView({ block: 'nearest' }), [at, found]);
+  return (
+    <aside ref={place} class="moment" aria-label={`Activity around ${formatTime(at)}`}>
+      <div class="title">
+        <h3 ref={heading} tabIndex={-1}>
+          Activity around {formatTime(at)}, on all hosts
+        </h3>
+        <button type="button" class="plain" aria-label="Close" onClick={onClose}>
+          <Icon shapes={x} />
+        </button>
+      </div>
+      <ActivityRows found={found} problem={problem} />
+      <a href={addressOf(['activity'], { at })}>View in Activity</a>
+    </aside>
+  );
+}
+
+export function useActivityAround(at: string): {
+  readonly found: ActivityPage | null;
+  readonly problem: string | null;
+} {
+  const found = useSignal<ActivityPage | null>(null);
+  const problem = useSignal<string | null>(null);
+  useEffect(() => {
+    const ending = new AbortController();
+    found.value = null;
+    problem.value = null;
+    fetchActivity({ at }, ending.signal).then(
+      (moment) => (found.value = moment),
+      (error: unknown) => {
+        if (ending.signal.aborted) return;
+        if (!(error instanceof ApiError)) throw error;
+        problem.value = error.message;
+      },
+    );
+    return () => ending.abort();
+  }, [at]);
+  return { found: found.value, problem: problem.value };
+}
+
+interface ActivityRowsProps extends ReturnType<typeof useActivityAround> {
+  /** The message to show when there are no entries. */
+  readonly none?: string | undefined;
+}
+
+export function ActivityRows({
+  found,
+  problem,
+  none = 'No activity was recorded in this minute.',
+}: ActivityRowsProps) {
+  if (problem !== null) return <Problem text={problem} />;
+  if (found === null) return <p class="muted">Loading activity…</p>;
+  return (
+    <>
+      {found.rows.length === 0 && <p class="muted">{none}</p>}
+      <MinuteList rows={found.rows} />
+      {found.leftOut > 0 && <p class="muted">{found.leftOut} more entries are not shown</p>}
+      <UnreachableHosts hosts={found.unheard} />
+    </>
+  );
+}

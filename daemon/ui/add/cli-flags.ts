@@ -1,0 +1,23 @@
+/**
+ * Error messages from the file parsers mention CLI flags. This table maps those flags to the matching controls in the
+ * web UI.
+ */
+const fields: readonly (readonly [RegExp, string])[] = [
+  [/`?--project(?: [A-Za-z0-9-]+)?`?/g, '“Project”'],
+  [/`?--role(?: ROLE)?`?/g, '“Role”'],
+  [/`?--(?:init|begin)-on(?: [A-Za-z0-9-]+)?`?/g, '“Initial host”'],
+  [/`?--empty`?/g, '“Start empty”'],
+  [/`?--overwrite`?/g, '“Overwrite changes”'],
+  [/`?--prune`?/g, '“Remove missing objects”'],
+];
+
+export function replaceCliFlags(text: string): string {
+  return fields
+    .reduce((words, [flag, field]) => words.replaceAll(flag, field), text)
+    .replace(/, correct the file$/, '');
+}
+
+/** Returns the label of the form field that an error message asks the user to set, or null if there is none. */
+export function fieldAsked(text: string): string | null {
+  return /“(Project|Role|Initial host)”/.exec(replaceCliFlags(text))?.[1] ?? null;
+}

@@ -1,0 +1,127 @@
+/**
+ * The additional files that the user uploads with a Compose file. They stand in for the project directory that the CLI
+ * would read.
+ */
+import { sha256 } from '@noble/hashes/sha2.js';
+import { bytesToHex } from '@noble/hashes/utils.js';
+import type {
+  PackError,
+  ProjectFiles,
+  FilePermissions,
+} from '../../../crdt/compose/project-files.ts';
+import { decodeLeniently } from '../../../crdt/file/file-text.ts';
+import { Salting } from '../../compose/salt.ts';
+import type { ProjectSalt } from '../../compose/salt.ts';
+import { tarOf } from '../../compose/tar.ts';
+import type { TarEntry } from '../../compose/tar.ts';
+
+export interface ExtraFile {
+  /** The path relative to the Compose file, such as 'conf/app.ini'. */
+  readonly path: string;
+  readonly bytes: Uint8Array;
+}
+
+/** The limit on the total size of all uploaded files. The CLI has the same limit. */
+const packedBytesMax = 16 << 20;
+
+export class ExtraFiles implements ProjectFiles {
+  /** The archives by hash. They must be uploaded to the cluster before the configuration refers to them. */
+  readonly packed = new Map<string, Uint8Array>();
+  /** Directories, such as './data', that the Compose file mounts but the user has not uploaded. */
+  readonly missing = new Set<string>();
+  readonly #files: ReadonlyMap<string, Uint8Array>;
+  readonly #known = new Map<string, { readonly hash: string } | PackError>();
+  readonly #salting = new Salting();
+
+  constructor(files: readonly ExtraFile[]) {
+    this.#files = new Map(files.map(({ path, bytes }) => [plain(path), bytes]));
+  }
+
+  /**
+   * Switches to the project's salt for computing archive hashes, and discards the archives that were already packed.
+   */
+  follow(project: ProjectSalt | null): void {
+    this.#salting.follow(project);
+    this.#known.clear();
+    this.packed.clear();
+  }
+
+  text(path: string): string | null {
+    const bytes = this.#files.get(plain(path));
+    return bytes === undefined ? null : decodeLeniently(bytes);
+  }
+
+  /** Always returns null, because the browser does not know the Compose file's location on a host. */
+  inside(): null {
+    return null;
+  }
+
+  kind(path: string): ReturnType<ProjectFiles['kind']> {
+    if (path.startsWith('/')) return 'other';
+    if (this.#files.has(plain(path))) return 'file';
+    if (this.#below(path).length > 0) return 'directory';
+    if (path.startsWith('.')) this.missing.add(path);
+    return 'missing';
+  }
+
+  pack(path: string, rights?: FilePermissions): { readonly hash: string } | PackError {
+    const key = JSON.stringify([plain(path), rights]);
+    const known = this.#known.get(key) ?? this.#pack(path, rights);
+    this.#known.set(key, known);
+    return known;
+  }
+
+  packText(text: string, rights: FilePermissions): { readonly hash: string } | PackError {
+    return this.#keep(tarOf([{ path: '', bytes: new TextEncoder().encode(text), rights }]));
+  }
+
+  #pack(path: string, rights: FilePermissions = {}): { readonly hash: string } | PackError {
+    const file = this.#files.get(plain(path));
+    return this.#keep(
+      tarOf(
+        file === undefined
+          ? withDirectories(this.#below(path))
+          : [{ path: '', bytes: file, rights }],
+      ),
+    );
+  }
+
+  #keep(plain: Uint8Array): { readonly hash: string } | PackError {
+    const { hash, archive } = this.#salting.named(plain, (bytes) => bytesToHex(sha256(bytes)));
+    const others = [...this.packed].filter(([known]) => known !== hash);
+    const sum = others.reduce((bytes, [, one]) => bytes + one.length, 0);
+    if (sum + archive.length > packedBytesMax)
+      return {
+        refusal: `is too large to upload: the limit for all files together is ${packedBytesMax >> 20} MiB`,
+        isTooLarge: true,
+      };
+    this.packed.set(hash, archive);
+    return { hash };
+  }
+
+  #below(path: string): readonly TarEntry[] {
+    const head = plain(path) === '' ? '' : `${plain(path)}/`;
+    return [...this.#files].flatMap(([name, bytes]) =>
+      name.startsWith(head) ? [{ path: name.slice(head.length), bytes }] : [],
+    );
+  }
+}
+
+/** Normalizes a relative path. For example, './conf/' becomes 'conf'. */
+function plain(path: string): string {
+  return path
+    .split('/')
+    .filter((part) => part !== '' && part !== '.')
+    .join('/');
+}
+
+/** Adds entries for the parent directories, and sorts all entries in the same order as the CLI. */
+function withDirectories(files: readonly TarEntry[]): readonly TarEntry[] {
+  const directories = new Set(['']);
+  for (const { path } of files)
+    for (let at = path.indexOf('/'); at >= 0; at = path.indexOf('/', at + 1))
+      directories.add(path.slice(0, at));
+  const all = [...[...directories].map((path) => ({ path, bytes: null })), ...files];
+  const order = ({ path }: TarEntry): string => path.replaceAll('/', '\0');
+  return all.toSorted((a, b) => (order(a) < order(b) ? -1 : 1));
+}
