@@ -179,7 +179,7 @@ const ownKinds: readonly AlertKind[] = [
  * Whether this host should emit the alert's event. A host reports its own problems; for others, the observing host with
  * the lowest ID does.
  */
-function isReporter(snapshot: AlertSnapshot, { kind, observers: observers }: RaisedAlert): boolean {
+function isReporter(snapshot: AlertSnapshot, { kind, observers }: RaisedAlert): boolean {
   if (ownKinds.includes(kind)) return true;
   const { self } = snapshot;
   const isObserver = (host: HostId): boolean => observers === undefined || observers.includes(host);

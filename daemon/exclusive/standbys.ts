@@ -83,7 +83,7 @@ export class Standbys {
 
 function deferralReason(
   { lease, services }: StandbyInput['subjects'][number],
-  { self, holders, deferredToOthers: deferredToOthers, rival }: StandbyInput,
+  { self, holders, deferredToOthers, rival }: StandbyInput,
 ): string | null {
   const holder = holders.get(lease)?.host;
   if (holder === undefined) return deferredToOthers.get(lease) ?? null;

@@ -20,7 +20,7 @@ export function pageRuntime(engine: PageEngine, wallMs: () => number): Container
       yield* found;
       toldMs = wallMs();
       if (!follow) return;
-      await sleep(pollIntervalMs, signal);
+      await untilNextPoll(pollIntervalMs, signal);
       if (signal.aborted) return;
     }
   };
@@ -92,7 +92,7 @@ function echo(signal: AbortSignal): ExecSession {
 }
 
 /** Waits for the given time, or until the signal is aborted. */
-function sleep(ms: number, signal: AbortSignal): Promise<void> {
+function untilNextPoll(ms: number, signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     const timer = setTimeout(end, ms);
     signal.addEventListener('abort', end, { once: true });

@@ -141,7 +141,7 @@ function answerOf(
   places: readonly Placement[],
   around: RolloutContext,
 ): ChangeAnswer {
-  const { node, inputs, coordinator: coordinator } = around;
+  const { node, inputs, coordinator } = around;
   const { change, wanted } = goal;
   const image = imageOf(service, inputs.images) ?? null;
   const former = change?.former ?? service;
@@ -270,7 +270,7 @@ function instanceOn(node: NodeApi, host: HostView, instance: string): InstanceFa
 function pauseReason(
   goal: Goal,
   slots: readonly ChangedSlot[],
-  { node, inputs, coordinator: coordinator, hosts }: RolloutContext,
+  { node, inputs, coordinator, hosts }: RolloutContext,
 ): { readonly why: string; readonly isMeant?: true } {
   const { service } = goal.wanted;
   const view = node.envView();
