@@ -28,12 +28,12 @@ export function decode(bytes: Uint8Array): unknown {
 }
 
 /**
- * Limits the items in a frame. A single byte can decode to an object, so a frame of a few megabytes could use a
- * gigabyte of memory. Legitimate frames have far fewer items.
+ * The maximum number of CBOR items in a network message. A single byte can decode to an object, so a message of a few
+ * megabytes could otherwise use a gigabyte of memory. Legitimate messages have far fewer items.
  */
 const frameItemsMax = 500_000;
 
-/** Like `decode`, but also returns null if the frame has too many items. */
+/** Decodes a CBOR network message. Returns null if it is malformed or has too many items. */
 export function decodeFrame(frame: Uint8Array): unknown {
   if (frame.length <= frameItemsMax) return decode(frame);
   const tokens = new Tokenizer(frame, decodeOptions);

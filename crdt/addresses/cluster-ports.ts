@@ -1,7 +1,7 @@
 /**
- * Finds conflicts between fixed ports that are published on every host or bound to a specific IP address. Only one
- * service in an environment can own such a port. A port published on a single host does not conflict with it: on that
- * host the number reaches the local service, and on other hosts it reaches the owner.
+ * Finds services that publish the same host port, either on every host or on the same IP address. Only one service in
+ * an environment can own such a port. Another service may still publish that port on just its own host: connections to
+ * that host then reach the local service, and connections to other hosts reach the owner.
  */
 import { compareText } from '../codec.ts';
 import { isHostAddress } from './host-address.ts';
@@ -14,7 +14,7 @@ export interface PortClash {
   /** The port in the format of `portText`, such as '8080/tcp'. */
   readonly port: string;
   readonly owner: Service;
-  /** The service that requests the same port as the owner. */
+  /** The second service, which requests a port that `owner` already has. */
   readonly other: Service;
 }
 
@@ -31,8 +31,8 @@ interface ClashOptions {
   /** Whether the service already had this port and therefore keeps it. Ties go to the first service by name. */
   readonly isFirst?: (service: Service, port: string) => boolean;
   /**
-   * Whether the environment may have hosts on older releases, which reserve such a port for one service on all hosts.
-   * Defaults to false.
+   * Whether some hosts may run an older release, in which a port published on every host cannot also be published by
+   * another service on a single host. Defaults to false.
    */
   readonly isWide?: boolean;
 }
@@ -65,7 +65,8 @@ export function clusterPortClashes(
         compareText(a.name, b.name) ||
         compareText(a.id, b.id),
     );
-    // A service number routes to its service on every host, regardless of where the port itself is published.
+    // Ports 20000 to 29999 are cluster ports, which every host forwards to the owning service wherever it runs, so the
+    // stricter conflict rule applies to them.
     const isOld = isWide || isServiceNumber(Number.parseInt(port, 10));
     clashes.push(...clashesAmong(sorted, isOld ? legacyConflictRule(isShared) : areSamePort));
   }
@@ -82,8 +83,9 @@ const areSamePort: ConflictRule = (a, b) =>
     : isHostAddress(a.place) && a.place === b.place;
 
 /**
- * The conflict rule of older releases. `isShared` is true if any of the services publishes the port on every host. A
- * port bound to an IP address can also be on any host.
+ * Returns the stricter rule that older releases use to detect port conflicts: overlapping addresses conflict if any
+ * service publishes the port on every host (`isShared`), or if either port is bound to a specific IP address, which
+ * could be on any host.
  */
 function legacyConflictRule(isShared: boolean): ConflictRule {
   return ({ place: a }, { place: b }) =>

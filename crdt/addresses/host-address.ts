@@ -18,8 +18,7 @@ export function readHostAddress(text: string): HostAddress | null {
   const groups = bare === undefined ? null : parseIpv6Groups(bare.toLowerCase());
   if (groups === null) return null;
   const [first = 0] = groups;
-  // Rejects unspecified, loopback and IPv4-mapped addresses. Link-local addresses are meaningless without an interface,
-  // and multicast addresses identify no host.
+  // Reject addresses that do not identify one host: unspecified, loopback, IPv4-mapped, link-local and multicast.
   const isCommon = groups.slice(0, 5).every((group) => group === 0);
   return isCommon || (first & 0xff_c0) === 0xfe_80 || first >= 0xff_00 ? null : formatIpv6(groups);
 }

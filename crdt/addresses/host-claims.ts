@@ -22,8 +22,8 @@ export interface HostClaim {
   /** A port such as '8080/tcp' or '127.0.0.1:8080/tcp', or 'host/IMAGE' for an image that uses host networking. */
   readonly key: string;
   /**
-   * Whether the claim is inferred instead of configured: the image declares the port, or another service uses the same
-   * image.
+   * Whether the service is only assumed to need the resource, from its image's name or EXPOSE list, instead of being
+   * configured to use it.
    */
   readonly isGuessed: boolean;
   /** Whether the port is published on every host, regardless of where the service runs. */
@@ -45,29 +45,30 @@ export function hasImagePorts({ networkMode, ports = [] }: Claimant): boolean {
 }
 
 /**
- * Returns the claim that keeps two host-network services with the same image apart, because they would use the same
- * ports even if none are listed. Returns null for other network modes.
+ * Returns a key that prevents two host-network services with the same image from running on one host, where they would
+ * listen on the same ports. Returns null for other network modes.
  */
 export function imageClaim({ networkMode, image }: Claimant): string | null {
   return networkMode === 'host' ? `host/${image}` : null;
 }
 
-/** Returns the claim key for a port such as '8080/tcp' on the loopback address. */
+/** Returns the key that reserves a loopback port for one service: '8080/tcp' becomes '127.0.0.1:8080/tcp'. */
 export function loopbackKey(port: string): string {
   return `127.0.0.1:${port}`;
 }
 
 /**
- * Whether any host runs an older release that reserves a port number for one service on all of a host's addresses, and
- * in the entire environment if the port is published on every host.
+ * Whether any host runs an older release with stricter port conflict rules. Such a release does not let two services
+ * use one port number on different addresses of a host, or anywhere in the environment if one of them publishes it on
+ * every host.
  */
 export function areNarrowPortsUnknown(hosts: readonly Pick<PlanHost, 'level'>[]): boolean {
   return hosts.some(({ level = narrowPortsLevel }) => level < narrowPortsLevel);
 }
 
 /**
- * Returns a function that lists the host resources a service claims. `images` and `hosts` come from the plan's inputs,
- * so every host computes the same claims.
+ * Returns a function that lists the ports and other host resources that a service needs for itself. Every host passes
+ * the same `images` and `hosts`, taken from the scheduler's inputs, and so gets the same result.
  */
 export function claimsWith(
   images: readonly Pick<ImageEntry, 'reference' | 'ports'>[] = [],
@@ -107,9 +108,10 @@ export function claimsWith(
 }
 
 /**
- * Whether two services that claim the same resource may still share a host. Many images declare more ports than they
- * use, so an inferred claim is ignored between services that follow the same storage, which were designed for one host.
- * It is also ignored against a port published on every host, which would otherwise leave no eligible host.
+ * Whether two services that appear to need the same port may still run on one host. Many images expose more ports than
+ * they use, so a conflict that is only inferred from an image is ignored in two cases: the services run with the same
+ * storage and so were designed for one host, or one of them publishes the port on every host, which would leave no host
+ * for the other.
  */
 export function mayShare(claim: Claimed, other: Claimed): boolean {
   if (!claim.isGuessed && !other.isGuessed) return false;
@@ -129,8 +131,8 @@ function areOneProject({ follows }: Service, other: Service): boolean {
 }
 
 /**
- * Explains why a service cannot get a resource that the service `holder` uses on a host. The result follows the host
- * name in a message.
+ * Explains that a port or other host resource is unavailable because the service `holder` uses it. The caller puts the
+ * host name in front of the text.
  */
 export function describeClaimConflict({ key, isGuessed }: HostClaim, holder: string): string {
   if (key.startsWith('host/')) return `runs ${holder} on the host network with the same image`;

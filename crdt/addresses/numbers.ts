@@ -1,7 +1,8 @@
 /**
- * Allocates service numbers. Every port of a service has a number from 20000 to 29999 that routes to it on every host.
- * The edit that adds the port allocates the number and records it in the settings. If both sides of a network partition
- * allocate the same number, all hosts reassign the same one of the two ports until an edit records a new number.
+ * Allocates cluster ports (called service numbers here). Each port of a service gets a number from 20000 to 29999,
+ * which every host forwards to that service. The number is stored in the configuration when the port is added. If both
+ * sides of a network partition give the same number to different ports, every host picks the same one of those ports
+ * and computes the same replacement number, until a later configuration change stores it.
  */
 import { compareText } from '../codec.ts';
 import { hash32 } from '../hash32.ts';
@@ -32,9 +33,9 @@ export function freeNumber(
 }
 
 export interface ResolvedNumbers {
-  /** The number of every key in `live` that could be assigned one, sorted by key. */
+  /** The number assigned to each key that is in use, sorted by key. Keys for which no number was left are omitted. */
   readonly numbers: ReadonlyMap<string, number>;
-  /** Keys that were reassigned because another key had the same recorded number. */
+  /** Keys that were given a new number because another key had the same number stored in the configuration. */
   readonly moved: readonly {
     readonly key: string;
     readonly other: string;
@@ -51,8 +52,8 @@ interface NumberOptions {
 }
 
 /**
- * Assigns a unique number to each live key. The result does not depend on input order. If two keys have the same
- * recorded number, the lower key keeps it.
+ * Assigns a unique number to each key in `live`, keeping previously stored numbers where possible. If two keys have the
+ * same stored number, the key that sorts first keeps it. The result does not depend on input order.
  */
 export function resolveNumbers(
   recorded: ReadonlyMap<string, number>,
@@ -74,7 +75,7 @@ export function resolveNumbers(
     if (!isInRange(range, number) || numbers.has(key)) continue;
     const other = owners.get(number);
     if (other !== undefined) {
-      // Losing a number to an explicitly chosen one is not reported as a conflict.
+      // Do not report a conflict if the number went to a port for which a user chose it explicitly.
       if (!chosen.has(other)) moved.push({ key, other, number });
     } else {
       owners.set(number, key);
@@ -99,8 +100,8 @@ export function resolveNumbers(
 }
 
 /**
- * Returns a fixed host port as the port's service number if it is in that range, unless the port is bound to one
- * specific address.
+ * Returns the published host port if it can double as the cluster port used between hosts: it must be from 20000 to
+ * 29999 and not bound to a specific IP address. Otherwise returns null.
  */
 export function chosenNumber(
   { host }: { readonly host?: number | undefined },

@@ -1,10 +1,10 @@
 /**
  * Allocates service IP addresses. Each service has one address, the same on every host, where it is reachable on its
- * container ports. The addresses are link-local, so routers do not forward them. The document stores an index into the
- * list of available addresses, which is allocated and reassigned like a service number.
+ * container ports. The addresses are link-local, so routers do not forward them. The replicated configuration stores
+ * each service's index into the list of available addresses; duplicate indexes are resolved as in numbers.ts.
  *
- * An address only matters to the packet filter of the host where it is used. Hosts do not have to agree at every
- * moment, so they read it from their copy of the document instead of the plan.
+ * An address is only used by the local packet filter, so hosts may briefly disagree about it. Each host therefore reads
+ * it directly from its own copy of the configuration.
  */
 import type { ClusterId } from '../ids.ts';
 import { isInRange } from './numbers.ts';
@@ -32,8 +32,8 @@ const perBlock = 254;
 export const addressIndexRange: NumberRange = { min: 0, count: blocks.length * perBlock };
 
 /**
- * The fallback for a service whose address would equal the cluster's virtual address. No other service address is in
- * this block.
+ * The address that a service gets if its allocated address happens to equal the cluster-wide virtual IP address. It is
+ * in a /24 block from which nothing else is allocated.
  */
 const spareAddress = `169.254.${blockMin - 1}.1`;
 

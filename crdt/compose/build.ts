@@ -110,7 +110,7 @@ function buildOf(
     const entry = fields.get(field);
     if (entry !== undefined) service.warn(entry.at, join('build', field), 'is ignored');
   }
-  // Reuses the service field readers for the fields under `build`.
+  // Parse the fields under `build` with the same helpers as the fields of a service.
   const build = new ServiceReading(service.project, service.entry, fields, path);
   const context = build.text('context') ?? '.';
   const inline = build.text('dockerfile_inline');

@@ -61,7 +61,7 @@ function splitCommand(text: string): SplitCommand | null {
     const { escaped, single, double, kept, space } = groups;
     if (whole === '"' || whole === "'" || (whole === '$' && text[index + 1] === '(')) return null;
     if (/^[;&|<>]$/.test(whole)) {
-      // The 2 of `2>file` belongs to the operator.
+      // In a redirection such as `2>file`, the number is part of the shell operator and not an argument.
       if (whole === '>' && /^\d+$/.test(word ?? '')) word = null;
       operator = whole;
       break;

@@ -16,7 +16,7 @@ export function checkDependencyCycles(services: readonly MapEntry[], project: Pr
   const needs = new Map(
     services.map(({ key, value }) => [
       key,
-      // Services scaled to zero are never waited for.
+      // A service with zero replicas is never waited for, so it cannot be part of a dependency cycle.
       project.off.has(key)
         ? []
         : needsOf(value, project).filter(({ name }) => !project.off.has(name)),

@@ -20,7 +20,7 @@ export function orderOf(service: ServiceReading): DesiredFields {
     const target = services.get(name);
     const profiles = idle.get(name);
     if (condition === 'healthy') warnOfNoCheck(service, name, at);
-    // Services scaled to zero are never waited for.
+    // Ignore dependencies on services that have zero replicas.
     if (off.has(name)) continue;
     if (target !== undefined) waitFor[target] = condition;
     else if (!isRequired)

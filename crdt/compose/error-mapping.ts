@@ -7,8 +7,8 @@ import { extensionKey } from './parse-file.ts';
 import type { Project } from './reading.ts';
 
 /**
- * The Compose fields that a differently named desired-state field can come from. The first one present in the service
- * is used.
+ * For each field of the native Trellis format, the Compose fields that it can be translated from. An error is reported
+ * at the first of these that the service has.
  */
 const origins: Readonly<Record<string, readonly string[]>> = {
   addresses: ['networks'],

@@ -11,7 +11,7 @@ type Fields = Readonly<Record<string, unknown>>;
 /** Project-level state that is collected while the services are exported. */
 export interface ExportContext {
   readonly project: string;
-  /** Maps a service's cluster name to its name in the Compose file. */
+  /** Converts the cluster-wide name of a service to its name in the Compose file. */
   readonly keyOf: (name: string) => string;
   /** Top-level declarations by name. */
   readonly volumes: Map<string, Fields | null>;
@@ -43,7 +43,10 @@ function networkMountIn(
   return [name, target, flags].filter(Boolean).join(':');
 }
 
-/** Exports a storage mount. Returns null for a storage part that cannot come from a Compose file. */
+/**
+ * Converts a storage mount to a Compose `volumes` entry. Returns null if Compose syntax cannot express the mounted
+ * directory.
+ */
 function mountIn(target: string, text: string, { volumes }: ExportContext): unknown {
   const part = parseStoragePart(text);
   const [kind, name = '', ...inner] = part?.part.split('/') ?? [];
