@@ -1,4 +1,7 @@
-/** The lease interface used by operations and planning. `exclusive/link.ts` implements it over the guard's socket. */
+/**
+ * The interface through which API operations and planning use leases. `exclusive/link.ts` implements it by talking to
+ * the guard process, which holds this host's leases.
+ */
 import type { LeaseFact } from '../../crdt/facts/lease-fact.ts';
 import type { NodeId } from '../../crdt/ids.ts';
 import type { GuardCommand, GuardReply, GuardStatus } from '../lease/guard-api.ts';
@@ -13,13 +16,16 @@ export interface LeaseApi {
    */
   command(command: GuardCommand, signal: AbortSignal): Promise<GuardReply>;
   /**
-   * Stops this host from acquiring leases for the given time because it is about to go down. With `isShutdown`, a
-   * failed handover does not restart containers either.
+   * Stops this host from acquiring leases for the given time because it is about to go down. With `isShutdown`, the
+   * host also does not restart a lease's containers if handing that lease to another host fails.
    */
   abstain(forMs: number, isShutdown?: boolean): void;
-  /** Tests freezing, starting and killing a real process in a scratch gate. */
+  /**
+   * Checks that this host can freeze, start and kill a real process in a temporary cgroup, as it must for exclusive
+   * services.
+   */
   testGate(signal: AbortSignal): Promise<GuardReply>;
-  /** Returns the lease status facts of all hosts, each with the host that published it. */
+  /** Returns the lease status that each host last published, together with the publishing host. */
   facts(): readonly { readonly owner: NodeId; readonly ageMs: number; readonly fact: LeaseFact }[];
   /** Registers a callback for changes of `status()`, and returns a function that unsubscribes it. */
   onChange(handle: () => void): () => void;

@@ -1,8 +1,8 @@
 /**
- * Delays failover to a host that has just regained quorum or restarted. Such a host does not know about recent writes,
- * so its replicas appear complete. If the holder has died in the meantime, a stale replica could be promoted even
- * though another host has a newer one. Replicas therefore do not count until the quorum has been up long enough for
- * other hosts' status to arrive.
+ * Delays failover to a host that has just restarted or regained contact with a majority of voters. Such a host does not
+ * know about recent writes, so its storage replicas appear complete. If the lease holder has died in the meantime, a
+ * stale replica could be promoted even though another host has a newer one. The host therefore waits for the other
+ * hosts' status to arrive before it trusts its replicas.
  */
 import type { LeaseDesiredInput, LeaseEvaluation } from './desired.ts';
 import type { LeaseName } from '../lease/model.ts';
@@ -10,31 +10,37 @@ import type { LeaseName } from '../lease/model.ts';
 export const catchUpMs = 2_500;
 
 export class CatchUp {
-  /** The time since which there has been a quorum, or null if there is none. */
+  /**
+   * The time at which this host last gained contact with a majority of voters, or null if it has no such contact now.
+   */
   #sinceMs: number | null = null;
   #hasHeard = false;
 
-  /** Updates the state and returns whether this host has had time to learn what it missed. Called on every poll. */
+  /**
+   * Returns whether this host has been in contact with a majority of voters long enough to receive the updates that it
+   * missed. Called on every poll.
+   */
   look(hasQuorum: boolean, nowMs: number): boolean {
     this.#sinceMs = hasQuorum ? (this.#sinceMs ?? nowMs) : null;
     this.#hasHeard = this.#sinceMs !== null && nowMs >= this.#sinceMs + catchUpMs;
     return this.#hasHeard;
   }
 
-  /** Whether this host had caught up as of the last poll. */
+  /** Whether, at the last poll, this host had had enough time to receive the updates that it missed while offline. */
   get hasHeard(): boolean {
     return this.#hasHeard;
   }
 
-  /** Whether the result will change merely because time passes. */
+  /** Whether this host has a quorum but is still waiting for the catch-up delay to pass. */
   get isWaiting(): boolean {
     return this.#sinceMs !== null && !this.#hasHeard;
   }
 }
 
 /**
- * Returns the leases that must not be acquired until this host has caught up, with the reason. The most recent primary
- * is exempt, because its data cannot be stale.
+ * Returns the storage leases that this host must not acquire until it has received the updates it missed while offline,
+ * each with the reason. A storage whose most recent primary is this host is exempt, because the local data cannot be
+ * stale.
  */
 export function leasesAwaitingCatchUp(
   outlooks: readonly Pick<LeaseEvaluation, 'subject'>[],

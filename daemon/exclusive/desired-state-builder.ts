@@ -32,13 +32,13 @@ export interface DesiredStateBuilderParts {
   readonly starts: StartWatch;
   readonly probes: Pick<LeaseProbes, 'failing'>;
   readonly storageEpochs: StorageEpochs;
-  /** Requests a reconciliation because deferred preparation is now due. */
+  /** Requests a reconciliation because it is time to prepare standby containers whose creation was postponed. */
   readonly requestReconcile: () => void;
 }
 
 /**
- * The longest delay of the first push while plugins scan this host. Before the scan, the host would report that it is
- * ready for nothing.
+ * The maximum time to wait for the first scan of this host's containers before sending the desired state to the guard
+ * process. Without the scan, the host would report that it cannot run any workload.
  */
 const firstPushMsMax = 5_000;
 
@@ -62,7 +62,10 @@ export class DesiredStateBuilder {
     this.#startedAtMs = this.#parts.clock.monotonicMs();
   }
 
-  /** Whether the desired state can change merely because time passes. */
+  /**
+   * Whether a delay or the first container scan is still pending, so that the desired state must be recomputed even if
+   * no input changes.
+   */
   get isWaiting(): boolean {
     const parts = [this.#catchUp, this.#primaryWait, this.#standbys];
     return parts.some(({ isWaiting }) => isWaiting) || !this.#hasScanned;
@@ -73,12 +76,15 @@ export class DesiredStateBuilder {
     this.#hasScanned = true;
   }
 
-  /** Stops deferring preparation for a lease that is about to be handed over to this host. */
+  /** Stops postponing the creation of standby containers for a lease that is about to be handed over to this host. */
   hurry(lease: LeaseName): void {
     this.#standbys.hurry(lease);
   }
 
-  /** Returns the leases whose preparation can be deferred, with the reason. See `ExclusiveControl.askLater`. */
+  /**
+   * Returns the leases whose standby containers do not need to be created yet, each with the reason. See
+   * `ExclusiveControl.askLater`.
+   */
   later(leases: ReadonlySet<LeaseName>): ReadonlyMap<LeaseName, string> {
     return this.#standbys.later(leases, this.#standbyInput());
   }

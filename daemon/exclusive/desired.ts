@@ -1,7 +1,8 @@
 /**
- * Computes the desired state that the daemon sends to its guard: the environment's leases, their ranked candidates,
- * whether this host may acquire each, and the peers. It is a pure function, so daemons with the same information
- * compute the same candidates. If they briefly disagree, a majority of acceptors still decides.
+ * Computes the desired state that the daemon sends to its guard process: the environment's leases, the hosts that could
+ * hold each in order of preference, whether this host may acquire each, and the peers. It is a pure function, so
+ * daemons with the same information compute the same order. A brief disagreement is safe, because a lease still needs a
+ * majority of votes.
  */
 import { compareText } from '../../crdt/codec.ts';
 import { hash32 } from '../../crdt/hash32.ts';
@@ -29,9 +30,15 @@ export interface LeaseDesiredInput extends FilesInput {
   readonly clusterId: ClusterId;
   readonly env: string;
   readonly self: HostId;
-  /** The committed plan inputs with current host liveness, or null if nothing has been committed yet. */
+  /**
+   * The inputs of the committed plan, updated with which hosts are alive now, or null if no plan has been committed
+   * yet.
+   */
   readonly inputs: PlanInputs | null;
-  /** The current configuration, including uncommitted changes, because freezes take effect without a commit. */
+  /**
+   * The current configuration, including uncommitted changes, because an operator's freeze of a lease or host takes
+   * effect without a commit.
+   */
   readonly view: Pick<EnvView, 'services' | 'storage' | 'hosts' | 'isFrozen' | 'needs' | 'window'>;
   /** The members of the environment, including this host and excluding those that have left. */
   readonly hosts: readonly HostView[];
@@ -46,7 +53,10 @@ export interface LeaseDesiredInput extends FilesInput {
   readonly ownChosen: ChosenConfig | null;
   /** True if this host founded the environment and the first voter configuration is not known to exist yet. */
   readonly isFounder: boolean;
-  /** The desired voters, or null to leave them unchanged. Used only if this host holds the planner lease. */
+  /**
+   * The hosts that should be voters, or null to leave them unchanged. Used only if this host holds the planner lease,
+   * whose holder manages the voters.
+   */
   readonly votersWanted: readonly HostId[] | null;
   readonly engine: 'ok' | 'absent' | 'hung';
   /** The reason why this host's guard cannot fence workloads, or null if it can. */
@@ -58,8 +68,8 @@ export interface LeaseDesiredInput extends FilesInput {
    */
   readonly unready: ReadonlyMap<LeaseName, string>;
   /**
-   * Whether everything under the lease could run here except containers that cannot be created. `others` lists the
-   * other candidates.
+   * Whether this host could run the lease's workload if the containers that cannot be created were left out. `others`
+   * lists the other hosts that could hold the lease.
    */
   isNearlyReady(lease: LeaseName, others: readonly HostId[]): boolean;
   readonly failingProbes: readonly string[];
@@ -69,7 +79,10 @@ export interface LeaseDesiredInput extends FilesInput {
   readonly containers: ReadonlyMap<string, readonly string[]>;
 }
 
-/** A lease with its evaluated candidates. Also used to decide whether to move the lease to a better host. */
+/**
+ * A lease together with the hosts that could hold it, in order of preference. Also used to decide whether to move the
+ * lease to a better host.
+ */
 export interface LeaseEvaluation {
   readonly subject: LeaseSubject;
   readonly candidates: Candidates;
@@ -115,8 +128,8 @@ function leaseDesired(outlook: LeaseEvaluation, input: LeaseDesiredInput): Lease
   const { subject, candidates } = outlook;
   const { lease, title, settings } = subject;
   const why = ineligibleReason(outlook, input);
-  // A host that neither holds the lease nor could acquire it needs no gate, because none of its containers are created
-  // there.
+  // A host that neither holds the lease nor could acquire it creates no containers for the lease, so it needs no cgroup
+  // in which to freeze them.
   const forceable = forceableOf(outlook, input);
   const isInvolved =
     [...candidates.hosts, ...forceable].includes(input.self) || input.ownHeld.has(lease);
@@ -132,7 +145,7 @@ function leaseDesired(outlook: LeaseEvaluation, input: LeaseDesiredInput): Lease
     wish: hash32(JSON.stringify(subject.services)).toString(16),
     isFrozen: isFrozenNow(subject, input),
     gate: isInvolved ? gateOf(input.clusterId.slice(0, 8), subject.id, input.self) : null,
-    // A workload that may keep running without its lease also keeps its network access.
+    // If the workload is configured to keep running after its lease is lost, its traffic is not cut off either.
     traffic:
       isInvolved && settings.onLoss !== 'keep'
         ? subject.services
@@ -162,7 +175,8 @@ function failoverOrder(
 }
 
 /**
- * Returns the hosts that would be eligible except for a stale replica. An operator may prefer stale data to an outage.
+ * Returns the hosts that could hold the lease if their replica were not stale. An operator may force the lease onto one
+ * of them, preferring stale data to an outage.
  */
 function forceableOf(
   { subject, candidates }: LeaseEvaluation,
@@ -176,8 +190,8 @@ function forceableOf(
 }
 
 /**
- * Returns leases that are still held but no longer configured. They stay listed while held, because acceptors would
- * otherwise let them expire, and the workload would be killed instead of stopped gracefully.
+ * Returns leases that are still held although their service or storage was removed. They must stay in the desired
+ * state, or the voters would let them expire and the workload would be killed instead of stopped gracefully.
  */
 function removedLeases(
   outlooks: readonly LeaseEvaluation[],
@@ -289,8 +303,8 @@ function ineligibleReason(
 }
 
 /**
- * Whether another host holds the lease or could acquire it. If none can, this host retries the workload even though it
- * failed here before.
+ * Whether another host holds the lease or could acquire it. If not, this host tries to start the workload again even
+ * though an earlier start failed here.
  */
 function hasOtherEligibleHost(
   lease: LeaseName,
@@ -306,7 +320,10 @@ function hasOtherEligibleHost(
   );
 }
 
-/** Whether the lease is frozen in the current configuration. For deleted objects, the committed setting applies. */
+/**
+ * Whether an operator has frozen the lease in the current configuration. If its service or storage has been deleted,
+ * the setting from the committed plan applies.
+ */
 function isFrozenNow(
   { storage, services, settings }: LeaseSubject,
   { view }: LeaseDesiredInput,
@@ -338,7 +355,8 @@ function peersOf({ self, hosts, addresses, leaseFacts }: LeaseDesiredInput): Gua
   return hosts
     .filter(({ id }) => id !== self)
     .map(({ id, name, node }) => {
-      // A guard that is down is expected to return on its last reported port, or on the default one.
+      // If the peer's guard process is down, assume that it will come back on the port it last reported, or on the
+      // default port.
       const port = ports.get(id) || leasePortDefault;
       const known = addresses.get(id) ?? [];
       return {

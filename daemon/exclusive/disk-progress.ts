@@ -42,7 +42,7 @@ function readFileOrNull(file: string): string | null {
   try {
     return readFileSync(file, 'latin1');
   } catch {
-    // The file may be hidden inside a container.
+    // The statistics file may be inaccessible if the daemon runs in a container.
     return null;
   }
 }

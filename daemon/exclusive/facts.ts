@@ -1,6 +1,6 @@
 /**
- * Builds, parses and compares the status facts that hosts publish about their leases (topic 'lease'). These are only
- * hints about which host to contact. Exclusivity never depends on them.
+ * Builds, parses and compares the lease status that each host publishes (topic 'lease'). It only tells other hosts whom
+ * to contact; the guarantee that a lease has one holder never depends on it.
  */
 import type { HostId } from '../../crdt/ids.ts';
 import type { HostView } from '../../crdt/model.ts';
@@ -19,8 +19,8 @@ export interface HostLeaseFact {
 }
 
 /**
- * Builds this host's lease fact. `leasePort` is its guard's port, or 0 if none is running, and `known` has the latest
- * facts of all hosts.
+ * Builds the lease status that this host publishes. `leasePort` is the port of its guard process, or 0 if none is
+ * running, and `known` is the latest lease status of all hosts.
  */
 export function leaseFactOf(
   status: GuardStatus | null,
@@ -53,7 +53,10 @@ export function leaseFactOf(
   };
 }
 
-/** Lists this voter's grants, which override any host's own claims. See `exclusive/grants.ts`. */
+/**
+ * Lists the leases that this host granted as a voter, and to whom. These reports outweigh what a host claims about
+ * itself; see `exclusive/grants.ts`.
+ */
 function grantedBy(status: GuardStatus | null, self: HostId): Pick<LeaseFact, 'granted'> {
   const isVoter = status?.chosen?.config.voters.includes(self) === true && !status.hasForgotten;
   if (!isVoter) return {};
@@ -64,10 +67,11 @@ function grantedBy(status: GuardStatus | null, self: HostId): Pick<LeaseFact, 'g
 }
 
 /**
- * Decides whether to include the voter configuration in this host's fact. It makes up most of the fact and changes for
- * all hosts at once, so non-voters publish it only while no voter does (the proposer may learn it first, or the voters
- * may be down). A single-voter configuration is always published. If that voter lost its state, nothing else could tell
- * it that voters already exist, and a founder would create them again.
+ * Decides whether to include the voter configuration in the status that this host publishes. The configuration is large
+ * and changes for all hosts at once, so a non-voter publishes it only while no voter does (the host that proposed it
+ * may learn of it first, or the voters may be down). A configuration with a single voter is always published: if that
+ * voter lost its state, it could otherwise conclude that there are no voters yet and create a second initial
+ * configuration.
  */
 function configToPublish(
   own: ChosenConfig | null,
@@ -88,14 +92,17 @@ function configToPublish(
 }
 
 const whyCharsMax = 120;
-/** Limits the ineligible leases listed in a fact. Facts have a size limit, and this list is mainly for display. */
+/**
+ * The maximum number of leases that a host's published status lists as impossible for it to acquire. The status has a
+ * size limit, and this list is mainly for display.
+ */
 const unfitMax = 512;
 const grantedMax = 1024;
 
-/** Caches parsed facts, because they are read again on every change in the cluster. */
+/** Caches each host's parsed lease status, because it is read again on every change in the cluster. */
 const parsedFacts = new WeakMap<object, LeaseFact | null>();
 
-/** Parses the value of a lease fact, or returns null if it is invalid. */
+/** Parses the lease status that a host published, or returns null if it is invalid. */
 export function readLeaseFact(value: unknown): LeaseFact | null {
   if (typeof value !== 'object' || value === null) return null;
   const before = parsedFacts.get(value);
@@ -131,8 +138,8 @@ function read(value: object): LeaseFact | null {
 }
 
 /**
- * Returns a function that tells whether a candidate host would acquire a lease, according to the host's own status
- * fact.
+ * Returns a function that tells whether a host is able to acquire a lease, according to the status that the host last
+ * published.
  */
 export function eligibilityFromFacts({
   hosts,
@@ -151,9 +158,10 @@ export function eligibilityFromFacts({
 }
 
 /**
- * Returns the newest voter configuration that any host reports; guards validate it before adopting it. If a different
- * one has the same number as `own`, which takes two forced reconfigurations or two founders, that one is returned so
- * that the local guard raises an alarm.
+ * Returns the newest voter configuration that any host reports; the guard process validates it before adopting it. If a
+ * host reports different voters under the same configuration number as `own`, that conflicting configuration is
+ * returned, so that the local guard raises an alarm. Such a conflict arises only if the voters were forcibly replaced
+ * twice or initialized twice.
  */
 export function newestChosen(
   own: ChosenConfig | null,
@@ -181,8 +189,8 @@ function isNewer(a: ChosenConfig, b: ChosenConfig): boolean {
 }
 
 /**
- * Validates a voter configuration the same way as the guard, which would reject the entire desired state over an
- * invalid one.
+ * Validates a voter configuration with the same checks as the guard process. An invalid one must be filtered out here,
+ * or the guard would reject the entire desired state.
  */
 export function readChosen(value: unknown): ChosenConfig | null {
   try {

@@ -1,6 +1,6 @@
 /**
- * Determines which hosts have the data needed to start under a storage lease, and which have the newest, from their
- * current status facts.
+ * Determines which hosts have the data needed to start a storage's services, and which have the newest data, from the
+ * status that the hosts publish.
  */
 import type { HostId } from '../../crdt/ids.ts';
 import type { StorageFact } from '../../crdt/facts/storage-fact.ts';
@@ -18,10 +18,11 @@ import { filesOf, isHostLocal, fileOwnersOf } from '../plan/storage-files.ts';
 export interface FilesInput {
   readonly storageFacts: ReadonlyMap<HostId, StorageFact>;
   /**
-   * The newest epoch in which any host was the primary, by storage id. It is preserved even if all hosts are shut down.
+   * The highest lease epoch under which each storage has had a primary host, by storage id. It is preserved even if all
+   * hosts are shut down.
    */
   readonly storageEpochs: ReadonlyMap<string, number>;
-  /** The number of the newest use of each storage, preserved in the same way. */
+  /** The sequence number of the most recent use of each storage. It is preserved even if all hosts are shut down. */
   readonly storageUses: ReadonlyMap<string, number>;
   /** Tracks the data that services without storage have written to their images' volumes. Omitted if there is none. */
   readonly kept?: Pick<VolumeData, 'hostsOf'>;
@@ -60,8 +61,8 @@ export function filesNow(
 }
 
 /**
- * Returns the hosts that have no files for the storage, or null if any of the chosen hosts has files or has not
- * reported.
+ * Returns all hosts that report having no files for the storage. Returns null if a host in `chosen` has files or has
+ * not reported yet.
  */
 function emptyOf(
   files: StorageFiles | undefined,
@@ -94,7 +95,7 @@ function dataNow(
   return { hosts: new Set(keepers), why, isPassing: false };
 }
 
-/** Returns the lease's own storage, or the storage that its services follow. */
+/** Returns the storage that the lease protects, or else the storage that determines where the lease's services run. */
 export function storageUnder(
   { storage, services }: LeaseSubject,
   inputs: PlanInputs,
@@ -108,7 +109,8 @@ function inSyncOf(
   { storageFacts, storageEpochs }: FilesInput,
 ): ReadonlySet<HostId> | null {
   const copies = replicasOf(storage, storageFacts);
-  // A host that was offline may still report being in sync with an earlier epoch, so compare against the newest one.
+  // A host that was offline may still claim to be in sync with a previous primary, so accept only replicas from the
+  // newest lease epoch.
   const newest = Math.max(
     storageEpochs.get(storage) ?? 0,
     ...[...copies.values()].map((copy) => copy.newest?.epoch ?? copy.epoch),

@@ -1,8 +1,8 @@
 /**
- * Gives a lease that has never been held to the best candidate, even if another host is ready sooner because it already
- * has the image. Placement policies and reservations would otherwise mean little. A service that ran before it became
- * exclusive starts on the same host, where its files are. After the first start, only readiness counts, because
- * failover must not wait.
+ * Makes sure that a new lease goes to the preferred host, even if another host is ready sooner because it already has
+ * the image. Placement policies and reservations would otherwise have little effect. A service that ran before it
+ * became exclusive starts on the same host, where its files are. This applies only to the first start, because a
+ * failover must not wait for a particular host.
  */
 import type { HostId, ObjectId } from '../../crdt/ids.ts';
 import type { InstanceFact } from '../../crdt/facts/instances-fact.ts';
@@ -21,7 +21,10 @@ export interface FirstPlacementInput {
   readonly held: { has(lease: LeaseName): boolean };
   /** The placement of services in the committed plan. */
   readonly placements: readonly Pick<Placement, 'service' | 'host'>[];
-  /** Returns a host's name and 'docker' status fact if it is alive and able to fence workloads, and otherwise null. */
+  /**
+   * Returns a host's name and the container status that it published, or null if the host is down or cannot fence
+   * workloads.
+   */
   readonly rival: (host: HostId) => { readonly name: string; readonly docker: unknown } | null;
 }
 
@@ -39,12 +42,13 @@ const silentMsMax = 5_000;
  */
 const preparingMsMax = 30_000;
 
-/** Tracks how long this host has deferred to others for a lease that has never been held. */
+/** Tracks how long this host has waited for a preferred host to acquire a lease that has never been held. */
 interface Wait {
   /** The time at which this host learned of the lease. */
   readonly sinceMs: number;
   /**
-   * The start of the wait for the host that has the files. It begins only once that host has stopped its old container.
+   * The time at which this host started waiting for the host that has the service's files. The wait begins only once
+   * that host has stopped its old container.
    */
   homeMs: number;
 }
@@ -52,7 +56,7 @@ interface Wait {
 export class FirstPlacement {
   #waits: ReadonlyMap<LeaseName, Wait> = new Map();
 
-  /** Returns the leases for which this host defers to a preferred host, each with a reason for display. */
+  /** Returns the leases that this host leaves to a preferred host for now, each with a reason for display. */
   refusals(
     outlooks: readonly LeaseEvaluation[],
     input: FirstPlacementInput,
@@ -93,8 +97,8 @@ export class FirstPlacement {
 }
 
 /**
- * Whether to keep waiting for the host that has the files. It gets more time, because the workload would start without
- * them elsewhere.
+ * Whether to keep waiting for the host that has the service's files. That host gets more time than others, because on
+ * any other host the service would start without its files.
  */
 function isHomeAwaited(stage: Stage, wait: Wait, nowMs: number, graceMs: number): boolean {
   if (stage === 'failed') return false;
@@ -105,7 +109,7 @@ function isHomeAwaited(stage: Stage, wait: Wait, nowMs: number, graceMs: number)
   return nowMs - wait.homeMs < (stage === 'unheard' ? silentMsMax : preparingMsMax);
 }
 
-/** Determines each host's preparation stage from its status fact, which is parsed only once. */
+/** Determines how far each host is in preparing a workload, parsing the status that the host published only once. */
 class Stages {
   readonly #rival: FirstPlacementInput['rival'];
   readonly #byHost = new Map<HostId, ReadonlyMap<string, InstanceFact> | null>();

@@ -1,6 +1,6 @@
 /**
- * Records that the first voter configuration has been created. The marker is stored outside the guard's directory, so
- * that this host does not create a second initial configuration if that directory is lost.
+ * Records in a marker file that the first set of voters has been created. The file is stored outside the guard
+ * process's directory, so that this host does not create a second initial set if that directory is lost.
  */
 import { existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -23,19 +23,20 @@ export class Founding {
     return this.#isFounded;
   }
 
-  /** Writes the marker once the guard reports a voter configuration. */
+  /** Writes the marker file that says that voters exist, once the guard process reports a voter configuration. */
   look(status: GuardStatus | null): void {
     if (status?.chosen == null || this.#isFounded) return;
     this.#isFounded = true;
     try {
       writeFileDurablySync(this.#path, Buffer.from('1\n'));
     } catch (error) {
-      // The guard also stores the configuration. The marker matters only if the guard's directory is lost.
+      // A failed write is tolerable: the guard process stores the voter configuration too, so the marker file is needed
+      // only if the guard's directory is lost.
       this.#log.warn('lease.not-marked', { error: String(error) });
     }
   }
 
-  /** Removes the marker because this host has left its cluster. */
+  /** Removes the marker file that says that voters exist, because this host has left its cluster. */
   forget(): void {
     rmSync(this.#path, { force: true });
   }

@@ -1,10 +1,10 @@
 /**
  * Decides which claims about leases to trust. Each host reports its own leases and storage, and a faulty or compromised
- * host may report anything. A claim is ignored if a majority of voters contradicts it. If they granted the lease to no
- * known host, only hosts with the required role are trusted.
+ * host may report anything. A claim is ignored if a majority of voters contradicts it. If the voters' reports do not
+ * identify a holder, only hosts with the required role are trusted.
  *
- * Voters report only grants made since they booted, so that stale state on a voter's disk cannot count against the host
- * with the newest data.
+ * Voters report only the leases that they granted since they booted, so that stale state on a voter's disk cannot
+ * discredit the host with the newest data.
  */
 import type { HostId } from '../../crdt/ids.ts';
 import type { StorageFact } from '../../crdt/facts/storage-fact.ts';
@@ -19,8 +19,9 @@ import { leaseNameOf, leaseSubjects } from '../plan/leases.ts';
 import type { Grant, Grants, Holder } from '../plan/leases.ts';
 
 /**
- * Derives each lease's grant from the voters' facts, or returns null if fewer than a majority report. `facts` must come
- * from live hosts, because a voter whose daemon is down may have made newer grants.
+ * Determines from the voters' published status to whom, and in which epoch, each lease was granted. Returns null if
+ * fewer than a majority of voters report. `facts` must come from live hosts, because the status of a voter whose daemon
+ * is down may be outdated.
  */
 export function grantsOf(
   voters: readonly HostId[],
@@ -41,7 +42,8 @@ export function grantsOf(
   }
   const grants = new Map<LeaseName, Grant>();
   for (const [name, reports] of reported) {
-    // Find the highest epoch that a majority may have granted, given how many voters report only lower ones.
+    // Find the highest epoch in which the lease may have been granted. Any higher epoch is ruled out, because a
+    // majority of voters report lower ones.
     const epoch = reports.map((report) => report.epoch).toSorted((a, b) => a - b)[majority - 1];
     if (epoch === undefined) continue;
     const named = reports.filter((report) => report.epoch === epoch).map(({ host }) => host);
@@ -51,13 +53,13 @@ export function grantsOf(
   return grants;
 }
 
-/** Whether the voters cannot have granted the lease to this host in this epoch. */
+/** Whether the voters' reports contradict a host's claim to hold the lease in the given epoch. */
 function isDenied(grant: Grant, { host, epoch }: Holder): boolean {
   if (epoch !== grant.epoch) return epoch > grant.epoch;
   return grant.host !== null && grant.host !== host;
 }
 
-/** Returns a host's lease fact without the claims that cannot be trusted. */
+/** Returns a host's published lease status without the claims that cannot be trusted. */
 export function trustedLeaseFact(
   reported: HostLeaseFact,
   { grants, inputs }: { readonly grants: Grants | null; readonly inputs: PlanInputs | null },
@@ -89,8 +91,8 @@ function mayCarry(lease: LeaseName, inputs: PlanInputs, id: HostId): boolean {
 }
 
 /**
- * Returns a host's storage fact without untrusted claims: epochs that were never granted, or being the primary in
- * another host's epoch.
+ * Returns a host's published storage status without the claims that the voters contradict: a lease epoch that was never
+ * granted, or being the primary while the lease belonged to another host.
  */
 export function trustedStorageFact(
   host: HostId,
@@ -114,7 +116,10 @@ interface FactSource {
   fact(topic: string, owner: HostView['node']): { readonly value: unknown } | null;
 }
 
-/** Caches the voters' grants and recomputes them only when a voter's fact changes, because they are read very often. */
+/**
+ * Caches which host each lease was granted to according to the voters. The result is read very often, so it is
+ * recomputed only when a voter's published status changes.
+ */
 export class GrantCache {
   #key: readonly unknown[] = [];
   #grants: Grants | null = null;

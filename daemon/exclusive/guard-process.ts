@@ -1,7 +1,7 @@
 /**
- * Starts the guard process. It runs in its own session, so nothing that happens to the daemon affects it, and it keeps
- * its leases when the daemon stops. Its parent is a supervisor shell that restarts it if it is killed, with or without
- * a daemon.
+ * Starts the guard process, which holds this host's leases. It runs in a separate process session, so it keeps running
+ * and keeps the leases when the daemon stops or crashes. Its parent is a supervisor shell that restarts it if it is
+ * killed, even while no daemon is running.
  */
 import { spawn } from 'node:child_process';
 import { closeSync, existsSync, mkdirSync, openSync, readdirSync, rmdirSync } from 'node:fs';
@@ -76,8 +76,9 @@ export function startGuard(
 }
 
 /**
- * Removes the gates of a host that has left the cluster, in all cgroup hierarchies and for both drivers. Busy gates are
- * left alone: an empty directory is harmless, and a gate with processes must not be opened here.
+ * Removes the cgroups of exclusive services after this host has left the cluster, in all cgroup hierarchies and for
+ * both cgroup drivers. A cgroup that is still in use is left as it is, because the processes in it must not be thawed
+ * here.
  */
 export function removeGates(cluster8: string, host: HostId, log: Log): void {
   const pattern = new RegExp(`^trellis-x-${cluster8}-[0-9a-z]+-${host.slice(0, 6)}$`);
@@ -109,8 +110,8 @@ function removeTree(dir: string): void {
 }
 
 /**
- * Raises the supervisor's priority, which the guard inherits until it sets its own. Startup takes five times as long on
- * a busy host, and a restarted guard has only a second.
+ * Raises the CPU priority of the supervisor shell, which the guard process inherits until it sets its own. A restarted
+ * guard has only a second to start, and at normal priority startup takes five times as long on a busy host.
  */
 function raisePriority(pid: number | undefined, log: Log): void {
   if (pid === undefined) return;

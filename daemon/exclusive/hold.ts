@@ -1,11 +1,11 @@
 /**
- * Runs daemon tasks that only one host may run at a time. `withLease` acquires a lease through the local guard, runs
- * the task and releases the lease.
+ * Runs daemon tasks that only one host may run at a time. `withLease` acquires a lease through the local guard process,
+ * runs the task and releases the lease.
  *
- * Such a task has no gate, so it must stop itself. It gets an abort signal that fires before the lease expires,
- * `assertHeld` to call before each critical step, and the epoch as a fencing token. The lease's remaining time is
- * measured on the daemon's clock from before the guard was queried, so a slow socket or stalled event loop cannot
- * extend it.
+ * Unlike a container, such a task cannot be frozen when the lease is lost, so it must stop itself. It gets an abort
+ * signal that fires before the lease expires, `assertHeld` to call before each critical step, and the lease's epoch as
+ * a fencing token. The remaining time is counted from before the guard was queried, so a slow socket or a stalled event
+ * loop cannot make the lease appear to last longer.
  */
 import type { HostId } from '../../crdt/ids.ts';
 import { ClusterError, errorTable, reasonOf } from '../errors.ts';
@@ -38,7 +38,10 @@ export interface HoldOptions {
   readonly profile?: ProfileName;
   /** How long to wait for another holder to release the lease, in milliseconds. Defaults to 0. */
   readonly waitMs?: number;
-  /** The minimum epoch. The lease gets exactly this epoch if none as high was ever granted. */
+  /**
+   * The lowest acceptable epoch (the counter that increases with every new holder). If all earlier epochs were lower,
+   * the lease gets exactly this one.
+   */
   readonly epochMin?: Epoch;
   readonly signal?: AbortSignal;
 }
@@ -61,7 +64,7 @@ export interface LeaseHoldsOptions {
   readonly env: string;
   readonly self: HostId;
   hostName(): string;
-  /** Returns the members of the environment, which the guard sends hints to. */
+  /** Returns the members of the environment, which the guard process notifies when the lease changes. */
   hosts(): readonly HostId[];
 }
 
@@ -75,7 +78,7 @@ export const holdLimits = Object.freeze({
 
 export class LeaseHolds {
   readonly #options: LeaseHoldsOptions;
-  /** The tail of the queue for each lease. Local tasks that need the same lease run one after another. */
+  /** The last queued task for each lease. Local tasks that need the same lease run one after another. */
   readonly #tails = new Map<LeaseName, Promise<void>>();
   readonly #ending = new AbortController();
   #count = 0;
@@ -153,7 +156,8 @@ export class LeaseHolds {
       try {
         reply = await guard.command(command, signal);
       } catch (error) {
-        // Cancel the request, because the guard could still acquire the lease with nothing left to use it.
+        // Cancel the request, because the guard process could otherwise still acquire the lease for a task that will
+        // never run.
         await this.#release(name, 'the request was canceled');
         throw error;
       }
@@ -190,7 +194,10 @@ export class LeaseHolds {
     }
   }
 
-  /** Releases the lease. Never rejects, because an unreleased lease expires or ends with the connection. */
+  /**
+   * Releases the lease and ignores errors. If the release fails, the lease still ends when it expires or when the
+   * connection to the guard process closes.
+   */
   async #release(name: LeaseName, reason: string): Promise<void> {
     const { guard, log } = this.#options;
     const limit = AbortSignal.timeout(holdLimits.releaseMsMax);
@@ -325,8 +332,8 @@ class LeaseMonitor {
   }
 
   /**
-   * Returns the lease's status. If the guard no longer holds it in this task's epoch, marks it as lost and returns
-   * null.
+   * Returns the lease's status. If the guard process has lost the lease since this task acquired it, even briefly,
+   * marks the lease as lost and returns null.
    */
   #checkStatus(status: GuardStatus | null): LeaseStatus | null {
     const { name, epoch } = this.#options;
@@ -357,14 +364,17 @@ class LeaseMonitor {
   }
 }
 
-/** Describes a lease to acquire by command. All members are candidates, with the requesting host first. */
+/**
+ * Describes a lease that the daemon requests explicitly for a task, rather than through the desired state. Any member
+ * may hold it, and the requesting host is listed first.
+ */
 export function leaseByCommand(options: {
   readonly name: LeaseName;
   readonly title: string;
   readonly profile: ProfileName;
   readonly self: HostId;
   readonly hosts: readonly HostId[];
-  /** The name of the gate, or null if the lease has no processes that the guard could stop. */
+  /** The name of the cgroup to freeze when the lease is lost, or null if no processes run under the lease. */
   readonly gate?: string | null;
 }): LeaseDesired {
   const { name, title, profile, self, hosts, gate = null } = options;

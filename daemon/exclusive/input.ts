@@ -1,4 +1,7 @@
-/** Collects the input for `exclusive/desired.ts` from the node's views, status facts and local state. */
+/**
+ * Collects the input for `exclusive/desired.ts` from the cluster configuration, the status that hosts publish, and
+ * local state.
+ */
 import type { HostId } from '../../crdt/ids.ts';
 import { readInventoryFact } from '../../crdt/facts/inventory-fact.ts';
 import type { HostFact } from '../../crdt/facts/host-fact.ts';
@@ -18,7 +21,7 @@ import type { StandbyInput } from './standbys.ts';
 import { holdersOf, isHeld } from '../plan/holders.ts';
 import { reportedInstances } from '../plan/reported.ts';
 
-/** Local lease state that is not published in any status fact. */
+/** Lease state that only this host knows, because it is not published to other hosts. */
 export interface LocalLeases {
   readonly status: GuardStatus | null;
   /** Whether the first voter configuration is known to exist. */
@@ -27,8 +30,8 @@ export interface LocalLeases {
   readonly engine: 'ok' | 'absent' | 'hung';
   readonly startFailures: ReadonlyMap<LeaseName, string>;
   /**
-   * Whether the workload could run except for containers that cannot be created. `isSharedFault` means that no other
-   * candidate can create all of them either.
+   * Whether this host could run the workload if the containers that cannot be created were left out. `isSharedFault`
+   * means that no other candidate host can create all of the containers either.
    */
   isNearlyReady(lease: LeaseName, isSharedFault: boolean): boolean;
   readonly failingProbes: readonly string[];
@@ -89,7 +92,7 @@ export function gatherLeaseInput(node: TrellisNode, local: LocalLeases): LeaseDe
   };
 }
 
-/** Returns the lease facts of this environment's members, without claims that the voters contradict. */
+/** Returns the lease status published by each member of this environment, without claims that the voters contradict. */
 export function leaseFactsOf(node: TrellisNode): readonly HostLeaseFact[] {
   const hosts = new Map(node.hosts().map((host) => [host.node as string, host]));
   const known = { grants: node.leaseGrants(), inputs: node.leaseInputs() };
@@ -102,7 +105,7 @@ export function leaseFactsOf(node: TrellisNode): readonly HostLeaseFact[] {
   });
 }
 
-/** Returns the lease facts of all environments, each with its publishing host and age. */
+/** Returns the lease status published by the hosts of all environments, each with its publishing host and age. */
 export function leaseFactsByOwner(node: TrellisNode): ReturnType<LeaseApi['facts']> {
   const own = new Map(leaseFactsOf(node).map(({ host, fact }) => [host, fact]));
   const hosts = new Map(node.hosts().map((host) => [host.node as string, host.id]));
@@ -113,7 +116,10 @@ export function leaseFactsByOwner(node: TrellisNode): ReturnType<LeaseApi['facts
   });
 }
 
-/** Returns a function that looks up hosts that, according to their status facts, could start a workload now. */
+/**
+ * Returns a function that looks up another host, and returns null unless the host's published status shows that it
+ * could start a workload now.
+ */
 export function rivalsOf(node: TrellisNode): FirstPlacementInput['rival'] {
   const hosts = new Map(node.hosts().map((host) => [host.id, host]));
   const facts = new Map(leaseFactsOf(node).map(({ host, fact }) => [host, fact]));
@@ -148,8 +154,8 @@ export function standbyInput(
 }
 
 /**
- * Whether the host reports a failed container for the lease. Also true for null, which stands for a host that cannot
- * start anything.
+ * Whether another host reports a failed container for the lease. Also true if `rival` is null, which means that the
+ * host cannot start any containers.
  */
 export function failsWith(
   lease: LeaseName,
@@ -159,7 +165,7 @@ export function failsWith(
   return rival === null || ofLease.some(({ state }) => state === 'failed');
 }
 
-/** Returns the environment's members, which are the candidates for leases acquired by command. */
+/** Returns the environment's members. Any of them may hold a lease that is requested for a daemon task. */
 export function envHosts(node: TrellisNode): HostId[] {
   return node
     .hosts()
@@ -169,9 +175,9 @@ export function envHosts(node: TrellisNode): HostId[] {
 }
 
 /**
- * Whether this host creates the first voter configuration. That is the member that the cluster authority admitted
- * directly, of which there is exactly one. In an environment created by an invitation, it is the first member admitted,
- * but only after all others have published their state, so that no second configuration is created.
+ * Whether this host must create the first voter configuration. Normally the host that created the cluster does so; it
+ * is the only member that joined without an invitation. In an environment created by an invitation, the first host to
+ * join does so, but only after all others have published their status, so that no second configuration is created.
  */
 function isFounder(node: TrellisNode, facts: readonly HostLeaseFact[]): boolean {
   const members = [...node.replica.roster.members().values()].filter(

@@ -1,6 +1,6 @@
 /**
- * Has the voters agree on each use of an invitation, so that a single-use invitation admits only one host, whichever
- * members are contacted.
+ * Makes the voters agree on each use of an invitation, so that a single-use invitation admits only one host even if
+ * joining hosts contact different members.
  */
 import type { NodeId } from '../../crdt/ids.ts';
 import type { LocalMember } from '../member/local-member.ts';
