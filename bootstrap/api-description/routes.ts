@@ -44,19 +44,7 @@ export function routePaths(
       },
       { needsToken: true },
     ),
-    '/api/v1/events': get(
-      'events',
-      'Stream retained and live events from all hosts until the login ends',
-      {
-        200: {
-          description:
-            'Server-sent events, each with an `id`, its kind as `event`, and this object as JSON in `data`. A keep-alive comment is sent every 15 seconds.',
-          content: { 'text/event-stream': { schema: answers['GET /api/v1/events'] } },
-        },
-        ...errorResponsesFor(401, 409, 500, 503),
-      },
-      { needsToken: true },
-    ),
+    '/api/v1/events': eventStream(answers['GET /api/v1/events']),
     '/api/v1/calls': calls(answers['POST /api/v1/calls'] ?? {}),
     '/api/v1/calls/{number}/input': callInput,
     '/join': get(
@@ -92,6 +80,22 @@ export function routePaths(
       },
     ),
   };
+}
+
+function eventStream(event: Schema | undefined): Path {
+  return get(
+    'events',
+    'Stream retained and live events from all hosts until the login ends',
+    {
+      200: {
+        description:
+          'Server-sent events, each with an `id`, its kind as `event`, and this object as JSON in `data`. A keep-alive comment is sent every 15 seconds.',
+        content: { 'text/event-stream': { schema: event } },
+      },
+      ...errorResponsesFor(401, 409, 500, 503),
+    },
+    { needsToken: true },
+  );
 }
 
 /** Describes the route for bidirectional calls from browsers, which cannot upgrade a connection. */

@@ -35,6 +35,7 @@ export function Displays() {
     made.value = await call<DisplayAnswer>('display/add', { name: name.value.trim() });
     name.value = '';
   };
+  const remove = (row: DisplayRow): void => void act(() => call('display/rm', { name: row.name }));
   const not = missingPermission('operator');
   return (
     <section
@@ -48,26 +49,7 @@ export function Displays() {
         Each display gets a read-only link that shows the cluster status without a login.
       </p>
       <Problem text={problem.value} />
-      {rows.value.length > 0 && (
-        <DataTable label="Wall displays" columns={columns}>
-          {rows.value.map((row) => (
-            <Row
-              key={row.name}
-              cells={[
-                <b>{row.name}</b>,
-                <Clock of={row.since} />,
-                row.operator,
-                <OperatorButton
-                  aria-label={`Remove ${row.name}`}
-                  onClick={() => void act(() => call('display/rm', { name: row.name }))}
-                >
-                  Remove
-                </OperatorButton>,
-              ]}
-            />
-          ))}
-        </DataTable>
-      )}
+      {rows.value.length > 0 && <DisplayTable rows={rows.value} onRemove={remove} />}
       {made.value !== null && <DisplayLink {...made.value} />}
       <form
         class="buttons"
@@ -88,6 +70,31 @@ export function Displays() {
         </button>
       </form>
     </section>
+  );
+}
+
+interface DisplayTableProps {
+  readonly rows: readonly DisplayRow[];
+  readonly onRemove: (row: DisplayRow) => void;
+}
+
+function DisplayTable({ rows, onRemove }: DisplayTableProps) {
+  return (
+    <DataTable label="Wall displays" columns={columns}>
+      {rows.map((row) => (
+        <Row
+          key={row.name}
+          cells={[
+            <b>{row.name}</b>,
+            <Clock of={row.since} />,
+            row.operator,
+            <OperatorButton aria-label={`Remove ${row.name}`} onClick={() => onRemove(row)}>
+              Remove
+            </OperatorButton>,
+          ]}
+        />
+      ))}
+    </DataTable>
   );
 }
 

@@ -47,17 +47,7 @@ export function Service({ name }: { readonly name: string }) {
       {change !== undefined && <Progress change={change} />}
       {details?.job !== undefined && <Runs job={name} />}
       <section class="card about" aria-label="Service details">
-        {cause !== null && (
-          <p>
-            <MessageText text={sentence(cause)} />
-            {todo !== null && (
-              <>
-                {' '}
-                <MessageText text={sentence(todo)} />
-              </>
-            )}
-          </p>
-        )}
+        {cause !== null && <CauseAndNextStep cause={cause} todo={todo} />}
         <p class="facts muted">
           <span>
             Image: <code>{image}</code>
@@ -92,6 +82,25 @@ export function Service({ name }: { readonly name: string }) {
       </section>
       <LogSection service={name} />
     </>
+  );
+}
+
+interface CauseAndNextStepProps {
+  readonly cause: string;
+  readonly todo: string | null;
+}
+
+function CauseAndNextStep({ cause, todo }: CauseAndNextStepProps) {
+  return (
+    <p>
+      <MessageText text={sentence(cause)} />
+      {todo !== null && (
+        <>
+          {' '}
+          <MessageText text={sentence(todo)} />
+        </>
+      )}
+    </p>
   );
 }
 
