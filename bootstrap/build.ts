@@ -1,6 +1,7 @@
 /**
- * Builds the release bundle: the daemon, the CLI, the guard and the reader for large files as one file each, plus the
- * Automerge wasm, a Node runtime, a wrapper script and licenses.
+ * Builds the release bundle. It contains four programs as one file each: the daemon, the CLI, the guard process that
+ * manages leases, and the reader for large files. It also contains the Automerge wasm, a Node runtime, a wrapper script
+ * and licenses.
  *
  * Only releases are built. In development, Node runs the sources directly. Each program is bundled into one file
  * because loading hundreds of packages file by file costs the daemon 40 MB and 170 ms (see ADR 2).
@@ -161,10 +162,14 @@ const excludeBuildTools: Plugin = {
 };
 
 /**
- * Dependencies that get loaded but are never called, and are replaced with stubs. The Docker client's ssh support has a
- * native addon that cannot be bundled. Its gRPC support, used for image builds, is a seventh of the code and costs the
- * idle daemon several MB. The guard does not need Noise's JavaScript and WebAssembly crypto, because it uses Ed25519
- * keys and Node's ciphers (see `guard/noise-crypto.ts`). A peer with another key type gets an error.
+ * Dependencies that get loaded but are never called, and are replaced with stubs.
+ *
+ * The Docker client's ssh support has a native addon that cannot be bundled. The client's gRPC support, used for image
+ * builds, is a seventh of the code and costs the idle daemon several MB.
+ *
+ * The guard process, which manages leases, does not need the JavaScript and WebAssembly crypto of the Noise encryption
+ * library, because it uses Ed25519 keys and Node's ciphers (see `guard/noise-crypto.ts`). A peer with another key type
+ * gets an error.
  */
 const unusedByEngineClient = /^(ssh2|cpu-features|@grpc\/grpc-js|@grpc\/proto-loader)$/;
 const unused: Record<Program, RegExp> = {
@@ -202,7 +207,8 @@ function versionPlugin(release: string): Plugin {
 }
 
 /**
- * Stub for the wasm ciphers. Noise instantiates one on load, but uses it only if no other implementation is supplied.
+ * Stub for the WebAssembly ciphers. The Noise encryption library instantiates one when it loads, but uses it only if no
+ * other implementation is supplied.
  */
 const cipherStub = 'module.exports = { newInstance() {}, ChaCha20Poly1305: class {} };';
 

@@ -23,8 +23,8 @@ import { addRuntime, type BundleManifest } from './runtime.ts';
 
 export interface ServedBundle extends Archive {
   /**
-   * The CPU architecture, 'x64' or 'arm64'. A host with another architecture needs a bundle from a member that shares
-   * it.
+   * The CPU architecture, 'x64' or 'arm64'. A joining host must get its bundle from a cluster host with the same
+   * architecture.
    */
   readonly arch: string;
   readonly version: string;
@@ -37,8 +37,8 @@ export class BundleSource {
   #made: Promise<ServedBundle> | null = null;
 
   /**
-   * `home` is the directory of the unpacked bundle. The default is correct for an installed bundle. In a source
-   * checkout it points to a directory that has none.
+   * `home` is the directory of the unpacked release bundle. The default is correct for an installed release. In a
+   * source checkout, the default directory contains no bundle, so one is built on demand.
    */
   constructor(cacheDir: string, home = path.dirname(import.meta.dirname)) {
     this.#cacheDir = cacheDir;

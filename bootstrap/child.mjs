@@ -19,8 +19,8 @@ const parentCheckMs = 250;
 export function run(program, args, { env }) {
   return new Promise((resolve) => {
     const child = spawn(program, args, { stdio: 'inherit', env });
-    // Do not forward Ctrl-C from a terminal. The child is in our process group and already gets it, and could take a
-    // second one as a request to exit immediately.
+    // Do not forward Ctrl-C from a terminal. The child is in our process group and already receives the signal, and it
+    // could treat a second SIGINT as a request to exit immediately.
     const pass = (signal) => (signal === 'SIGINT' && process.stdin.isTTY) || child.kill(signal);
     const signals = ['SIGINT', 'SIGTERM', 'SIGHUP'];
     for (const signal of signals) process.on(signal, pass);
@@ -38,7 +38,10 @@ export function run(program, args, { env }) {
   });
 }
 
-/** Stops the child when our parent exits. A signal to npm kills the intermediate shell, which does not forward it. */
+/**
+ * Stops the child when our parent process exits. This is needed because a signal sent to npm only kills the shell
+ * between npm and this script, and never reaches us.
+ */
 function endWithParent(child) {
   if (process.env.npm_lifecycle_event === undefined) return () => undefined;
   const parent = process.ppid;

@@ -1,6 +1,6 @@
 /**
- * Generates the web UI's API types from the OpenAPI document alone, so that anything missing from the document is
- * noticed before other clients need it.
+ * Generates the web UI's API types from the OpenAPI document alone. Any gap in the document then shows up in the UI's
+ * code, before it affects other API clients.
  */
 import type { ApiDocument } from './document.ts';
 import { toNamed } from './schema.ts';

@@ -1,6 +1,7 @@
 /**
- * Builds the OpenAPI 3.1 document served at `/openapi.json`. Nothing is duplicated here: parameters come from the
- * operations' schemas and the CLI help, responses from `Answers`, and errors from the error table.
+ * Builds the OpenAPI 3.1 document served at `/openapi.json`. Everything is derived from existing definitions:
+ * parameters from the operations' schemas and the CLI help, responses from the `Answers` type, and errors from the
+ * error table.
  */
 import type { ZodType } from 'zod';
 import { camelCase } from '../../daemon/cli/args.ts';

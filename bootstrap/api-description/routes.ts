@@ -1,6 +1,6 @@
 /**
- * OpenAPI descriptions of the routes that are not operations. A test compares them with the routes that the daemon
- * serves.
+ * OpenAPI descriptions of the HTTP routes that do not correspond to a CLI command, such as `/healthz` and `/metrics`. A
+ * test compares them with the routes that the daemon serves.
  */
 import type { ZodType } from 'zod';
 import { inputSchema, startSchema } from '../../daemon/api/calls.ts';

@@ -8,9 +8,12 @@ import { toNamed } from './schema.ts';
 import type { Schema } from './schema.ts';
 
 export interface TypeSchemas {
-  /** Schemas by interface name and then by property name. Each interface is a lookup table of the types to describe. */
+  /**
+   * The generated schemas, keyed by interface name and then by property name. Each interface, such as `Answers`, has
+   * one property for each type that needs a schema.
+   */
   readonly tables: Readonly<Record<string, Readonly<Record<string, Schema>>>>;
-  /** Schemas of the named types that the tables reference. */
+  /** Schemas of the named types that the schemas in `tables` refer to with `$ref`. */
   readonly named: Readonly<Record<string, Schema>>;
 }
 

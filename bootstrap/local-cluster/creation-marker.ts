@@ -1,6 +1,6 @@
 /**
- * Tracks the process that is currently creating or starting a local network. Until it finishes, hosts may be running
- * but not yet usable.
+ * Records which process is currently creating or starting a simulated cluster on this machine. Until that process
+ * finishes, the simulated hosts may be running but not yet usable.
  */
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -50,9 +50,9 @@ const tools = ['ip', 'nsenter', 'unshare', 'nft', 'curl', 'dockerd', 'docker', '
 const passphrasePath = '/root/trellis-passphrase';
 
 /**
- * Creates the local cluster, or restarts the stopped hosts of an existing one regardless of the requested count. A new
- * cluster is removed again if creating it fails. Throws CONFLICT if all hosts are already running, TOOL_MISSING or
- * COMMAND_FAILED.
+ * Creates the local cluster. If one already exists, restarts its stopped hosts instead and ignores the requested number
+ * of hosts. A new cluster is removed again if creating it fails. Throws CONFLICT if all hosts are already running, and
+ * may also throw TOOL_MISSING or COMMAND_FAILED.
  */
 export async function devUp({ hosts, progress }: DevUpOptions): Promise<DevStatus> {
   if (!Number.isInteger(hosts) || hosts < 1 || hosts > hostsMax) {
@@ -108,7 +108,8 @@ async function startAgain(progress: DevUpOptions['progress']): Promise<void> {
   await Promise.all(
     off.map(async (host) => {
       await bootHost(host);
-      // The login fails on a host that was removed from the cluster, but the host should stay running.
+      // Only report a failed login. It is expected on a host that was removed from the cluster, and that host should
+      // stay running.
       const { code, stderr } = await login(host, passphrase);
       if (code !== 0) progress(`${host.name} is running, but the login failed: ${stderr.trim()}`);
     }),
