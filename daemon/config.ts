@@ -7,25 +7,27 @@ import { invariant } from './errors.ts';
 export interface Config {
   /** The format version of all data that this release stores or sends. */
   readonly formatVersion: number;
-  /** Maximum size of a frame between members. Larger frames are dropped and counted. */
+  /** Maximum size of one network message between hosts. Larger messages are dropped and counted. */
   readonly frameBytesMax: number;
-  /** Maximum size of a single edit, measured as its Automerge change. */
+  /** Maximum size of a single configuration change, as encoded by Automerge. */
   readonly editBytesMax: number;
-  /** Maximum size of a status fact's body. */
+  /** Maximum size of one status record that a host publishes about itself. */
   readonly factBytesMax: number;
   /**
-   * Maximum number of envelopes (signed edits) waiting for a grant, owner or dependency. Beyond it, the oldest are
-   * dropped and fetched again later.
+   * Maximum number of received configuration changes that may wait for something that they depend on, such as their
+   * author's login record or an earlier change. Beyond this limit, the oldest are dropped and fetched again later.
    */
   readonly parkedMax: number;
 
-  /** Interval between anti-entropy rounds, each with one random connected peer. */
+  /**
+   * How often a host compares its state with one random connected peer to catch up on missed updates (anti-entropy).
+   */
   readonly syncIntervalMs: number;
   /** Number of peers that a new record is pushed to when there are more than `floodPeersMax` peers. */
   readonly rumorFanout: number;
   /**
-   * With up to this many peers, a record's author sends it to all of them, and each receiver relays it to `relayFanout`
-   * others.
+   * In a cluster with at most this many peers, the host that creates a record sends it to all peers, and each of them
+   * relays it to `relayFanout` others.
    */
   readonly floodPeersMax: number;
   readonly relayFanout: number;
@@ -35,19 +37,25 @@ export interface Config {
   readonly indirectProbes: number;
   readonly suspicionTimeoutMsMin: number;
   readonly suspicionTimeoutMsMax: number;
-  /** How long a dead host's status facts are retained. They are ignored as soon as the host is declared dead. */
+  /**
+   * How long the status that a dead host last published is retained. That status is ignored as soon as the host is
+   * declared dead.
+   */
   readonly deadFactRetentionMs: number;
 
   /**
-   * Delay between detecting a dead host and failing over its non-exclusive services. Each candidate also waits its rank
-   * times `failoverRankStepMs`.
+   * Delay between detecting a dead host and restarting its non-exclusive services elsewhere. Each replacement host
+   * waits a further `failoverRankStepMs` for every host that is preferred over it.
    */
   readonly failoverHoldDownMs: number;
   readonly failoverRankStepMs: number;
-  /** Failover slows down if more than max(1, n/3) hosts disappear within this window. */
+  /** Failover slows down if more than a third of the hosts (and more than one) become unreachable within this time. */
   readonly brakeWindowMs: number;
   readonly brakeFactor: number;
-  /** A failover replacement stops once the instance on the original host has been healthy for this long. */
+  /**
+   * After a failover, the replacement instance is stopped once the instance on the original host has been healthy again
+   * for this long.
+   */
   readonly handBackHealthyMs: number;
   readonly movesPerSlotPerHourMax: number;
 
@@ -59,7 +67,7 @@ export interface Config {
   readonly sessionMaxMs: number;
   readonly planBlobBytesMax: number;
   readonly eventsKeptMax: number;
-  /** Minimum free disk space. A blob is rejected if storing it would leave less than this. */
+  /** Minimum free disk space. Data such as an image layer is rejected if storing it would leave less than this. */
   readonly diskFloorBytes: number;
 }
 

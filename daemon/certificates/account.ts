@@ -33,8 +33,8 @@ export function parseAccount(text: string, sinceMs: number): Account | null {
 }
 
 /**
- * Whether `one` is preferred over `other`. Each side of a network partition may have created an ACME account, and the
- * older one wins.
+ * Whether ACME account `one` is preferred over `other`. Each side of a network partition may have created an account,
+ * and the older one wins.
  */
 export function isBetterAccount(one: AccountClaim, other: AccountClaim | null): boolean {
   if (other === null) return true;

@@ -24,7 +24,10 @@ export interface Order {
   readonly domain: string;
   /** The path of the DNS hook, or null to use the HTTP challenge, which the load balancers answer automatically. */
   readonly dnsHook: string | null;
-  /** The previous certificate from the same certificate authority. Naming it exempts the order from rate limits. */
+  /**
+   * The certificate being renewed, if the same certificate authority issued it. An order that names the certificate it
+   * replaces is exempt from rate limits.
+   */
   readonly replaces: string | null;
   readonly signal: AbortSignal;
   /** Called if the challenge's DNS record could not be removed afterward. */
@@ -44,7 +47,7 @@ const trustFiles = [
 
 let tail: Promise<unknown> = Promise.resolve();
 
-/** Orders a certificate and returns its chain and key as PEM. Throws a `OrderError`, or the signal's abort reason. */
+/** Orders a certificate and returns its chain and key as PEM. Throws an `OrderError`, or the signal's abort reason. */
 export function orderCertificate(order: Order): Promise<string> {
   return withAcmeClient(order.signal, async () => {
     const { directory: directoryUrl, accountKey, email } = order;
@@ -91,8 +94,8 @@ async function placeOrder(client: acme.Client, order: Order): Promise<acme.Order
   try {
     return await client.createOrder({ ...plain, replaces } as typeof plain);
   } catch (error) {
-    // Retry without `replaces`: the old certificate may have been replaced already, or ordered by an account whose key
-    // was lost.
+    // Retry as a new order instead of a renewal: the old certificate may have been replaced already, or ordered by an
+    // account whose key was lost.
     if (!(error instanceof OrderError) || error.notBeforeMs !== null) throw error;
     return await client.createOrder(plain);
   }
@@ -241,8 +244,9 @@ async function trustingAgent(): Promise<Agent> {
 }
 
 /**
- * Replaces the library's HTTP interceptors. They retry a rejected request five times, waiting out Retry-After each
- * time, and then discard that value. They also crash on a request that got no response.
+ * Replaces the HTTP interceptors of `acme-client`. The default ones retry a rejected request five times, waiting for
+ * the Retry-After delay each time, and then hide that delay from the caller. They also crash on a request that got no
+ * response.
  */
 function setUpClient(httpsAgent: Agent): void {
   const { defaults, interceptors } = acme.axios;

@@ -27,7 +27,7 @@ export interface CertificatesOptions {
   readonly dir: string;
   readonly clock: Clock;
   readonly log: Log;
-  /** False just after the daemon starts, until it has learned which certificates the other hosts have. */
+  /** Whether the daemon has learned which certificates the other hosts have. False for a short time after startup. */
   hasHeardAll(): boolean;
   /** Called when the stored certificates change, so that the load balancer can load them. */
   onHeld(): void;
@@ -39,7 +39,7 @@ export interface CertificatesOptions {
 const soonMs = 200;
 const idleMs = 2_000;
 const repairIntervalMs = 30_000;
-/** How long a damaged certificate file is still reported after it has been rewritten automatically. */
+/** How long Trellis keeps reporting that a certificate file was damaged after it has repaired the file. */
 const reportDurationMs = 600_000;
 
 export class Certificates {
@@ -93,7 +93,7 @@ export class Certificates {
     this.#timer?.cancel();
   }
 
-  /** Stores an uploaded certificate. Call this before adding it to the configuration. Throws DISK_FULL. */
+  /** Stores an uploaded certificate. Call this before adding the certificate to the configuration. Throws DISK_FULL. */
   upload(name: string, certificate: SiteCertificate): void {
     const id = certificateId(name, '');
     this.store.put({ ...certificate, id, origin: '' });

@@ -47,7 +47,10 @@ export async function runHook(
   throw new Error(`\`${hook} ${step}\` ${how}: ${lastLine}`);
 }
 
-/** Verifies that only root, and no operator's container, can replace the DNS hook, because it runs as root. */
+/**
+ * Verifies that only root can replace the DNS hook program, and that containers cannot mount its directory. This
+ * matters because the hook runs as root.
+ */
 async function assertProtected(hook: string): Promise<void> {
   const real = await resolveLinks(hook);
   const todo = 'install it as root in /usr/local/bin';

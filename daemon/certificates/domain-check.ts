@@ -10,9 +10,9 @@ import { isAddressName } from '../../crdt/sites/site-name.ts';
 import { upstreamServers } from './upstream-dns.ts';
 
 export interface DomainCheck {
-  /** Why validation would fail, as a complete clause, or null if no problem was found. */
+  /** Why the certificate authority would fail to validate the domain, or null if no problem was found. */
   readonly obstacle: string | null;
-  /** Describes what did not respond from this host, or null if everything responded. */
+  /** A message that says which servers did not respond to this host's domain check, or null if all responded. */
   readonly doubt: string | null;
 }
 
@@ -21,8 +21,8 @@ const addressesMax = 20;
 const answerCharsMax = 200;
 
 /**
- * Resolves a domain through DNS, bypassing the hosts file, where it always points to a load balancer. Returns null if
- * no name server responds.
+ * Resolves a domain through DNS, bypassing /etc/hosts, where Trellis maps the domain to a load balancer. Returns null
+ * if no name server responds.
  */
 export async function addressesOf(domain: string): Promise<readonly string[] | null> {
   if (isAddressName(domain)) return [domain];

@@ -1,6 +1,6 @@
 /**
  * Transfers certificate keys between hosts over their authenticated connection. A host sends a key only if its own copy
- * of the plan shows that the requester serves a site that needs it.
+ * of the deployment plan shows that the requesting host serves a site that uses the key.
  */
 import type { NodeId } from '../../crdt/ids.ts';
 import { isOrdered } from '../../crdt/sites/certificate-id.ts';
@@ -12,7 +12,7 @@ import type { CertificateStore } from './store.ts';
 
 export type KeyStreams = Pick<PeerNetwork, 'openStream' | 'onStream'>;
 
-/** The ID under which the ACME account key is requested, in the same way as a certificate. */
+/** The pseudo certificate ID that a host uses to request the ACME account key from another host. */
 export const accountId = 'account';
 export const askedMax = 200;
 const exchangeMsMax = 15_000;

@@ -1,8 +1,8 @@
-/** A failed certificate order. The message is the certificate authority's own, if it gave one. */
+/** A failed certificate order. The error message comes from the certificate authority, if it sent one. */
 export class OrderError extends Error {
   /**
-   * The earliest time at which the certificate authority allows a retry. It is 0 for a rate limit without a time, and
-   * null if there is no rate limit.
+   * The earliest time at which the certificate authority allows a retry. It is 0 if the order was rate limited but no
+   * retry time was given, and null if it was not rate limited.
    */
   readonly notBeforeMs: number | null;
 

@@ -48,7 +48,10 @@ interface Parts {
   readonly onChange: () => void;
 }
 
-/** How long a load balancer waits for each higher-ranked one before it places an order itself. */
+/**
+ * Load balancers take turns at ordering a certificate. Each one waits this long for every load balancer ahead of it in
+ * the list.
+ */
 const rankStepMs = 60_000;
 /** The maximum wait for all load balancers to load a site before its certificate is ordered. */
 const readyMsMax = 15_000;
@@ -67,8 +70,8 @@ export class Orders {
   readonly #attempts: Map<string, OrderAttempt>;
   readonly #dueSinceMs = new Map<string, number>();
   /**
-   * For each certificate fingerprint, the renewal time chosen within the suggested window, and when to fetch that
-   * window again.
+   * For each certificate fingerprint, the renewal time chosen within the window that the certificate authority
+   * suggests, and when to fetch that window again.
    */
   readonly #windows = new Map<
     string,
@@ -170,8 +173,8 @@ export class Orders {
   }
 
   /**
-   * Returns the next attempt time from local state, because the published status fact contains only the latest
-   * attempts.
+   * Returns when this host may next try to order the certificate. It reads local state, because the status that hosts
+   * publish lists only a limited number of attempts.
    */
   #ownNextMs({ id }: CertificateStatus): number {
     const own = this.#attempts.get(id);
@@ -205,7 +208,9 @@ export class Orders {
     return readBalancerFact(this.#parts.node.fact(balancerTopic, host.node)?.value);
   }
 
-  /** Whether a host is ready to answer this ACME account's challenges for all sites in the plan. */
+  /**
+   * Whether a load balancer has loaded the current sites and the ACME account, so that it can answer HTTP challenges.
+   */
   #isReady(host: HostView): boolean {
     const { node, store } = this.#parts;
     const balancer = this.#balancerFact(host);
@@ -218,8 +223,8 @@ export class Orders {
   }
 
   /**
-   * Returns the DNS hook if the next attempt should use a DNS challenge. It is tried after a failed HTTP challenge,
-   * because the domain may be reachable only internally.
+   * Returns the DNS hook program if the next attempt should use a DNS challenge. A DNS challenge is also tried after a
+   * failed HTTP challenge, because the domain may be reachable only internally.
    */
   #hookFor({ id, last }: CertificateStatus): string | null {
     const domain = certificateName(id);
@@ -260,7 +265,8 @@ export class Orders {
       signal.throwIfAborted();
       if (this.#hasNewer(status)) return null;
       const seen = look.obstacle ?? look.doubt;
-      // The domain check is only useful context for errors that the certificate authority itself reported.
+      // Append the result of the local DNS and HTTP check only to errors from the certificate authority, since it does
+      // not explain other errors.
       const isVerdict = reasonOf(error).startsWith('the certificate authority reported');
       const reason = `${reasonOf(error)}${seen === null || !isVerdict ? '' : ` (${seen})`}`;
       const notBeforeMs = error instanceof OrderError ? error.notBeforeMs : null;
@@ -282,8 +288,8 @@ export class Orders {
   async #underLease(status: CertificateStatus, hold: Hold): Promise<void> {
     const { node, store, copies, self, log, onChange } = this.#parts;
     const { id } = status;
-    // Ask the other load balancers first. The previous lease holder may have just obtained this certificate, and its
-    // status may not have arrived yet.
+    // Before ordering, try to copy the certificate from the other load balancers. One of them may have just obtained it
+    // without this host knowing yet.
     const others = this.#balancersOf(status).filter((host) => host.id !== self);
     await Promise.all(others.map((host) => copies.take(host, [id])));
     if (this.#hasNewer(status)) return onChange();
@@ -353,8 +359,8 @@ export class Orders {
   }
 
   /**
-   * Refreshes the suggested renewal window of one certificate per round. If the request fails, the previous renewal
-   * time is kept.
+   * Asks the certificate authority for its suggested renewal window, for at most one certificate per call. If the
+   * request fails, the previous renewal time is kept.
    */
   async #refreshRenewalWindow(
     own: readonly CertificateStatus[],
@@ -378,8 +384,8 @@ export class Orders {
     try {
       const { renewalWindow } = await import('./acme.ts');
       const window = await renewalWindow(settings.acmeDirectory ?? letsEncrypt, held.pem, signal);
-      // Enforce a minimum age. Otherwise a certificate authority that always suggests immediate renewal would cause an
-      // endless loop.
+      // Do not renew a certificate until it has reached a minimum age. Otherwise a certificate authority that always
+      // suggests immediate renewal would cause an endless loop.
       const earliestMs = held.fromMs + Math.min(2 * 3_600_000, (held.untilMs - held.fromMs) / 10);
       const renewMs =
         window === null ? null : Math.max(earliestMs, pickTimeInWindow(window, print));

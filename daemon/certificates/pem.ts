@@ -24,8 +24,8 @@ const rsaBitsMin = 2_048;
 const issuerCharsMax = 40;
 
 /**
- * Parses PEM text that contains certificates and a key in any order, ignoring other text. An error is returned as a
- * complete clause.
+ * Parses PEM text that contains certificates and a key in any order, ignoring other text. If the text is invalid,
+ * returns the reason instead.
  */
 export function readCertificate(text: string): SiteCertificate | { readonly fault: string } {
   const blocks = [...text.matchAll(/-----BEGIN ([A-Z ]+)-----[^]*?-----END \1-----/g)];

@@ -21,7 +21,8 @@ export function orderDueMs(
   settings: SiteSettings,
 ): number {
   const renewMs = best === null || !matchesSettings(best, settings) ? 0 : renewalMs(best);
-  // Do not wait after a host failed to get the lease, because another host may succeed.
+  // If the last attempt only failed to acquire the lease for ordering, apply no retry delay, because another host may
+  // be able to acquire it.
   return Math.max(renewMs, last === null || last.state === 'blocked' ? 0 : last.nextMs);
 }
 
@@ -57,8 +58,8 @@ export function retryAfterMs(failures: number, life: Validity | null): number {
 }
 
 /**
- * Returns the delay before the next domain check. Checks are frequent at first, because a new site's DNS record is
- * probably about to be created.
+ * Returns the delay before checking again whether a domain points to the load balancers. Checks are frequent at first,
+ * because a new site's DNS record is probably about to be created.
  */
 export function recheckDelayMs(waitedMs: number): number {
   return Math.min(minuteMs, Math.max(intervalMsMin, waitedMs / 2));
@@ -69,8 +70,8 @@ export function windowAgainMs({ fromMs, untilMs }: Validity): number {
 }
 
 /**
- * Returns when to raise an alert for failing orders. It is immediate if the site has no HTTPS or the certificate
- * authority has imposed a rate limit.
+ * Returns when to raise an alert for failing certificate orders. The alert is immediate if the site has no certificate
+ * yet or the certificate authority has imposed a rate limit.
  */
 export function alertAtMs(last: OrderAttempt, best: Validity | null): number {
   if (last.state === 'limited' || (last.state === 'failed' && best === null)) return last.sinceMs;

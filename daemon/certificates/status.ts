@@ -32,9 +32,9 @@ export interface CertificateStatus {
   readonly id: string;
   /** The sites and hosts that need the certificate, or null if no site does. */
   readonly need: Need | null;
-  /** The preferred version of the certificate, or null if no host has one. */
+  /** The best version of this certificate that any host has (see `isBetter`), or null if no host has one. */
   readonly best: Claim | null;
-  /** The hosts that have the preferred version. */
+  /** The hosts that store the best available version of the certificate. */
   readonly holders: readonly HostView[];
   /** The latest attempt to obtain the next certificate, or null if there has been none. */
   readonly last: (OrderAttempt & { readonly host: HostView }) | null;
@@ -66,7 +66,9 @@ export function needsOf(inputs: PlanInputs | undefined): ReadonlyMap<string, Nee
   return needs;
 }
 
-/** Returns the certificate reports of this environment's members, including offline ones. */
+/**
+ * Returns the certificate status that each host in this environment last published, including hosts that are offline.
+ */
 export function reportsOf(node: NodeOfSites): readonly Report[] {
   const hosts = new Map(node.hosts().map((host) => [host.node, host]));
   return node.facts(certificatesTopic).flatMap(({ owner, value }) => {
@@ -101,8 +103,8 @@ export function certificateStatuses(node: NodeOfSites): ReadonlyMap<string, Cert
     [...new Set([...needs.keys(), ...uploaded])].map((id) => {
       const need = needs.get(id) ?? null;
       const all = claims.get(id) ?? [];
-      // A host that is not one of the site's load balancers could forge a certificate, so its copy counts only if they
-      // have none.
+      // Any host could forge a certificate, so copies on other hosts are considered only if none of the site's load
+      // balancers has one.
       const ofBalancers = all.filter(({ host }) => need?.hosts.includes(host.id) === true);
       const counted = isOrdered(id) && ofBalancers.length > 0 ? ofBalancers : all;
       const best = counted.reduce<Claim | null>(
@@ -123,8 +125,8 @@ export function certificateStatuses(node: NodeOfSites): ReadonlyMap<string, Cert
 }
 
 /**
- * Whether an order attempt is still relevant. Changing the settings cancels the retry delay, unless the certificate
- * authority imposed it.
+ * Whether a past order attempt should still delay the next one. Changing the ACME settings cancels the delay, unless
+ * the certificate authority imposed it.
  */
 function isCurrentAttempt(one: OrderAttempt, best: Claim | null, settings: SiteSettings): boolean {
   if (one.after !== (best?.print ?? '') || one.origin !== originOf(settings)) return false;
@@ -132,8 +134,8 @@ function isCurrentAttempt(one: OrderAttempt, best: Claim | null, settings: SiteS
 }
 
 /**
- * Whether `one` is preferred over `other`. The configured upload or a certificate from the configured certificate
- * authority wins, and then the newer one.
+ * Whether certificate `one` is preferred over `other`. A certificate that matches the configuration (the expected
+ * upload or issuer) wins; if that is a tie, the newer one wins.
  */
 export function isBetter(one: Claim, other: Claim | null, settings: SiteSettings): boolean {
   if (other === null) return true;

@@ -1,6 +1,6 @@
 /**
- * Stores this host's certificates and keys in root-only files and in memory. They never appear in replicated documents,
- * blobs or logs.
+ * Stores this host's certificates and keys in root-only files and in memory. They never appear in the replicated
+ * configuration, the shared file store or logs.
  */
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync, readdirSync, rmSync } from 'node:fs';
@@ -18,7 +18,7 @@ import type { SiteCertificate } from './pem.ts';
 export interface HeldCertificate extends SiteCertificate, Pick<Claim, 'id' | 'origin'> {}
 
 const printDigits = 16;
-/** The maximum number of an uploaded certificate's names that are listed in the status fact. */
+/** The maximum number of domain names per uploaded certificate that a host lists in its published status. */
 export const shownNamesMax = 20;
 
 export function shortFingerprint(fingerprint: string): string {

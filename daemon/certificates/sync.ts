@@ -23,7 +23,10 @@ interface Parts {
   readonly log: Log;
 }
 
-/** The grace period for an upload, because `cert put` stores the certificate before adding it to the configuration. */
+/**
+ * How long a newly uploaded certificate is protected from cleanup, because `cert put` stores the certificate before
+ * adding it to the configuration.
+ */
 const uploadMsMax = 10_000;
 /** How long a removed certificate is kept, so that its removal can be undone. */
 const unnamedMsMax = 3_600_000;
@@ -40,8 +43,8 @@ export class CertificateSync {
   }
 
   /**
-   * Copies missing and newer certificates from other hosts. Never throws; after a failure, the next round asks the same
-   * or another host.
+   * Copies missing and newer certificates from other hosts. Never throws; a failed copy is retried on the next call,
+   * from another host if possible.
    */
   async fetch(statuses: ReadonlyMap<string, CertificateStatus>): Promise<void> {
     const { store, self } = this.#parts;
@@ -84,8 +87,8 @@ export class CertificateSync {
   }
 
   /**
-   * Finds hosts with an ACME account that is preferable to the local one. A host that is not a load balancer could
-   * forge an account, so it counts only if no load balancer has one.
+   * Finds hosts whose ACME account should replace this host's. Any host could forge an account, so hosts other than
+   * load balancers are considered only if no load balancer has an account.
    */
   #betterAccounts(): readonly Report[] {
     const { node, store } = this.#parts;
