@@ -16,12 +16,8 @@ import { namesPlugin, namesPluginWith } from '../plugins/names/names.ts';
 import type { RunningNames } from '../plugins/names/names.ts';
 import { storagePlugin } from '../plugins/storage/plugin.ts';
 import type { RunningStorage } from '../plugins/storage/running-storage.ts';
-import type {
-  ContainerRuntime,
-  DesiredView,
-  ReconcileOutcome,
-  RunningPlugin,
-} from '../plugins/api.ts';
+import type { DesiredView, ReconcileOutcome, RunningPlugin } from '../plugins/api.ts';
+import type { ContainerRuntime } from '../plugins/container-runtime.ts';
 import type { HostId } from '../crdt/ids.ts';
 import type { InstancesFact } from '../crdt/facts/instances-fact.ts';
 import { Certificates } from './certificates/certificates.ts';

@@ -1,11 +1,11 @@
 /**
  * Runs this host's jobs, which are services with a `run` setting.
  *
- * Two leases guarantee that each run starts at most once and that runs never overlap. First, a job is an exclusive
- * service, so only its lease holder runs the container, inside a cgroup gate that closes if the lease is lost. Second,
- * before starting a run, the holder acquires the lease `job/…` with an epoch derived from the run's scheduled time.
- * Voters never grant an epoch twice, so only the host that gets exactly this epoch starts the run, even if other hosts
- * never learn of it. See the ADR on jobs in `daemon/docs/adr/`.
+ * Two leases guarantee that runs never overlap and that each starts at most once. First, only the host that holds the
+ * job's service lease runs the container, in a cgroup that is frozen if the lease is lost. Second, before starting a
+ * run, that host acquires the lease `job/…` and asks for an epoch (the lease's ever-increasing sequence number) derived
+ * from the run's scheduled time. An epoch is never granted twice, so only the host that gets exactly this epoch starts
+ * the run, even if other hosts never learn of it. See the ADR on jobs in `daemon/docs/adr/`.
  */
 import { join } from 'node:path';
 import type { InstanceFact } from '../../crdt/facts/instances-fact.ts';
@@ -18,7 +18,8 @@ import { epochsPerTick, jobLeaseOf } from '../exclusive/jobs.ts';
 import type { Epoch, LeaseName } from '../lease/model.ts';
 import type { NodeApi } from '../node-api.ts';
 import { leaseNameOfService } from '../plan/leases.ts';
-import type { ContainerRuntime, DesiredJobRun } from '../../plugins/api.ts';
+import type { DesiredJobRun } from '../../plugins/api.ts';
+import type { ContainerRuntime } from '../../plugins/container-runtime.ts';
 import { timestampFromMs } from '../../plugins/shared/timestamps.ts';
 import { reportedInstances } from '../plan/reported.ts';
 import type { Clock, Log, Timer } from '../ports.ts';
@@ -47,13 +48,13 @@ export interface JobRunnerOptions {
     NodeApi,
     'committedPlan' | 'emit' | 'env' | 'fact' | 'facts' | 'publishFact' | 'self'
   > & {
-    /** Tells the node to recompute its view of this host. */
+    /** Triggers a recomputation of what should run on this host. */
     leasesChanged(): void;
   };
   readonly withLease: WithLease;
   /** Returns the leases under which this host may start containers. */
   readonly held: () => ReadonlyMap<LeaseName, Epoch>;
-  /** Whether the lease is about to be handed over, which would interrupt a run started now. */
+  /** Whether the lease is about to move to another host, which would interrupt a job run that starts now. */
   readonly isLeaving: (lease: LeaseName) => boolean;
   /** Returns the container runtime, or null if the container engine has not been detected yet. */
   readonly runtime: () => Pick<ContainerRuntime, 'pastLines'> | null;
@@ -66,8 +67,8 @@ const pollMs = 1_000;
 /** The retry delay when there is no quorum or another host is competing for the same run. */
 const retryMs = 5_000;
 /**
- * How long to wait after an orderly handover, because the previous holder's result for its run may arrive slightly
- * after the lease.
+ * How long a host that has taken over a job waits before it marks the previous host's run as lost. The result of that
+ * run may arrive slightly after the lease does.
  */
 const resultGraceMs = 3_000;
 
@@ -83,7 +84,7 @@ export class JobRunner {
   readonly #retryAtMs = new Map<ObjectId, number>();
   readonly #trying = new Set<ObjectId>();
   /**
-   * For each job, the time since which this host has held the lease while another host's run is still recorded as
+   * For each job that this host has taken over, when it first saw that the previous host's run is still recorded as
    * running.
    */
   readonly #orphanedMs = new Map<ObjectId, number>();
@@ -108,7 +109,7 @@ export class JobRunner {
     this.#ending.abort(new Error('the daemon is stopping'));
   }
 
-  /** Returns the run that each job's container belongs to, for the node's view of this host. */
+  /** Returns, for each job, its latest run on this host and whether that run's container may start. */
   turns(): ReadonlyMap<ObjectId, DesiredJobRun> {
     const { host } = this.#options.node.self;
     return new Map(
@@ -129,8 +130,8 @@ export class JobRunner {
   }
 
   /**
-   * Records that the runs under a lease are about to be stopped. `why` completes the message 'Trellis stopped the run:
-   * '.
+   * Records that the job runs that depend on a lease are about to be stopped. `why` is appended to the message 'Trellis
+   * stopped the run: '.
    */
   endRuns(lease: LeaseName, why: string): void {
     for (const job of this.#jobsUnder(lease)) {
@@ -289,8 +290,8 @@ export class JobRunner {
   }
 
   /**
-   * Closes a run that another host left unfinished. This host holds the lease, so that run is over even if no new one
-   * is due.
+   * Marks a run that another host left unfinished as lost. This host now holds the job's lease, so that run cannot
+   * still be in progress.
    */
   #closeOrphan(job: Service, reported: readonly RunRecord[]): void {
     const orphan = runInProgress(merged(this.#history.get(job.id) ?? [], reported));
@@ -308,8 +309,8 @@ export class JobRunner {
   }
 
   /**
-   * Accepts that another lease holder marked this host's run as lost. If the run stayed open here, its container would
-   * start again when the lease returns.
+   * If another host has marked this host's run as lost, records it as lost here too. Otherwise the run's container
+   * would start again when this host regains the job's lease.
    */
   #acceptLoss(job: Service, reported: readonly RunRecord[]): void {
     const own = this.#running(job);

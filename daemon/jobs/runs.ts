@@ -4,11 +4,11 @@
  */
 import { fieldsOf, numberOr, textOr, enumOr } from '../../crdt/facts/fact-fields.ts';
 import type { HostId, ObjectId } from '../../crdt/ids.ts';
-import type { OutputLine } from '../../plugins/api.ts';
+import type { OutputLine } from '../../plugins/container-runtime.ts';
 import type { NodeApi } from '../node-api.ts';
 import { outputTailCharsMax, readOutputTail } from './output-tail.ts';
 
-/** The topic of the status fact that every host publishes once it has run a job. */
+/** The topic under which a host publishes its job run history to the other hosts. */
 export const runsTopic = 'runs';
 
 const states = ['running', 'done', 'failed', 'stopped', 'lost'] as const;
@@ -47,7 +47,7 @@ export type KnownRuns = ReadonlyMap<ObjectId, readonly RunRecord[]>;
 
 /** The number of results kept per job. */
 export const runsMax = 10;
-/** The maximum number of runs that one host publishes across all jobs, which keeps its status fact small. */
+/** The maximum number of runs that one host publishes across all jobs, which keeps its published status small. */
 const allRunsMax = 1_000;
 const whyCharsMax = 300;
 const allOutputCharsMax = 60_000;
@@ -144,8 +144,8 @@ function readRun(value: unknown): readonly RunRecord[] {
 }
 
 /**
- * Builds the status fact for the run history. If there are too many runs the oldest are dropped, and only the newest
- * outputs are kept.
+ * Builds the run history that this host publishes. If there are too many runs, the oldest are dropped, and only the
+ * newest runs keep their output.
  */
 export function runsFact(all: KnownRuns): RunsFact {
   const each = Math.max(1, Math.min(runsMax, Math.floor(allRunsMax / Math.max(1, all.size))));

@@ -9,7 +9,8 @@
 import type { ZodError } from 'zod';
 import type { HostId } from '../../crdt/ids.ts';
 import { nameSchema } from '../../crdt/records.ts';
-import type { Blobs, ContainerRuntime } from '../../plugins/api.ts';
+import type { Blobs } from '../../plugins/api.ts';
+import type { ContainerRuntime } from '../../plugins/container-runtime.ts';
 import { asClusterError, ClusterError } from '../errors.ts';
 import { auditedParams } from './audit/audited-params.ts';
 import type { LeaseApi } from '../exclusive/api.ts';

@@ -4,7 +4,8 @@
  */
 import type { ZodType } from 'zod';
 import type { HostId } from '../../crdt/ids.ts';
-import type { Blobs, ContainerRuntime } from '../../plugins/api.ts';
+import type { Blobs } from '../../plugins/api.ts';
+import type { ContainerRuntime } from '../../plugins/container-runtime.ts';
 import type { LeaseApi } from '../exclusive/api.ts';
 import type { EditSession, NodeApi } from '../node-api.ts';
 import type { Clock, Log } from '../ports.ts';

@@ -2,7 +2,8 @@
  * Reads the manifests of images stored in the cluster, and compares those images with local images of the same name.
  */
 import { readFile } from 'node:fs/promises';
-import type { Blobs, ContainerRuntime, PluginContext } from '../api.ts';
+import type { Blobs, PluginContext } from '../api.ts';
+import type { ContainerRuntime } from '../container-runtime.ts';
 import type { Engine } from './engine.ts';
 import { imageUnavailable, reasonOf } from './errors.ts';
 import type { LocalImages } from './local-images.ts';

@@ -1,5 +1,5 @@
 /** Detects container engines that respond but lack something that Trellis needs. No side effects. */
-import type { EngineProblem } from '../api.ts';
+import type { EngineProblem } from '../container-runtime.ts';
 import type { EngineInfo } from './engine-client.ts';
 
 export interface Product {

@@ -4,7 +4,8 @@
  */
 import type { ImageInspectInfo } from 'dockerode';
 import type { Hash } from '../../crdt/ids.ts';
-import type { ContainerRuntime, PluginContext } from '../api.ts';
+import type { PluginContext } from '../api.ts';
+import type { ContainerRuntime } from '../container-runtime.ts';
 import type { DockerConfig } from './config.ts';
 import type { Engine } from './engine.ts';
 import { imageUnavailable, isMissing } from './errors.ts';

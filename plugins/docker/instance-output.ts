@@ -3,7 +3,7 @@
  * read the whole log to find lines before a given time. So increasingly large tails are requested until there are
  * enough lines.
  */
-import type { ContainerRuntime, OutputLine, OutputSpan } from '../api.ts';
+import type { ContainerRuntime, OutputLine, OutputSpan } from '../container-runtime.ts';
 import type { ReadLine } from './output-lines.ts';
 
 /** The number of log entries to request first. */

@@ -4,7 +4,7 @@
  * listening come from inspection.
  */
 import type { InstanceExit } from '../../crdt/facts/instances-fact.ts';
-import type { InstanceRun } from '../api.ts';
+import type { InstanceRun } from '../container-runtime.ts';
 import { describeExit, mayBeStartFailure } from './exit-reasons.ts';
 import type { EngineEvent } from './engine.ts';
 import { Limiter } from './files.ts';

@@ -8,7 +8,7 @@ import type { ImageInspectInfo } from 'dockerode';
 import type { Hash } from '../../crdt/ids.ts';
 import { isHealthCheck } from '../../crdt/containers/image-health.ts';
 import { imageNameError } from '../../crdt/containers/image-name.ts';
-import type { ImageHints } from '../api.ts';
+import type { ImageHints } from '../container-runtime.ts';
 import { readImagePorts } from '../../crdt/containers/image-ports.ts';
 import type { PluginContext } from '../api.ts';
 import type { DockerConfig } from './config.ts';

@@ -6,7 +6,7 @@
  * entry is a separate frame, except with a TTY, where only line feeds separate entries.
  */
 import { parseTimestamp } from '../shared/timestamps.ts';
-import type { OutputLine } from '../api.ts';
+import type { OutputLine } from '../container-runtime.ts';
 
 /** Lines are truncated to this length. */
 export const lineBytesMax = 64 << 10;

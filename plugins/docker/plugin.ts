@@ -13,7 +13,6 @@ import type { Hash } from '../../crdt/ids.ts';
 import type { InstancesFact } from '../../crdt/facts/instances-fact.ts';
 import { PluginError } from '../api.ts';
 import type {
-  ContainerRuntime,
   DesiredInstance,
   DesiredView,
   Plugin,
@@ -21,6 +20,7 @@ import type {
   PortForwarding,
   RunningPlugin,
 } from '../api.ts';
+import type { ContainerRuntime } from '../container-runtime.ts';
 import { type DockerConfig, parseDockerConfig } from './config.ts';
 import { Containers } from './containers.ts';
 import { findEngineProblems } from './engine-problems.ts';

@@ -2,7 +2,7 @@
  * Builds an instance's list of runs, oldest first, from engine events and from the engine's own record of what happened
  * while the daemon was not listening. Both may report the same start or exit, in either order. No side effects.
  */
-import type { InstanceRun } from '../api.ts';
+import type { InstanceRun } from '../container-runtime.ts';
 
 export type Runs = readonly InstanceRun[];
 

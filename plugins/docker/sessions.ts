@@ -1,6 +1,7 @@
 /** Reads container logs and runs commands in containers. */
 import type { Duplex } from 'node:stream';
-import { type ContainerRuntime, type ExecSession, PluginError } from '../api.ts';
+import { PluginError } from '../api.ts';
+import type { ContainerRuntime, ExecSession } from '../container-runtime.ts';
 import { type Engine, pause } from './engine.ts';
 import { isMissing } from './errors.ts';
 import { hangUp } from './hang-up.ts';

@@ -4,7 +4,7 @@
  */
 import { opendir } from 'node:fs/promises';
 import type { VolumeInspectInfo } from 'dockerode';
-import type { UnmanagedVolume } from '../api.ts';
+import type { UnmanagedVolume } from '../container-runtime.ts';
 import type { Engine } from './engine.ts';
 import { label } from './labels.ts';
 

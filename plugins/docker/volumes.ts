@@ -19,7 +19,8 @@ import type {
 } from 'dockerode';
 import type { VolumeFact } from '../../crdt/facts/instances-fact.ts';
 import { PluginError } from '../api.ts';
-import type { DesiredInstance, PluginContext, VolumeDetails } from '../api.ts';
+import type { DesiredInstance, PluginContext } from '../api.ts';
+import type { VolumeDetails } from '../container-runtime.ts';
 import type { Observed } from './diff.ts';
 import type { Engine } from './engine.ts';
 import { isMissing, reasonOf } from './errors.ts';

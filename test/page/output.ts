@@ -3,7 +3,7 @@
  * each restart.
  */
 import { timestampFromMs } from '../../plugins/shared/timestamps.ts';
-import type { InstanceRun, OutputLine } from '../../plugins/api.ts';
+import type { InstanceRun, OutputLine } from '../../plugins/container-runtime.ts';
 
 const lineEveryMs = 1_000;
 const runsMax = 20;

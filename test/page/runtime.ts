@@ -1,6 +1,6 @@
 /** A fake container runtime for API operations. Logs come from the scenario, and the shell echoes its input. */
 import { PluginError } from '../../plugins/api.ts';
-import type { ContainerRuntime, ExecSession, OutputLine } from '../../plugins/api.ts';
+import type { ContainerRuntime, ExecSession, OutputLine } from '../../plugins/container-runtime.ts';
 import type { PageEngine } from './engine.ts';
 import { linesOf, runsOf } from './output.ts';
 import type { Program } from './output.ts';

@@ -8,7 +8,7 @@ import type { TagLookupPolicy } from '../../../crdt/compose/image-build.ts';
 import { compareText } from '../../../crdt/codec.ts';
 import type { DesiredFile } from '../../../crdt/file/desired-file.ts';
 import type { EnvView, ImageEntry } from '../../../crdt/model.ts';
-import type { ContainerRuntime } from '../../../plugins/api.ts';
+import type { ContainerRuntime } from '../../../plugins/container-runtime.ts';
 import { asClusterError, ClusterError } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { previousVersionsOf } from '../../plan/rollout-records.ts';

@@ -4,7 +4,7 @@ import { compareText } from '../../../crdt/codec.ts';
 import type { Hash, HostId } from '../../../crdt/ids.ts';
 import { firstLevel } from '../../../crdt/levels.ts';
 import { pointerOf } from '../../../crdt/document/pointer.ts';
-import type { ContainerRuntime } from '../../../plugins/api.ts';
+import type { ContainerRuntime } from '../../../plugins/container-runtime.ts';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import { ensureBlob, replicaHostsOf, neededBlobs } from '../../member/blob-replicas.ts';
 import { asClusterError, ClusterError } from '../../errors.ts';

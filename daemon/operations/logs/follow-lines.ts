@@ -3,7 +3,7 @@
  * a process's final lines, which are often the most important, so they are read from the log after the exit is
  * reported.
  */
-import type { OutputLine } from '../../../plugins/api.ts';
+import type { OutputLine } from '../../../plugins/container-runtime.ts';
 import { timestampFromMs } from '../../../plugins/shared/timestamps.ts';
 import { nextPoll, followRuns } from './follow-logs.ts';
 import type { LogRun } from './follow-logs.ts';

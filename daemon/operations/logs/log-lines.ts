@@ -3,7 +3,11 @@
  * and reports each exit. Following new output is in `follow-lines.ts`.
  */
 import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
-import type { ContainerRuntime, InstanceRun, OutputLine } from '../../../plugins/api.ts';
+import type {
+  ContainerRuntime,
+  InstanceRun,
+  OutputLine,
+} from '../../../plugins/container-runtime.ts';
 import { timestampFromMs } from '../../../plugins/shared/timestamps.ts';
 import { ClusterError } from '../../errors.ts';
 import { parseTime } from '../time-param.ts';

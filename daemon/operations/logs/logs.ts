@@ -34,7 +34,7 @@ import type {
   LogsAnswer,
   OutputChunk,
 } from '../wire.ts';
-import type { ContainerRuntime } from '../../../plugins/api.ts';
+import type { ContainerRuntime } from '../../../plugins/container-runtime.ts';
 
 const tailLinesMax = 100_000;
 /** Maximum number of instances whose output is followed at once. */

@@ -3,7 +3,7 @@
  * Each host is asked for its exits; for an unreachable host, the last reported exits are used.
  */
 import { z } from 'zod';
-import type { ContainerRuntime, InstanceRun } from '../../../plugins/api.ts';
+import type { ContainerRuntime, InstanceRun } from '../../../plugins/container-runtime.ts';
 import { hostNames } from '../../host-names.ts';
 import type { NodeApi } from '../../node-api.ts';
 import type { MomentAnswer, MomentRow } from './overview-answers.ts';

@@ -1,5 +1,5 @@
 /** Response types for projects, shared by the daemon and its clients. */
-import type { UnmanagedVolume } from '../../../plugins/api.ts';
+import type { UnmanagedVolume } from '../../../plugins/container-runtime.ts';
 import type { FormerProject } from '../desired/apply-answers.ts';
 import type { WorkState } from '../services/service-answers.ts';
 

@@ -11,7 +11,7 @@ import { nameSchema } from '../../../crdt/records.ts';
 import type { HostId, ObjectId } from '../../../crdt/ids.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
-import type { UnmanagedVolume } from '../../../plugins/api.ts';
+import type { UnmanagedVolume } from '../../../plugins/container-runtime.ts';
 import { asClusterError, ClusterError } from '../../errors.ts';
 import { hostNames } from '../../host-names.ts';
 import type { NodeApi } from '../../node-api.ts';

@@ -5,7 +5,7 @@
 import { labelPattern } from '../../../crdt/file/field-reader.ts';
 import { balancerRole } from '../../../crdt/sites/resolve.ts';
 import { placeOfSite } from '../../../crdt/sites/site-name.ts';
-import type { ImageHints } from '../../../plugins/api.ts';
+import type { ImageHints } from '../../../plugins/container-runtime.ts';
 import { ClusterError, asClusterError } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { firstRoleName } from '../hosts/first-role.ts';

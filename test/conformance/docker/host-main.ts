@@ -4,13 +4,8 @@
  */
 import { join } from 'node:path';
 import type { ClusterId, HostId } from '../../../crdt/ids.ts';
-import type {
-  DesiredView,
-  InstanceRun,
-  OutputLine,
-  PluginContext,
-  VolumeDetails,
-} from '../../../plugins/api.ts';
+import type { DesiredView, PluginContext } from '../../../plugins/api.ts';
+import type { InstanceRun, OutputLine, VolumeDetails } from '../../../plugins/container-runtime.ts';
 import { defaultDockerConfig } from '../../../plugins/docker/config.ts';
 import { dockerPlugin } from '../../../plugins/docker/plugin.ts';
 import { openDirBlobs } from './blobs.ts';

@@ -4,7 +4,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { InstanceRun } from '../../../plugins/api.ts';
+import type { InstanceRun } from '../../../plugins/container-runtime.ts';
 import { eventually } from '../../await.ts';
 import { type TestHost, createTestHost, importBusybox } from './engine.ts';
 import { type PluginHost, clusterId, instance, startPlugin, view } from './plugin-host.ts';

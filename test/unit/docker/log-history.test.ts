@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { parseTime } from '../../../daemon/operations/time-param.ts';
-import type { OutputLine } from '../../../plugins/api.ts';
+import type { OutputLine } from '../../../plugins/container-runtime.ts';
 import { newestLines } from '../../../plugins/docker/instance-output.ts';
 import { lineBytesMax, readLines } from '../../../plugins/docker/output-lines.ts';
 import type { LogPiece, ReadLine } from '../../../plugins/docker/output-lines.ts';

@@ -37,7 +37,8 @@ import { rolloutsAfter } from '../../../daemon/plan/rollout-records.ts';
 import { decidedInputs } from '../../../daemon/plan/inputs.ts';
 import type { Grant, Holder } from '../../../daemon/plan/leases.ts';
 import { storageFilesOf } from '../../../daemon/exclusive/storage-facts.ts';
-import type { Blobs, ContainerRuntime } from '../../../plugins/api.ts';
+import type { Blobs } from '../../../plugins/api.ts';
+import type { ContainerRuntime } from '../../../plugins/container-runtime.ts';
 import type {
   Operation,
   OperationContext,

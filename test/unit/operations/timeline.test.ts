@@ -5,7 +5,7 @@ import { ClusterError } from '../../../daemon/errors.ts';
 import type { MomentAnswer } from '../../../daemon/operations/overview/overview-answers.ts';
 import { eventsOperations } from '../../../daemon/operations/overview/events.ts';
 import { momentOperations } from '../../../daemon/operations/overview/timeline.ts';
-import type { InstanceRun } from '../../../plugins/api.ts';
+import type { InstanceRun } from '../../../plugins/container-runtime.ts';
 import { FakeNode, runOperation, session } from './fake-node.ts';
 import type { RunOptions } from './fake-node.ts';
 
