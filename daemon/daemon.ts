@@ -61,7 +61,10 @@ export class Daemon implements Lifecycle {
   readonly #api: Api;
   readonly #joining: JoinFiles;
   readonly #page: PageSource;
-  /** The membership runtime, or null if this host is not in a cluster or its state is still loading. */
+  /**
+   * The components that run while this host is a cluster member, or null if it is not a member or its state is still
+   * loading.
+   */
   #life: MemberLifecycle | null = null;
   #isReady = false;
 
@@ -200,8 +203,9 @@ export class Daemon implements Lifecycle {
   // ---- Starting and ending membership ----
 
   /**
-   * Returns the membership runtime. Throws DAEMON_STARTING while the state is loading, so that callers do not conclude
-   * that the host is not in a cluster.
+   * Returns the components that run while this host is a cluster member, or null if it is not one. Throws
+   * DAEMON_STARTING while the state is loading, so that callers do not wrongly conclude that the host is not in a
+   * cluster.
    */
   #currentMember(): MemberLifecycle | null {
     if (this.#life === null && !this.#isReady) throw new ClusterError('DAEMON_STARTING');
@@ -221,12 +225,13 @@ export class Daemon implements Lifecycle {
   }
 
   /**
-   * Writes the membership file and starts the member. That file is the commit point: until it exists, the host is not a
-   * member.
+   * Writes the membership file and starts the cluster components. Writing that file is the commit point: until it
+   * exists, the host is not a member.
    */
   async #becomeMember(membership: Membership, login: Login | null): Promise<MemberLifecycle> {
     writeMembership(this.#state.store.stateDir, membership);
-    // Reopen the state directory, because the node reads its logs when it is constructed.
+    // Reopen the state directory so that the records just written are loaded; the node reads stored records only when
+    // it is constructed.
     await this.#state.reopen();
     const life = await this.#startMember(membership, []);
     const { logins, node, ownFact } = life.member;

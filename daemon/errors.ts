@@ -409,7 +409,7 @@ function messageTemplate(code: ErrorCode, details: ErrorDetails): string {
   if (code === 'FILE_INVALID' && details['isTaken'] === true)
     return '{file} was not applied because a port is already in use: {reason}; nothing was changed';
   const { image } = details;
-  // A local build cannot produce a pinned digest, so do not suggest building the image.
+  // Do not suggest building an image that is pinned by digest, because a local build would have a different digest.
   if (code === 'IMAGE_UNAVAILABLE' && typeof image === 'string' && image.includes('@'))
     return 'image {image} was not found in any reachable registry or on any host: {reason}; check its name and digest';
   return errorTable[code].text;

@@ -1,7 +1,10 @@
 /** Maps host IDs to host names for display. */
 import type { NodeApi } from './node-api.ts';
 
-/** Matches a host ID. Messages from guard processes contain IDs, because guards do not know host names. */
+/**
+ * Matches a host ID. Messages from the guard process, which manages leases, contain IDs because it does not know host
+ * names.
+ */
 const hostId = /\b[0-9a-f]{32}\b/g;
 
 /** Replaces every known host ID in `text` with the host's name. `names` maps IDs to names. */
@@ -16,7 +19,7 @@ export function hostNames(
   const hosts = node.hosts();
   const taken = new Set(hosts.map(({ name }) => name));
   const previous = node.formerHosts().map(({ id, name }) => {
-    // Mark a removed host if a current host has reused its name.
+    // Append "(removed)" to the name of a removed host if a current host has the same name.
     return [id, taken.has(name) ? `${name} (removed)` : name] as const;
   });
   return new Map<string, string>([

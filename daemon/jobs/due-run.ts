@@ -1,8 +1,8 @@
 /**
  * Pure functions that determine which run of a job is due.
  *
- * A run may start late by up to an hour or half its interval, whichever is less. If several runs were missed, only the
- * latest is made up. Manually requested runs have priority.
+ * A run may start late by up to an hour or half the job's interval, whichever is less. If several runs were missed,
+ * only the latest one is started late. Manually requested runs have priority.
  */
 import { runOnce } from '../../crdt/kinds/run.ts';
 import type { Service } from '../../crdt/objects.ts';
@@ -36,8 +36,8 @@ export function dueRun(
   const isStillWanted = wallMs - askedS * secondMs <= lateMsMax;
   if (askedS > lastAskedS && isStillWanted)
     return { number: runNumber(askedS, true), nextMs: null };
-  // Ignore records from far in the future, so that a host with a wrong clock cannot block the schedule. The lease makes
-  // the final decision.
+  // Ignore runs dated far in the future, so that a host with a wrong clock cannot block the schedule. This is safe
+  // because the job's lease still prevents a run from starting twice.
   const heardS = lastOf(
     runs.filter(({ number }) => tickOf(number) * secondMs <= wallMs + lateMsMax),
     false,
@@ -68,12 +68,15 @@ function latestStartMs(dueMs: number, nextMs: number | null): number {
   return dueMs + Math.min(lateMsMax, ((nextMs ?? Infinity) - dueMs) / 2);
 }
 
-/** Limits the work per call. A daemon that was stopped for days catches up over several calls. */
+/**
+ * The maximum number of skipped runs counted per call. A daemon that was stopped for days catches up over several
+ * calls.
+ */
 const skipsPerCallMax = 100;
 
 /**
- * Counts the scheduled runs that were missed because `run` is still running. Returns `run` unchanged if there are no
- * new ones, and in `nextMs` the time to count again.
+ * Counts the scheduled runs that were skipped because `run` is still in progress. Returns `run` with the updated count
+ * (the same object if nothing changed), and the time at which to count again.
  */
 export function countSkipped(
   job: Job,

@@ -8,13 +8,13 @@ const startMsMax = 15 * 60_000;
 const endKnownMs = 5_000;
 
 export interface RunSituation {
-  /** Whether this host holds the job's lease and its cgroup gate is open. */
+  /** Whether this host holds the job's lease, and the job's cgroup is not frozen. */
   readonly isHeld: boolean;
   readonly isEnabled: boolean;
   readonly wallMs: number;
   /**
-   * Why Trellis is stopping everything under the lease, completing 'Trellis stopped the run: '. Omitted if it is not
-   * stopping anything.
+   * Why Trellis is stopping the job, as text to append to 'Trellis stopped the run: '. Omitted if it is not stopping
+   * the job.
    */
   readonly endedBy?: string | undefined;
 }
@@ -33,8 +33,8 @@ export function outcomeOf(
     ...more,
   });
   const isCreated = instance?.run === run.number;
-  // Decide this before the process exits, because a process that is told to stop may exit with 0 without having
-  // finished its work.
+  // Record the run as stopped or failed before its process exits, because a process that is told to stop may exit with
+  // 0 without having finished its work.
   if (!isCreated || instance.state !== 'exited' || instance.lastEnd === undefined) {
     if (!isEnabled) return failed('an operator stopped it', { state: 'stopped' });
     if (endedBy !== undefined) return failed(`Trellis stopped the run: ${endedBy}`);

@@ -1,6 +1,7 @@
 /**
- * Builds the text of the map's boxes. Each box reserves space for the longest text that the roster and configuration
- * allow, regardless of what is currently online or running, so status changes never shift the layout.
+ * Builds the text of the boxes on the cluster map. Each box reserves space for the longest text that is possible with
+ * the configured hosts and services, regardless of what is currently online or running, so status changes never shift
+ * the layout.
  */
 import type { MapBox, MapBounds } from './response.ts';
 import type { Font, Measure } from './helvetica.ts';
@@ -35,15 +36,15 @@ export interface BoxText extends Omit<MapBox, keyof MapBounds | 'lane'> {
 }
 
 /**
- * The maximum number of lines for a list of names. A host's list of services gets more, because that is what users look
- * for.
+ * The maximum number of lines for a list of names in a box. A host's list of services has a higher limit, because users
+ * care about it most.
  */
 const listLinesMax = 3;
 const runsLinesMax = 5;
-/** No more than this many names can ever fit into the lines of a box. */
+/** An upper bound on the number of names that fit in a box on the map. */
 const namesMax = 64;
 
-/** One detail of a box, with the number of lines reserved for it. */
+/** One item of text in a box on the map, such as a host's address, with the number of lines reserved for it. */
 interface Detail {
   readonly lines: readonly string[];
   readonly linesMax: number;
@@ -97,7 +98,10 @@ export class BoxTexts {
     };
   }
 
-  /** Builds the box for a collapsed lane, which shows counts and the names of the members that need attention. */
+  /**
+   * Builds a single box that summarizes a collapsed group of hosts or services. It shows counts and the names of those
+   * that need attention.
+   */
   ofLane({ name, members }: Lane<MapItem>): BoxText {
     const hosts = members.filter(isHost);
     const work = members.filter((member): member is KnownWorkload => !isHost(member));

@@ -1,4 +1,7 @@
-/** Positions the map's lanes and boxes on a grid of columns, and splits them into pages for printing. */
+/**
+ * Positions the cluster map's boxes and lanes (framed groups of boxes) on a grid of columns, and splits them into pages
+ * for printing.
+ */
 import type { MapBox, MapLane } from './response.ts';
 import type { BoxText } from './box-text.ts';
 import {
@@ -16,7 +19,7 @@ import {
   textLine,
 } from './sizes.ts';
 
-/** A lane that has not been positioned yet. */
+/** A lane (a titled group of boxes on the map) that has not been positioned yet. */
 export interface Block {
   readonly name: string;
   readonly titleFor: (text: string, width: number) => readonly string[];
@@ -41,12 +44,12 @@ interface Framed {
   readonly rows: readonly Row[];
 }
 
-/** A horizontal band of lanes. If it has several lanes, each has only one row of boxes. */
+/** One or more lanes (groups of boxes) placed side by side. If there are several, each has only one row of boxes. */
 type Shelf = readonly Framed[];
 
 /**
- * Lays out the sections on one sheet, or on several if `heightMax` requires it. Each section starts below the previous
- * one.
+ * Lays out the sections of the map on one page, or on several if they are taller than `heightMax`. Each section starts
+ * below the previous one.
  */
 export function sheetsOf(
   sections: readonly (readonly Block[])[],
@@ -75,7 +78,7 @@ export function sheetsOf(
   return pages.map(placed);
 }
 
-/** Places small lanes side by side for as long as columns are free. */
+/** Places small lanes (groups of boxes) side by side until the grid's columns are used up. */
 function shelvesOf(blocks: readonly Block[], columns: number): readonly Shelf[] {
   const shelves: Framed[][] = [];
   let free = 0;
@@ -115,8 +118,8 @@ interface Cut {
 }
 
 /**
- * Splits a band of lanes into the part that fits on this page and the part for the next. An empty page always takes at
- * least one row.
+ * Splits a horizontal band of the map into the part that fits on this page and the part for the next page. An empty
+ * page always gets at least one row of boxes.
  */
 function cut(shelf: Shelf, spaceLeft: number, isEmpty: boolean): Cut {
   if (heightOf(shelf) <= spaceLeft) return { now: shelf, later: null };
@@ -158,7 +161,8 @@ function placed(shelves: readonly Shelf[]): Sheet {
     let x = margin;
     for (const framed of shelf) {
       const { block, columns, title } = framed;
-      // A lane that shares its band has a single row, which is stretched to the height of the band.
+      // Lanes (groups of boxes) that stand side by side have one row each. Stretch that row so that they all have the
+      // same height.
       const whole = height - titleHeight(title) - laneEdge;
       const rows =
         shelf.length === 1 ? framed.rows : framed.rows.map((row) => ({ ...row, height: whole }));
