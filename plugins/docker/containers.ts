@@ -2,7 +2,6 @@
  * Reconciles this host's containers with the desired state. `diff.ts` decides what to do, and this file schedules the
  * work.
  */
-import { PluginError } from '../api.ts';
 import { isHere } from '../shared/addresses.ts';
 import type {
   DesiredInstance,
@@ -19,15 +18,7 @@ import {
 } from './pre-rollout.ts';
 import { ContainerActions } from './container-actions.ts';
 import { ContainerFailures } from './container-failures.ts';
-import {
-  type Action,
-  type GateState,
-  type Observed,
-  type Wanted,
-  diff,
-  isActive,
-  writesToSame,
-} from './diff.ts';
+import { type Action, type GateState, type Observed, type Wanted, diff, isActive } from './diff.ts';
 import { IncomingInstances } from './incoming-instances.ts';
 import { Departures } from './departures.ts';
 import { Drains } from './drains.ts';
@@ -56,6 +47,7 @@ import type { ContainerResources } from './container-resources.ts';
 import { unpublishedPorts } from './unpublished-ports.ts';
 import { bindOf } from './published.ts';
 import { ProgressTracker } from './progress-tracker.ts';
+import { TaskOrder } from './task-order.ts';
 import { type Batch, Tasks, newBatch } from './tasks.ts';
 import { Traffic } from './traffic.ts';
 import type { TrialRecords } from './trial-records.ts';
@@ -65,12 +57,6 @@ import type { Volumes } from './volumes.ts';
 const hostsWritesMax = 8;
 /** How long a host that is leaving the cluster waits for aborted work to finish. */
 const lateWorkMsMax = 10_000;
-
-/** A task that stops or removes a container. `removed` is null if the container is only stopped. */
-interface Freeing {
-  readonly work: Promise<void>;
-  readonly removed: Observed | null;
-}
 
 /** The dependencies of the container reconciler. */
 interface Parts {
@@ -408,8 +394,7 @@ export class Containers {
     hosts: ReadonlyMap<string, Promise<void>>;
   }): Promise<void> {
     const { view, busy, batch, hosts } = input;
-    const freeing: Freeing[] = [];
-    const byService = new Map<string, Promise<void>[]>();
+    const order = new TaskOrder(this.#engine);
     const all: Promise<void>[] = [];
     for (const action of this.#decide(view, input)) {
       const isRecreated = action.kind === 'recreate' || action.kind === 'replace';
@@ -417,9 +402,7 @@ export class Containers {
       if (this.#mustWaitForShared(action)) continue;
       const isFreeing = action.kind === 'remove' || action.kind === 'stop';
       const before = (): Promise<void>[] =>
-        isFreeing
-          ? []
-          : this.#prerequisiteTasks(action.wanted.instance, { view, freeing, byService });
+        isFreeing ? [] : order.prerequisitesOf(action.wanted.instance);
       const name =
         action.kind === 'remove' ? nameOf(action.container) : action.wanted.instance.containerName;
       if (name !== servingNameOf(name) && this.#isBeingReplaced(name, busy)) continue;
@@ -442,14 +425,7 @@ export class Containers {
       // Do not wait for a replacement, because the old container keeps serving.
       if (action.kind === 'replace') continue;
       all.push(work);
-      if (isFreeing)
-        freeing.push({ work, removed: action.kind === 'remove' ? action.container : null });
-      // Nothing waits for an exclusive container, because its cgroup gate may block it.
-      else if (action.wanted.instance.exclusive === undefined)
-        byService.set(action.wanted.instance.service, [
-          ...(byService.get(action.wanted.instance.service) ?? []),
-          work,
-        ]);
+      order.add(action, work);
     }
     await Promise.all(all);
   }
@@ -573,40 +549,6 @@ export class Containers {
     }
     if (now.busy.has(name) || this.#tasks.isBusy(name)) return { gate: 'resting' };
     return { gate: this.exclusive.gateOf(instance, container, now.view) };
-  }
-
-  /**
-   * Returns the tasks that must finish before this instance starts: its dependencies, and the removal of containers
-   * that may still use its host port or write to its files (such as a database under its previous name).
-   */
-  #prerequisiteTasks(
-    instance: DesiredInstance,
-    context: {
-      view: DesiredView;
-      freeing: readonly Freeing[];
-      byService: ReadonlyMap<string, readonly Promise<void>[]>;
-    },
-  ): Promise<void>[] {
-    const dependencies = instance.dependsOn.flatMap(({ service }) =>
-      service === instance.service ? [] : (context.byService.get(service) ?? []),
-    );
-    const isFixed = instance.ports.some(({ host }) => host !== undefined);
-    return [
-      ...dependencies,
-      ...context.freeing.flatMap(({ work, removed }) => {
-        if (removed !== null && writesToSame(instance, removed))
-          return [work.then(() => this.#assertEnded(removed))];
-        return isFixed ? [work] : [];
-      }),
-    ];
-  }
-
-  /** Checks that the container has really stopped, because its removal task also resolves when it fails. */
-  async #assertEnded({ id }: Observed): Promise<void> {
-    const left = (await listContainers(this.#engine)).find((one) => one.id === id && isActive(one));
-    if (left === undefined) return;
-    const reason = `${nameOf(left)} is still running and writes to the same files`;
-    throw new PluginError('CONFLICT', { reason, todo: 'Trellis retries automatically' }, reason);
   }
 
   #bindOf(instance: DesiredInstance, view: DesiredView): string {
