@@ -34,7 +34,10 @@ export function withExtends(tree: FileNode, loading: Loading, names: readonly st
 class ExtendsResolver {
   readonly #loading: Loading;
   readonly #names: readonly string[];
-  /** Caches the services of other files by path. Null marks an unreadable file that was already reported. */
+  /**
+   * The services of files referenced by `extends`, cached by file path. Null means that the file was unreadable and the
+   * error was already reported.
+   */
   readonly #others = new Map<string, readonly MapEntry[] | null>();
 
   constructor(loading: Loading, names: readonly string[]) {

@@ -30,7 +30,10 @@ import { volumesOf } from './volumes.ts';
 
 type Reader = (service: ServiceReading) => DesiredFields;
 
-/** The field readers, each with the Compose fields it handles. Maps that several readers contribute to are merged. */
+/**
+ * The functions that parse a Compose service, each with the fields it handles. If several of them return entries for
+ * the same map of mounted files, the entries are merged.
+ */
 const readers: readonly { readonly fields: readonly string[]; readonly read: Reader }[] = [
   { fields: ['image', 'build', 'pull_policy'], read: imageOf },
   { fields: ['command', 'entrypoint'], read: commandsOf },
@@ -81,7 +84,10 @@ const readers: readonly { readonly fields: readonly string[]; readonly read: Rea
   { fields: ['platform'], read: (service) => optionalField('platform', service.text('platform')) },
 ];
 
-/** Fields that are handled at the service level, by `replicas.ts` or earlier. */
+/**
+ * Compose fields that have no entry in the table of field parsers, because they are handled earlier or by
+ * `replicas.ts`.
+ */
 const serviceLevelFields = ['deploy', 'profiles', 'scale', extensionKey] as const;
 
 /** Fields that have no meaning in a cluster and are ignored silently. */

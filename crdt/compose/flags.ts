@@ -1,7 +1,7 @@
 /**
- * Normalizes nested boolean fields. Docker Compose accepts `True`, `yes` and `on`, including from variables. This pass
- * rewrites booleans as `true` or `false` and rejects other values, so that no reader mistakes an unknown value for
- * false.
+ * Normalizes nested boolean fields. Docker Compose accepts `True`, `yes` and `on`, including from variables. This
+ * module rewrites them as `true` or `false` and rejects other values, so that later code cannot mistake an unknown
+ * value for false.
  */
 import { flagOf } from '../file/field-reader.ts';
 import { join } from '../file/file-tree.ts';
@@ -49,7 +49,7 @@ function rewrite(
 }
 
 function plainFlag(node: FileNode, path: string, errors: FileErrors): FileNode {
-  // Older files write `external: { name: … }`.
+  // Older Compose files write `external: { name: … }` instead of a boolean; leave that form unchanged.
   if (node.kind === 'map' && path.endsWith('.external')) return node;
   if (node.kind === 'scalar') {
     if (node.value === null) return node;

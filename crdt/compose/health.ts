@@ -106,7 +106,7 @@ function timeOf(
   const ms = durationMs(text);
   if (ms === null && node !== undefined)
     service.error(node, `healthcheck.${key}`, `must be a duration such as '30s'`);
-  // Docker treats zero as the default value.
+  // In Docker, a health check duration of zero means that the default applies.
   return ms === null || ms === 0 ? defaults[key] : formatDuration(ms);
 }
 

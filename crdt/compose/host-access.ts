@@ -115,7 +115,7 @@ function profileIn(text: string | null): string | null {
   try {
     return text === null ? null : JSON.stringify(JSON.parse(text));
   } catch {
-    // The caller reports the error, because it knows the source position.
+    // The JSON is invalid. The caller reports the error, because only it knows the line in the Compose file.
     return null;
   }
 }

@@ -51,8 +51,8 @@ export function isHostSpecific(path: string): boolean {
 }
 
 /**
- * The warning for a path or device that is missing on the host where the file is applied. It follows the path in the
- * message.
+ * The warning for a path or device that is missing on the host where the Compose file is applied. The caller puts the
+ * path in front of this text.
  */
 export const missingPathWarning =
   'does not exist on this host: it must exist on the host that runs the service, and it is not created automatically';

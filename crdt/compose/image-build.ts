@@ -30,7 +30,7 @@ export interface DeclaredBuild extends ImageBuild {
   readonly path: string;
   /** Additional build contexts by name. 'service:db' refers to the image of the Compose service db. */
   readonly contexts: readonly (readonly [string, string])[];
-  /** Cluster names of the services whose images this build may use as a base. */
+  /** The cluster-wide names of the services whose images this build may use as a base image. */
   readonly after: readonly string[];
 }
 

@@ -63,7 +63,7 @@ function variablesOf(item: FileNode, base: string, loading: Loading): Variables 
   const declared = itemsOf(entryOf(item, 'env_file')?.value).flatMap(
     (path) => scalarText(path) ?? [],
   );
-  // If the directory is the same, its `.env` was already read for the including file.
+  // Skip `.env` if the included file is in the same directory as the including file, because it was already read.
   const own = base === loading.base ? [] : [joined(base, '.env')];
   const paths = declared.length > 0 ? declared : own;
   let { variables } = loading;

@@ -17,7 +17,10 @@ export const innerFields: Readonly<Record<string, string>> = Object.fromEntries(
   ),
 );
 
-/** The fields of a service, used for a hint when one of them appears at the top level. */
+/**
+ * Maps each service field to the words 'a service', so that an error can say where the field belongs if it appears at
+ * the top level of the file.
+ */
 export const fieldsOfServices: Readonly<Record<string, string>> = Object.fromEntries(
   fieldNames.map((field) => [field, 'a service']),
 );

@@ -10,15 +10,19 @@ interface Desired {
 }
 
 export interface InitialContents {
-  /** The same file, with each storage part's original initial contents restored. */
+  /**
+   * The project's desired state, in which already initialized directories keep the initial contents that were first
+   * applied.
+   */
   readonly text: string;
-  /** Storage parts whose local directory has changed since they were initialized. */
+  /** Directories in the project's storage whose local source directory has changed since it was first copied. */
   readonly changed: readonly string[];
 }
 
 /**
- * Keeps the initial contents of storage parts that were already applied. `text` is the project's desired state in JSON,
- * and `applied` is the last applied version.
+ * Prevents later changes to a local directory from counting as a configuration change, by keeping the hash of the
+ * initial contents from the last apply. `text` is the project's new desired state in JSON, and `applied` is the last
+ * applied version.
  */
 export function keepInitialContents(text: string, applied: Desired): InitialContents {
   const desired = JSON.parse(text) as Desired;

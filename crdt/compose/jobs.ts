@@ -40,7 +40,10 @@ function fieldsOfJob(service: ServiceReading): DesiredFields | null {
   return { run: read.text, restart: 'never', ...zone };
 }
 
-/** One `*` too many turns the nightly `0 3 * * *` into an hourly schedule that starts with seconds. */
+/**
+ * Warns about a cron schedule with six fields. The first is then read as seconds, so one `*` too many turns the nightly
+ * `0 3 * * *` into an hourly schedule.
+ */
 function warnOfSixFields(service: ServiceReading, run: string): void {
   const fields = splitZone(run).run.trim().split(/\s+/);
   const read = readSchedule(fields.join(' '));
@@ -69,7 +72,10 @@ function warnOfConcurrentRuns(service: ServiceReading): void {
   if (Number(count) > 1) service.warn(at, 'deploy.replicas', `${count} ${alone}`);
 }
 
-/** Whether an unparsed service entry is a job. A job's replica count is meant for its external scheduler. */
+/**
+ * Whether an unparsed Compose service is a job, according to `x-trellis.run` or its swarm-cronjob labels. Such a
+ * service may set zero replicas for swarm-cronjob's sake, which does not disable it.
+ */
 export function isJob(service: FileNode): boolean {
   const isRun = textIn(entryOf(service, extensionKey)?.value, 'run') !== undefined;
   const all = [

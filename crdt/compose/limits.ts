@@ -75,8 +75,8 @@ function checkFields(service: ServiceReading): void {
 }
 
 /**
- * Rounds a CPU limit to thousandths of a core, the unit that plans use. A tiny limit is left as is so that validation
- * rejects it, because zero would mean unlimited.
+ * Rounds a CPU limit to thousandths of a core, the unit that the scheduler uses. A limit that would round to zero,
+ * which means unlimited, is left unchanged so that validation rejects it.
  */
 function thousandths(cores: number): number {
   return Math.round(cores * 1_000) / 1_000 || cores;

@@ -1,7 +1,8 @@
 /**
  * Detects variables that are unset now but had a value when the project was last applied, which could give a database
- * an empty password or close a port. Values are not stored by variable name, so the file is parsed again with
- * placeholders. A variable is reported if its placeholder ends up in a field whose applied value is about to change.
+ * an empty password or close a port. The cluster does not record which variable produced which value. So the Compose
+ * file is parsed again with a unique placeholder for each unset variable, and a variable is reported if its placeholder
+ * appears in a field that is about to change.
  */
 import { objectInFile } from '../kinds/object.ts';
 import { objectsIn } from './export/objects.ts';
@@ -21,14 +22,17 @@ interface Parts {
 /** The scalar values of a document, indexed by key path. */
 type Texts = ReadonlyMap<string, string>;
 
-/** The maximum number of unset variables checked per file. Any others only get the usual warning. */
+/**
+ * The maximum number of unset variables that are checked for having had a value at the last apply. Any others only get
+ * the general warning about unset variables.
+ */
 const variablesMax = 200;
 
 const placeholder = (i: number): string => `trellis0${i}0unset`;
 const placeholderPattern = /trellis0\d+0unset/;
 /**
- * The placeholder forms to try first. Both names and paths are tried, because a path can end up in a different field
- * than a name.
+ * The placeholder values to try first for an unset variable: a plain name, an absolute path and a relative path. All
+ * are tried because, as in a volume source, a name and a path can be translated to different fields.
  */
 const firstForms = [
   placeholder,
@@ -43,7 +47,10 @@ const otherForms = [
   ),
 ];
 
-/** Wraps the project files so that paths containing a placeholder count as missing, without a warning. */
+/**
+ * Wraps access to the project directory so that a path containing the placeholder for an unset variable is treated as
+ * missing, without a warning.
+ */
 export function filesWithout(files: ProjectFiles): ProjectFiles {
   return {
     text: (path) => files.text(path),
@@ -75,14 +82,18 @@ function isSame(a: Texts, b: Texts): boolean {
   return a.size === b.size && [...a].every(([place, text]) => b.get(place) === text);
 }
 
-/** Returns the services of a desired-state file in export format, with the same defaults omitted. */
+/**
+ * Returns the services of a desired-state file as an export would write them, without default values, so that they can
+ * be compared with the applied services.
+ */
 function servicesIn(text: string): object {
   const { services } = objectsIn(text);
   return Object.fromEntries(services.map((one) => [one.name, objectInFile('service', one)]));
 }
 
 /**
- * Picks a placeholder for each variable so that the file is valid. Variables for which no form works are left unset.
+ * Picks a placeholder value for each unset variable such that the Compose file is valid. A variable stays unset if
+ * every placeholder makes the file invalid.
  */
 function readable(
   names: readonly string[],
@@ -137,7 +148,10 @@ function missed({ known, now, values, read }: Reading): ReadonlySet<string> {
   return lost;
 }
 
-/** Whether the applied value of a field can only have come from this variable. */
+/**
+ * Whether the value that a field had at the last apply must have come from the variable being tested, judging by what
+ * the field contains with and without that variable.
+ */
 function isOfValue(
   place: string,
   texts: {
@@ -150,12 +164,13 @@ function isOfValue(
   const { given, without, before, isShown } = texts;
   if (given === without || before === without) return false;
   if (isShown) return without === undefined && before !== undefined && before !== '';
-  // A value can make a top-level service field absent, as `always` does for `restart`. An absent list or map entry was
-  // simply never there.
+  // A field that was absent at the last apply may still have come from the variable, because some values produce no
+  // field (`restart: always` is the default). This only applies to top-level service fields, not to list or map
+  // entries.
   return before !== undefined || (given === undefined && place.split('\n').length === 2);
 }
 
-/** Finds placeholder values in the converted file. */
+/** Finds the placeholders that stand for unset variables in the converted Compose file. */
 class Placeholders {
   readonly #names: ReadonlyMap<string, string>;
   readonly #any: RegExp;
@@ -174,8 +189,8 @@ class Placeholders {
   }
 
   /**
-   * Returns the variables whose placeholders in `text` correspond to nonempty parts of `known`, or null if the two
-   * strings do not match.
+   * Matches `text`, which contains placeholders for unset variables, against the previously applied value `known`.
+   * Returns the variables that stood for nonempty text, or null if the strings do not match.
    */
   filled(text: string, known: string): readonly string[] | null {
     const [first = '', ...parts] = text.split(this.#any);
@@ -187,7 +202,7 @@ class Placeholders {
       const [mark = '', next = ''] = parts.slice(at, at + 2);
       const isLast = at + 2 >= parts.length;
       side.push(this.#names.get(mark) ?? '');
-      // With two adjacent placeholders, there is no way to tell which one produced which part.
+      // Two adjacent placeholders cannot be told apart in the applied value, so match them together.
       if (next === '' && !isLast) continue;
       const end = isLast ? rest.length - next.length : rest.indexOf(next);
       if (end < 0 || !rest.startsWith(next, end)) return null;
@@ -199,7 +214,8 @@ class Placeholders {
   }
 
   /**
-   * Like `filled`, but for variables used in map keys, such as label and network names, whose entry no longer exists.
+   * Returns the unset variables that previously supplied part of a map key, such as a label or network name, that is
+   * now missing. Returns null if the key contains no placeholder.
    */
   keysFilled(place: string, known: Texts, now: Texts): readonly string[] | null {
     if (!this.#any.test(place)) return null;

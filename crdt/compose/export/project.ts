@@ -15,7 +15,7 @@ import { composeService, withoutUndefined } from './service.ts';
 export interface Exported {
   readonly project: string;
   readonly services: readonly Service[];
-  /** The storage that the project follows, or undefined if the services did not come from a Compose file. */
+  /** The storage that holds the project's data, or undefined if the services did not come from a Compose file. */
   readonly storage: Storage | undefined;
 }
 
@@ -50,7 +50,8 @@ export function composeText(exported: Exported): string {
     networks: declared.size === 0 ? undefined : Object.fromEntries(declared),
     volumes: context.volumes.size === 0 ? undefined : Object.fromEntries(context.volumes),
   });
-  // Docker Compose reads an unquoted `1_000` or `2024-01-01` as YAML 1.1 does.
+  // Quote strings by YAML 1.1 rules, because Docker Compose reads an unquoted `1_000` as a number and `2024-01-01` as a
+  // date.
   const text = stringify(file, {
     aliasDuplicateObjects: false,
     compat: 'yaml-1.1',
@@ -61,7 +62,7 @@ export function composeText(exported: Exported): string {
   return `${comments.map((line) => `# ${line}\n`).join('')}${text}`;
 }
 
-/** Maps each service's cluster name to its name in the Compose file. */
+/** Maps the cluster-wide name of each service to its name in the Compose file. */
 function keysOf({ project, services }: Exported): ReadonlyMap<string, string> {
   return new Map(
     services.map(({ name, networks = {} }) => {
@@ -148,8 +149,8 @@ function commentsOn(exported: Exported, read: ReturnType<typeof readCompose>): r
 }
 
 /**
- * Fields whose defaults differ between Trellis files and Compose files. They are not reported as lost for services that
- * did not come from Compose.
+ * Fields whose defaults differ between Trellis files and Compose files. When a service that did not come from Compose
+ * is exported, these are left out of the list of settings that could not be exported.
  */
 const formatSpecificFields: readonly string[] = [
   'count',

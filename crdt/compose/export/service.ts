@@ -8,7 +8,10 @@ import type { ExportContext } from './data.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** Converts a service to a Compose service. `copies` is its number of replicas on the project's host. */
+/**
+ * Converts a Trellis service to its definition in a Compose file. `copies` is the number of replicas that run together
+ * on one host.
+ */
 export function composeService(service: Service, context: ExportContext, copies: number): Fields {
   const { command, entrypoint, env, resources, stopGraceMs } = service;
   return withoutUndefined({
@@ -59,7 +62,10 @@ function escapeDollars(text: string): string {
   return text.replaceAll('$', () => '$$');
 }
 
-/** Escapes text for Compose. Trellis template references are left unchanged and are reported as lost. */
+/**
+ * Escapes text for a Compose file. Compose has no equivalent of Trellis `{{…}}` references, so they are written
+ * literally, and the export lists the field as one it could not express.
+ */
 function escapeTemplate(text: string): string {
   const parts = parseTemplate(text).parts.map((part) =>
     typeof part !== 'string' && part.kind === 'braces' ? '{{' : part,
@@ -193,7 +199,8 @@ function updateIn({ update }: Service): Fields | undefined {
   if (update === undefined) return undefined;
   const { maxUnavailable, order, onFailure, watchMs } = update;
   const config = withoutUndefined({
-    // Compose cannot express percentages, except 100%, which it writes as 0.
+    // Compose's `parallelism` takes a count, not a percentage. Only 100% can be exported, as 0, which means all at
+    // once.
     parallelism:
       typeof maxUnavailable === 'number'
         ? maxUnavailable
