@@ -64,7 +64,10 @@ export function mergeService(base: FileNode, over: FileNode): FileNode {
   return mergeMaps(withoutTags(base), over, ['services', '*']);
 }
 
-/** Removes the fields marked `!reset`, and the tags of all others: a tag only affects the layers below its own. */
+/**
+ * Removes fields tagged `!reset` and strips the YAML tags from all other fields, because a tag only affects the files
+ * merged before the one that contains it.
+ */
 export function withoutTags({ tag: _tag, ...node }: FileNode): FileNode {
   if (node.kind !== 'map') return node;
   const kept = node.entries.filter(({ value }) => value.tag !== removing);
@@ -87,7 +90,7 @@ function append(base: FileNode, over: FileNode): FileNode {
   return { ...placeOf(over), kind: 'list', items: unique([...itemsOf(base), ...itemsOf(over)]) };
 }
 
-/** Merges two maps. If either value is not a map, the override wins and is validated later by its field reader. */
+/** Merges two maps. If either value is not a map, the overriding value is used as is and validated later. */
 function mergeMaps(
   base: FileNode,
   over: FileNode,
@@ -149,7 +152,10 @@ function nothing(at: FileNode): FileNode {
   return { kind: 'scalar', value: null, text: '', ...placeOf(at) };
 }
 
-/** The long form of an item of `depends_on: [db]`. */
+/**
+ * Returns the long syntax that an entry of `depends_on: [db]` stands for: a required dependency with the condition
+ * `service_started`.
+ */
 function started(at: FileNode): FileNode {
   const entries = [
     { key: 'condition', at, value: scalar(at, 'service_started') },
@@ -173,15 +179,18 @@ function mergeLogging(base: FileNode, over: FileNode, path: readonly string[]): 
 }
 
 /**
- * Merges `extra_hosts`, keeping the addresses from both files. Only the first address is used, with a warning, so the
- * override's address comes first.
+ * Merges `extra_hosts`, keeping the addresses from both files. The overriding file's address comes first, because a
+ * name with several addresses only gets the first one (and a warning).
  */
 function mergeHosts(base: FileNode, over: FileNode, path: readonly string[]): FileNode {
   const [below, above] = [pairs(base, /[=:]/, append), pairs(over, /[=:]/, append)];
   return mergeMaps(below, above, path, (first, second) => append(second, first));
 }
 
-/** The override's subnets replace the base subnets, but entries for the same subnet are merged. */
+/**
+ * Merges `ipam.config`. Only the subnets of the overriding file are kept; if the base file lists the same subnet, the
+ * two entries are merged.
+ */
 function mergeSubnets(base: FileNode, over: FileNode, path: readonly string[]): FileNode {
   if (over.kind !== 'list') return over;
   const items = over.items.map((item) => {
@@ -212,7 +221,7 @@ function mergeBy(key: (item: FileNode) => string, base: FileNode, over: FileNode
 
 function targetOf(mount: FileNode): string {
   const [first = '', second = first] = (scalarText(mount) ?? '').split(':');
-  // The second part of a device may be its permissions.
+  // In a device entry such as `/dev/sda:rw`, the part after the colon is the permissions and not a target path.
   const short = second.startsWith('/') ? second : first;
   return (textIn(mount, 'target') ?? textIn(mount, 'source') ?? short).replace(/(?<=.)\/+$/, '');
 }

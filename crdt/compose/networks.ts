@@ -40,7 +40,7 @@ export function networksOf(service: ServiceReading): DesiredFields {
       'container_name',
       'must be a name of at most 63 letters, digits, dashes and dots: other services use it as a DNS name',
     );
-  // Invalid names are skipped here and reported on the field that defines them.
+  // Leave invalid host names out of the DNS aliases. The error is reported at the field that defines the name.
   const own = [container, name, whole].filter((one) => one !== undefined && isHostName(one));
   if (!isHostName(service.name))
     service.warn(

@@ -30,7 +30,10 @@ export interface Loading {
   readonly base: string;
   /** The chain of files that included this one. */
   readonly trail: readonly string[];
-  /** The variables of declarations that came from an included project, by path, such as 'services.db'. */
+  /**
+   * For each declaration that came from an included project, the variables of that project. Keys are paths such as
+   * 'services.db'.
+   */
   readonly owners: Map<string, Variables>;
 }
 
@@ -43,7 +46,10 @@ export function treeOf({ text, fileName }: ComposeText, errors: FileErrors): Fil
   return tree;
 }
 
-/** Maps whose keys the user chooses: `x-ui` is a name there, not an extension. */
+/**
+ * Compose sections whose keys are names chosen by the user. In these, a key such as `x-ui` is an ordinary name and not
+ * an `x-` extension.
+ */
 const nameMaps: ReadonlySet<string> = new Set([
   'args',
   'configs',

@@ -5,7 +5,10 @@ import { entryOf, scalarText } from './nodes.ts';
 import { extensionKey } from './parse-file.ts';
 import { plainPath } from './paths.ts';
 
-/** `shared`: all hosts see the same files. `local`: each host has its own. */
+/**
+ * What a bind-mounted host path contains. `shared`: all hosts see the same files, as on NFS. `local`: each host has its
+ * own files.
+ */
 export type PathScope = 'shared' | 'local';
 export type PathScopes = ReadonlyMap<string, PathScope>;
 
@@ -27,7 +30,8 @@ export function readPathScopes(top: MapEntry | undefined, errors: FileErrors): P
 }
 
 /**
- * Returns the declared scope of a host path. A declaration also covers the paths below it, and the longest match wins.
+ * Returns whether `x-trellis.paths` declares a host path as shared or local. A declaration also covers the paths below
+ * it, and the longest match wins.
  */
 export function scopeOf(scopes: PathScopes, path: string): PathScope | undefined {
   const covering = [...scopes.keys()].filter(

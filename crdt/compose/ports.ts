@@ -14,7 +14,7 @@ import type { DesiredFields, ServiceReading } from './reading.ts';
 
 interface Published {
   readonly container: number;
-  /** The published host port, or null if the port is only reachable through its service number. */
+  /** The published host port, or null if the port is only reachable from inside the cluster. */
   readonly host: number | null;
   readonly protocol: string;
   readonly reach: PortReach | 'host';
@@ -56,8 +56,8 @@ export function portsOf(service: ServiceReading): DesiredFields {
 }
 
 /**
- * Expands all entries into distinct ports. Far above the limit, it stops early and keeps duplicates so that the limit
- * error is still reported.
+ * Expands port entries and ranges into a list of distinct ports. If the list grows far beyond the port limit, returns
+ * early without removing duplicates, so that the caller still sees too many ports and reports an error.
  */
 function expand<T>(entries: readonly T[], read: (entry: T) => Published[]): Published[] {
   const ports: Published[] = [];
@@ -190,8 +190,8 @@ function exposedPort(service: ServiceReading, text: string): Published[] {
 }
 
 /**
- * Determines from its bind address where a port is reachable. A specific address is served by the host that has it,
- * wherever the project runs. Returns null after reporting an error.
+ * Determines where a port is reachable from the address it is bound to. A specific IP address is served by whichever
+ * host has that address, even if the project runs elsewhere. Returns null after reporting an error.
  */
 function reachOf(
   service: ServiceReading,

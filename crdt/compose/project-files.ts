@@ -21,7 +21,7 @@ export interface ProjectFiles {
 
 export interface PackError {
   readonly refusal: string;
-  /** Set if packing failed because the contents exceed the size limit. */
+  /** Set if the file or directory could not be archived because it exceeds the size limit. */
   readonly isTooLarge?: true;
 }
 

@@ -9,7 +9,10 @@ import type { Variables } from './variables.ts';
 /** The directory that contains the storage of all Compose projects on every host. */
 export const projectsDir = '/srv/trellis';
 
-/** Whether a service came from a Compose file. Such services follow the storage named after their project. */
+/**
+ * Whether a service came from a Compose file. Such services are recognized by being tied to the storage that is named
+ * after their project.
+ */
 export function isComposeService({
   source,
   follows,

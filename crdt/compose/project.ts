@@ -23,7 +23,7 @@ export function projectOf(
   found: {
     readonly name: string;
     readonly loading: Loading;
-    /** Maps Compose service names to cluster names. */
+    /** Maps the name of each service in the Compose file to its cluster-wide name. */
     readonly services: ReadonlyMap<string, string>;
     readonly active: readonly MapEntry[];
     readonly idle: readonly MapEntry[];

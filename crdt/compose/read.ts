@@ -2,8 +2,8 @@
  * Converts a Compose file to a `trellis/v1` desired-state file, reporting errors and warnings with line numbers. The
  * conversion does no I/O, so it can also run in a browser. The daemon never reads Compose files itself.
  *
- * All services of a project follow one storage, so the project runs on one host and moves as a unit with its data. See
- * `fields.ts` for how each field is handled.
+ * All services of a project are tied to one storage (its data directory), so the project runs on one host and moves as
+ * a unit with its data. See `fields.ts` for how each field is handled.
  */
 import { parseDesiredFile } from '../file/desired-file.ts';
 import { labelPattern } from '../file/field-reader.ts';
@@ -52,7 +52,10 @@ export interface ComposeInput extends ComposeText {
   /** A project name that overrides all other sources. */
   readonly projectName?: string | undefined;
   readonly role: string;
-  /** False if the role's hosts cannot hold leases, in which case the project's data stays on one host. */
+  /**
+   * Whether the project can fail over to another host. False if the hosts of its role cannot hold leases, which
+   * failover requires; its data then stays on one host.
+   */
   readonly mayMove: boolean;
   /** Whether each image defines a health check. Omitted if the images have not been inspected. */
   readonly imageChecks?: ReadonlyMap<string, boolean>;
@@ -74,7 +77,10 @@ export interface ComposeProject {
   /** The generated desired-state file, as JSON. */
   readonly text: string;
   readonly warnings: readonly ComposeWarning[];
-  /** Suggested commands that create the sites which the file configures for another reverse proxy. */
+  /**
+   * Suggested `trellis site add` commands that replace the routes which the Compose file defines for another reverse
+   * proxy.
+   */
   readonly siteHints: readonly SiteHint[];
   /** All volumes that the file declares. */
   readonly volumes: readonly ComposeVolume[];
@@ -87,11 +93,14 @@ export interface ComposeProject {
     readonly builds: readonly ImageBuild[];
     readonly looks: ReadonlyMap<string, TagLookupPolicy>;
   };
-  /** Images to inspect for a health check, because another service waits for their service to be healthy. */
+  /**
+   * Images that must be inspected for a built-in health check, because a `depends_on` entry waits for a service with
+   * that image to be healthy.
+   */
   readonly checkedImages: readonly string[];
   /** Host paths and devices that pin the project to one host. */
   readonly bound: readonly string[];
-  /** The directories in `bound` that do not exist on this host. */
+  /** Bind-mounted host directories that pin the project to one host and do not exist on this host yet. */
   readonly missing: readonly string[];
   /** The profiles of services that are not enabled. */
   readonly idleProfiles: readonly string[];
@@ -220,7 +229,7 @@ function readService(
   const fields = isService(entry, all, project.errors)
     ? fieldsOf(entry.value, path, project.errors, rules)
     : null;
-  // Keep an empty placeholder so that services that refer to this one do not get errors too.
+  // Return an empty service in place of the invalid one, so that references to it do not cause further errors.
   if (fields === null) return [[project.services.get(entry.key) ?? entry.key, {}]];
   const service = new ServiceReading(project, entry, fields);
   if (service.node('image') === undefined && service.node('build') === undefined)
@@ -279,7 +288,7 @@ function namesIn(
   return names;
 }
 
-/** Reports Compose services that map to the same cluster name, including the generated names of extra replicas. */
+/** Reports an error if two Compose services, or their numbered replicas, would get the same cluster-wide name. */
 function checkNameCollisions(
   services: readonly MapEntry[],
   copies: readonly (readonly Named[])[],

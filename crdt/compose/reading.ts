@@ -35,7 +35,7 @@ export interface Project {
    */
   variablesAt(path: string): Variables;
   readonly files: ProjectFiles;
-  /** Maps the Compose name of each enabled service to its cluster name. */
+  /** Maps the Compose name of each enabled service to its cluster-wide name. */
   readonly services: ReadonlyMap<string, string>;
   /** The profiles of each service that is not enabled. */
   readonly idle: ReadonlyMap<string, readonly string[]>;
@@ -51,7 +51,7 @@ export interface Project {
   readonly checkedImages: Set<string>;
   /** The images to build before applying the project, collected as services are read. */
   readonly builds: DeclaredBuild[];
-  /** Images with a non-default tag lookup policy. */
+  /** For images whose `pull_policy` is not the default, when to check the registry for a newer image. */
   readonly looks: Map<string, TagLookupPolicy>;
   /** Maps each `container_name` to its service. */
   readonly containers: ReadonlyMap<string, string>;
@@ -66,7 +66,10 @@ export interface Project {
   readonly configs: ReadonlyMap<string, DeclaredFile>;
   /** Host paths and devices that pin the project to one host. */
   readonly bound: Set<string>;
-  /** The directories in `bound` that do not exist on this host and that Docker would create. */
+  /**
+   * Bind-mounted host directories that pin the project to one host, do not exist on this host, and would be created by
+   * Docker.
+   */
   readonly missing: Set<string>;
 }
 

@@ -1,6 +1,6 @@
 /**
- * Trellis ignores the routing configuration of other reverse proxies. This module suggests the commands that create
- * equivalent sites.
+ * Trellis ignores the routing configuration of other reverse proxies, such as Traefik labels. This module suggests
+ * `trellis site add` commands that set up the same routes on the built-in load balancer.
  */
 import { readSiteName } from '../../sites/site-name.ts';
 import type { DesiredFields, ServiceReading } from '../reading.ts';
@@ -14,10 +14,16 @@ import { nginxProxyRoutes } from './nginx-proxy.ts';
 import type { Route } from './route.ts';
 import { traefikRoutes } from './traefik.ts';
 
-/** A suggested `trellis site add` command. `path` is the site name, or empty if the route has no equivalent. */
+/**
+ * A hint that suggests a `trellis site add` command in place of another reverse proxy's route. `path` is the domain
+ * (with any path prefix) to serve, or empty if no command can reproduce the route.
+ */
 export type SiteHint = ComposeWarning;
 
-/** Adds a hint for each reverse proxy route of a service. `fields` is the service in desired-state format. */
+/**
+ * Suggests a `trellis site add` command for each route that a service declares for Traefik, Caddy or nginx-proxy.
+ * `fields` is the service converted to the Trellis format.
+ */
 export function addSiteHints(service: ServiceReading, fields: DesiredFields): void {
   const { labels = {}, env = {} } = fields as Record<string, Record<string, string> | undefined>;
   const ofSwarm = labelsIn(entryOf(service.node('deploy'), 'labels')?.value);
@@ -45,7 +51,10 @@ export function addSiteHints(service: ServiceReading, fields: DesiredFields): vo
   }
 }
 
-/** Groups routes by site, preferring HTTPS. A site often has a second route that only redirects to HTTPS. */
+/**
+ * Keeps one route per domain and path, preferring HTTPS. A domain often has a second, plain HTTP route that only
+ * redirects to HTTPS.
+ */
 function bySite(routes: readonly Route[]): ReadonlyMap<string, Route> {
   const found = new Map<string, Route>();
   for (const route of routes) {

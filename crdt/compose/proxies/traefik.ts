@@ -32,7 +32,8 @@ function httpRoutes(labels: Settings, router: string, rule: string): Route[] {
   const entryPoints = itemsIn(labels.get(`${router}.entrypoints`));
   const route = {
     port: backend('port'),
-    // Other entry points may have TLS in Traefik's static configuration.
+    // Assume plain HTTP only for Traefik entry points named `web` or `http`. Others may have TLS enabled in Traefik's
+    // static configuration, which is not visible here.
     isPlainHttp:
       !hasTls && entryPoints.length > 0 && entryPoints.every((name) => /^(web|http)$/.test(name)),
     protocol: backend('scheme'),
@@ -58,7 +59,7 @@ function middlewaresOf(
       isPrefixStripped = true;
     else if (labels.has(`${own}.basicauth.users`))
       untranslated.push(`middleware ${name} (use --basic-auth)`);
-    // An HTTPS redirect needs no translation, because every site with a certificate already redirects.
+    // Skip Traefik's redirect to HTTPS, because Trellis already redirects for every site that has a certificate.
     else if (labels.get(`${own}.redirectscheme.scheme`) !== 'https')
       untranslated.push(`middleware ${name}`);
   }
@@ -66,8 +67,8 @@ function middlewaresOf(
 }
 
 /**
- * Converts a rule of `Host` and `PathPrefix` matchers to site names. Any other rule is returned as text that is not a
- * valid site name.
+ * Converts a Traefik rule of `Host` and `PathPrefix` matchers to site names (`DOMAIN` or `DOMAIN/path`). Any other rule
+ * is returned as 'rule …', which the caller reports as having no equivalent.
  */
 function sitesOf(rule: string): string[] {
   const matchers = [...rule.matchAll(/(!?\w+)\(([^()]*)\)/g)];
