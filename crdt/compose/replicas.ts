@@ -185,8 +185,8 @@ function spreadOf(service: ServiceReading): boolean | undefined {
 }
 
 /**
- * Explains why a service must run on its project's host, as a phrase that follows 'it'. Returns null if it can run
- * anywhere.
+ * Explains why a service must run on its project's host, as a phrase such as 'shares a namespace with db'. Returns null
+ * if the service can run anywhere.
  */
 function pinReason(service: ServiceReading, fields: DesiredFields): string | null {
   const {
@@ -215,8 +215,8 @@ function pinReason(service: ServiceReading, fields: DesiredFields): string | nul
 }
 
 /**
- * Explains that a service writes to shared storage, as a phrase that follows 'it', or returns null if it does not.
- * Several hosts may only write concurrently if the file opts in.
+ * Returns a phrase such as 'writes to /mnt/data; …' if the service writes to storage that hosts share, or null
+ * otherwise. Such a service stays on one host unless the Compose file sets `x-trellis.spread`.
  */
 function sharedWriteOf(fields: DesiredFields): string | null {
   const { hostPaths = {}, pathScopes = {} } = fields as ContainerSettings;

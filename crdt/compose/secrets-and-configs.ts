@@ -1,6 +1,6 @@
 /**
- * Reads a service's `secrets` and `configs`. These files are distributed with the service and mounted at
- * `/run/secrets/NAME` and `/NAME` unless a target is given.
+ * Reads a service's `secrets` and `configs`. Trellis copies these files to the hosts that run the service, and mounts
+ * them at `/run/secrets/NAME` and `/NAME` unless a target is given.
  */
 import { fieldsOf, join } from '../file/file-tree.ts';
 import type { FileNode } from '../file/file-tree.ts';
@@ -42,8 +42,8 @@ export function carriedFilesOf(service: ServiceReading): DesiredFields {
 }
 
 /**
- * Reads the `carries` or `keeps` map of an exported Compose file: the hashes of files already stored in the cluster, or
- * which of them containers may write to.
+ * Reads `x-trellis.carries` or `x-trellis.keeps` from an exported Compose file. `carries` has the hashes of mounted
+ * files that are already stored in the cluster, and `keeps` lists those that containers may write to.
  */
 function exportedIn(
   service: ServiceReading,
@@ -95,7 +95,7 @@ function wantedFile(service: ServiceReading, section: Section, item: FileNode): 
   return { at: item, name, target, rights };
 }
 
-/** Packs a secret or config and returns its hash, or null after reporting an error. */
+/** Archives a secret or config for upload to the cluster. Returns its hash, or null after reporting an error. */
 function packed(
   service: ServiceReading,
   section: Section,

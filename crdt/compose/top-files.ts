@@ -1,6 +1,6 @@
 /**
- * Reads the top-level `secrets` and `configs`, whose contents come from a local file, a variable or inline text. They
- * are packed and referenced by hash, so their contents never appear in the desired state or in output.
+ * Reads the top-level `secrets` and `configs`, whose contents come from a local file, a variable or inline text. The
+ * contents are uploaded separately and referenced by hash, so they never appear in the desired state or in output.
  */
 import { join } from '../file/file-tree.ts';
 import type { FileErrors, MapEntry, Place } from '../file/file-tree.ts';

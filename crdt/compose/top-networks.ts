@@ -78,8 +78,8 @@ export function readNetworks(
 }
 
 /**
- * Returns a network's cluster name: 'shop.back' for network `back` of project shop, and also for its Docker name
- * `shop_back`.
+ * Returns the cluster-wide name of a network. Network `back` of project shop becomes 'shop.back', whether it is
+ * referred to by that key or by its Docker name `shop_back`.
  */
 function networkName(project: string, key: string, engineName: string | undefined): string {
   const own = `${project}.${plain(key)}`;

@@ -1,6 +1,6 @@
 /**
- * Reads the top-level `volumes`. A volume is a part of the project's storage, an NFS or CIFS share, a host directory or
- * a tmpfs.
+ * Reads the top-level `volumes`. A volume is a directory in the project's storage, an NFS or CIFS share, a host
+ * directory or a tmpfs.
  */
 import { networkVolumeTypes } from '../containers/network-volume.ts';
 import { join } from '../file/file-tree.ts';
@@ -27,8 +27,8 @@ export interface DeclaredVolume {
 const known = ['driver', 'driver_opts', 'external', 'labels', 'name'] as const;
 
 /**
- * Reads the declared volumes. An `external` volume becomes a private volume of the project; the CLI tells the user
- * about files that Docker already has in it.
+ * Reads the declared volumes. An `external` volume is not shared, but becomes a private volume of the project. If a
+ * Docker volume of that name already contains files, the CLI points this out.
  */
 export function readVolumes(
   entry: MapEntry | undefined,

@@ -6,7 +6,10 @@ import { itemsOf, textIn, scalarText } from './nodes.ts';
 import type { FilePermissions } from './project-files.ts';
 import type { ServiceReading } from './reading.ts';
 
-/** Checks only numeric users, because user names are defined inside the image. */
+/**
+ * Warns if a service's user cannot read one of its secrets or configs. Only numeric user IDs are checked, because user
+ * names are defined inside the image.
+ */
 export function warnOfUnreadable(service: ServiceReading): void {
   const [, uid, gid] = /^(\d+)(?::(\d+))?$/.exec(service.text('user') ?? '') ?? [];
   if (uid === undefined || Number(uid) === 0) return;

@@ -38,7 +38,9 @@ const readers: Readonly<Record<string, Reader>> = {
   },
 };
 
-/** Warnings for ignored fields. Each follows the field's path, such as 'deploy.update_config.delay'. */
+/**
+ * The warning for each ignored field of `deploy.update_config`. The caller puts the field's path in front of the text.
+ */
 const ignoredFieldWarnings: Readonly<Record<string, string>> = {
   delay:
     'is ignored: each instance is replaced as soon as the previous one is ready; use `monitor` to set how long the first one is observed',
@@ -69,7 +71,7 @@ function read(service: ServiceReading, { key, at, value }: MapEntry): DesiredFie
   const text = scalarText(value) ?? '';
   const words = ignoredFieldWarnings[key];
   if (words !== undefined) {
-    // A zero value matches what Trellis does anyway, so it needs no warning.
+    // Do not warn about a `delay` or `max_failure_ratio` of zero, which is how Trellis behaves anyway.
     if (!/^0(\.0*|n?s)?$/.test(text)) service.warn(at, field, words);
     return {};
   }

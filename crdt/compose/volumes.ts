@@ -1,8 +1,8 @@
 /**
- * Reads a service's `volumes` and `tmpfs`. All data of a project is kept in its one storage: named volumes, anonymous
- * volumes, and writable directories next to the Compose file. Files and read-only directories are distributed with the
- * service, and a writable file is then copied into the storage. Other host paths and NFS and CIFS shares are mounted
- * directly.
+ * Reads a service's `volumes` and `tmpfs`. All data of a project is kept in a single storage directory: named volumes,
+ * anonymous volumes, and writable directories next to the Compose file. Single files and read-only directories are
+ * uploaded to the cluster and sent to the hosts that run the service; a writable file is then copied into the storage.
+ * Other host paths and NFS and CIFS shares are mounted directly.
  */
 import { fieldsOf, join } from '../file/file-tree.ts';
 import type { FileNode } from '../file/file-tree.ts';
@@ -39,7 +39,10 @@ interface Mount {
   readonly isMade: boolean;
 }
 
-/** What backs a mount: the project's storage, a distributed file, a host path, a network share or a tmpfs. */
+/**
+ * The source of a mount: the project's storage, a file uploaded to the cluster, a host path, a network share or a
+ * tmpfs.
+ */
 type MountBacking =
   | StoragePart
   | { readonly carried: string; readonly kept?: string }
@@ -48,8 +51,8 @@ type MountBacking =
   | { readonly memory: string };
 
 /**
- * Host configuration files that mean the same on every host. Their current contents are distributed like any other
- * file.
+ * Host files that are treated like project files when bind-mounted: their current contents are uploaded, so the
+ * container sees the same file on every host.
  */
 const sharedFiles: readonly string[] = ['/etc/localtime', '/etc/timezone'];
 const engineSocket = '/var/run/docker.sock';
@@ -88,7 +91,8 @@ export function volumesOf(service: ServiceReading): DesiredFields {
     else mounts[target] = formatStoragePart(placed);
   }
   return {
-    // Set even without any mounts, because volumes declared by the image must move with the project.
+    // Always keep the image's `VOLUME` directories in the project's storage, even if the service lists no mounts, so
+    // that their data moves with the project.
     imageVolumes: true,
     ...optionalField('mounts', unlessEmpty(mounts)),
     ...optionalField('carries', unlessEmpty(carries)),
@@ -297,8 +301,8 @@ function resolveHostPath(service: ServiceReading, mount: Mount): MountBacking | 
 }
 
 /**
- * Resolves a bind mount outside the project directory. It pins the project to this host, unless every host has the path
- * or the file declares its scope.
+ * Resolves a bind mount outside the project directory. Such a mount pins the project to this host, unless every host
+ * has the path or `x-trellis.paths` declares it as shared or local.
  */
 function bindMount(service: ServiceReading, mount: Mount, isMissing: boolean): MountBacking | null {
   const { at, source, target, isReadOnly, propagation, isMade } = mount;
@@ -332,7 +336,7 @@ function resolveProjectPath(
     service.unsupported(at, 'volumes', `${source}, which is neither a file nor a directory`);
     return null;
   }
-  // Pack empty directories too, because the process depends on their owner and mode.
+  // Archive empty directories too, because the container's process may depend on their owner and mode.
   const packed = kind === 'missing' ? null : files.pack(source);
   if (packed !== null && 'refusal' in packed) {
     const todo = packed.isTooLarge === true ? tooLargeHint(service, { source, target, kind }) : '';
@@ -340,7 +344,7 @@ function resolveProjectPath(
     return null;
   }
   if (packed !== null && kind === 'file') {
-    // Host configuration files are only ever read, so they need no copy in the storage.
+    // Host files such as /etc/localtime are only ever read, so they need no writable copy in the project's storage.
     if (!source.startsWith('.')) return { carried: packed.hash };
     const kept = {
       part: `${singleFiles}/${partPath(source)}`,
@@ -354,7 +358,7 @@ function resolveProjectPath(
   return { part, isReadOnly, begin: packed === null ? 'nothing' : { blob: packed.hash } };
 }
 
-/** Suggests an alternative for files that are too large to distribute. */
+/** Suggests an alternative for a mounted file or directory that is too large to upload to the cluster. */
 function tooLargeHint(
   { project, service }: ServiceReading,
   { source, target, kind }: { source: string; target: string; kind: string },
@@ -381,7 +385,10 @@ function looksLikeFile(source: string, target: string): boolean {
   return ending !== '' && ending !== 'd' && ending === extension(target);
 }
 
-/** Stands for '..' in a storage path, for sources above the project directory. */
+/**
+ * The directory name that replaces '..' when a source above the project directory is given a path inside the project's
+ * storage.
+ */
 const up = '@up';
 
 /**

@@ -1,6 +1,6 @@
 /**
- * Handles writable bind mounts of single files next to a Compose file. They are distributed with the service and copied
- * into the project's storage, so that changes made by containers persist.
+ * Handles writable bind mounts of single files next to a Compose file. Such a file is uploaded to the cluster and then
+ * copied into the project's storage, so that changes made by containers persist.
  */
 import type { FileNode, Place } from '../file/file-tree.ts';
 import { parseStoragePart } from '../containers/mount-text.ts';
@@ -8,8 +8,8 @@ import { itemsOf, textIn, scalarText } from './nodes.ts';
 import type { DesiredFields, Named, ServiceReading } from './reading.ts';
 
 /**
- * The storage directory for single files. They are kept apart from mounted directories, which are only initialized
- * while empty.
+ * The directory in a project's storage that contains individually mounted files. They are not put into mounted
+ * directories, because a directory only receives its initial contents if it is empty.
  */
 export const singleFiles = 'single';
 
@@ -24,8 +24,8 @@ export function writtenFiles({ keeps = {} }: DesiredFields): ReadonlyMap<string,
 }
 
 /**
- * Keeps a read-only file in the storage only if another service of the project writes to it, so that readers see the
- * changes. Otherwise the file is just distributed.
+ * Decides which read-only file mounts use the copy in the project's storage: only those that another service of the
+ * project writes to, so that the reader sees the changes. All others mount the uploaded original.
  */
 export function withWriters(services: readonly Named[]): readonly Named[] {
   const written = new Set(services.flatMap(([, fields]) => [...writtenFiles(fields).values()]));

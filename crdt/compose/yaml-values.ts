@@ -22,7 +22,8 @@ export function rewrittenType({ value, text, isPlain }: ScalarNode): 'number' | 
   if (date.test(text)) return 'date';
   if (integer.test(text)) return /^(0|-?[1-9]\d{0,18})$/.test(text) ? null : 'number';
   if (!decimal.test(text)) return null;
-  // Go prints numbers outside this range with an exponent.
+  // Docker Compose is written in Go, which prints numbers below 0.0001 or from 1,000,000 up with an exponent, changing
+  // their text.
   const size = Math.abs(Number(text));
   return String(Number(text)) === text && size >= 1e-4 && size < 1e6 ? null : 'number';
 }

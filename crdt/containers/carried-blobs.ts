@@ -1,6 +1,6 @@
 /**
- * Lists the blobs that a service needs besides its image: distributed files, initial storage contents and secret mount
- * options.
+ * Lists the hashes of the uploaded data that a service needs besides its image: mounted files, the initial contents of
+ * its volumes, and mount options that contain a password.
  */
 import type { ContainerSettings } from './container-settings.ts';
 import type { Hash } from '../ids.ts';

@@ -1,7 +1,7 @@
 /**
  * Detects contradictory container settings, such as custom networks combined with another container's network, an
- * address outside its subnet, or two services with the same address. The same rules validate files and merged
- * documents.
+ * address outside its subnet, or two services with the same address. The same rules check desired-state files and the
+ * result of merging concurrent configuration changes.
  */
 import { compareText } from '../codec.ts';
 import type { ContainerSettings } from './container-settings.ts';
@@ -18,7 +18,7 @@ export interface ContainerError {
 
 type FieldError = Omit<ContainerError, 'service'>;
 
-/** Whether a service has any setting that these rules check. */
+/** Whether a service has any network or namespace setting that must be checked for contradictions. */
 export function hasCheckedSettings(service: ContainerSettings): boolean {
   return concerned.some((field) => service[field] !== undefined);
 }
@@ -26,8 +26,8 @@ export function hasCheckedSettings(service: ContainerSettings): boolean {
 const concerned = [...joiningFields, 'utsMode', 'internal', 'addresses', 'subnets'] as const;
 
 /**
- * Returns the contradictions, sorted by service and field. `isElsewhere` identifies services that exist but are not in
- * the list.
+ * Returns the contradictory container settings of the services, sorted by service and field. `isElsewhere` reports
+ * whether a service that is not in `services` exists anyway.
  */
 export function containerErrors(
   services: readonly Service[],

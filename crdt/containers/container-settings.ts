@@ -1,10 +1,10 @@
 /**
- * The table of optional container settings. It drives file parsing, storage, export, validation of plans from peers,
- * plan descriptions and the file format reference. Adding a setting takes one entry in a table under `settings/` and
+ * The table of optional container settings. It drives file parsing, storage, export, validation of data from peers,
+ * change descriptions and the file format reference. Adding a setting takes one entry in a table under `settings/` and
  * one in `plugins/docker/settings.ts`.
  *
- * Settings have no defaults here: an omitted setting leaves the container's behavior unchanged. Each setting is one
- * document leaf; lists are stored as a single value, and maps as one leaf per key.
+ * Settings have no defaults here: an omitted setting leaves the container's behavior unchanged. In the replicated
+ * configuration, a list is stored as one value and a map as one value per key.
  */
 import { hostSettings } from './settings/host.ts';
 import { limitSettings } from './settings/limits.ts';

@@ -7,8 +7,8 @@ import type { ImageEntry } from '../model.ts';
 import type { Service, ServicePort } from '../objects.ts';
 
 /**
- * The maximum number of ports kept per image, lowest first. Some images expose thousands, such as one for each call
- * they can relay.
+ * The maximum number of exposed ports that are recorded per image; the lowest are kept. Some images, such as VoIP
+ * relays, expose thousands.
  */
 const imagePortsMax = 32;
 
@@ -30,8 +30,8 @@ export function portsInConfig(config: Uint8Array): readonly string[] {
 }
 
 /**
- * Returns an image's extra ports as service ports. They are named like Compose ports, so a port that is listed later
- * keeps its service number.
+ * Returns the ports that an image exposes but its service does not list. They get the names that Compose ports would
+ * get, such as 'p80', so that a port keeps its cluster-internal port number if it is listed later.
  */
 export function imagePortsOf(
   service: Pick<Service, 'ports'>,

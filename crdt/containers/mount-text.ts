@@ -1,6 +1,7 @@
 /**
- * Parses and formats a mount of the storage that a service follows: `PART` or `PART:OPTIONS`. The comma-separated
- * options are `ro`, `image` and `begin=HASH`. The part `.` is the entire storage.
+ * Parses and formats a mount of a service's storage: `PART` or `PART:OPTIONS`, where PART is a subdirectory, or `.` for
+ * the entire storage. The comma-separated options are `ro`, `image` (initialize from the image) and `begin=HASH`
+ * (initialize from an uploaded archive).
  */
 
 export interface StoragePart {
@@ -8,8 +9,8 @@ export interface StoragePart {
   readonly part: string;
   readonly isReadOnly: boolean;
   /**
-   * How the part is initialized while it is empty: from the image's files at the mount point, from a blob (a tar
-   * archive), or not at all.
+   * How the mounted directory is initialized if it is empty: from the image's files at the mount point, from an
+   * uploaded tar archive, or not at all.
    */
   readonly begin: 'nothing' | 'image' | { readonly blob: string };
 }
@@ -43,8 +44,8 @@ export function formatStoragePart({ part, isReadOnly, begin }: StoragePart): str
 }
 
 /**
- * Whether a path is a valid storage part: names separated by single slashes. Names that start with '.trellis' are
- * reserved.
+ * Whether a path is a valid subdirectory of a storage: names separated by single slashes. Names that start with
+ * '.trellis' are reserved.
  */
 function isPart(path: string): boolean {
   if (path === '.') return true;
