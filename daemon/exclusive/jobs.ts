@@ -1,18 +1,19 @@
 /**
- * Schedules periodic jobs that one host per environment runs, with each tick running at most once.
+ * Schedules periodic jobs so that each scheduled run happens at most once, on one host of the environment.
  *
- * A tick is the wall-clock time divided by the interval. To run tick t, a host acquires the job's lease and requests
- * the epoch `t * epochsPerTick`. A majority of voters stores that epoch on disk before granting the lease, and never
- * grants an epoch twice. Getting exactly this epoch therefore means that no host has started tick t or a later one, and
- * that none will start it afterward. A higher epoch means that some host has. The record is written before the run, in
- * a place that every later holder must consult, and unlike status facts it survives partitions, full restarts and
+ * Runs are numbered by their tick, which is the wall-clock time divided by the job's interval. To run tick t, a host
+ * acquires the job's lease and requests the epoch (the lease's ever-increasing counter) `t * epochsPerTick`. A majority
+ * of voters stores that epoch on disk before granting the lease, and never grants an epoch twice. Getting exactly this
+ * epoch therefore means that no host has started tick t or a later one, and that none will start tick t afterward.
+ * Getting a higher epoch means that another host was first. The stored epoch survives partitions, full restarts and the
  * replacement of all voters.
  *
- * A host whose clock is ahead starts future ticks, and the highest tick started counts for all hosts. The others then
- * continue from there, one tick per interval on their monotonic clocks.
+ * A host whose clock is ahead starts future ticks. The other hosts then continue from the highest tick started, one
+ * tick per interval on their monotonic clocks.
  *
- * If a holder dies during a run, the tick is skipped and the next runner reports it. Ticks missed for lack of a quorum
- * or because all hosts were down are not made up. Status facts only avoid needless attempts and inform users.
+ * If a host dies during a run, the run is not repeated, and the next host to run the job reports that. Runs missed for
+ * lack of a quorum or because all hosts were down are not made up. Hosts also publish their latest runs, but only to
+ * avoid needless attempts and to inform users.
  */
 import { compareText } from '../../crdt/codec.ts';
 import { hash32 } from '../../crdt/hash32.ts';
@@ -40,7 +41,7 @@ export interface JobRun extends Pick<Hold, 'epoch' | 'signal' | 'assertHeld'> {
   readonly tick: number;
 }
 
-/** The 'jobs' status fact, in which each host that has run a job publishes its latest run of each. */
+/** The status that a host publishes under the topic 'jobs': its latest run of each job. */
 export interface JobsFact {
   readonly v: 1;
   readonly runs: readonly JobRecord[];
@@ -62,16 +63,19 @@ export interface JobSchedulerOptions {
 
 export const jobsTopic = 'jobs';
 /**
- * The number of epochs reserved per tick, which leaves space for renewals and failed attempts. Only the first one
- * starts a run. A failed attempt that one voter has stored is indistinguishable from a run, so its tick is skipped, as
- * if the holder had died.
+ * The number of lease epochs reserved for each scheduled run (tick). Only the first of them starts the run; the rest
+ * leave room for renewals and failed attempts. A failed attempt that one voter has stored cannot be told apart from a
+ * run, so the run is then skipped.
  */
 export const epochsPerTick = 256;
 export const jobLimits = Object.freeze({
   jobsMax: 32,
   everyMsMin: 1_000,
   lookMs: 500,
-  /** The delay per position in a job's host order, so that usually only one host tries to run it. */
+  /**
+   * Hosts try to run a due job in a fixed order, each this much later than the previous one, so that usually only one
+   * host tries.
+   */
   rankStepMs: 1_000,
   rankShareMax: 0.5,
   /** The retry delay when another host holds the lease or there is no quorum. */
@@ -80,11 +84,11 @@ export const jobLimits = Object.freeze({
 
 interface Entry {
   readonly job: Job;
-  /** The highest tick that any host is known to have started, or -1 if there is none. */
+  /** The number of the latest scheduled run (tick) that any host is known to have started, or -1 if there is none. */
   begun: number;
-  /** The monotonic time at which this host learned of that tick. */
+  /** The monotonic time at which this host learned that the run in `begun` had started. */
   begunAtMs: number;
-  /** The next tick to run, and the time at which it became due. */
+  /** The number of the next scheduled run (tick), and the time at which it became due. */
   due: { readonly tick: number; readonly sinceMs: number } | null;
   retryAtMs: number;
   isRunning: boolean;
@@ -147,7 +151,8 @@ export class JobScheduler {
   #checkJob(entry: Entry, known: readonly KnownRun[]): void {
     const { clock } = this.#options;
     const nowMs = clock.monotonicMs();
-    // Ignore ticks far in the future unless the lease confirms them, because a status fact can contain anything.
+    // Another host may publish a wrong run number, so ignore numbers far in the future unless acquiring the job's lease
+    // has confirmed them.
     const trustedTickMax = Math.max(this.#wallTick(entry.job), entry.begun) + 1;
     for (const { id, tick } of known)
       if (id === entry.job.id && tick <= trustedTickMax) this.#begun(entry, tick);
@@ -160,8 +165,8 @@ export class JobScheduler {
   }
 
   /**
-   * Returns the tick that is due by the wall clock. If a later tick was already started, the next is due one interval
-   * after this host learned of it.
+   * Returns the number of the run that is due by the wall clock, or null. If that run or a later one has already
+   * started, the next is due one interval after this host learned of that start.
    */
   #dueTick({ job, begun, begunAtMs }: Entry, nowMs: number): number | null {
     const tick = this.#wallTick(job);
@@ -191,7 +196,7 @@ export class JobScheduler {
     entry.begunAtMs = this.#options.clock.monotonicMs();
   }
 
-  /** Tries to acquire the job's lease and run the tick. Never rejects. */
+  /** Tries to acquire the job's lease and perform the given scheduled run. Never rejects. */
   async #try(entry: Entry, tick: number): Promise<void> {
     const { node, withLease, clock, log } = this.#options;
     const { id, everyMs } = entry.job;
@@ -217,7 +222,7 @@ export class JobScheduler {
   async #held(entry: Entry, tick: number, hold: Hold): Promise<void> {
     const { id } = entry.job;
     const before = newestRun(id, knownRuns(this.#options.node));
-    // The highest tick started is this one, or a later one started by a host whose clock is ahead.
+    // The latest run started is either this one or a later one, which a host whose clock is ahead may have started.
     const begun = Math.max(tick, Math.floor((hold.epoch - 1) / epochsPerTick));
     this.#begun(entry, begun);
     if (hold.epoch !== tick * epochsPerTick) {
@@ -270,7 +275,8 @@ export class JobScheduler {
     const { node } = this.#options;
     const { id } = before;
     const host = node.hosts().find((one) => one.node === before.owner);
-    // A host that had finished the run would have published that before releasing the lease.
+    // The previous run is still reported as started, so it never finished: its host would have published the result
+    // before releasing the lease.
     if (before.state === 'started') {
       const where = host?.name ?? 'a host';
       const text = `job ${id}: ${where} started tick ${before.tick} but never reported finishing it; it will not be run again`;
@@ -303,7 +309,7 @@ function newestRun(id: string, known: readonly KnownRun[]): KnownRun | null {
   return newest;
 }
 
-/** Returns the job runs from all hosts' status facts, skipping invalid entries. */
+/** Returns the job runs that all hosts have published, skipping invalid entries. */
 function knownRuns(node: Pick<NodeApi, 'facts'>): readonly KnownRun[] {
   return node.facts(jobsTopic).flatMap(({ owner, value }) => {
     const { v, runs } = (value ?? {}) as Partial<JobsFact>;

@@ -1,9 +1,11 @@
 /**
- * The daemon's side of this host's leases. It sends the desired state to the guard whenever that changes, publishes the
- * guard's status, and passes the results to planning and plugins. It exists while the host is a cluster member.
+ * The daemon's side of this host's leases. It sends the desired state to the guard process whenever that state changes,
+ * publishes the guard's status, and passes the results to planning and plugins. It exists while the host is a cluster
+ * member.
  *
- * The guard makes all lease decisions and does the fencing. The daemon adds knowledge of the cluster and manages
- * containers. Each of those tasks has its own file in this folder; this one creates, starts, stops and connects them.
+ * The guard makes all lease decisions and freezes workloads whose lease is lost. The daemon adds knowledge of the
+ * cluster and manages containers. Each of the daemon's tasks has its own file in this folder; this file creates,
+ * starts, stops and connects them.
  */
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -211,7 +213,10 @@ export class Leases implements PlanningLeases {
     this.#tick();
   }
 
-  /** Connects the plugins once they are running, so that they are notified of gate changes. */
+  /**
+   * Connects the plugins once they are running, so that they are notified when a lease starts or stops allowing a
+   * workload to run here.
+   */
   attach(parts: {
     readonly control: ExclusiveControl | null;
     readonly storage: StorageControl | null;
@@ -223,7 +228,7 @@ export class Leases implements PlanningLeases {
     this.workload.attach(parts.control, parts.storage);
   }
 
-  // ---- PlanningLeases ---------------------------------------------------------------------------------------------
+  // ---- Lease information for the planner (PlanningLeases) ----
 
   held(): ReadonlyMap<LeaseName, Epoch> {
     return this.workload.startable();
@@ -254,8 +259,8 @@ export class Leases implements PlanningLeases {
   // ---- Events -----------------------------------------------------------------------------------------------------
 
   /**
-   * Handles a Docker plugin run, which shows that the host has been scanned and which workloads failed to start under
-   * their lease.
+   * Handles the result of a Docker plugin run, which means that this host's containers have been scanned, and lists the
+   * exclusive workloads that failed to start.
    */
   onDockerOutcome(outcome: ReconcileOutcome): void {
     this.#desiredState.onScanned();
@@ -263,7 +268,10 @@ export class Leases implements PlanningLeases {
     this.refresh();
   }
 
-  /** Schedules an update of the guard's desired state and this host's lease fact. Calls are coalesced. */
+  /**
+   * Schedules an update of the desired state sent to the guard process and of the lease status that this host
+   * publishes. Calls are coalesced.
+   */
   refresh(): void {
     if (this.#isStopped) return;
     this.#refreshTimer ??= this.#options.clock.setTimer(this.#refreshDelayMs, () => {
@@ -304,7 +312,10 @@ export class Leases implements PlanningLeases {
     this.#gatesChanged();
   }
 
-  /** Updates the plugins' views, which depend on the leases whose workloads may start here. */
+  /**
+   * Recomputes the desired state that the plugins see if the set of leases whose workloads may start on this host has
+   * changed.
+   */
   #gatesChanged(): void {
     const key = JSON.stringify([...this.workload.startable(), this.plannerLease()]);
     if (key !== this.#wasStartable) {
@@ -334,8 +345,9 @@ export class Leases implements PlanningLeases {
   // ---- Shutdown ---------------------------------------------------------------------------------------------------
 
   /**
-   * Gracefully gives up this host's leases and vote before it leaves the cluster. Returns messages about anything that
-   * failed. If `signal` aborts, it rejects with that reason, and the host stays and may reacquire its leases.
+   * Gracefully gives up this host's leases and its role as a voter before the host leaves the cluster. Returns messages
+   * about anything that failed. If `signal` aborts, rejects with the abort reason; the host then stays in the cluster
+   * and may reacquire its leases.
    */
   async leave(signal: AbortSignal, progress: (text: string) => void): Promise<readonly string[]> {
     if (this.link.guard === null) return [];
@@ -375,10 +387,14 @@ export class Leases implements PlanningLeases {
     this.#founding.forget();
   }
 
-  /** Stops the daemon's side. The guard keeps running, except on a single-host cluster with no exclusive workloads. */
+  /**
+   * Stops lease handling in the daemon. The guard process keeps running, except on a single-host cluster with no
+   * exclusive workloads.
+   */
   async stop(): Promise<void> {
     if (this.#isStopped) return;
-    // The exit must be forced, because the guard holds the planner lease and is its own voter.
+    // Force the guard process to exit. It would otherwise refuse, because it is the only voter and holds the lease for
+    // automatic planning.
     if (this.#isGuardUnneeded()) await exitGuard(this.link, this.#options.log);
     this.#end();
     await this.link.stop();
@@ -404,7 +420,10 @@ export class Leases implements PlanningLeases {
       );
   }
 
-  /** Whether the guard can be stopped: no lease has a gate, and there is no other member that could need its vote. */
+  /**
+   * Whether the guard process can be stopped: it protects no workload, and there is no other member that could need its
+   * vote.
+   */
   #isGuardUnneeded(): boolean {
     const leases = this.link.status()?.leases ?? [];
     return (
@@ -417,7 +436,7 @@ export class Leases implements PlanningLeases {
   }
 }
 
-/** Returns the directory that contains the guard's lease directory for each gate. */
+/** Returns the parent of the per-lease directories, in which the guard process tells workloads about their lease. */
 export function leaseRootOf(runDir: string): string {
   return join(runDir, 'guard', guardRunFiles.leases);
 }

@@ -1,7 +1,7 @@
 /**
  * Gracefully gives up a host's leases before it goes down, so that other hosts need not wait for them to expire. A host
- * that leaves the cluster also gives up its vote while it still counts as a voter. Parked leases are given up too,
- * because the host will not be back soon, if ever.
+ * that leaves the cluster also passes its role as a voter to another host while it can still vote. It even gives up
+ * parked leases (those reserved for it without renewal), because it will not be back soon, if ever.
  */
 import type { LeaseApi } from './api.ts';
 import type { LeaseStatus } from '../lease/guard-api.ts';
@@ -15,11 +15,14 @@ export interface YieldOptions {
   readonly link: Pick<LeaseApi, 'status' | 'command'>;
   /** The reason why the host is giving up its leases, which is reported to other hosts. */
   readonly reason: string;
-  /** Whether to leave parked leases parked, because this host will come back. */
+  /**
+   * Whether to keep the leases that an operator has parked (reserved for this host without renewal), because this host
+   * will come back.
+   */
   readonly keepsParked?: boolean;
   /**
-   * systemd is shutting the machine down. A lease that cannot be handed over stays held, and the guard parks or releases it after
-   * its containers have stopped.
+   * Whether systemd is shutting the machine down. A lease that cannot be handed over then stays held until its
+   * containers have stopped, after which the guard process releases it or reserves it for this host's return.
    */
   readonly isShutdown?: boolean;
   /** True if this host is the only voter, so that no other host can keep a lease while it is down. */
@@ -32,19 +35,22 @@ export interface LeaveOptions extends Omit<YieldOptions, 'reason'> {
   readonly clock: Clock;
   readonly self: HostId;
   readonly planner: LeaseName;
-  /** Whether there are live members that could take over this host's vote. */
+  /** Whether there are live members that could replace this host as a voter. */
   readonly hasOthers: boolean;
 }
 
 /**
- * The timeout for handing over the vote. Voters change one at a time, with the maximum exclusion period between
- * changes.
+ * How long to wait for another host to replace this one as a voter. This is slow because voters change one at a time,
+ * and each change must wait for the longest possible lease duration.
  */
 const voteMsMax = 60_000;
 const pollMs = 100;
 const reason = 'this host is leaving the cluster';
 
-/** Hands over or releases all leases except the planner lease. Returns messages about anything that failed. */
+/**
+ * Hands over or releases all leases except the planner lease, whose holder manages the voters. Returns messages about
+ * anything that failed.
+ */
 export async function yieldWork(options: YieldOptions): Promise<string[]> {
   const work = heldBy(options).filter((name) => !name.startsWith('planner/'));
   if (work.length > 0)
@@ -55,7 +61,7 @@ export async function yieldWork(options: YieldOptions): Promise<string[]> {
   return outcomes.filter((why) => why !== null);
 }
 
-/** Gives up all of this host's leases and its vote. Returns messages about anything that failed. */
+/** Gives up all of this host's leases and its role as a voter. Returns messages about anything that failed. */
 export async function giveUpLeases(leave: LeaveOptions): Promise<readonly string[]> {
   const options = { ...leave, reason };
   const { planner, hasOthers, progress } = options;
@@ -72,7 +78,10 @@ export async function giveUpLeases(leave: LeaveOptions): Promise<readonly string
   return left;
 }
 
-/** Whether an operator parked the lease, so that its workload is still there when the host returns. */
+/**
+ * Whether an operator has parked the lease, that is, reserved it for this host so that the workload does not move while
+ * the host is down.
+ */
 export function isParkedByOperator({ state, isForMoment }: LeaseStatus): boolean {
   return state === 'parked' && isForMoment !== true;
 }
@@ -84,25 +93,26 @@ function heldBy({ link, keepsParked }: Pick<YieldOptions, 'link' | 'keepsParked'
 }
 
 /**
- * Gives up one lease, and returns null on success or else the reason. A handover is preferred, because after a plain
- * release the next holder has only its existing replica, and this host will not be there to send the rest.
+ * Gives up one lease, and returns null on success or else the reason. A handover is preferred because it transfers the
+ * latest data. After a plain release, the next holder would start from its existing replica, which may be behind.
  */
 async function giveAway(name: LeaseName, options: YieldOptions): Promise<string | null> {
   const { link, signal, reason, isShutdown = false } = options;
-  // A lease acquired by command cannot be handed over.
+  // Only service and storage leases can be handed over, so a lease held for a daemon task is simply released.
   if (!isServiceOrStorageLease(name)) return await release(name, options);
   const what = { kind: 'switch', name, to: null, reason } as const;
   try {
     const lease = link.status()?.leases.find((one) => one.name === name);
     if (lease?.state === 'parked') {
-      // Unpark first, because no other host could acquire a lease parked by a host that never returns.
+      // A parked lease is reserved for this host indefinitely. End the reservation first, or no other host could
+      // acquire the lease if this one never returns.
       const reply = await link.command({ kind: 'unpark', name }, signal);
       if (!reply.isOk) return isShutdown ? null : `cannot unpark lease ${name}: ${reply.code}`;
     }
     if (isShutdown && options.isSoleVoter === true) return null;
     if ((await link.command(what, signal)).isOk) return null;
   } catch {
-    // Fall through to the release, whose error describes the problem with the guard.
+    // Ignore the error and try a plain release, which reports the problem if the guard process is unreachable.
   }
   return isShutdown ? null : await release(name, options);
 }
@@ -136,7 +146,8 @@ async function waitForVoteHandover(options: LeaveOptions): Promise<boolean> {
 const exitLimitMs = 3_000;
 
 /**
- * Forces the guard to exit even if it holds leases. The caller must know that it is no longer needed. Never rejects.
+ * Forces the guard process to exit even if it holds leases. The caller must be sure that the guard is no longer needed.
+ * Never rejects.
  */
 export async function exitGuard(
   link: Pick<LeaseApi, 'command'> & { readonly guard: unknown },

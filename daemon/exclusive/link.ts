@@ -1,10 +1,11 @@
 /**
- * The daemon's client for the guard's socket. It connects to the guard or starts one, sends the desired state when it
- * changes, caches the latest status, and matches replies to commands. The protocol is level-triggered: the full desired
- * state and status are exchanged after every reconnect, so lost messages do not matter.
+ * The daemon's client for the guard process, which holds this host's leases. The client connects to the guard's socket
+ * or starts a guard, sends the desired state when it changes, caches the latest status, and matches replies to
+ * commands. The full desired state and status are exchanged after every reconnect, so lost messages do not matter.
  *
- * Leases stay held without the daemon. While the guard is unreachable, the daemon leaves all exclusive services alone,
- * except those that the guard parked before it stopped. Those have no deadline and stay reachable.
+ * Leases stay held without the daemon. While the guard is unreachable, the daemon does not act on exclusive services,
+ * except those whose lease the guard parked (reserved without renewal) before it stopped. Parked leases do not expire,
+ * so their services stay reachable.
  */
 import { connect } from 'node:net';
 import type { Socket } from 'node:net';
@@ -46,7 +47,9 @@ export interface LeaseLinkOptions {
   onNotice(notice: GuardNotice): void;
 }
 
-/** A gate that is open on this host, according to the guard's latest report. */
+/**
+ * A lease whose processes are currently allowed to run on this host, according to the guard process's latest report.
+ */
 export interface HeldGate {
   readonly epoch: Epoch;
   /** False during a handover, when running containers are left alone and no new ones are started. */
@@ -84,7 +87,10 @@ export class LeaseLink implements LeaseApi {
   #status: GuardStatus | null = null;
   #statusKey = '';
   #gates: ReadonlyMap<LeaseName, HeldGate> = new Map();
-  /** Leases that were parked with an open gate in the last status of a running guard. */
+  /**
+   * The leases that, in the guard process's last status, were parked (held without renewal) and still allowed their
+   * processes to run.
+   */
   #parked: readonly LeaseStatus[] = [];
   #isShutdown = false;
   #latestDesired: GuardDesired | null = null;
@@ -98,12 +104,16 @@ export class LeaseLink implements LeaseApi {
   #retryMs = retryMsMin;
   #spawnDueMs = Number.NEGATIVE_INFINITY;
   #spawnPauseMs = spawnPauseMsMin;
-  /** True while the supervisor that this daemon started is still running, so that its guard should respond shortly. */
+  /**
+   * True while the supervisor shell that this daemon started is still running, in which case a guard process should
+   * respond shortly.
+   */
   #isSpawned = false;
   #nextId = 1;
   #reason = 'the daemon has not connected to it yet';
   /**
-   * Prevents starting a new guard during shutdown, when a guard that was told to exit may be gone before the daemon is.
+   * True during shutdown. It keeps the daemon from starting a new guard process after the old one has exited on
+   * request.
    */
   #isStopping = false;
   #isStopped = false;
@@ -128,7 +138,7 @@ export class LeaseLink implements LeaseApi {
     this.#disconnect('the daemon is stopping');
   }
 
-  // ---- LeaseApi ---------------------------------------------------------------------------------------------------
+  // ---- Methods that implement LeaseApi ----
 
   status(): GuardStatus | null {
     return this.#status;
@@ -159,24 +169,27 @@ export class LeaseLink implements LeaseApi {
     return () => this.#listeners.delete(handle);
   }
 
-  // ---- Daemon interface -------------------------------------------------------------------------------------------
+  // ---- Methods used by the rest of the daemon ----
 
   /**
-   * Returns the open gates of the leases that this host holds. While the guard is unreachable, only parked leases are
-   * included.
+   * Returns the leases that currently allow their processes to run on this host. While the guard process is
+   * unreachable, only parked leases, which need no renewal, are included.
    */
   gates(): ReadonlyMap<LeaseName, HeldGate> {
     return this.#gates;
   }
 
-  /** Returns the parked leases whose services keep running without a guard. Empty while the guard is connected. */
+  /**
+   * Returns the parked leases (held without renewal), whose services keep running while the guard process is down.
+   * Empty while the guard is connected.
+   */
   unguarded(): readonly LeaseStatus[] {
     return this.#status === null ? this.#parked : [];
   }
 
   /**
-   * Drops parked leases for which another host reports a higher epoch. Without a guard, that is the only sign of a
-   * forced takeover.
+   * Forgets leases that were reserved for this host but that another host now reports holding with a higher epoch.
+   * While the guard process is down, that is the only sign of a forced takeover.
    */
   dropSuperseded(): void {
     if (this.unguarded().length === 0) return;
@@ -250,7 +263,10 @@ export class LeaseLink implements LeaseApi {
     });
   }
 
-  /** Starts a guard. Call only when none responds, because two guards on one host would both control its gates. */
+  /**
+   * Starts a guard process. Call only when none responds, because two guards on one host would both freeze and thaw the
+   * same cgroups.
+   */
   #spawn(): void {
     const { start, maySpawn, clock, log } = this.#options;
     const nowMs = clock.monotonicMs();
@@ -312,8 +328,8 @@ export class LeaseLink implements LeaseApi {
 
   #onHello({ v, version, pid, leasePort }: FromGuard & { kind: 'hello' }): void {
     const { log } = this.#options;
-    // Adjacent protocol versions are compatible, because restarting the daemon does not replace the guard; an operator
-    // does that.
+    // Accept a protocol version that differs by one. Restarting an upgraded daemon does not restart the guard process,
+    // so an older guard keeps running until an operator replaces it.
     if (Math.abs(v - guardApiVersion) > 1)
       return this.#disconnect(
         `it uses protocol version ${v}, but the daemon uses version ${guardApiVersion}`,
@@ -331,7 +347,8 @@ export class LeaseLink implements LeaseApi {
   }
 
   #takeStatus(status: GuardStatus): void {
-    // A new guard lists no leases until it has read its state.
+    // A newly started guard process lists no leases until it has read its state, so do not conclude from an empty list
+    // that the leases are gone.
     if (status.leases.length === 0 && this.unguarded().length > 0) return;
     this.#status = status;
     this.#parked = status.leases.filter(({ state, gate }) => state === 'parked' && gate === 'open');
@@ -342,7 +359,10 @@ export class LeaseLink implements LeaseApi {
     this.#changed();
   }
 
-  /** Applies gate changes as soon as the notice arrives, because the matching status update comes later. */
+  /**
+   * Handles a notice from the guard process. If a workload was just allowed to run or was frozen, that is recorded at
+   * once, because the matching status update comes later.
+   */
   #takeNotice(notice: GuardNotice): void {
     if (notice.kind === 'resume' && this.#isShutdown) return;
     if (notice.kind === 'open') this.#setGate(notice.name, { epoch: notice.epoch, mayStart: true });
@@ -443,7 +463,10 @@ function limitOf(command: GuardCommand): number {
   return slowCommands.has(command.kind) ? moveLimitMs : replyLimitMs;
 }
 
-/** Returns a key that changes only when listeners need to be notified. Countdown values are excluded. */
+/**
+ * Returns a string that changes only if the guard's status has changed in a way that listeners care about. Remaining
+ * times are left out, because they change constantly.
+ */
 function keyOf(status: GuardStatus): string {
   return JSON.stringify([
     status.leasePort,

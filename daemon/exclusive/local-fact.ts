@@ -1,6 +1,7 @@
 /**
- * Publishes this host's lease fact, based on its guard's latest status. An unreachable guard is most likely restarting,
- * so its last status stays valid for a grace period. Leases that it parked stay in the fact until it is back.
+ * Publishes this host's lease status, based on the latest report of its guard process. An unreachable guard is most
+ * likely restarting, so its last report stays valid for a grace period. Parked leases need no renewal, so they are
+ * published as held until the guard is back.
  */
 import type { GuardStatus } from '../lease/guard-api.ts';
 import type { LocalMember } from '../member/local-member.ts';
@@ -32,7 +33,10 @@ export class LocalLeaseFact {
     this.#startedMs = parts.clock.monotonicMs();
   }
 
-  /** Whether the fact can change merely because time passes, as it does while the guard is unreachable. */
+  /**
+   * Whether the lease status must be published again later even if nothing else changes, for example because the guard
+   * process is unreachable and its last report will expire.
+   */
   get isWaiting(): boolean {
     return this.#lostAtMs !== null || !this.#isPublished;
   }
@@ -50,7 +54,8 @@ export class LocalLeaseFact {
   }
 
   publish(): void {
-    // An empty fact from a restarted daemon would make other hosts drop their routes to the services that run here.
+    // After a daemon restart, wait for the guard process's first report. Publishing an empty lease status would make
+    // other hosts drop their routes to the services that run here.
     if (this.#status === null && this.#clock.monotonicMs() - this.#startedMs < graceMs) return;
     this.#isPublished = true;
     const { node } = this.#member;

@@ -37,7 +37,10 @@ export class MoveCommands {
     return this.#moves.isLeaving(lease, this.#clock.monotonicMs());
   }
 
-  /** Requests any moves that are due. Called on every refresh, so that failed moves are retried after a delay. */
+  /**
+   * Requests any lease handovers and releases that are due. Called on every refresh, so that failed ones are retried
+   * after a delay.
+   */
   look(
     input: LeaseDesiredInput,
     outlooks: readonly LeaseEvaluation[],
@@ -71,7 +74,8 @@ export class MoveCommands {
     }
     if (input.inputs === null) return;
     const wanted = new Set(outlooks.map(({ subject }) => subject.lease));
-    // Repeat the release on every refresh until the lease is gone. The guard performs it only once.
+    // Request the release on every refresh until the lease is gone. Repeating it is harmless, because the guard process
+    // ignores duplicates.
     for (const name of active) {
       if (isServiceOrStorageLease(name) && !wanted.has(name))
         this.#sendCommand({ kind: 'release', name, reason: 'its service or storage was removed' });

@@ -15,15 +15,15 @@ export interface MoveInput {
   readonly nowMs: number;
   readonly self: HostId;
   readonly outlooks: readonly LeaseEvaluation[];
-  /** The leases that are active on this host, with an open gate. */
+  /** The leases that this host holds and whose workloads are allowed to run. */
   readonly active: ReadonlySet<LeaseName>;
-  /** Whether the host would accept the lease, according to its status fact. */
+  /** Whether the host would accept the lease, according to the status that it last published. */
   isFit(host: HostId, lease: LeaseName): boolean;
   /** The leases whose workload fails to start on this host, with the reason. */
   readonly failing: ReadonlyMap<LeaseName, string>;
   /** Returns the number of automatic moves of the lease in the last hour. See `movesWithinHour`. */
   movesOf(lease: LeaseName): number;
-  /** Whether automatic moves are disabled because the environment or this host is frozen. */
+  /** Whether automatic lease moves are disabled because an operator has frozen the environment or this host. */
   readonly isFrozen: boolean;
   /** Whether the lease's healthy workload must wait for its maintenance window before moving. Defaults to false. */
   isWaiting?(subject: LeaseSubject): boolean;
@@ -40,19 +40,21 @@ export type Move =
     }
   | { readonly kind: 'release'; readonly lease: LeaseName; readonly reason: string };
 
-/** The delay before a move that did not happen is requested again. */
+/** How long to wait before requesting a lease handover or release again if the first request had no effect. */
 export const moveRetryMs = 10_000;
 /**
- * Maximum number of moves per lease and hour, after which it no longer moves to a better candidate. Failed attempts
+ * The maximum number of times per hour that a lease moves only because a better host is available. Failed attempts
  * count too.
  */
 export const movesPerHourMax = 3;
 const hourMs = 3_600_000;
-/** A pending handover stops blocking job runs after this long. */
+/** While a lease handover is pending, no new job runs start under that lease, but for at most this long. */
 const handoverMsMax = 20_000;
 
 export class LeaseMoves {
-  /** For each lease, the better candidate and the time since which it has been better. */
+  /**
+   * For each lease, a host that is preferred over the current holder, and the time since which it has been preferred.
+   */
   readonly #better = new Map<LeaseName, { to: HostId; sinceMs: number }>();
   /** The last requested move of each lease, with its reason and time. */
   readonly #asked = new Map<LeaseName, { readonly what: string; readonly atMs: number }>();
@@ -65,7 +67,7 @@ export class LeaseMoves {
     return nowMs - (this.#leavingMs.get(lease) ?? Number.NEGATIVE_INFINITY) < handoverMsMax;
   }
 
-  /** Returns the moves to request from the guard now. */
+  /** Returns the lease handovers and releases to request from the guard process now. */
   decide(input: MoveInput): readonly Move[] {
     const moves = input.outlooks.flatMap((outlook) => {
       const { lease } = outlook.subject;
@@ -85,7 +87,10 @@ export class LeaseMoves {
     return moves;
   }
 
-  /** Whether the same move was requested recently. It may still be in progress, so it is not repeated yet. */
+  /**
+   * Whether the same handover or release was requested recently. It may still be in progress, so it is not repeated
+   * yet.
+   */
   #isAsked(lease: LeaseName, what: string, { nowMs }: MoveInput): boolean {
     const asked = this.#asked.get(lease);
     return asked?.what === what && nowMs < asked.atMs + moveRetryMs;
@@ -141,8 +146,8 @@ export class LeaseMoves {
     if (nowMs - better.sinceMs < settings.preemptAfterMs) return null;
     if (this.#isAsked(lease, moveKey(move), input)) return null;
     const recent = (this.#moves.get(lease) ?? []).filter((atMs) => nowMs - atMs < hourMs);
-    // Check the shared history too. If each host counted only its own attempts, two hosts could pass the lease back and
-    // forth twice as often.
+    // Also count the moves that other hosts made, from the lease's history. If each host counted only its own attempts,
+    // two hosts could pass the lease back and forth twice as often as allowed.
     if (Math.max(recent.length, input.movesOf(lease)) >= movesPerHourMax) return null;
     this.#moves.set(lease, [...recent, nowMs]);
     return move;

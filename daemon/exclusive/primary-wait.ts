@@ -1,9 +1,10 @@
 /**
- * After an outage, gives the host with the newest data of a replicated storage time to claim it. A replica counts as in sync although
- * it may lack the last seconds of writes. That is acceptable when the primary is dead, but not when it is merely slower to boot.
+ * After an outage, gives the host with the newest data of a replicated storage time to acquire the storage's lease. A
+ * replica counts as in sync although it may lack the last seconds of writes. Losing those is acceptable when the
+ * primary is dead, but not when the primary is merely slower to boot.
  *
- * The wait starts when this host regains quorum. For each lease it ends when any host holds that lease, so it never delays a failover
- * or a handover in a running cluster.
+ * The wait starts when this host regains quorum. For each lease it ends when any host holds that lease, so it never
+ * delays a failover or a handover in a running cluster.
  */
 import type { HostId } from '../../crdt/ids.ts';
 import type { LeaseName } from '../lease/model.ts';
@@ -30,14 +31,17 @@ export class PrimaryWait {
   readonly #claimed = new Set<LeaseName>();
   #isWaiting = false;
 
-  /** Whether the result of `refusals` can change merely because time passes. */
+  /**
+   * Whether this host is still waiting for another host to take a storage lease. The wait can time out, so `refusals`
+   * must be called again later.
+   */
   get isWaiting(): boolean {
     return this.#isWaiting;
   }
 
   /**
-   * Returns the leases that this host must not acquire yet, with the reason. `hasHeard` means that it has caught up
-   * after regaining quorum (see `CatchUp`).
+   * Returns the leases that this host must not acquire yet, each with the reason. `hasHeard` means that the host has
+   * had time to receive the updates it missed while it had no quorum (see `CatchUp`).
    */
   refusals(
     outlooks: readonly LeaseEvaluation[],

@@ -1,8 +1,8 @@
 /**
- * Health probes that check whether this host can still serve its leases. They run while any lease is held, and until a
- * failure clears. A holder is useless if its container engine hangs or its disk accepts no writes, and with a full run
- * directory, workloads cannot be told their deadline. A failure does not cause fencing; the guard hands the lease over
- * once a candidate is ready.
+ * Health probes that check whether this host can still run the workloads of its leases. They run while any lease is
+ * held, and until a failure clears. A host cannot serve a workload if its container engine hangs or its disk accepts no
+ * writes, and if the run directory is full, it cannot write the file that tells a workload when its lease expires. A
+ * failure does not stop any workload; the guard process hands the lease over once another host is ready.
  */
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -15,8 +15,8 @@ const diskLimitMs = 5_000;
 /** The disk also counts as failing if other I/O delays the probe's write for this long. */
 const busyDiskLimitMs = 60_000;
 /**
- * The most time counted between two probes. Any more means that this process was not scheduled, which is not the disk's
- * fault.
+ * The maximum time between two probes that is counted against the disk. A longer gap means that this process got no CPU
+ * time, which is not the disk's fault.
  */
 const countedGapMsMax = 2 * probeEveryMs;
 /**
@@ -78,7 +78,8 @@ export class LeaseProbes {
   }
 
   #probe(): void {
-    // Keep probing after the last lease has left: otherwise this host looks healthy and gets the lease back.
+    // Keep probing after a failure even if this host no longer holds any lease. Otherwise it would appear healthy and
+    // be given the lease again.
     const isNeeded = this.#options.isNeeded() || this.#failing.length > 0;
     const nowMs = this.#options.clock.monotonicMs();
     const engine = this.#options.engine();
@@ -105,8 +106,8 @@ export class LeaseProbes {
   }
 
   /**
-   * Accounts for the time spent waiting on the probe write. An overloaded host is slow at everything, which is not a
-   * disk failure, and moving the load would not help.
+   * Adds up how long the probe's write has been pending. Time in which this process got no CPU is left out, because an
+   * overloaded host does not have a failing disk, and moving the load would not help.
    */
   #wait(nowMs: number): void {
     const passedMs = Math.min(nowMs - (this.#lastProbeMs ?? nowMs), countedGapMsMax);

@@ -23,24 +23,35 @@ export interface StandbyInput {
 
 export interface Rival {
   readonly name: string;
-  /** The host's 'docker' status fact. */
+  /** The container status that the host last published. */
   readonly docker: unknown;
-  /** Whether the host has applied the committed plan, so that its status fact is up to date. */
+  /** Whether the host has applied the committed plan, so that the container status it published is up to date. */
   readonly isOnPlan: boolean;
 }
 
-/** The longest wait while no host holds the lease, since the preferred host may never start the workload. */
+/**
+ * How long to postpone preparing standby containers while no host holds the lease. The limit is needed because the
+ * preferred host may never start the workload.
+ */
 const unheldMsMax = 10_000;
 const heldMsMax = 60_000;
-/** After this many restarts on the holder, this host prepares, because the workload may run better here. */
+/**
+ * Once a container has restarted this many times on the lease holder, this host prepares its standby containers,
+ * because the workload may run better here.
+ */
 const restartsMax = 3;
 
 export class Standbys {
-  /** The start of the wait for each lease. An entry is kept after the timeout, until the workload is up. */
+  /**
+   * The time at which this host began to postpone standby preparation for each lease. The entry stays until the
+   * workload is up, so that a wait that has timed out does not start again.
+   */
   readonly #sinceMs = new Map<LeaseName, number>();
   #waiting: ReadonlySet<LeaseName> = new Set();
 
-  /** Whether the result can change merely because time passes. */
+  /**
+   * Whether any standby preparation is being postponed. The delay can time out, so the caller must check again later.
+   */
   get isWaiting(): boolean {
     return this.#waiting.size > 0;
   }
@@ -69,13 +80,13 @@ export class Standbys {
     return found;
   }
 
-  /** Whether any deferred preparation is now due. */
+  /** Whether it is time to prepare any standby containers whose creation was postponed. */
   isDue(input: StandbyInput): boolean {
     const before = this.#waiting;
     return this.later(before, input).size < before.size;
   }
 
-  /** Stops deferring preparation for a lease that is about to be handed over to this host. */
+  /** Stops postponing the creation of standby containers for a lease that is about to be handed over to this host. */
   hurry(lease: LeaseName): void {
     this.#sinceMs.set(lease, Number.NEGATIVE_INFINITY);
   }
@@ -102,7 +113,8 @@ function deferralReason(
 }
 
 function hasComeUp({ state, health, isDue, isDone }: InstanceFact): boolean {
-  // A prepared job counts as up, because its container starts only at the next scheduled time.
+  // A scheduled job counts as up once its container is prepared, because the container starts only at the next
+  // scheduled time.
   if (isDone === true && isDue !== true) return true;
   return isDue !== true && (state === 'running' ? health !== 'starting' : state === 'exited');
 }

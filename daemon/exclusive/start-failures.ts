@@ -1,7 +1,7 @@
 /**
- * Tracks the leases whose workload failed to start on this host. To let another host try, this one does not reacquire
- * them for a while, or until the failed service's spec changes. One service that fails while others run does not count
- * against the host.
+ * Tracks the leases whose workload failed to start on this host. To let another host try, this host does not reacquire
+ * those leases for a while, or until the failed service's configuration changes. A start counts as failed only if none
+ * of the lease's containers is running.
  */
 import type { ReconcileOutcome } from '../../plugins/api.ts';
 import type { Epoch, LeaseName } from '../lease/model.ts';
@@ -58,7 +58,7 @@ export class StartFailures {
   /** Records a failed start. Returns false if it was already known. */
   add(lease: LeaseName, failure: StartFailure, nowMs: number): boolean {
     if (this.#failures.get(lease)?.epoch === failure.epoch) return false;
-    // Clear everything at the limit. Workloads that still fail will be reported again.
+    // The table is full, so clear it. Workloads that still fail will be reported again.
     if (this.#last.size >= startFailuresMax) {
       this.#failures.clear();
       this.#last.clear();

@@ -20,7 +20,10 @@ export class StartWatch {
     this.#log = parts.log;
   }
 
-  /** Whether any lease is backing off, which ends merely because time passes. */
+  /**
+   * Whether this host is waiting to retry any lease after a failed start. The caller must check again later, because
+   * the backoff expires.
+   */
   get isWaiting(): boolean {
     return !this.#failures.isEmpty;
   }

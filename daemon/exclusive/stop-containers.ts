@@ -12,9 +12,15 @@ import { findCgroupTree, Gates } from '../guard/gates/gates.ts';
 import { pauseMsMax } from '../lease/holder/gate.ts';
 import type { Log } from '../ports.ts';
 
-/** Docker stops containers with a shorter grace period itself, within systemd's default limit of 90 s. */
+/**
+ * The longest stop grace period that is left to Docker's own shutdown, which must finish within systemd's default limit
+ * of 90 s.
+ */
 const longGraceSeconds = 60;
-/** The grace period to use when the container engine, which alone knows the real ones, does not respond. */
+/**
+ * The stop grace period to use if the container engine does not respond, since only the engine knows each container's
+ * configured value.
+ */
 const fallbackGraceMs = 90_000;
 const callTimeoutMs = 10_000;
 const pollMs = 200;
@@ -45,8 +51,9 @@ async function stopByEngine(client: EngineClient, log: Log): Promise<void> {
 }
 
 /**
- * Stops containers that are under a lease or have a long grace period. The rest are left to Docker, which would not
- * restart them at the next boot after an explicit stop, so they would have to wait for the daemon.
+ * Stops a container if it runs under a lease or has a long grace period. Other containers are left to Docker's own
+ * shutdown: Docker does not restart explicitly stopped containers at the next boot, so they would stay down until the
+ * Trellis daemon starts.
  */
 async function stopIfNeeded(docker: Docker, listed: Docker.ContainerInfo, log: Log): Promise<void> {
   const container = docker.getContainer(listed.Id);
@@ -83,8 +90,9 @@ function listGates(log: Log): Gate[] {
 }
 
 /**
- * Kills the processes in a gate that stays frozen. They have lost their lease and must not run again, and they would
- * block Docker and the shutdown. A gate that is only paused for a snapshot reopens within `pauseMsMax`.
+ * Kills the processes in a lease's cgroup if it stays frozen. They have lost their lease and must not run again, and
+ * they would block Docker and the shutdown. A cgroup that is frozen only for a snapshot thaws within `pauseMsMax`, so
+ * it is not affected.
  */
 async function killIfFrozen({ name, gates }: Gate, stopped: AbortSignal, log: Log): Promise<void> {
   const isFrozen = (): boolean =>
