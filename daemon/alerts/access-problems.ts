@@ -5,7 +5,7 @@
 import type { AccessProblem } from '../node-api.ts';
 import type { Roster } from '../replication/roster.ts';
 
-/** How long a late signature keeps its alert active. */
+/** How long the alert stays active after a signature from a revoked login was seen. */
 const rememberedMs = 24 * 3_600_000;
 const subjectsMax = 32;
 
@@ -34,7 +34,10 @@ export class AccessProblems {
     if (this.#late.size > subjectsMax && oldest.done !== true) this.#late.delete(oldest.value);
   }
 
-  /** Returns the commands that lock out the key's user, leaving out a host or operator that was already removed. */
+  /**
+   * Returns the commands that lock out whoever stole a login's keys. Omits the command for a host or operator that was
+   * already removed.
+   */
   #lockoutCommands(operator: string, from: string): string {
     const members = [...this.#roster.members().values()].map(({ record }) => record.name);
     const operators = this.#roster.operators().map(({ name }) => name);

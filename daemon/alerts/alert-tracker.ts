@@ -11,7 +11,7 @@ const holdDownMs: Readonly<Record<AlertKind, number>> = {
   zombie: 10_000,
   flapping: 0,
   'daemon-down': 0,
-  // A guard process that has just started has not tested its cgroup gate yet.
+  // A guard process that has just started has not yet tested whether it can freeze containers through their cgroup.
   'gate-fault': 5_000,
   'voter-forgot': 0,
   'all-failed': 5_000,
@@ -20,11 +20,13 @@ const holdDownMs: Readonly<Record<AlertKind, number>> = {
   'old-release': 10_000,
   // Leaves time for another host to take over the service after a host failure.
   'service-down': 20_000,
-  // Longer than it takes to replace one instance or to reboot a host.
+  // A rollout counts as stalled only after a delay that is longer than replacing one instance or rebooting a host
+  // takes.
   'slow-change': 600_000,
   // A container engine that is still starting has not created its firewall rules yet.
   'host-fault': 15_000,
-  // An initial copy takes a while. Replicas that lag or fail are reported sooner, see `storage.ts`.
+  // The first copy of a storage to a standby host takes a while. Replicas that lag or fail are reported sooner, see
+  // `storage.ts`.
   'no-copy': 180_000,
   'removed-host': 0,
   'late-signature': 0,
@@ -33,8 +35,8 @@ const holdDownMs: Readonly<Record<AlertKind, number>> = {
 
 /** How long a condition must be absent before its alert is cleared. */
 const clearDelayMs: Readonly<Partial<Record<AlertKind, number>>> = {
-  // A non-voting host learns about a lease holder whose daemon is down only every 6 s, and the lease appears expired in
-  // between.
+  // While a lease holder's daemon is down, hosts that are not voters learn the lease's state only every 6 s. The lease
+  // looks expired in between, which must not clear the alert.
   'daemon-down': 8_000,
   // A service that fails to start is retried, and it looks healthy until the retry fails.
   'service-down': 30_000,
@@ -80,8 +82,8 @@ export class AlertTracker {
   }
 
   /**
-   * Whether the alert's delay has passed. A shortened delay counts from when it was requested, but never ends later
-   * than the default.
+   * Whether the condition has lasted long enough to raise its alert. If the alert switches to a shorter delay, that
+   * delay starts at the switch, but the alert is never raised later than with the default delay.
    */
   #isDue({ id, kind, holdMs = holdDownMs[kind] }: Alert, nowMs: number): boolean {
     const before = this.#first.get(id);

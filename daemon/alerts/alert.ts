@@ -21,8 +21,8 @@ export type AlertKind =
   | 'disputed-operators';
 
 /**
- * A problem that needs attention. Its ID is `<kind>:<subject>` and stays the same if the problem recurs, so subjects
- * must not be reworded.
+ * A problem that needs attention. Its ID is `<kind>:<subject>` and must be the same whenever the problem recurs, so do
+ * not change the wording of `subject` values.
  */
 export interface Alert {
   readonly id: string;
@@ -31,7 +31,7 @@ export interface Alert {
   readonly subject: string;
   readonly text: string;
   readonly todo: string;
-  /** Set when the problem blocks work on the host, which keeps retrying until the problem is fixed. */
+  /** Set if the problem keeps the host from applying its configuration. The host retries until the problem is fixed. */
   readonly holdsUp?: true;
   /** The hosts that can observe this problem; all hosts if omitted. Not published to other hosts. */
   readonly observers?: readonly HostId[];

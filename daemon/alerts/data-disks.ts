@@ -14,8 +14,8 @@ const floorBytesMax = 256 * 2 ** 20;
 const holdMs = 5_000;
 
 /**
- * Returns the disk's problem, or null if it has none. `diskFaults` checks the free space on the daemon's own state
- * disk.
+ * Returns the problem of a disk that services write to, or null if it has none. Free space for the daemon's own state
+ * is checked separately, in `diskFaults`.
  */
 export function dataDiskFault(disk: DataDisk): HostFault | null {
   const { freeBytes, totalBytes, isReadOnly, isOutOfFiles } = disk;

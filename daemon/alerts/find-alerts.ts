@@ -67,8 +67,8 @@ function quorumAlerts({ status, env }: AlertSnapshot): Alert[] {
 }
 
 /**
- * Raises an alert if this host's voter has lost state. If the other voters form a quorum, they repair this
- * automatically.
+ * Raises an alert if this host is a lease voter and has lost the stored record of its votes. If the other voters still
+ * form a majority, they repair this automatically.
  */
 function voterAlerts(seen: AlertSnapshot): Alert[] {
   const { status, self } = seen;
@@ -98,7 +98,8 @@ function leaseAlerts(seen: AlertSnapshot, lease: LeaseStatus): Alert[] {
     );
   }
   const moves = movesWithinHour(lease.history, seen.wallMs);
-  // The planner's lease is exempt: it moves at every daemon restart during an upgrade, and no service depends on it.
+  // Do not warn about frequent moves of the lease that selects the planning host: it moves at every daemon restart
+  // during an upgrade, and no service depends on it.
   if (moves > movesPerHourMax && !lease.name.startsWith('planner/')) {
     found.push(
       alert('flapping', lease.title, {
@@ -112,14 +113,18 @@ function leaseAlerts(seen: AlertSnapshot, lease: LeaseStatus): Alert[] {
   return [...found, ...failedAlerts(seen, lease)];
 }
 
-/** Raises an alert when a lease has no holder and every live candidate reports that it cannot acquire it. */
+/**
+ * Raises an alert when no host holds a lease and every live host that is eligible for it reports that it cannot acquire
+ * it.
+ */
 function failedAlerts(seen: AlertSnapshot, lease: LeaseStatus): Alert[] {
   if (hasHolder(seen, lease) || isStopped(seen, lease)) return [];
   // Without a quorum no host can acquire the lease, and the no-quorum alert already covers that.
   if (seen.status?.hasQuorum === false) return [];
   if (seen.hosts.some((host) => isAlive(host) && host.held.some(({ name }) => name === lease.name)))
     return [];
-  // If the lease has no candidates, for example because no replica is in sync, each host reports its own reason.
+  // If no host is eligible for the lease, for example because no replica is in sync, each host raises the alert with
+  // its own reason.
   const able = lease.candidates.length === 0 ? [seen.self] : lease.candidates;
   const live = seen.hosts.filter((host) => isAlive(host) && able.includes(host.host));
   const whys = live.flatMap((host) => {
@@ -203,8 +208,8 @@ export function resolvedAlertIds({
 }
 
 /**
- * Whether the lease moves when its holder's daemon is down. The planner's lease always does, because planning runs in
- * the daemon.
+ * Whether the lease moves to another host when the daemon on its current host is down. The lease that selects the
+ * planning host always moves, because planning runs in the daemon.
  */
 function movesWithoutDaemon({ work }: AlertSnapshot, name: string): boolean {
   if (name.startsWith('planner/')) return true;
@@ -212,8 +217,8 @@ function movesWithoutDaemon({ work }: AlertSnapshot, name: string): boolean {
 }
 
 /**
- * Returns the active leases of a host, as reported by its guard process. Parked leases are left out, because their
- * daemon was stopped on purpose.
+ * Returns the active leases of a host, as reported by the guard process. Parked leases (held without renewal across a
+ * restart) are left out, because the host's daemon was stopped on purpose.
  */
 function heldBy({ status }: AlertSnapshot, host: HostId): LeaseStatus[] {
   return (status?.leases ?? []).filter(
@@ -249,8 +254,8 @@ function zombieAlerts(
 }
 
 /**
- * Raises alerts for failing services and slow rollouts. A service whose lease already has an all-failed alert is
- * skipped.
+ * Raises alerts for failing services and slow rollouts. Skips a service if another alert already reports that no host
+ * can acquire its lease.
  */
 function serviceAlerts({ problems = [], work, status }: AlertSnapshot, ofLeases: Alert[]): Alert[] {
   const titles = new Set(

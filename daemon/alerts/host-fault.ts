@@ -4,7 +4,7 @@ export interface HostFault {
   readonly subject: string;
   readonly text: string;
   readonly todo: string;
-  /** Set when the problem blocks work on the host. */
+  /** Set if the problem keeps the host from applying its configuration. */
   readonly holdsUp?: true;
   readonly holdMs?: number;
 }

@@ -61,10 +61,11 @@ export function diskFaults(
 }
 
 function isOfHost({ plugin, item, code, isTransient }: PluginStatus['failures'][number]): boolean {
-  // Instance failures are reported with the instance. A conflict is the exception, because the instance keeps running
-  // and shows no error.
+  // A container failure is reported for its instance, not for the host. CONFLICT errors are the exception, because the
+  // instance keeps running and would show no error.
   if (plugin === enginePlugin) return item === 'engine' || code === 'CONFLICT';
-  // A daemon that may not configure the network was started that way on purpose; `doctor` explains the consequences.
+  // If the daemon lacks the permission or tools to configure the network, assume that this is intended and raise no
+  // alert. `trellis doctor` explains the consequences.
   const isLackOfRight = !isTransient && (code === 'COMMAND_FAILED' || code === 'TOOL_MISSING');
   return code !== 'PORT_TAKEN' && !(plugin === 'names' && isLackOfRight);
 }

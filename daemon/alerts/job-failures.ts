@@ -1,5 +1,6 @@
 /**
- * Dates a job's alert from the failed run, so that the alert keeps its age when the job's lease moves to another host.
+ * Sets the start time of a failed job's alert to the end of the failed run, so that the time stays the same when
+ * another host takes over the job.
  */
 import type { Service } from '../../crdt/objects.ts';
 import { failuresIn } from '../jobs/runs.ts';

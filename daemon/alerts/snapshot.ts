@@ -24,14 +24,16 @@ export interface AlertHost {
   readonly isConnected: boolean;
   /** Whether the host's daemon is connected to its guard process. */
   readonly hasGuard: boolean;
-  /** Why the host's cgroup gate does not work, or null if no problem was reported. */
+  /**
+   * Why the host cannot freeze the containers of a service that loses its lease, or null if no problem was reported.
+   */
   readonly gateFault: string | null;
   readonly held: readonly {
     readonly name: string;
     readonly epoch: number;
     readonly state: string;
   }[];
-  /** Leases for which the host is a candidate but which it currently cannot acquire, with the reason. */
+  /** Leases that the host is configured to take over but currently cannot acquire, each with the reason. */
   readonly unfit: readonly { readonly name: string; readonly why: string }[];
   /** The feature level of the host's release (see `crdt/levels.ts`), if the host has reported it. */
   readonly level?: number;
@@ -63,7 +65,8 @@ export interface AlertSnapshot {
   /** The feature level that the environment requires. Defaults to the first level. */
   readonly needs?: number;
   /**
-   * Whether this host's release is too old to read the latest plan or to commit the next one. See `NodeApi.isBehind`.
+   * Whether this host's Trellis release is too old to read the latest placement plan or to write the next one. See
+   * `NodeApi.isBehind`.
    */
   readonly isBehind?: boolean;
   /** Problems of the services that this host is responsible for reporting. */

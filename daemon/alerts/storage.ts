@@ -20,8 +20,8 @@ type Row = StorageFact['storage'][number];
 type Obstacle = 'behind' | 'stuck' | 'initial' | 'copying';
 
 /**
- * Alert delays by obstacle. A replica that is `behind` has already lagged for 10 s. Other obstacles use the default
- * delay.
+ * How long to wait before alerting, by the reason that the replica cannot take over. A replica that is `behind` has
+ * already lagged for 10 s, so its delay is short. Reasons that are not listed use the default delay.
  */
 const holdsMs: Readonly<Partial<Record<Obstacle, number>>> = { behind: 2_000, stuck: 10_000 };
 
@@ -33,7 +33,7 @@ export interface StorageReplicas {
   readonly isLost?: boolean;
   /** The progress of a long copy on the primary, such as a conversion to btrfs. */
   readonly progress?: string | undefined;
-  /** All hosts that store, or should store, this storage. */
+  /** All hosts that have, or should have, a copy of this storage. */
   readonly hosts: readonly HostId[];
   /** The replicas (at least one). `why` explains why a replica is not in sync, and is empty if it is. */
   readonly others: readonly {
@@ -74,8 +74,8 @@ function holdOf(others: StorageReplicas['others']): Pick<ReplicaProblem, 'holdMs
 }
 
 /**
- * Lists running conversions and storage that is waiting for its first replica. `summary` does not change while the copy
- * runs.
+ * Lists storage that is being converted to btrfs or is waiting for its first replica. The `summary` text stays the same
+ * while data is copied; `details` shows the progress.
  */
 export function storageProgress(
   node: NodeApi,
@@ -103,7 +103,8 @@ export function storageReplicas(node: NodeApi): readonly StorageReplicas[] {
   const planned = node.committedPlan()?.inputs;
   const subjects = planned === undefined ? null : leaseSubjects(planned);
   return copied.flatMap(({ id, name, role, placement: own }) => {
-    // Services that share the storage's lease can restrict its placement.
+    // The services that use the storage run on the same host as it does, so their placement rules also limit where it
+    // can go.
     const lease = leaseNameOf(node.env, { kind: 'storage', id });
     const placement = subjects?.get(lease)?.placement ?? own;
     const rows = hosts
@@ -140,7 +141,8 @@ function obstacleOf(row: Row | undefined): Obstacle {
   if (row === undefined || row.state === 'absent')
     return row?.progress === undefined ? 'initial' : 'copying';
   if (row.state !== 'active' && typeof row.lagMs === 'number') return 'behind';
-  // A failure stays in the status until the next attempt succeeds.
+  // The replica keeps reporting its last failure until an attempt succeeds, so use its progress to tell whether it is
+  // copying again.
   return row.progress === undefined ? 'stuck' : 'initial';
 }
 

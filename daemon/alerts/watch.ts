@@ -111,8 +111,8 @@ export class AlertWatch {
   }
 
   /**
-   * Returns the IDs of service alerts that may be cleared immediately. Services that are in the middle of a retry are
-   * excluded.
+   * Returns the IDs of service alerts that can be cleared without the usual delay once their problem is gone. Services
+   * that are being retried are excluded, because they may fail again.
    */
   #resolvedServiceAlerts(): readonly string[] {
     const tried = new Set(
@@ -176,8 +176,8 @@ const ownKinds: readonly AlertKind[] = [
 ];
 
 /**
- * Whether this host should emit the alert's event. A host reports its own problems; for others, the observing host with
- * the lowest ID does.
+ * Whether this host should emit the event for an alert, so that it is emitted only once. Each host reports its local
+ * problems. A shared problem is reported by the host with the lowest ID among those that can see it.
  */
 function isReporter(snapshot: AlertSnapshot, { kind, observers }: RaisedAlert): boolean {
   if (ownKinds.includes(kind)) return true;
@@ -189,7 +189,8 @@ function isReporter(snapshot: AlertSnapshot, { kind, observers }: RaisedAlert): 
       host.liveness === 'alive' &&
       (host.host < self || (host.host !== self && !isObserver(self))) &&
       isObserver(host.host) &&
-      // Detecting a duplicate instance does not require a guard process.
+      // A host needs its guard process to see lease problems, but not to see that an exclusive service is running
+      // twice.
       (host.hasGuard || kind === 'zombie'),
   );
 }

@@ -23,7 +23,10 @@ const urgencies: Readonly<Partial<Record<string, Urgency>>> = {
 /** The default urgency, which also applies to alert kinds from newer releases. */
 const otherwise: Urgency = { rank: ranks.warnings, severity: 'warn' };
 
-/** Creates a finding for each alert that is not in `reported`, the keys of all objects that other findings refer to. */
+/**
+ * Creates a finding for each alert that no other finding mentions. `reported` contains the keys of all objects that the
+ * other findings mention.
+ */
 export function alertFindings(seen: Situation, reported: ReadonlySet<string>): Draft[] {
   return seen.alerts
     .filter(({ id }) => !reported.has(keyOf({ kind: 'alert', name: id })))
@@ -56,8 +59,8 @@ const ofHosts: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * Finds the objects that an alert refers to. Subjects are part of alert IDs and have fixed forms: 'h4', 'engine on h4',
- * 'db on h4', 'service db on h4', 'storage shop' or 'shop'.
+ * Finds the hosts, services and storage that an alert refers to by parsing its `subject`, which has one of these forms:
+ * 'h4', 'engine on h4', 'db on h4', 'service db on h4', 'storage shop' or 'shop'.
  */
 function aboutOf(
   { extra }: Situation,

@@ -16,7 +16,8 @@ export interface UnhealthyService extends ServiceStatus {
   /** The service's alert, or null if none has been raised yet and the problem may be temporary. */
   readonly alert: AlertRow | null;
   /**
-   * The number of slots with a stable instance. An instance in a crash loop does not count, even while it is running.
+   * The number of the service's instances that are running stably. An instance in a crash loop does not count, even
+   * while it is running.
    */
   readonly lasting: number;
 }
@@ -99,7 +100,10 @@ function awaited(name: string, waitsFor: (name: string) => readonly string[]): r
   return [...all].slice(1);
 }
 
-/** Returns the slots that have a stable instance, by service. */
+/**
+ * Returns, for each service, the slots (instance positions) whose instance is running or has completed, and is not in a
+ * crash loop.
+ */
 function lastingIn({ instances }: Situation): ReadonlyMap<string, ReadonlySet<string>> {
   const slots = new Map<string, Set<string>>();
   for (const { service, slot, state, condition } of instances) {

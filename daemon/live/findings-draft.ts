@@ -1,4 +1,7 @@
-/** Helpers for draft findings, which do not include their acknowledgement yet. */
+/**
+ * Helpers for building findings (problems shown to the operator). A draft is a finding to which the operator's
+ * acknowledgement has not been added yet.
+ */
 import { listed } from '../../crdt/listed.ts';
 import type { InstanceRow } from '../operations/services/service-answers.ts';
 import type { AlertRow } from '../operations/overview/overview-answers.ts';
@@ -24,7 +27,7 @@ export const ranks = Object.freeze({
 export interface Draft extends Omit<Finding, 'acknowledged'> {
   /** Alerts about the same problem. Acknowledging them also acknowledges this finding, unless `isMore` is set. */
   readonly alerts: readonly AlertRow[];
-  /** Whether the finding contains information beyond its alerts. */
+  /** Whether the finding reports more than its alerts do, so that acknowledging the alerts does not acknowledge it. */
   readonly isMore: boolean;
 }
 

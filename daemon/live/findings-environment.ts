@@ -64,8 +64,8 @@ export function voterFindings(seen: Situation, causes: Causes): Draft[] {
 }
 
 /**
- * Warns that this host may be the disconnected one, since all others then appear dead. Returns null if it reaches a
- * majority.
+ * Returns a warning that this host may be the one that is disconnected, which would make all others appear dead.
+ * Returns null if this host can reach a majority of the hosts.
  */
 function isolationWarning({ self, hosts }: Situation): string | null {
   const received = hosts.filter(({ state }) => state !== 'dead').length;
@@ -102,7 +102,7 @@ export function conflictFindings({ conflicts }: Situation): Draft[] {
     objects: objectRefs('conflict', [row.id]),
     text: `${fieldInFile(row.pointer.slice(1))} has a conflict: ${authorsOf(row)} set ${row.values.length} different values concurrently`,
     todo: `list the values with \`trellis conflicts ls\`, then choose one with \`trellis conflicts pick ${row.id} N\``,
-    // A conflict starts when the second value is written.
+    // A conflict between concurrent changes to a field dates from when the second value was written.
     since: row.values.map(({ at }) => at).toSorted()[1] ?? null,
   }));
 }
@@ -146,8 +146,8 @@ export function problemFindings({ problems }: Situation): Draft[] {
 }
 
 /**
- * Findings for quarantined data and for writes lost in a failover. They are only warnings, because nothing is failing
- * and the operator has time to decide.
+ * Findings for files that Trellis moved aside instead of deleting, and for writes lost in a failover. Both are only
+ * warnings, because nothing is failing and the operator has time to decide what to do.
  */
 export function quarantineFindings({ world }: Situation): Draft[] {
   const lost = [...allLostWrites(world.node)].map(([name, { text, todo, at }]) => ({

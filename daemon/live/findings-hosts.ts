@@ -13,7 +13,8 @@ import { leaseAlertKind, sinceOf } from './findings-services.ts';
 export function hostFindings(seen: Situation, causes: Causes): Draft[] {
   const alerts = new Map(seen.alerts.map((row) => [row.id, row]));
   const dead = seen.hosts.flatMap(({ name, state }) => (state === 'dead' ? [name] : []));
-  // The alert can be raised before the host is declared dead. Both cases use the same finding ID.
+  // The daemon-down alert can be raised before the host is declared dead. Either one creates the finding, with the same
+  // ID.
   const silent = seen.hosts.filter(
     ({ name, state }) => state === 'dead' || alerts.has(`${daemonDownAlertKind}:${name}`),
   );
@@ -40,7 +41,7 @@ function unreachableHostFinding(seen: Situation, host: UnreachableHost): Draft {
   const { name, services } = host;
   const id = `${daemonDownAlertKind}:${name}`;
   const own = host.alerts.get(id);
-  // A service that another host takes over in time has no alert.
+  // A service has no alert if another host takes it over before the alert's delay has passed.
   const isReported = ({ alert, exclusive, name: service }: UnhealthyService): boolean =>
     alert !== null ||
     seen.bound.has(service) ||
@@ -133,7 +134,10 @@ function isReplaced({ services }: Situation, host: string): boolean {
   );
 }
 
-/** Returns the host's roles that are below their minimum only because of dead hosts. */
+/**
+ * Returns the host's roles that have fewer live hosts than their required minimum, but would have enough if the dead
+ * hosts came back.
+ */
 function rolesShortBy(
   { name, dead }: UnreachableHost,
   roles: readonly RoleRow[],

@@ -1,4 +1,7 @@
-/** Creates a finding for each host privilege that was granted by an operator who is not an admin. */
+/**
+ * Creates a finding for each setting that gives a container root-level access to a host and was made by an operator who
+ * is not an admin.
+ */
 import { hash32 } from '../../crdt/hash32.ts';
 import { listed } from '../../crdt/listed.ts';
 import type { Situation } from '../operations/overview/situation.ts';
