@@ -47,8 +47,8 @@ export interface Plugin<Config = unknown> {
 
 export interface RunningPlugin {
   /**
-   * True if the plugin's work slows down everything else on this host. The daemon then waits after a slow run before it
-   * starts the next one.
+   * True if reconciling with this plugin slows down everything else on the host. After a slow reconcile, the daemon
+   * then pauses before it starts the next one.
    */
   readonly isHeavy?: boolean;
   /**
@@ -129,15 +129,15 @@ export interface PluginContext {
   /** Schedules a reconcile after an external change, such as a Docker event. Requests are coalesced. */
   requestReconcile(reason: string): void;
   /**
-   * Publishes this plugin's status fact under the plugin's name (at most 256 KiB of JSON). Publishing an unchanged
-   * value is a no-op.
+   * Publishes this plugin's status to the other hosts, under the plugin's name (at most 256 KiB of JSON). Publishing an
+   * unchanged value is a no-op.
    */
   publish(value: unknown): void;
   readonly blobs: Blobs;
   /**
-   * Claims a numbered one-time action for this host. Resolves to true if no host in the environment has claimed it
-   * before, and then no other host ever will. Numbers must increase within a lease. Rejects if there is no quorum.
-   * Omitted if this is the only host.
+   * Claims an action that only one host in the environment may ever perform, identified by a lease name and a number.
+   * Resolves to true if this host is the first to claim it. Numbers must increase for each lease name. Rejects if no
+   * majority of the voting hosts is reachable. Omitted if this is the only host.
    */
   readonly once?: (lease: string, number: number) => Promise<boolean>;
 }
@@ -180,13 +180,13 @@ export interface DesiredView extends ViewFiles {
   /** Instances that must run on this host, in start order (dependencies first). */
   readonly instances: readonly DesiredInstance[];
   /**
-   * Local instances that the plan has moved to other hosts but that may keep running for now, while they drain or are
-   * handed back.
+   * Instances that have been reassigned to other hosts but may keep running here for now, while they finish their
+   * connections or are reassigned to this host again.
    */
   readonly keep: readonly string[];
   /**
-   * The kept instances whose traffic has moved to other instances. Each is stopped as soon as it has drained. Omitted
-   * if there are none.
+   * The instances in `keep` whose traffic now goes to other instances. Each is stopped as soon as its connections have
+   * finished. Omitted if there are none.
    */
   readonly leaving?: readonly DrainingInstance[];
   /**
@@ -224,24 +224,27 @@ export interface DesiredInstance extends InstanceFiles {
   /** Environment variables, with templates already rendered. */
   readonly env: Readonly<Record<string, string>>;
   readonly ports: readonly ServicePort[];
-  /** Where each fixed port can be reached from, by port name. Not part of the spec hash. */
+  /** Where each published port can be reached from, by port name. Changing this does not recreate the container. */
   readonly publish?: Readonly<Record<string, PortReach>>;
   readonly resources: { readonly cpu?: number; readonly memoryBytes?: number };
   readonly health?: HealthCheck;
-  /** The site request that the health check imitates, by container port. Not part of the spec hash. */
+  /**
+   * For each container port that serves a site, the host name and protocol that health checks use to look like a
+   * client's request. Changing this does not recreate the container.
+   */
   readonly siteRequests?: Readonly<Record<number, SiteRequest>>;
   readonly dependsOn: readonly Dependency[];
   readonly stopGraceMs: number;
   /**
-   * False if the container should exist but be stopped. An enabled exclusive instance runs only while its cgroup gate
-   * is open.
+   * False if the container should exist but be stopped. Even if true, an exclusive service (one that runs on one host
+   * at a time) runs only while this host holds its lease.
    */
   readonly isEnabled: boolean;
   /** The Docker restart policy. It is 'unless-stopped' for services that can safely run twice at once. */
   readonly restart: 'unless-stopped' | 'on-failure' | 'no';
   /**
-   * Set if the instance runs under a lease. Its container is created in advance inside the cgroup gate, and is started
-   * only while the gate is open.
+   * Set if the instance may run only while this host holds a lease. Its container is created in advance, in a cgroup
+   * that is frozen whenever the lease is not valid, and is started only while that cgroup is thawed.
    */
   readonly exclusive?: ExclusiveInstance;
   /** Host directories to mount into the container. */
@@ -252,44 +255,50 @@ export interface DesiredInstance extends InstanceFiles {
    */
   readonly imageVolumes?: { readonly storage: string; readonly directory: string };
   /**
-   * Services on this host that must be 'started', 'healthy' or 'done' before this instance first starts. Not part of
-   * the spec hash.
+   * Services on this host that must be 'started', 'healthy' or 'done' before this instance first starts. Changing this
+   * does not recreate the container.
    */
   readonly waitFor?: Readonly<Record<string, string>>;
   /**
    * When to restart the process after it exits: 'on-error', 'on-error:TIMES' or 'never'. If omitted, it is always
-   * restarted. Not part of the spec hash.
+   * restarted. Changing this does not recreate the container.
    */
   readonly whenEnded?: string;
   /** Set if the service is a job. A job's container is created for a single run and started at most once. */
   readonly run?: DesiredJobRun;
   /**
-   * For jobs only: a hash of the complete service spec, equal on every host, which identifies a run-once job. Not part
-   * of the spec hash.
+   * For jobs only: a hash of the complete service configuration, equal on every host, which identifies a run-once job.
+   * Changing this does not recreate the container.
    */
   readonly work?: string;
   /** The result that another host reported for the same job. Omitted if the job has not finished elsewhere. */
   readonly endedElsewhere?: InstanceExit;
   /**
-   * Maps the names of services that share a network with this instance to their service addresses. Null leaves a name
-   * to the local engine's DNS, which may not resolve it. These names take precedence over other service names. Not part
-   * of the spec hash.
+   * The IP addresses of the services that share a network with this instance, by name. A name that maps to null is left
+   * to Docker's DNS, which may not resolve it. These names take precedence over other service names. Changing this does
+   * not recreate the container.
    */
   readonly networkNames?: Readonly<Record<string, string | null>>;
   /** Additional container settings beyond the fields above. */
   readonly settings?: ContainerSettings;
-  /** A hash of the service's container configuration, equal on every host. Not part of the spec hash. */
+  /**
+   * A hash of the service's container configuration, equal on every host. It is not an input to the `spec` hash, which
+   * decides when the container is recreated.
+   */
   readonly revision?: string;
   /**
-   * Set if this is the instance's previous spec, because the rollout has not reached the instance yet or was rolled
-   * back. Not part of the spec hash.
+   * Set if this object describes the instance's previous configuration, because the rollout has not reached the
+   * instance yet or was rolled back. Changing this flag does not recreate the container.
    */
   readonly isFormer?: true;
-  /** Set while another host handles this instance's traffic until it is ready here. Not part of the spec hash. */
+  /**
+   * Set while the instance is moving to this host, and its previous host still handles the traffic because it is not
+   * ready here yet. Changing this does not recreate the container.
+   */
   readonly isComing?: true;
   /**
-   * How to replace a running container. If omitted, it is replaced immediately, and the old container stops first. Not
-   * part of the spec hash.
+   * How to replace a running container. If omitted, it is replaced immediately, and the old container stops first.
+   * Changing this does not recreate the container.
    */
   readonly replacement?: Replacement;
   /**
@@ -301,8 +310,8 @@ export interface DesiredInstance extends InstanceFiles {
 
 export interface DesiredJobRun {
   /**
-   * The run number, which is part of the spec hash and stored in the `trellis.run` label. With 0, the container is
-   * created but not started.
+   * The number of the job run, stored in the `trellis.run` label. A new number recreates the container. With 0, the
+   * container is created but not started.
    */
   readonly number: number;
   /** False if the run has finished or no run has been scheduled yet. */
@@ -320,8 +329,8 @@ export interface Replacement {
   /** False if an outdated container must keep running because other instances of its service are being replaced. */
   readonly mayBegin: boolean;
   /**
-   * Set if a rollout in progress wants this spec and no instance of it is ready yet. Every container with this spec
-   * then runs on trial.
+   * Set during a rollout while no instance of the new version has become ready yet. Every container of that version is
+   * then monitored after it starts, to find out whether the version works.
    */
   readonly isUnproven?: true;
   /** True if the new container must be ready before the old one stops. False if the two cannot run side by side. */
@@ -341,8 +350,8 @@ export interface Replacement {
    */
   readonly change?: number;
   /**
-   * The image to pull in advance while the instance waits for its rollout step. Defaults to the image in the instance's
-   * spec.
+   * The image to pull in advance while the instance waits for its turn in a rollout. Defaults to the instance's
+   * configured image.
    */
   readonly nextImage?: Pick<DesiredInstance, 'image' | 'clusterImage' | 'settings'>;
   /**
@@ -362,13 +371,14 @@ export interface DesiredMount {
   readonly target: string;
   readonly isReadOnly: boolean;
   /**
-   * Set if only a part of the storage at this path is mounted. A missing part is created before the container starts,
-   * and an empty one is initialized from `begin`. If omitted, the entire storage is mounted and already exists.
+   * Set if only a subdirectory or file of the storage is mounted. It is created before the container starts if it is
+   * missing, and filled as `begin` specifies if it is empty. If omitted, the entire storage directory is mounted and
+   * already exists.
    */
   readonly part?: {
     readonly storage: string;
     readonly begin: StoragePart['begin'];
-    /** Set if the part is a single file, which is replaced whenever the content of `begin` changes. */
+    /** Set if the mount is a single file, which is overwritten whenever its configured content (`begin`) changes. */
     readonly isBrought?: true;
   };
 }
@@ -382,7 +392,7 @@ export interface DesiredStorage {
    * case rsync is used.
    */
   readonly replication?: 'snapshots' | 'rsync';
-  /** The minimum time between two replicated versions. Defaults to one second. */
+  /** The minimum time between two replications of the storage to other hosts. Defaults to one second. */
   readonly intervalMs?: number;
   /** How many automatic snapshots to keep. If omitted, the defaults apply. */
   readonly retention?: {
@@ -390,13 +400,19 @@ export interface DesiredStorage {
     readonly daily?: number | undefined;
   };
   readonly path: string;
-  /** The storage's lease, or null if it needs none or this host cannot currently become its primary. */
+  /**
+   * The name of the lease that a host must hold to be the storage's primary. Null if the storage needs no lease or this
+   * host cannot currently become the primary.
+   */
   readonly lease: string | null;
-  /** The lease epoch if this host is the primary, or null if it is a replica. */
+  /**
+   * If this host is the storage's primary, the epoch of its lease (a number that increases with every new holder). Null
+   * if this host has only a replica.
+   */
   readonly epoch: number | null;
   /**
-   * Set if an operator chose the host whose files initialize the storage. That host is treated as if it had been the
-   * primary under this number.
+   * Set if an operator chose the host whose existing files become the storage's initial content. That host is treated
+   * as a previous primary, with the given number as its lease epoch.
    */
   readonly begin?: StorageInit;
   /** The hosts that may have a replica. If omitted, no host may copy from this one. */
@@ -413,21 +429,25 @@ export interface DesiredStorage {
 export interface ExclusiveInstance {
   /** The name of the lease, such as 'service/prod/…'. */
   readonly lease: string;
-  /** The parent cgroup's name without driver-specific syntax, such as 'trellis-x-1a2b3c4d-…'. Part of the spec hash. */
+  /**
+   * The name of the container's parent cgroup, which is frozen when the lease is lost, such as 'trellis-x-1a2b3c4d-…'
+   * (without syntax specific to a cgroup driver). Changing this recreates the container.
+   */
   readonly gate: string;
   /**
-   * The host directory that contains `epoch` and `lease.json`, mounted read-only at /run/trellis/lease. Part of the
-   * spec hash.
+   * The host directory that contains the files `epoch` and `lease.json`, mounted read-only at /run/trellis/lease.
+   * Changing this recreates the container.
    */
   readonly leaseDir: string;
   /**
-   * The epoch under which the instance must run. Null if this host does not hold the lease or the cgroup gate is
-   * closed, in which case the instance must not be started.
+   * The lease epoch (a number that increases with every new holder) under which the instance must run. Null if this
+   * host does not hold the lease or the instance's cgroup is frozen, in which case the instance must not be started.
    */
   readonly epoch: number | null;
   /**
-   * The name of another host that may still run the service with its spec from before it needed this lease. While this
-   * is set, the instance must not be started, but keeps running if it already is. Not part of the spec hash.
+   * The name of another host that may still be running an older version of the service, which did not need a lease.
+   * While this is set, the instance must not be started, but is not stopped if it is already running. Changing this
+   * does not recreate the container.
    */
   readonly heldBackBy?: string;
 }
@@ -467,9 +487,12 @@ export interface RoutePort {
    * sending as soon as they learn that an instance is healthy, so the inbound route must exist before then.
    */
   readonly inbound?: readonly string[];
-  /** The service's fixed host port, if it has one. */
+  /** The host port on which the user chose to publish this service port, if any. */
   readonly fixed?: FixedPort;
-  /** True if only one instance may run, so any previous target is dead or permanently frozen. */
+  /**
+   * True if only one instance of the service may run at a time. Any instance that traffic was previously routed to is
+   * then dead or permanently frozen.
+   */
   readonly isExclusive?: boolean;
 }
 
@@ -482,8 +505,8 @@ export interface FixedPort {
 }
 
 /**
- * Forwards fixed ports to containers with iptables rules, so that the engine does not have to publish them. Implemented
- * by the names plugin.
+ * Forwards published host ports to containers with iptables rules, so that Docker does not have to publish them.
+ * Implemented by the names plugin.
  */
 export interface PortForwarding {
   /** Returns false if Trellis cannot forward the port on this host, so the engine has to publish it. */

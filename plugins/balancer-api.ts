@@ -14,14 +14,16 @@ export interface DesiredBalancer {
   readonly trust: readonly string[];
   /** The path of the administrator's existing haproxy configuration to serve as well, or null if there is none. */
   readonly adopted: string | null;
-  /** Identifies the plan that this configuration was derived from. */
+  /**
+   * Identifies the plan (the assignment of instances to hosts) that this load balancer configuration was derived from.
+   */
   readonly plan: string;
 }
 
 export interface DesiredSite {
   /** The site's name, in the format defined in `crdt/sites/site-name.ts`. */
   readonly name: string;
-  /** The key of the site's pool, or null if the site has no backend. */
+  /** The key of the backend pool that the site routes to, or null if the site has no backend. */
   readonly pool: string | null;
   /** The TLS mode: 'acme', 'off', or the name of an uploaded certificate. */
   readonly tls: string;
@@ -39,7 +41,7 @@ export interface DesiredSite {
   readonly include: readonly string[];
 }
 
-/** The request details that a health check uses to imitate a request to the site on its port. */
+/** The host name and protocols that a health check sends, so that it looks like a client's request to the site. */
 export interface SiteRequest {
   readonly host: string;
   /** The value of the X-Forwarded-Proto header. */
@@ -53,7 +55,10 @@ export interface DesiredPool {
   readonly key: string;
   /** The cluster-wide port number that every host forwards to its own instances. */
   readonly number: number;
-  /** True if only one instance may run. Connections to the previous lease holder are then closed. */
+  /**
+   * True if only one instance of the service may run at a time. When the service moves, connections to its previous
+   * host are closed.
+   */
   readonly isExclusive: boolean;
   /** How long an instance that is being replaced has to finish its requests. */
   readonly drainMs: number;

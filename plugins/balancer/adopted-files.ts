@@ -1,6 +1,6 @@
 /**
- * Tracks the files that an adopted haproxy configuration refers to. haproxy reads them only on start or reload, so a
- * renewed certificate requires a reload.
+ * Tracks the files that an administrator's own haproxy configuration refers to. haproxy reads them only on start or
+ * reload, so a renewed certificate requires a reload.
  */
 import { readFile, readdir, stat } from 'node:fs/promises';
 import { join, resolve } from 'node:path';

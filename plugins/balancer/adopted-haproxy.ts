@@ -1,6 +1,6 @@
 /**
- * Takes over from a haproxy that the administrator was already running. Their configuration file is never modified, and
- * their process is stopped once the Trellis haproxy serves that file.
+ * Takes over from a haproxy that the administrator was already running. The administrator's configuration file is never
+ * modified, and the old process is stopped once the haproxy that Trellis runs has loaded that file.
  */
 import { existsSync } from 'node:fs';
 import { readFile, readdir, rm, stat, writeFile } from 'node:fs/promises';
@@ -16,7 +16,10 @@ const unit = 'haproxy.service';
 export const defaultConfigFile = '/etc/haproxy/haproxy.cfg';
 
 export class AdoptedHaproxy {
-  /** Path of the last version of the adopted file that haproxy accepted together with the Trellis configuration. */
+  /**
+   * Path of a copy of the administrator's configuration file, in the last version that haproxy accepted together with
+   * the Trellis configuration.
+   */
   readonly #good: string;
   /** Path of a marker file that exists while Trellis has the distribution's haproxy unit disabled. */
   readonly #switchedOff: string;
@@ -26,7 +29,9 @@ export class AdoptedHaproxy {
     this.#switchedOff = join(stateDir, 'unit-switched-off');
   }
 
-  /** Returns the last accepted version of the adopted file, or null if there is none. */
+  /**
+   * Returns the last version of the administrator's configuration file that haproxy accepted, or null if there is none.
+   */
   lastGood(): Promise<string | null> {
     return readFile(this.#good, 'utf8').catch(() => null);
   }
@@ -67,7 +72,10 @@ export class AdoptedHaproxy {
   }
 }
 
-/** Whether the distribution's unit runs the adopted file. If it runs a different file, Trellis leaves it alone. */
+/**
+ * Whether the distribution's haproxy systemd unit uses the configuration file that Trellis is taking over. If it uses a
+ * different file, Trellis leaves the unit alone.
+ */
 async function isRunByUnit(path: string, pids: readonly number[]): Promise<boolean> {
   if (!hasSystemd() || (await runTool('systemctl', ['is-enabled', unit])).code !== 0) return false;
   const main = Number(await mustRunTool('systemctl', ['show', '--value', '-p', 'MainPID', unit]));

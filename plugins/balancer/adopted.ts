@@ -7,7 +7,7 @@ import { files } from './labels.ts';
 
 export interface Adopted {
   readonly text: string;
-  /** Which of ports 80 and 443 have an adopted frontend that now includes the Trellis rules. */
+  /** Which of ports 80 and 443 are served by one of the administrator's frontends, with the Trellis rules inserted. */
   readonly ports: ReadonlySet<number>;
   /** The subset of `ports` that has no IPv6 listener. */
   readonly withoutIpv6: readonly number[];

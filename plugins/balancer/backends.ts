@@ -24,7 +24,8 @@ export function checkerLines({
   check,
   candidates,
 }: DesiredPool): string[] {
-  // Requires two consecutive failures, so that one lost packet does not close all connections to a database.
+  // A host counts as down only after two consecutive failed checks, so that one lost packet does not close all
+  // connections to a database.
   const pace = isExclusive
     ? 'inter 500ms fastinter 100ms fall 2 rise 1'
     : 'inter 2s fastinter 500ms fall 3 rise 1';
@@ -107,8 +108,8 @@ function httpLines(site: DesiredSite): readonly string[] {
       ? [`default-server ssl verify none sni req.hdr(host),field(1,:) ${alpn}`]
       : []),
     ...(protocol === 'h2c' ? ['default-server proto h2'] : []),
-    // Hides the connection close in `relay.ts` from the instance. Otherwise an instance that rejects an upload would
-    // reset the connection, and its response could be lost.
+    // Do not tell the instance that the connection will be closed after this request (see `relay.ts`). Otherwise an
+    // instance that rejects an upload would reset the connection, and its response could be lost.
     'option http-pretend-keepalive',
     // Never retry a request that may have had a side effect.
     'retry-on conn-failure empty-response',
@@ -151,15 +152,17 @@ function entryLines(
     serverAddress(candidate, pool.number),
     `track ${checkerOf(pool.key)}/${serverOf(candidate)}`,
   ].join(' ');
-  // The backup entry has no cookie, or haproxy would keep sending sticky clients to the host while it is disabled.
+  // The backup server entry gets no sticky-session cookie. With one, haproxy would keep sending returning clients to a
+  // host whose regular entries are disabled.
   const chosen = `${common}${ending} weight ${weightOf(candidate)}${hasCookie ? ` cookie ${candidate.host.slice(0, 8)}` : ''}`;
   return [
     `server ${entryOf(candidate, 'a')} ${chosen}${candidate.serving > 0 ? '' : ' disabled'}`,
     ...(pool.isExclusive
       ? []
       : [`server ${entryOf(candidate, 'b')} ${chosen} pool-max-conn 0 disabled`]),
-    // A newly started haproxy treats every host as healthy until its first check. A client that is waiting for such a
-    // host should still get a response when the check fails.
+    // The backup entry of an HTTP site keeps its sessions when the host's check fails. A newly started haproxy treats
+    // every host as healthy until the first check, and a client that was sent to a dead host should still get a
+    // response.
     `server ${entryOf(candidate, 'z')} ${common}${isTcp ? ending : ''} backup`,
   ];
 }

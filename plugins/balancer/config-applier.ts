@@ -1,6 +1,6 @@
 /**
  * Applies the desired configuration to this host's haproxy. Uses runtime commands where possible, and otherwise writes
- * a new configuration generation and reloads.
+ * a new set of configuration files and reloads haproxy.
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import type { PluginContext } from '../api.ts';
@@ -23,13 +23,13 @@ const reloadGapMs = 2_000;
 const upMsMax = 30_000;
 const pollMs = 10;
 const pollsPerLogCheck = 50;
-/** How often the files of the current configuration generation are verified on disk. */
+/** How often the current haproxy configuration files are checked for modification on disk. */
 const verifyMs = 30_000;
 
 export interface ApplyResult {
   readonly draft: Draft;
   readonly changes: readonly string[];
-  /** The time until the pending reload, or null if the draft is already active. */
+  /** The time until haproxy will be reloaded, or null if the new configuration is already active. */
   readonly waitMs: number | null;
 }
 
@@ -80,7 +80,8 @@ export class ConfigApplier {
       known.entries,
       context.clock.monotonicMs(),
     );
-    // Forget the known state first, because it is unreliable if only some of the commands arrive.
+    // Clear the cached state of the server entries before sending, because it would be wrong if only some of the
+    // commands reached haproxy.
     known.entries = new Map();
     await control.send(commands);
     if (endings.length > 0) await control.sendToOldWorkers(endings);
@@ -112,7 +113,7 @@ export class ConfigApplier {
     return { draft, changes: [change], waitMs: null };
   }
 
-  /** Applies the draft with runtime commands. Returns null if a reload is needed after all. */
+  /** Applies the new configuration with haproxy runtime commands. Returns null if a reload is needed after all. */
   async #withoutReload(wanted: Draft, wish: BalancerInput): Promise<ApplyResult | null> {
     const { control, context } = this.#parts;
     const known = this.#known;
@@ -163,7 +164,7 @@ export class ConfigApplier {
     await process.markLog();
     await (before === null ? process.start() : control.reload());
     const { pid, description } = await this.#untilNew(before, signal);
-    // A haproxy that was already starting on its own may have read the previous configuration generation.
+    // If haproxy was already starting before the new files were written, it may have read the previous configuration.
     if (parseFingerprint(description).structure !== draft.mark.structure)
       throw balancerError(
         'haproxy started with an outdated configuration',
@@ -173,8 +174,8 @@ export class ConfigApplier {
     this.counts.carryOver(counted);
     const { content } = parseFingerprint(description);
     const certificates = content === draft.mark.content ? draft.secure.certificates : new Map();
-    // After a fresh start, haproxy may have read any generation with this structure, so the state of its entries is
-    // unknown.
+    // A freshly started haproxy may have read an earlier configuration that differs only in which server entries are
+    // enabled, so treat their state as unknown.
     const entries = before === null ? new Map() : writtenEntries(draft.balancer);
     this.#known = { pid, entries, content, certificates };
   }

@@ -25,7 +25,10 @@ export interface BalancerInput {
 
 export interface Draft extends DraftInput {
   readonly mark: Fingerprint;
-  /** The reason why each part was left out, by site name, certificate file or adopted path. */
+  /**
+   * Why each rejected part was left out of the configuration, keyed by site name, certificate file, or the path of the
+   * administrator's configuration file.
+   */
   readonly refusals: ReadonlyMap<string, string>;
 }
 
@@ -45,7 +48,8 @@ export class ConfigValidator {
       if (reason !== undefined) refusals.set(name, reason);
       return reason !== undefined;
     };
-    // The rejected lines may be access restrictions, so the site is disabled instead of being served without them.
+    // If haproxy rejects a site's custom lines, disable the site instead of serving it without them, because they may
+    // restrict access.
     const sites = balancer.sites.map((site) =>
       site.include.length > 0 && isRefused(site.name, site.include.join('\n'))
         ? { ...site, pool: null, include: [] }
@@ -76,8 +80,8 @@ export class ConfigValidator {
   }
 
   /**
-   * Retries `put`, which returns haproxy's validation error, until a draft is accepted. Rejects if the error is not
-   * about a part that can be left out.
+   * Passes the configuration to `put`, which returns haproxy's validation error, and retries without the offending
+   * parts until haproxy accepts it. Rejects if an error is not about a part that can be left out.
    */
   async accept(
     wish: BalancerInput,

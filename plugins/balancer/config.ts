@@ -37,8 +37,8 @@ export interface ConfigInput {
 const oldWorkerLimits = ['hard-stop-after 1h', 'mworker-max-reloads 16'];
 
 /**
- * Renders the configuration. The running haproxy reports `description` back. With null, the text omits where instances
- * currently run, which makes it suitable for comparisons.
+ * Renders the haproxy configuration. `description` is a label that the running haproxy reports back. If it is null, the
+ * text omits where instances currently run, so that two configurations can be compared.
  */
 export function renderConfig(input: ConfigInput, description: string | null): string {
   const { balancer, ground, adopted } = input;
@@ -74,7 +74,10 @@ export function listenedPorts(sites: readonly DesiredSite[]): readonly number[] 
   return [...new Set(ports)].toSorted((a, b) => a - b);
 }
 
-/** Generates the global section. User and TLS settings are left to the adopted configuration, if there is one. */
+/**
+ * Generates haproxy's global section. It omits the user and TLS settings if the administrator's own configuration is
+ * served too, so that those apply.
+ */
 function globalLines(
   { socket, user, release }: HostProperties,
   isShared: boolean,

@@ -1,5 +1,5 @@
 /**
- * Generates the files of one haproxy configuration generation and the fingerprint that identifies it. No side effects.
+ * Generates one complete set of haproxy configuration files and the fingerprint that identifies it. No side effects.
  */
 import type { DesiredSite } from '../balancer-api.ts';
 import { listenedPorts, renderConfig } from './config.ts';
@@ -14,8 +14,8 @@ import type { TlsFiles } from './tls-files.ts';
 export interface DraftInput extends Omit<ConfigInput, 'hasDefaultCertificate'> {
   readonly secure: TlsFiles;
   /**
-   * A fingerprint of the haproxy binary and of the files that an adopted configuration refers to. A change triggers a
-   * reload, which reads them again.
+   * A fingerprint of the haproxy binary and of the files that the administrator's own configuration refers to. A change
+   * triggers a reload, which reads them again.
    */
   readonly program: string;
 }
@@ -62,8 +62,8 @@ interface BlamedSite {
   readonly site: DesiredSite;
   readonly reason: string;
   /**
-   * The reason as shown in findings, which viewers and status displays can see. It never quotes the lines, because they
-   * may contain passwords.
+   * The rejection reason as shown to read-only users and on status displays. It never quotes the site's custom haproxy
+   * lines, because they may contain passwords.
    */
   readonly publicReason: string;
 }

@@ -14,20 +14,26 @@ import { backendOf, checkerOf, entryOf, serverOf } from './labels.ts';
 import type { Side } from './labels.ts';
 
 export interface EntryState extends Pick<Candidate, 'serving' | 'leads'> {
-  /** The time until which the spare entry replaces the main entry. Omitted while the main entry is enabled. */
+  /**
+   * The time until which the host's spare haproxy server entry is used instead of its main entry. Omitted while the
+   * main entry is enabled.
+   */
   readonly spareUntilMs?: number;
 }
 
 /**
- * The known state of server entries, by pool and host. For a missing key the state is unknown, so all its commands are
- * sent again.
+ * The last known state of haproxy's server entries, by backend pool and host. If a key is missing, the state is
+ * unknown, so all commands for that entry are sent again.
  */
 export type Entries = ReadonlyMap<string, EntryState>;
 
 export interface EntryCommands {
   /** The commands to send. Those that enable entries come before those that disable entries. */
   readonly commands: readonly string[];
-  /** Commands that close connections to previous lease holders. Old haproxy workers may have such connections too. */
+  /**
+   * Commands that close connections to the host that previously ran an exclusive service. Old haproxy workers may have
+   * such connections too.
+   */
   readonly endings: readonly string[];
   readonly entries: Entries;
 }
@@ -68,8 +74,8 @@ export function entryCommands(
     const isHeld = pool.candidates.some(({ serving }) => serving > 0);
     for (const candidate of pool.candidates) {
       const was = known.get(keyOf(pool, candidate));
-      // Disabling an entry closes an exclusive service's connections, so keep the previous state while the lease holder
-      // is briefly unknown.
+      // While it is briefly unknown which host runs an exclusive service, keep its server entries as they are, because
+      // disabling one would close the service's connections.
       const is = pool.isExclusive && !isHeld ? was : nextState(pool, candidate, was, nowMs);
       if (is === undefined) continue;
       entries.set(keyOf(pool, candidate), is);

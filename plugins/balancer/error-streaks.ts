@@ -11,8 +11,8 @@ const forgetMs = 600_000;
 
 interface Streak {
   /**
-   * Changes when haproxy reloads or the instances change, which resets the streak because earlier errors no longer
-   * apply.
+   * Identifies the haproxy worker and the site's instances. When it changes, the count of consecutive errors is reset,
+   * because earlier errors no longer apply.
    */
   readonly epoch: string;
   readonly errors: number;
