@@ -1,6 +1,6 @@
 /**
- * Connects the storage plugin to the rest of the daemon: streams to other hosts' plugins, their status facts, and the
- * storage operations that leases need.
+ * Connects the storage plugin to the rest of the daemon: streams to other hosts' storage plugins, the status that those
+ * hosts publish, and the storage operations that leases need.
  */
 import type { HostId, NodeId, ObjectId } from '../../crdt/ids.ts';
 import { readStorageFact } from '../../crdt/facts/storage-fact.ts';
@@ -62,7 +62,8 @@ export function storagePorts(
         const host = hostOf(owner);
         const fact = readStorageFact(value);
         if (host === undefined || fact === null) return [];
-        // Facts are sent only when they change, so a fact is as fresh as the last contact with its host.
+        // A host publishes its status only when it changes, so the status is known to be current as of the last contact
+        // with that host.
         const heardMs = Math.min(ageMs, seen.get(owner) ?? Infinity);
         return [{ host, ageMs: heardMs, fact: filter(host, fact) }];
       });
@@ -71,8 +72,8 @@ export function storagePorts(
 }
 
 /**
- * Returns a function that tells how long ago another host last renewed a storage's lease, according to the local guard.
- * Voters see renewals directly, and other hosts through hints.
+ * Returns a function that tells how long ago another host last renewed a storage's lease, according to the local guard
+ * process. A voter sees renewals directly; other hosts learn of them from the holder's notifications.
  */
 export function heldAgoBy(
   guard: Pick<LeaseApi, 'status'>,
@@ -85,7 +86,8 @@ export function heldAgoBy(
     if (lease === undefined || lease.holder === null || lease.holder.owner.host === self)
       return null;
     const { state, remainMs } = lease.holder;
-    // A workload with a parked lease keeps running, however long its host is unreachable.
+    // A parked lease is held without renewal, and its workload keeps running even if its host is unreachable, so treat
+    // it as just renewed.
     if (state === 'parked') return 0;
     return remainMs > 0 ? Math.max(0, resolveProfile(lease.profile).exclusionMs - remainMs) : null;
   };
@@ -106,10 +108,11 @@ export function pauseBy(
         const command = kind === 'pause' ? { kind, name, maxMs } : { kind, name };
         const reply = await guard.command(command, signal);
         if (!reply.isOk) log.info('storage.not-paused', { name, kind, ...reply.details });
-        // A reply that arrives later than this could refer to a different pause.
+        // Distrust a reply that took too long, because the workloads may have been thawed and frozen again in the
+        // meantime.
         return reply.isOk && clock.monotonicMs() - startedMs < pauseEveryMs(maxMs);
       } catch (error) {
-        // The guard is down. Its successor will reopen the gates of held leases.
+        // The guard process is down. When it restarts, it thaws the workloads of the leases that it still holds.
         log.warn('storage.not-paused', { name, kind, error: String(error) });
         return false;
       }

@@ -1,10 +1,11 @@
 /**
- * Remembers, for each storage, the newest epoch in which it had a primary and the number of its newest use.
+ * Remembers, for each storage, the highest lease epoch under which it had a primary host, and the sequence number of
+ * its most recent use.
  *
- * Status facts are lost when all hosts shut down, and some time after a host disappears. An old primary that boots
- * before the newest one could then be mistaken for it. However, a lease needs a majority, and every majority includes a
- * host that saw the newest primary. So every member, regardless of its roles, stores these numbers on disk and
- * republishes them.
+ * The status that hosts publish is lost when all hosts shut down, and some time after a host disappears. A former
+ * primary that boots first could then be mistaken for the most recent one. However, a lease needs a majority, and every
+ * majority includes a host that saw the most recent primary. So every member, regardless of its roles, stores these
+ * numbers on disk and republishes them.
  */
 import { join } from 'node:path';
 import { storageMax } from '../../crdt/kinds/storage.ts';
@@ -36,15 +37,16 @@ export class StorageEpochs {
   }
 
   /**
-   * Returns the newest epoch by storage id, after merging the current status facts. Claims that the voters contradict
-   * are ignored, because they would be remembered permanently.
+   * Returns the highest known lease epoch of each storage, after merging what the hosts currently publish. Claims that
+   * the voters contradict are ignored, because a false epoch would be remembered permanently.
    */
   look(): ReadonlyMap<string, number> {
     const { node, log } = this.#options;
     const highest = highestEpochs(node);
     const live = new Set<string>();
     for (const { owner, value } of node.facts(storageTopic)) {
-      // This host knows its own epochs before the voters have published their grants.
+      // Always trust this host's own epochs, because it learns of them before the voters have published that they
+      // granted the lease.
       const isOwn = owner === node.self.node;
       for (const { id, epoch, newest, use = 0 } of readStorageFact(value)?.storage ?? []) {
         live.add(id);
@@ -71,12 +73,15 @@ export class StorageEpochs {
     return this.#epochs.byId;
   }
 
-  /** Returns the number of each storage's newest use, as of the last poll. */
+  /** Returns the sequence number of each storage's most recent use, as of the last poll. */
   uses(): ReadonlyMap<string, number> {
     return this.#uses.byId;
   }
 
-  /** Merges the numbers from another host's fact or from disk. Unknown storages are added only up to the limit. */
+  /**
+   * Merges storage epochs and use counters from another host's published status or from disk. New storages are added
+   * only while fewer than `storageMax` are tracked.
+   */
   #merge(value: unknown, highest: (id: string) => number = () => Infinity): void {
     const epochs = readStorageNumbers(value, 'epochs', storageMax);
     for (const [numbers, reported] of [
@@ -93,7 +98,9 @@ export class StorageEpochs {
   }
 }
 
-/** Tracks the highest number for each storage, ordered by the time of the last increase. */
+/**
+ * Tracks the highest value of a counter for each storage. Entries are kept in the order in which they last increased.
+ */
 class Highest {
   readonly byId = new Map<string, number>();
 
@@ -111,7 +118,10 @@ class Highest {
   }
 }
 
-/** Parses the file, or returns null if it is corrupt. The numbers are then relearned from other hosts. */
+/**
+ * Parses the saved storage epochs, or returns null if the file is corrupt. The epochs are then relearned from other
+ * hosts.
+ */
 function parsed(text: string | null): unknown {
   try {
     return text === null ? null : (JSON.parse(text) as unknown);

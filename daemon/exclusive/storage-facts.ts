@@ -1,6 +1,6 @@
 /**
- * Reads the state of storage from the status facts of this environment's hosts and from the epochs that all members
- * remember.
+ * Reads the state of each storage from the status that this environment's hosts publish and from the lease epochs that
+ * all members keep on disk.
  */
 import { storageMax } from '../../crdt/kinds/storage.ts';
 import type { HostId, ObjectId } from '../../crdt/ids.ts';
@@ -20,8 +20,8 @@ export const storageEpochsTopic = 'storage-epochs';
 type Facts = Pick<NodeApi, 'env' | 'self' | 'hosts' | 'facts' | 'leaseGrants'>;
 
 /**
- * Returns the storage facts by host, without claims that the voters contradict. Dead hosts are included while their
- * facts are known, but hosts that have left are not.
+ * Returns the storage status that each host published, without claims that the voters contradict. Dead hosts are
+ * included as long as their last status is known, but hosts that have left the cluster are not.
  */
 export function storageFactsOf(
   node: Facts,
@@ -44,8 +44,8 @@ export function storageFactsOf(
 }
 
 /**
- * Returns a function that removes untrusted claims from a storage fact. The local host's fact is exempt, because it may
- * be ahead of the voters' reports.
+ * Returns a function that removes the claims that the voters contradict from a host's published storage status. The
+ * local host's status is exempt, because it may be newer than the voters' reports.
  */
 export function storageFactFilter(
   node: Pick<NodeApi, 'env' | 'self' | 'leaseGrants'>,
@@ -54,7 +54,7 @@ export function storageFactFilter(
   return (host, fact) => (host === node.self.host ? fact : trustedStorageFact(host, fact, known));
 }
 
-/** Returns the storage status fact that a host has published, or null if there is none. */
+/** Returns the storage status that a host has published, or null if there is none. */
 export function storageFactOf(
   node: Pick<NodeApi, 'fact'>,
   { node: owner }: Pick<HostView, 'node'>,
@@ -62,7 +62,7 @@ export function storageFactOf(
   return readStorageFact(node.fact(storageTopic, owner)?.value);
 }
 
-/** Returns the highest epoch or use number that any member remembers, by storage id. */
+/** Returns, by storage id, the highest lease epoch or use counter (depending on `field`) that any member has stored. */
 export function rememberedNumbers(
   node: Pick<NodeApi, 'env' | 'facts' | 'leaseGrants'>,
   field: 'epochs' | 'uses',
@@ -76,8 +76,8 @@ export function rememberedNumbers(
 }
 
 /**
- * Returns a function that gives the highest epoch in which a storage can have had a primary according to the voters, or
- * Infinity if they report none.
+ * Returns a function that gives the highest epoch in which the voters may have granted a storage's lease, or Infinity
+ * if they report nothing about that lease.
  */
 export function highestEpochs(
   node: Pick<NodeApi, 'env' | 'leaseGrants'>,

@@ -1,7 +1,7 @@
 /**
- * Holds back workloads while their storage is unusable on this host. Workloads under their storage's lease are checked
- * when it is activated. All others are started by the container engine or by a plan, neither of which knows about disks
- * that are mounted late.
+ * Keeps workloads from starting while their storage is unusable on this host. This covers workloads that do not run
+ * under their storage's lease: they are started by the container engine or by a plan, neither of which knows about
+ * disks that are mounted late. For the others, the storage is checked when the lease is acquired.
  */
 import type { DesiredInstance, DesiredStorage, DesiredView } from '../../plugins/api.ts';
 import type { RunningStorage } from '../../plugins/storage/running-storage.ts';
@@ -23,13 +23,14 @@ export function applyStorageReadiness(
     switch (storage.groundOf(followed.id)) {
       case 'same':
         return [instance];
-      // The engine still restarts the container after a crash. After a boot, the daemon starts it instead, once it has
-      // checked the disk.
+      // The storage is on a separate disk, so use `on-failure`: the engine then restarts the container after a crash
+      // but not after a boot, when the daemon must check the disk first.
       case 'own-disk':
         return [{ ...instance, restart: instance.restart === 'no' ? 'no' : 'on-failure' }];
       case 'wrong':
         return [{ ...instance, isEnabled: false }];
-      // Leave a running container alone, since it may be fine, but do not start a new one.
+      // The state of the storage is unknown. Leave a running container alone, since it may be fine, but do not start a
+      // new one.
       case 'unknown':
         keep.push(instance.instance);
         return [];

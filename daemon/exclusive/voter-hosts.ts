@@ -16,7 +16,7 @@ export class VoterHosts {
     now: {
       readonly current: readonly HostId[];
       readonly nowMs: number;
-      /** Whether this host is giving up its vote. */
+      /** Whether this host is about to leave the cluster and should therefore be replaced as a voter. */
       readonly isLeaving: boolean;
     },
   ): readonly VoterHost[] {
@@ -42,7 +42,7 @@ export class VoterHosts {
       return {
         host: id,
         deadForMs: sinceMs === undefined ? null : now.nowMs - sinceMs,
-        // Hosts do not report their uptime yet, so the choice depends on location and hash.
+        // Hosts do not report their uptime yet, so voters are chosen by their location and a hash instead.
         uptimeMs: 0,
         location: meta['location'] ?? '',
         isWitness: meta['witness'] === 'true',

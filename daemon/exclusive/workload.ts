@@ -1,6 +1,7 @@
 /**
- * Makes this host's containers follow the guard: it prepares them in advance, starts them when a gate opens, and stops
- * them gracefully for a handover. Only the guard can open a gate or keep it open.
+ * Starts and stops this host's exclusive containers as the guard process directs: it creates them in advance, starts
+ * them once the lease is acquired, and stops them gracefully before the lease is handed over. Only the guard can thaw
+ * their cgroup or keep it thawed.
  */
 import type { ExclusiveControl } from '../../plugins/docker/exclusive.ts';
 import type { LeaseApi } from './api.ts';
@@ -29,19 +30,25 @@ export interface LeaseWorkloadOptions {
   readonly log: Log;
   readonly guard: Pick<LeaseApi, 'command'>;
   gates(): ReadonlyMap<LeaseName, HeldGate>;
-  /** Called when the set of leases whose workloads may run here has changed, which also changes the plugins' views. */
+  /**
+   * Called when the set of leases whose workloads may run on this host has changed, so that the plugins' desired state
+   * can be recomputed.
+   */
   onGates(): void;
   /** Called before all containers under the lease are stopped, either to move the lease or to restart them. */
   onStop?(lease: LeaseName, purpose: 'leave' | 'restart'): void;
-  /** Requests a full, level-triggered reconciliation. */
+  /** Requests a full reconciliation of this host with its desired state. */
   requestReconcile(): void;
-  /** Returns the leases whose preparation can be deferred, with the reason. See `ExclusiveControl.askLater`. */
+  /**
+   * Returns the leases whose standby containers do not need to be created yet, each with the reason. See
+   * `ExclusiveControl.askLater`.
+   */
   later(leases: ReadonlySet<LeaseName>): ReadonlyMap<LeaseName, string>;
 }
 
 /** The timeout for stopping a workload, which covers the longest grace period plus overhead. */
 const stopLimitMs = 900_000;
-/** A handover target that is not ready after this long reports the reason. */
+/** How long a host that is about to receive a lease may take to prepare. After that, it reports why it is not ready. */
 const prepareLimitMs = 20_000;
 const preparePollMs = 50;
 
@@ -51,7 +58,10 @@ export class LeaseWorkload {
   #storage: StorageControl | null = null;
   /** The leases whose containers are being stopped for a handover, even before the guard's status shows it. */
   readonly #stopping = new Set<LeaseName>();
-  /** The leases whose containers are stopped for a local restart, regardless of what else happens to the lease. */
+  /**
+   * The leases whose containers are temporarily stopped in order to be restarted on this host. Changes in the lease's
+   * state do not remove an entry.
+   */
   readonly #restarting = new Set<LeaseName>();
   /** The epoch of each lease whose storage is being promoted to primary. No container starts until that is done. */
   readonly #activating = new Map<LeaseName, Epoch>();
@@ -82,7 +92,10 @@ export class LeaseWorkload {
     return new Map(open.map(([lease, { epoch }]) => [lease, epoch]));
   }
 
-  /** False while storage is being activated for a held lease, during which it would seem that nothing may run here. */
+  /**
+   * False while the storage of a newly acquired lease is still being promoted to primary. During that time, the lease's
+   * workload wrongly appears not to be allowed on this host.
+   */
   get isSettled(): boolean {
     return [...this.#options.gates().keys()].every((lease) => !this.#activating.has(lease));
   }
@@ -108,7 +121,7 @@ export class LeaseWorkload {
   }
 
   /**
-   * Whether the workload could run here except for containers that cannot be created. See
+   * Whether this host could run the workload if the containers that cannot be created were left out. See
    * `ExclusiveControl.isReadyButForFaults`.
    */
   isNearlyReady(lease: LeaseName, isSharedFault: boolean): boolean {
@@ -117,8 +130,8 @@ export class LeaseWorkload {
   }
 
   /**
-   * Checks the storage before the lease is acquired. A failed start would cause a backoff, whereas a lease that waits
-   * for a directory is acquired as soon as that exists.
+   * Returns why the lease's storage is unusable on this host, or null. Checking before the lease is acquired avoids a
+   * failed start and its backoff, so that the lease is acquired as soon as, for example, a missing directory appears.
    */
   #storageProblem(lease: LeaseName): string | null {
     return isStorage(lease) ? (this.#storage?.problemOf(lease) ?? null) : null;
@@ -197,7 +210,10 @@ export class LeaseWorkload {
     }
   }
 
-  /** Deduplicates the guard's requests, which it repeats until it gets a response. */
+  /**
+   * Handles each request from the guard process only once at a time, because the guard repeats a request until it gets
+   * a response.
+   */
   #once(notice: { readonly kind: string; readonly id: string }, work: () => Promise<void>): void {
     const key = `${notice.kind} ${notice.id}`;
     if (this.#asked.has(key)) return;
@@ -248,7 +264,8 @@ export class LeaseWorkload {
     const { clock } = this.#options;
     const dueMs = clock.monotonicMs() + prepareLimitMs;
     this.#options.requestReconcile();
-    // Check the replica too, because the holder stops its workload as soon as this host reports that it is ready.
+    // Also check that the local replica is up to date, because the current lease holder stops its workload as soon as
+    // this host reports that it is ready.
     const check = (): string | null => this.unpreparedReason(name) ?? this.#behind(name);
     let why = check();
     while (why !== null && clock.monotonicMs() < dueMs && !this.#ending.signal.aborted) {
@@ -272,7 +289,7 @@ export class LeaseWorkload {
       why = reasonOf(error);
       this.#options.log.warn('lease.not-stopped', { name, why });
     }
-    // If the daemon is stopping, leave the request for the next daemon to answer.
+    // If the daemon is stopping, do not respond. The guard process repeats its request once the daemon has restarted.
     if (!this.#ending.signal.aborted)
       this.#sendCommand({ kind: 'stopped', name, id, isStopped: why === '', why });
   }

@@ -1,13 +1,14 @@
 /**
- * Parks leases automatically when a guard, or the voters that it depends on, are stopped cleanly. The workloads keep
- * running, no other host takes over, and the leases are resumed once a quorum is back. Leases that an operator parked
- * stay parked.
+ * Parks leases automatically when a guard process, or the voters that it depends on, are stopped cleanly. A parked
+ * lease is held without renewal: its workload keeps running and no other host takes over. Renewal resumes once a quorum
+ * is back, except for leases that an operator parked.
  *
  * Parking needs a quorum, so a stopping voter announces its shutdown and stays up briefly. All guards can therefore be
  * stopped at once, or one by one in any order.
  *
- * When the machine shuts down, only replicated storage is parked, because other hosts may be missing its last writes.
- * Other leases are released. A voter then delays its shutdown for as long as a holder needs its vote.
+ * When the machine shuts down, only the leases of replicated storage are parked, because other hosts may be missing the
+ * last writes. Other leases are released. A voter then delays its shutdown for as long as a lease holder needs its
+ * vote.
  */
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -20,30 +21,41 @@ import type { GuardCommand, GuardReply, GuardStatus, LeaseStatus } from '../leas
 import { isServiceOrStorageLease, majorityOf } from '../lease/model.ts';
 import type { LeaseName } from '../lease/model.ts';
 
-/** The timeout for parking. By then a majority has either stored the park or is not responding. */
+/**
+ * How long to wait for the voters to confirm that a lease is parked (held without renewal). A majority that has not
+ * confirmed by then is not responding.
+ */
 const parkMsMax = 2_000;
 /** How long to wait for shutdown announcements from other guards that are being stopped at the same time. */
 const announceWaitMs = 300;
-/** How long a stopping voter stays up for holders that need its vote to park their leases. */
+/**
+ * How long a stopping voter stays up, so that other hosts can still get its vote to park their leases (hold them
+ * without renewal).
+ */
 const stayMs = 1_000;
 /**
- * For this long after a guard stop, clients are told to retry commands that move an automatically parked lease. After
- * that, it is treated as parked by an operator.
+ * Leases are parked (held without renewal) while guard processes restart. For this long after a guard stops, a client
+ * that wants to move such a lease is told to retry; later, the command is handled as if an operator had parked the
+ * lease.
  */
 const resumeGraceMs = 10_000;
 /**
- * A voter that is heard from this long after announcing its shutdown counts as restarted. This covers voters that
- * receive no requests.
+ * A voter that sends a message this long after announcing its shutdown is assumed to have restarted. This detects the
+ * restart even if the voter is never asked to grant a lease.
  */
 const goneMsMax = 5_000;
 
-/** The longest that a voter delays a shutdown. A handover allows ten minutes for containers to stop. */
+/**
+ * The longest that a voter delays its machine's shutdown for lease holders that need its vote. It exceeds the ten
+ * minutes that a lease handover allows for containers to stop.
+ */
 export const shutdownStayMsMax = 12 * 60_000;
 
 export interface AutoParkParts {
   /**
-   * A directory on tmpfs, so that no slow disk delays recording a park as automatic, which must happen before it is
-   * granted. It is cleared at boot, when no workload is left and the lease core ends such parks itself.
+   * The directory for the list of leases that were parked (held without renewal) automatically. It is on tmpfs, because
+   * the list must be written before parking and a slow disk would delay that. Losing the list at boot is harmless,
+   * because no workload is left and the lease protocol then ends such parking itself.
    */
   readonly runDir: string;
   readonly log: Log;
@@ -67,7 +79,7 @@ interface StoppingVoter {
 export class AutoPark {
   readonly #parts: AutoParkParts;
   readonly #path: string;
-  /** The leases that this host parked automatically. */
+  /** The leases that this host parked (kept without renewal) automatically because a guard process was stopping. */
   #names: readonly string[];
   readonly #stopping = new Map<HostId, StoppingVoter>();
   /** The time at which this guard started or another voter last announced its shutdown. */
@@ -75,7 +87,8 @@ export class AutoPark {
   #resuming: Promise<unknown> | null = null;
   #parking: Promise<void> | null = null;
   /**
-   * The number of park requests without a reply. They may still succeed after this module has stopped waiting for them.
+   * The number of unanswered requests to park leases (hold them without renewal). They may still succeed after this
+   * module has stopped waiting for them.
    */
   #unanswered = 0;
   #isEnding = false;
@@ -87,7 +100,10 @@ export class AutoPark {
     this.#names = (readText(this.#path) ?? '').split('\n').filter((name) => name !== '');
   }
 
-  /** Handles another voter's shutdown announcement by parking this host's leases if the quorum would be lost. */
+  /**
+   * Handles another voter's shutdown announcement. If no quorum would remain to renew this host's leases, parks them so
+   * that they need no renewal.
+   */
   onStopping(from: HostId): void {
     if (!this.#parts.status().voters.some(({ host }) => host === from)) return;
     this.#sinceMs = this.#parts.nowMs();
@@ -102,16 +118,16 @@ export class AutoPark {
   }
 
   /**
-   * Records that a restarted voter is granting leases again. In a rolling restart, however fast, each guard then parks
-   * only its own leases.
+   * Records that a restarted voter is granting leases again and so counts toward the quorum. Without this, a fast
+   * rolling restart would look like a loss of quorum to hosts that are not restarting.
    */
   onAccepted(from: HostId): void {
     if (this.#stopping.get(from)?.isDisconnected === true) this.#stopping.delete(from);
   }
 
   /**
-   * Parks or releases leases because this guard is stopping. Never rejects. The caller freezes or kills workloads that
-   * are not parked.
+   * Parks this host's leases (keeps them without renewal) or releases them, because this guard process is stopping.
+   * Never rejects. The caller freezes or kills the workloads of any leases that are not parked.
    */
   async end(isHostStopping: () => Promise<boolean>): Promise<void> {
     this.#isEnding = true;
@@ -131,7 +147,8 @@ export class AutoPark {
     await this.#settleOwnLeases();
     if (!voters.some(({ host }) => host === self)) return;
     const dueMs = nowMs() + shutdownStayMsMax;
-    // Repeat the announcement, because a holder cannot park during a handover, and the handover may fail.
+    // Keep repeating the shutdown announcement. A host that is in the middle of handing over a lease cannot act on it
+    // yet, and must do so later if the handover fails.
     for (let round = 0; say(); round += 1) {
       await pause(announceWaitMs);
       this.#stopping.set(self, { sinceMs: nowMs(), isDisconnected: false });
@@ -143,8 +160,8 @@ export class AutoPark {
   }
 
   /**
-   * Releases or parks the remaining leases at machine shutdown. By now the containers have stopped and the daemon has
-   * handed over what it could.
+   * At machine shutdown, reserves the leases of replicated storage for this host's return and releases the other
+   * leases. By now the containers have stopped and the daemon has handed over what it could.
    */
   async #settleOwnLeases(): Promise<void> {
     const { ask, status, isReplicated } = this.#parts;
@@ -157,8 +174,8 @@ export class AutoPark {
   }
 
   /**
-   * Resumes automatically parked leases, and should be called periodically. Without a quorum they stay parked and their
-   * workloads keep running.
+   * Resumes renewing the leases that were parked (held without renewal) while a guard process was stopped. Call this
+   * periodically. Without a quorum the leases stay parked and their workloads keep running.
    */
   async takeUp(): Promise<void> {
     const { ask, status } = this.#parts;
@@ -174,9 +191,9 @@ export class AutoPark {
   }
 
   /**
-   * Intercepts client commands. An operator's park turns an automatic park into one that only an operator ends. An
-   * automatically parked lease must be resumed before it can move, so the client is told to retry. Returns null to pass
-   * the command to the lease core.
+   * Intercepts client commands for leases that were parked (held without renewal) automatically. If an operator parks
+   * such a lease, it no longer resumes automatically. If a client wants to move one, it is told to retry, because
+   * renewal must resume first. Returns null to pass the command on to the lease state machine.
    */
   onCommand(command: GuardCommand): GuardReply | null {
     if (command.kind === 'park') {
@@ -184,7 +201,8 @@ export class AutoPark {
       if (left.length < this.#names.length) this.#keep(left);
     }
     if (command.kind === 'unpark' && this.#isWaitingForQuorum(command.name)) {
-      // Voters that are stopping would still grant the unpark, and the lease would then expire without them.
+      // Refuse to resume renewing the lease. Voters that are shutting down would still agree to it, and the lease would
+      // then expire once they are gone.
       const details = {
         env: this.#parts.status().env,
         reason: 'the lease stays parked and its workload keeps running',
@@ -196,7 +214,8 @@ export class AutoPark {
     const lease = leases.find(({ name }) => name === command.name);
     const isSoon = this.#parts.nowMs() - this.#sinceMs < resumeGraceMs;
     const isOurs = lease?.state === 'parked' && this.#names.includes(command.name);
-    // A stopping guard would park the lease in the middle of the move, and leave it to its successor to resume.
+    // Do not start moving the lease while it is being parked for a guard shutdown, because the move would be
+    // interrupted until the next guard process starts.
     const isParking = this.#unanswered > 0 && this.#names.includes(command.name);
     const isLeft = isOurs
       ? isSoon || this.#isEnding
@@ -206,7 +225,10 @@ export class AutoPark {
     return { isOk: false, code: 'GUARD_UNREACHABLE', details };
   }
 
-  /** Sets `isForMoment` on the leases that were parked automatically. */
+  /**
+   * Sets `isForMoment` on the leases that were parked (held without renewal) for a guard restart rather than by an
+   * operator.
+   */
   mark(leases: readonly LeaseStatus[]): readonly LeaseStatus[] {
     if (this.#names.length === 0) return leases;
     const isOurs = ({ name, state }: LeaseStatus): boolean =>
@@ -226,13 +248,15 @@ export class AutoPark {
   async #parkNow(): Promise<void> {
     const { ask, status, log } = this.#parts;
     const limit = pause(parkMsMax, null, { ref: false });
-    // Wait for any unpark in progress, because such a lease is neither parked nor active and would be missed.
+    // First wait for leases whose renewal is just being resumed. They are temporarily neither parked nor active, so the
+    // selection below would miss them.
     if (this.#resuming !== null) await Promise.race([this.#resuming, limit]);
-    // Park only services and storage. Leases acquired by command end with their client, and another host can become the
-    // planner.
+    // Only service and storage leases need to survive the restart. A lease that a client requested ends with that
+    // client's connection, and another host can take over the planner lease.
     const held = status().leases.filter(isActiveObject);
     if (held.length === 0) return;
-    // Record the names first. The next guard would never resume a park that it does not know to be automatic.
+    // Write the lease names to the file before parking them. The next guard process resumes only the listed leases, and
+    // assumes that an operator parked any others.
     this.#keep([...new Set([...this.#names, ...held.map(({ name }) => name)])]);
     this.#unanswered += 1;
     const asked = Promise.all(held.map(({ name }) => ask({ kind: 'park', name }))).finally(

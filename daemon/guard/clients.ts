@@ -1,11 +1,12 @@
 /**
- * Serves the daemons and tools connected to the guard's socket. It receives commands, and sends replies, notices and
- * status updates.
+ * Serves the daemons and command-line tools connected to the guard process's socket. It receives commands, and sends
+ * replies, notices and status updates.
  *
  * All clients get a status update after each change, at most every `statusMs` and using at most 5% of the guard's time,
  * and once a second while any lease is held.
  *
- * A lease acquired by command belongs to the connection that requested it, and is released when that connection closes.
+ * A lease that a client acquires with the `acquire` command belongs to that client's connection, and is released when
+ * the connection closes.
  */
 import type {
   FromGuard,
@@ -207,7 +208,8 @@ export class Clients {
       connection.end();
       return;
     }
-    // A tool that lost its lease must not release it after another client has acquired it.
+    // A client may release only a lease that it still holds. Otherwise, a client that had lost its lease could release
+    // it after another client has acquired it.
     if (command.kind === 'release' && !this.#mayRelease(connection, command.name)) {
       const details = { name: command.name, host: '', reason: 'this client did not acquire it' };
       connection.send({
@@ -223,8 +225,8 @@ export class Clients {
   }
 
   /**
-   * Whether this connection would exceed the limit for tools. The limit ensures that a restarting daemon can always
-   * connect.
+   * Whether this connection would exceed the limit on command-line clients that hold or wait for a lease. The limit
+   * ensures that a restarting daemon can always connect.
    */
   #isToolLimitReached(one: Connection): boolean {
     const tools = new Set<Connection | null>();
@@ -235,7 +237,10 @@ export class Clients {
     return tools.size >= toolsMax && !tools.has(one);
   }
 
-  /** The daemon acts for operators and may release any lease. A tool may release only its own. */
+  /**
+   * Whether the client may release the lease. The daemon acts for operators and may release any lease; other clients
+   * may release only their own.
+   */
   #mayRelease(connection: Connection, name: LeaseName): boolean {
     if (connection.isDaemon || connection.acquired.has(name)) return true;
     return this.#askedBy(connection).includes(name);

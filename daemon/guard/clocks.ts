@@ -63,7 +63,7 @@ export class Clocks {
   jump(): ClockJump | null {
     const { boot, wall } = this.#gaps();
     this.#bootAheadMs += boot;
-    // Absorb slow drift, because only sudden steps count as jumps.
+    // Update the baseline on every check, so that slow drift does not add up to a clock jump.
     this.#wallAheadMs += wall;
     if (Math.abs(boot) > jumpMs) return 'suspend';
     return Math.abs(wall) > jumpMs ? 'wall' : null;

@@ -1,6 +1,7 @@
 /**
- * Filters client commands for the lease core and manages leases acquired by command. The daemon does not know about
- * such leases, so the guard creates and empties their gates itself, and releases them when the client disconnects.
+ * Checks client commands before they reach the lease state machine, and manages the leases that clients acquire
+ * directly. Such leases are not part of the daemon's desired state, so the guard process itself creates their cgroups,
+ * kills the processes in them, and releases the leases when the client disconnects.
  */
 import type { GuardCommand, GuardNotice, GuardReply, LeaseStatus } from '../lease/guard-api.ts';
 import type { LeaseName } from '../lease/model.ts';
@@ -52,7 +53,10 @@ export class Commands {
     run.enqueue({ kind: 'command', id, command });
   }
 
-  /** Sends a command from the guard itself to the lease core, and resolves with the reply. */
+  /**
+   * Sends a command that originates in the guard process, rather than from a client, to the lease state machine, and
+   * resolves with the reply.
+   */
   ask(command: GuardCommand): Promise<GuardReply> {
     return new Promise((resolve) => {
       const id = this.#parts.clients.ask(command, resolve);
@@ -66,7 +70,7 @@ export class Commands {
       this.#sendInternal({ kind: 'release', name, reason: 'the client that held it disconnected' });
   }
 
-  /** Forwards a reply from the lease core to the client. */
+  /** Forwards a reply from the lease state machine to the client. */
   reply(id: number, reply: GuardReply): void {
     const { clients, table, end } = this.#parts;
     const command = clients.commandOf(id);
@@ -85,7 +89,7 @@ export class Commands {
     if (command?.kind === 'exit' && reply.isOk) end();
   }
 
-  /** Forwards a notice from the lease core to all clients. */
+  /** Forwards a notice from the lease state machine to all clients. */
   notice(notice: GuardNotice): void {
     const { clients, log, table } = this.#parts;
     if (notice.kind === 'event') {
@@ -94,7 +98,8 @@ export class Commands {
     }
     clients.notice(notice);
     if (notice.kind !== 'stop' || !table.isAcquired(notice.name)) return;
-    // No daemon manages a tool's processes, so empty the gate immediately instead of waiting for a graceful stop.
+    // A client acquired this lease directly, so no daemon will stop its processes gracefully. Report them as stopped,
+    // which makes the guard kill them immediately.
     const { name, id } = notice;
     this.#sendInternal({ kind: 'stopped', name, id, isStopped: true, why: '' });
   }
@@ -124,8 +129,8 @@ export class Commands {
   }
 
   /**
-   * Whether a client on this host holds or is acquiring the lease. If so, its entry, and especially its gate, must not
-   * be replaced.
+   * Whether a client on this host holds or is acquiring the lease. If so, a new request must not overwrite the lease's
+   * settings, especially the cgroup that its processes run in.
    */
   #isTaken(id: number, name: LeaseName): boolean {
     const { clients, leases, table } = this.#parts;

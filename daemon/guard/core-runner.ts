@@ -1,6 +1,7 @@
 /**
- * Runs the lease core in the guard process. It starts the core from the previous guard's state once the first desired
- * state arrives, passes events to it, and saves its state so that the next guard can resume.
+ * Runs the lease state machine (the core) in the guard process. It starts the core from the previous guard's saved
+ * state once the daemon has sent the desired state, passes events to the core, and saves the core's state so that the
+ * next guard can resume.
  */
 import type { HostId } from '../../crdt/ids.ts';
 import type { CoreEffect, CoreEvent, CoreStart } from '../lease/core-api.ts';
@@ -29,7 +30,7 @@ export interface CoreRunnerParts {
   readonly fencing: Fencing;
   readonly effects: Effects;
   readonly afterTick: (events: readonly CoreEvent[], effects: readonly CoreEffect[]) => void;
-  /** Called just before the core handles its first event. */
+  /** Called just before the lease state machine handles its first event. */
   readonly onStarted: () => void;
   /** Returns the status of all leases as reported to clients. */
   readonly leases: () => GuardStatus['leases'];
@@ -50,7 +51,7 @@ export class CoreRunner {
     this.#history = new HistoryFile(parts.stateDir, parts.log);
   }
 
-  /** The lease core, or null until it has started. */
+  /** The lease state machine, or null until it has started. */
   get core(): Core | null {
     return this.#core;
   }
@@ -67,7 +68,7 @@ export class CoreRunner {
       this.#loop.enqueue({ kind: 'desired', desired: this.#parts.fencing.mask(desired) });
     } else if (!this.#isStarting) {
       this.#isStarting = true;
-      // A rejection here is a bug. It crashes the process, which is then restarted.
+      // This promise rejects only because of a bug. The rejection then crashes the guard process, which is restarted.
       void this.#start(desired);
     }
   }
@@ -131,7 +132,8 @@ export class CoreRunner {
       env: desired.env,
       durable: durable.records(),
       volatile: kept?.core ?? null,
-      // Measure the voter's abstention after a reboot from now. Time since the kernel started does not count toward it.
+      // After a reboot, a voter must not vote until the leases that it may have granted have expired. That wait starts
+      // now, not when the kernel started.
       bootMonoMs: now.monoMs,
       isFreshBoot: kept === null && this.#parts.isFreshBoot,
       remembered: this.#history.read(desired, now, Date.now()),
@@ -160,8 +162,8 @@ export class CoreRunner {
   }
 
   /**
-   * Selects the histories to save. Only configured leases are included, because a lease acquired by command ends with
-   * its client.
+   * Selects the lease histories to save. Only the leases of the desired state are included, because a lease that a
+   * client requested ends with that client's connection.
    */
   #historyOf(core: Core): HistorySource {
     const { leases, table } = this.#parts;

@@ -1,6 +1,7 @@
 /**
- * Executes the lease core's effects in order. The core's state is saved to tmpfs before the first message or gate
- * operation, so a guard that is killed at any point recovers at least everything that others have observed.
+ * Executes, in order, the actions that the lease state machine requests. Its state is saved to tmpfs before any message
+ * is sent or any cgroup is frozen or thawed. A guard process that is killed at any point therefore remembers everything
+ * that it has visibly done.
  */
 import { basename } from 'node:path';
 import type { CoreEffect, CoreEvent, GateResult } from '../lease/core-api.ts';
@@ -28,7 +29,9 @@ type LeaseFile = Extract<CoreEffect, { kind: 'lease-file' }>;
 export interface EffectParts {
   readonly log: Log;
   readonly table: LeaseTable;
-  /** Null if this host cannot freeze cgroups, in which case every gate operation fails. */
+  /**
+   * Controls the cgroups of leases. Null if this host cannot freeze cgroups, in which case every freeze or thaw fails.
+   */
   readonly gates: Gates | null;
   readonly dirs: LeaseDirs;
   readonly durable: DurableLog;
@@ -36,29 +39,35 @@ export interface EffectParts {
   /** The path of the SysRq trigger, or null if fencing by panic is not allowed on this host. */
   readonly sysrqPath: string | null;
   readonly traffic: () => TrafficGate | null;
-  /** Saves the lease core's state. Throws on failure. */
+  /** Saves the state of the lease state machine. Throws on failure. */
   readonly keep: () => void;
   readonly send: (to: HostId, messages: readonly Message[]) => void;
-  /** Queues an event for the next tick. The `then` effects run after the event's own effects. */
+  /**
+   * Queues an event for the next iteration of the event loop. The effects in `then` run after those that the event
+   * causes.
+   */
   readonly enqueue: (event: CoreEvent, then?: readonly CoreEffect[]) => void;
   readonly reply: (id: number, reply: GuardReply) => void;
   readonly notice: (notice: GuardNotice) => void;
-  /** Whether the lease is not held here and its gate was left empty, so that it must contain no processes. */
+  /**
+   * Whether this host does not hold the lease and has emptied the lease's cgroup, so that any process in it is
+   * unexpected.
+   */
   readonly isVacant: (name: string) => boolean;
   readonly nameOf: (host: HostId | null) => string;
 }
 
 /** A lease's deadline as last written to the workload's lease file. */
 interface Authority {
-  /** The time at which the lease expires, on the authority clock. */
+  /** The time at which the lease expires, on a monotonic clock that also counts time spent suspended. */
   readonly untilMs: number | null;
   /** The timing profile that the lease was granted with. Defaults to the configured profile. */
   readonly profile?: ProfileName | undefined;
 }
 
 /**
- * The effects that peers or the kernel act on. The core must remember them after `kill -9`, so its state is saved
- * first.
+ * The kinds of action that other hosts or the kernel can observe. The guard's state is saved before they run, so that
+ * it still knows of them after `kill -9`.
  */
 const effectsNeedingSavedState: ReadonlySet<CoreEffect['kind']> = new Set([
   'send',
@@ -67,34 +76,43 @@ const effectsNeedingSavedState: ReadonlySet<CoreEffect['kind']> = new Set([
   'lease-file',
 ]);
 
-/** Maximum number of closed gates checked for tampering each second. A full batch takes about 5 ms. */
+/**
+ * The maximum number of frozen lease cgroups checked each second for having been thawed or removed by another program.
+ * A full batch takes about 5 ms.
+ */
 const closedChecksMax = 256;
 /**
- * Maximum number of closed gates checked for stray processes each second. This check takes three times as long as the
- * one for tampering.
+ * The maximum number of frozen lease cgroups checked each second for stray processes. This takes three times as long as
+ * checking that a cgroup is still frozen.
  */
 const vacantChecksMax = 64;
 
 export class Effects {
   readonly #parts: EffectParts;
-  /** The leases whose gate was thawed and has not been seen frozen or empty since. They need the 20 ms tick. */
+  /**
+   * The leases whose cgroup was thawed and has not been seen frozen or empty since. While there are any, the event loop
+   * wakes every 20 ms.
+   */
   readonly open = new Set<string>();
   /**
-   * The open gates that the deadman process must close if this guard fails to. Excludes gates that are already closing
-   * or have no deadline.
+   * The leases whose cgroup the deadman process (a watchdog) must freeze if this guard fails to. Excludes cgroups that
+   * are already being frozen and leases that have no deadline.
    */
   readonly #armed = new Set<string>();
-  /** The leases whose gate is open and has no operation in progress. */
+  /** The leases whose cgroup is thawed and has no operation in progress. */
   readonly #settled = new Set<string>();
   readonly #authority = new Map<string, Authority>();
-  /** The number of operations in progress on each gate. Periodic checks leave a gate alone while it has any. */
+  /** The number of operations in progress on each lease's cgroup. Periodic checks skip a cgroup while it has any. */
   readonly #acting = new Map<string, number>();
-  /** The newest operation token for each gate. Results of older operations are discarded. */
+  /**
+   * The id of the most recent freeze, thaw or kill operation for each lease. Results of older operations are discarded.
+   */
   readonly #tokens = new Map<string, number>();
   readonly #closedChecks = new Rotation(closedChecksMax);
   readonly #vacantChecks = new Rotation(vacantChecksMax);
   /**
-   * For each lease whose supposedly empty gate contains processes, the number of consecutive checks that found them.
+   * For each lease whose cgroup should be empty but contains processes, the number of consecutive checks that found
+   * them.
    */
   readonly #intruded = new Map<string, number>();
   keepFailures = 0;
@@ -121,8 +139,8 @@ export class Effects {
   }
 
   /**
-   * Saves the core's state if the effects require it. Returns false on failure, in which case no messages may be sent,
-   * but fencing and other effects continue.
+   * Saves the lease state if any of the given actions requires it. Returns false if saving fails. No messages may be
+   * sent in that case, but other actions, such as freezing workloads, still run.
    */
   #saveState(effects: readonly CoreEffect[]): boolean {
     if (!effects.some(({ kind }) => effectsNeedingSavedState.has(kind))) return true;
@@ -164,7 +182,10 @@ export class Effects {
     }
   }
 
-  /** Arms the deadman process before any gate is opened, so that the gate closes in time even if the guard dies. */
+  /**
+   * Passes the lease deadlines to the deadman process (a watchdog) before any cgroup is thawed, so that the cgroup is
+   * frozen in time even if the guard dies.
+   */
   #noteDeadlines(effects: readonly CoreEffect[]): void {
     let isChanged = false;
     for (const effect of effects) {
@@ -182,8 +203,8 @@ export class Effects {
   }
 
   /**
-   * Freezes the gate before removing it from the deadman's list. In the opposite order, a guard killed in between would
-   * leave it open.
+   * Freezes the lease's cgroup and only then removes it from the watchdog's list. In the opposite order, the workload
+   * would keep running if the guard process were killed between the two steps.
    */
   #shut(name: string): void {
     const { gates, table } = this.#parts;
@@ -193,8 +214,8 @@ export class Effects {
   }
 
   /**
-   * Takes over the gates that were already open when this guard started. They are armed in a single write, because that
-   * write also ends the previous guard's deadman process.
+   * Takes over the lease cgroups that were already thawed when this guard process started. All their deadlines go to
+   * the deadman process (a watchdog) in a single write, because that write also ends the previous guard's deadman.
    */
   resumeOpen(leases: readonly ({ readonly name: string } & Authority)[]): void {
     for (const { name, untilMs, profile } of leases) {
@@ -207,16 +228,16 @@ export class Effects {
   }
 
   /**
-   * Returns the time until which the lease's workload may run, on the authority clock, or Infinity if the gate is
-   * verified closed or has no deadline.
+   * Returns the time until which the lease's workload may run, or Infinity if its cgroup is known to be frozen or the
+   * lease has no deadline. The time is on the clock that includes suspends.
    */
   openUntilMs(name: string): number {
     return this.open.has(name) ? this.#untilMsOf(name) : Infinity;
   }
 
   /**
-   * Reopens gates that were closed or removed externally while their lease is still valid, for example by the previous
-   * guard's deadman process. `nowMs` returns the current time on the authority clock.
+   * Thaws the cgroups of valid leases that another process has frozen or removed, such as the previous guard's
+   * watchdog. `nowMs` returns the current time on the clock used for lease deadlines.
    */
   async repair(nowMs: () => number): Promise<void> {
     const { gates, table, log } = this.#parts;
@@ -234,9 +255,9 @@ export class Effects {
   }
 
   /**
-   * Checks one batch of closed gates. It refreezes gates that were thawed externally, where a manually started
-   * container would run. It recreates removed gates, which the container engine would create unfrozen. It also kills
-   * processes that entered a closed gate.
+   * Checks one batch of lease cgroups that should be frozen. Refreezes those that another program thawed, because a
+   * manually started container would run in them. Recreates those that were removed, because the container engine would
+   * create them unfrozen. Also kills stray processes in them.
    */
   keepShut(): void {
     const { gates, table } = this.#parts;
@@ -267,9 +288,9 @@ export class Effects {
   }
 
   /**
-   * Kills processes that were started manually in a closed gate, because a frozen container blocks every engine call
-   * that involves it. It waits for a second check, since the daemon's own start may land just after the gate closes,
-   * and the daemon cleans that up itself.
+   * Kills processes that were started manually in a frozen lease cgroup, because a frozen container blocks every engine
+   * call that involves it. They are killed only if a second check still finds them, since the daemon may have started a
+   * container just as the cgroup was frozen, and removes such a container itself.
    */
   #keepVacant(gates: Gates, name: string, gate: string): void {
     const { isVacant, notice } = this.#parts;
@@ -300,7 +321,8 @@ export class Effects {
     try {
       deadman.arm(entries);
     } catch (error) {
-      // The file still contains earlier deadlines, which errs on the safe side.
+      // If the write fails, the watchdog keeps the earlier deadlines. That is safe, because it can only freeze
+      // workloads too early.
       log.error('guard.deadman', { error: reasonOf(error) });
     }
   }
@@ -310,8 +332,8 @@ export class Effects {
   }
 
   /**
-   * Returns the safety margins of the profile that the lease was granted with. Those of a longer profile would not fit
-   * in a shorter lease.
+   * Returns the safety margins of the timing profile that the lease was granted with. The configured profile may have
+   * changed since, and its margins could be longer than the lease itself.
    */
   #marginsOf(name: string, lease: LeaseEntry): Profile {
     return profiles[this.#authority.get(name)?.profile ?? lease.profile];
@@ -328,7 +350,10 @@ export class Effects {
     this.#parts.enqueue({ kind: 'gate', name, token, result });
   }
 
-  /** Runs a gate operation while keeping `repair` and `keepShut` away from the gate. */
+  /**
+   * Freezes, thaws or empties a lease's cgroup, and keeps the periodic checks (`repair` and `keepShut`) from touching
+   * it meanwhile.
+   */
   async #actAlone(name: string, act: Gate['act']): Promise<GateResult> {
     const gate = this.#parts.table.get(name)?.gate ?? '';
     this.#acting.set(gate, (this.#acting.get(gate) ?? 0) + 1);
@@ -344,7 +369,7 @@ export class Effects {
   async #act(name: string, act: Gate['act']): Promise<GateResult> {
     const { gates, table } = this.#parts;
     const gate = table.get(name)?.gate ?? null;
-    // A lease without a gate has no workload, so the operation succeeds trivially.
+    // A lease without a cgroup has no processes to freeze, thaw or kill, so the operation succeeds trivially.
     if (gate === null) return withoutGate[act];
     if (gates === null) return 'failed';
     switch (act) {
@@ -365,7 +390,7 @@ export class Effects {
       dirs.ensure(gate);
       dirs.write(gate, epoch, authorityUntilMs);
     } catch (error) {
-      // The workload still sees an earlier deadline in the file, which errs on the safe side.
+      // If the write fails, the workload keeps seeing the previous, earlier lease deadline, which is safe.
       log.error('guard.lease-file-failed', { name, error: reasonOf(error) });
     }
   }

@@ -1,7 +1,7 @@
 /**
- * The guard's event loop. Each tick passes all queued events to the lease core in order and then executes the resulting
- * effects. A single timer wakes it at the core's next deadline, and every `tickMs` while a gate is open. A late wake-up
- * affects only availability.
+ * The guard process's event loop. Each iteration passes all queued events to the lease state machine in order and then
+ * executes the resulting actions. A single timer wakes the loop at the next deadline, and every `tickMs` while a
+ * workload is allowed to run. A late wake-up can interrupt a service but never lets two hosts run it.
  */
 import { tickMs, type CoreEffect, type CoreEvent } from '../lease/core-api.ts';
 import type { GuardStatus } from '../lease/guard-api.ts';
@@ -18,15 +18,18 @@ export interface Core {
   volatileState(): unknown;
   /** Returns a counter that changes whenever any lease's history does. */
   historyChanges(): number;
-  /** Whether the lease is not held here and its gate was left empty. */
+  /** Whether this host does not hold the lease and has emptied the lease's cgroup. */
   isVacant(name: string): boolean;
 }
 
-/** Maximum number of events per tick. The rest wait for the next, so that a flood cannot delay effects. */
+/**
+ * The maximum number of events handled per loop iteration. The rest wait for the next one, so that a flood of events
+ * cannot delay actions such as freezing a workload.
+ */
 const eventsPerTickMax = 1_024;
 /** The longest sleep, which ensures that the clocks are checked for jumps at least this often. */
 const idleMs = 1_000;
-/** The core gets a tick on every tenth wake-up, even if its next deadline is later. */
+/** The lease state machine is run on every tenth timer wake-up, even if none of its deadlines is due. */
 const wakesPerTick = 10;
 
 interface Queued {
@@ -79,7 +82,10 @@ export class EventLoop {
     if (this.#timer !== null) clearTimeout(this.#timer);
   }
 
-  /** Schedules a tick after the current round of I/O, so that events that arrived together are handled in one batch. */
+  /**
+   * Schedules a loop iteration after the current round of I/O, so that events that arrived together are handled in one
+   * batch.
+   */
   #schedule(): void {
     if (this.#isScheduled || this.#isStopped) return;
     this.#isScheduled = true;
@@ -122,7 +128,8 @@ export class EventLoop {
     const nowMs = this.#clocks.monoMs();
     this.latenessMs = Math.max(this.latenessMs, nowMs - this.#wakeAtMs);
     this.#wakes += 1;
-    // Most wake-ups find no clock jump and no deadline. Skipping the tick then costs microseconds instead of 0.1 ms.
+    // Most wake-ups find no clock jump and no due deadline. Not running the lease state machine for them reduces their
+    // cost from 0.1 ms to microseconds.
     const isDue = nowMs >= this.#core.nextDeadlineMs() || this.#wakes % wakesPerTick === 0;
     if (!isDue && this.#queue.length === 0 && !this.#clocks.hasJumped()) {
       this.#setWake();
