@@ -44,23 +44,26 @@ export const testPackages = [
 export const fullPackages = [
   // The storage tests run a real database in their own containers.
   { name: 'postgresql', has: () => hasPostgres('/usr/lib/postgresql') },
-  // Builds the root file system of hosts with systemd, and of emulated guests.
+  // mmdebstrap builds the root file systems for test hosts that run systemd and for test virtual machines.
   { name: 'mmdebstrap', has: () => onPath('mmdebstrap') },
   // The web UI tests run in a real browser.
   { name: 'chromium', has: () => onPath('chromium') },
-  // Spin checks the lease protocol's models by generating a C program, which also needs a compiler.
+  // The Spin model checker verifies the lease protocol. It generates a C program, so a compiler is needed too.
   { name: 'spin', has: () => onPath('spin') },
   { name: 'gcc', has: () => onPath('gcc') },
   { name: 'libc6-dev', has: () => existsSync('/usr/include/stdio.h') },
 ];
 
-/** Additional packages for building and running the emulated guest that some end-to-end tests use. */
+/** Additional packages for building and running the QEMU virtual machine that some end-to-end tests use. */
 export const guestPackages = [
   { name: 'qemu-system-x86', has: () => onPath('qemu-system-x86_64') },
   { name: 'e2fsprogs', has: () => onPath('mke2fs') },
 ];
 
-/** The container engine and the tools that services need. The host installers install the same packages. */
+/**
+ * Packages for the container engine and the tools that services need. The install scripts for new hosts install the
+ * same packages.
+ */
 export const enginePackages = testPackages.filter(({ name }) =>
   [
     'docker.io',
@@ -187,7 +190,10 @@ function hasPostgres(dir) {
   );
 }
 
-/** Whether an ELF file is statically linked. A dynamically linked one names its loader in the first page. */
+/**
+ * Whether an ELF file is statically linked. A dynamically linked file contains the path of its loader in the first 4
+ * KiB.
+ */
 function isStatic(file) {
   if (file === null) return false;
   const page = Buffer.alloc(4096);

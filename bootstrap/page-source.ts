@@ -47,8 +47,9 @@ export class PageSource {
   }
 
   /**
-   * Saves a copy of this release's files for after the next upgrade, and returns the previous release's directory or
-   * null. Never rejects, because the web UI works without the copies and is needed most when the disk is full.
+   * Saves a copy of this release's web UI files, so that they can still be served after the next upgrade. Returns the
+   * directory of the previous release's copy, or null. Never rejects, because the web UI works without the copies and
+   * must stay available when the disk is full.
    */
   async #keep(): Promise<string | null> {
     let previous: string | null = null;
@@ -91,12 +92,15 @@ export class PageSource {
   }
 }
 
-/** Names a copy after its content hash, so that an incomplete or damaged copy no longer matches its name. */
+/**
+ * Returns the directory name for a saved copy of the web UI. The name is a hash of the contents, so an incomplete or
+ * damaged copy can be detected.
+ */
 async function nameOf(dir: string): Promise<string> {
   return (await contentHash(dir)).slice(0, 16);
 }
 
-/** Lists the intact copies, most recently used first. */
+/** Lists the undamaged saved copies of the web UI, most recently used first. */
 async function intactCopiesIn(keptDir: string): Promise<readonly string[]> {
   const found: { readonly dir: string; readonly usedMs: number }[] = [];
   for (const name of await readdir(keptDir)) {

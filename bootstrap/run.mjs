@@ -32,7 +32,7 @@ process.exitCode = await target(prepare(), rest);
 async function start(runtime, args) {
   if (!args.includes('--no-engine')) await ensureEngine();
   const daemonArgs = args.filter((argument) => argument !== '--no-engine');
-  // A small young generation reduces the idle daemon's memory by about 30 MB, as measured in ADR 2.
+  // Limiting V8's young-generation heap reduces the idle daemon's memory by about 30 MB, as measured in ADR 2.
   const options = [
     '--max-semi-space-size=1',
     'daemon/main.ts',

@@ -10,8 +10,8 @@ import { contentHash } from './archive.ts';
 export interface BundleManifest {
   readonly version: string;
   /**
-   * The CPU architecture, 'x64' or 'arm64'. A host with another architecture needs a bundle from a member that shares
-   * it.
+   * The CPU architecture, 'x64' or 'arm64'. A joining host must get its bundle from a cluster host with the same
+   * architecture.
    */
   readonly arch: string;
   readonly node: string;

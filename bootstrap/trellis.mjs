@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 // The `trellis` command for a source checkout or an npm installation. It finds Node 24 and runs the daemon, the guard
-// or the CLI with minimal startup overhead. Written in plain JavaScript without dependencies so that it runs on Node 18
-// and later. The release bundle uses a shell wrapper instead.
+// process (which manages leases) or the CLI with minimal startup overhead. Written in plain JavaScript without
+// dependencies so that it runs on Node 18 and later. The release bundle uses a shell wrapper instead.
 import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import module from 'node:module';

@@ -1,11 +1,11 @@
 /**
- * The virtual switch that connects local hosts. It is a bridge in its own network namespace, so the packet filters of
- * container engines on the machine never see its frames. It can disconnect hosts, drop packets and limit bandwidth, per
- * host and per direction.
+ * The virtual switch that connects the simulated hosts on this machine. It is a bridge in its own network namespace, so
+ * the packet filters of container engines on the machine never see its frames. It can disconnect hosts, drop packets
+ * and limit bandwidth, per host and per direction.
  *
- * Packet loss and one-way cuts use an nftables bridge table that is regenerated and replaced atomically on every
- * change. The switch owns the gateway address, so a disconnected host also loses its gateway. It has no other routes,
- * so packets to any other network get an immediate "unreachable" reply.
+ * Packet loss and one-way blocks use an nftables bridge table that is regenerated and replaced atomically on every
+ * change. The switch owns the gateway address, so a disconnected host also loses its gateway. The switch has no other
+ * routes, so packets to any other network get an immediate "unreachable" reply.
  */
 import { mustRun } from './run-command.ts';
 import { ClusterError } from '../../daemon/errors.ts';
@@ -65,7 +65,7 @@ export class LanSwitch {
 
   /**
    * Blocks all traffic to and from a host by taking its switch port down, while the host's own interface stays
-   * configured. A host that is off boots disconnected.
+   * configured. If the host is powered off, it will be disconnected when it boots.
    */
   async cut(host: number): Promise<void> {
     this.#cut.add(host);
@@ -74,7 +74,9 @@ export class LanSwitch {
     );
   }
 
-  /** Removes all faults from a host: disconnection, one-way cuts, packet loss and bandwidth limits. */
+  /**
+   * Removes all simulated network faults from a host: disconnection, one-way blocks, packet loss and bandwidth limits.
+   */
   async heal(host: number): Promise<void> {
     this.#cut.delete(host);
     this.#lossPercent.delete(host);
@@ -112,8 +114,8 @@ export class LanSwitch {
   }
 
   /**
-   * Limits the bandwidth toward the host. Pass 0 to remove the limit. Outgoing traffic is limited only at its
-   * receivers.
+   * Limits the bandwidth of traffic to the host. Pass 0 to remove the limit. Traffic from the host is not limited,
+   * unless the receiving host has a limit of its own.
    */
   async slow(host: number, kbit: number): Promise<void> {
     const wasSlow = this.#kbit.has(host);
@@ -125,8 +127,8 @@ export class LanSwitch {
   }
 
   /**
-   * Partitions the network so that hosts in different groups cannot reach each other. Replaces earlier partitions and
-   * one-way cuts.
+   * Partitions the network so that hosts in different groups cannot reach each other. Replaces any earlier partition or
+   * one-way block.
    */
   async partition(groups: readonly (readonly number[])[]): Promise<void> {
     this.#dropped.clear();
@@ -190,8 +192,8 @@ export class LanSwitch {
 }
 
 /**
- * Returns a stable MAC address for a host. A new address after a reboot would be unreachable for seconds because of
- * stale ARP caches.
+ * Returns a MAC address for a host that stays the same across reboots. If it changed, the host would be unreachable for
+ * seconds because of stale ARP caches.
  */
 function macAddress(host: number): string {
   return `02:54:00:00:00:${(host + 1).toString(16).padStart(2, '0')}`;

@@ -25,13 +25,16 @@ import { gatesOf, removeCgroup, thawCgroup } from './run-record.ts';
 export const repoDir = resolve(import.meta.dirname, '../..');
 const nodeDir = dirname(process.execPath);
 
-/** What a local host needs from the network that it belongs to. `LocalLan` provides it. */
+/** The dependencies that a simulated host gets from its virtual network. `LocalLan` provides them. */
 export interface HostNetworkContext {
   readonly lanSwitch: LanSwitch;
   readonly cgroup: string;
-  /** Whether the host is killed when this process exits, even if this process is killed. */
+  /** Whether the simulated host is killed when the process that created it exits or is killed. */
   readonly diesWithParent: boolean;
-  /** Called whenever one of the host's processes starts or exits, to keep the run record up to date. */
+  /**
+   * Called whenever one of the host's processes starts or exits, so that the on-disk list of processes to clean up
+   * stays current.
+   */
   onProcesses(): void;
 }
 
@@ -39,7 +42,10 @@ export interface LocalHostOptions {
   readonly index: number;
   readonly name: string;
   readonly ip: string;
-  /** The host's directory on the machine, which contains upper, work, docker and logs. */
+  /**
+   * The directory that stores the simulated host's data. It contains the overlay file system's `upper` and `work`
+   * directories, plus `docker` and `logs`.
+   */
   readonly dir: string;
   /**
    * Whether to install a `/usr/local/bin/trellis` that runs the working tree. If false, the host looks as if Trellis
@@ -60,11 +66,11 @@ export interface SpawnOptions {
   readonly label?: string;
 }
 
-/** A background process running on a local host. */
+/** A background process running on a simulated host. */
 export interface HostProcess {
   /** The PID in the host's PID namespace. */
   readonly pid: number;
-  /** Path on the machine of the file that receives standard output and standard error. */
+  /** The file that receives standard output and standard error, as a path on the real machine. */
   readonly logFile: string;
   log(): string;
   signal(signal: 'TERM' | 'KILL' | 'STOP' | 'CONT' | 'HUP' | 'INT'): Promise<void>;
@@ -101,12 +107,12 @@ export class LocalHost {
     return this.#init !== null;
   }
 
-  /** The PID of the host's init process in the machine's namespace, or null while the host is off. */
+  /** The PID of the simulated host's init process as seen from the real machine, or null while the host is off. */
   get initPid(): number | null {
     return this.#init?.pid ?? null;
   }
 
-  /** The path on the machine to the host's root directory. Available only while the host is on. */
+  /** The simulated host's root directory, as a path on the real machine. Available only while the host is on. */
   get rootPath(): string {
     return `/proc/${this.#on().pid}/root`;
   }
@@ -176,8 +182,8 @@ export class LocalHost {
     killProcess(this.#init);
     const cgroups = () => [...this.cgroups, ...gatesOf(this.dir)];
     const isDead = () => {
-      // A frozen process dies only after it is thawed. Thaw on every check, because a guard that is still exiting may
-      // freeze a cgroup again.
+      // A frozen process dies only after it is thawed. Thaw on every check, because Trellis's guard process, which
+      // freezes services that lose their lease, may freeze a cgroup again before it exits.
       for (const cgroup of cgroups()) thawCgroup(cgroup);
       return !dead.some(isRunning);
     };
@@ -281,9 +287,9 @@ export class LocalHost {
   }
 
   /**
-   * Stops dockerd. With `stop`, it shuts down as under a service manager, stopping its containers unless live-restore
-   * is set. With `kill`, it dies abruptly and containers keep running in their shims. Without live-restore, its next
-   * start then stops them and leaves them stopped regardless of their restart policy (dockerd 20.10).
+   * Stops dockerd. With `stop`, dockerd shuts down cleanly and stops its containers, unless live-restore is set. With
+   * `kill`, dockerd dies abruptly and the containers keep running. In that case, unless live-restore is set, dockerd
+   * 20.10 stops the containers when it next starts and ignores their restart policy.
    */
   async stopEngine(how: 'stop' | 'kill' = 'stop'): Promise<void> {
     // Use the PID file, because something else on the host, such as an installer, may have started dockerd.
@@ -320,8 +326,8 @@ export class LocalHost {
   }
 
   /**
-   * Maps a path inside the host to one on the machine. While the host is off, only the files that it wrote itself are
-   * visible.
+   * Maps a path inside the simulated host to a path on the real machine. While the host is off, only the files that the
+   * host itself wrote are visible.
    */
   #fileInside(path: string): string {
     return join(this.isOn ? this.rootPath : join(this.dir, 'upper'), path);
@@ -356,7 +362,7 @@ export class LocalHost {
     ];
   }
 
-  /** Starts the host's init process and returns its PID in the machine's namespace. */
+  /** Starts the simulated host's init process and returns its PID as seen from the real machine. */
   async #startInit(): Promise<number> {
     const command = this.#network.diesWithParent
       ? ['setpriv', '--pdeathsig', 'KILL', ...this.initCommand()]

@@ -1,4 +1,7 @@
-/** A network of local hosts on one virtual switch. It keeps a record on disk so that a later run can remove them. */
+/**
+ * A network of simulated hosts on one virtual switch. The hosts are recorded on disk so that a later process can remove
+ * them.
+ */
 import { spawn } from 'node:child_process';
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';

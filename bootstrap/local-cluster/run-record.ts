@@ -1,6 +1,6 @@
 /**
- * The on-disk record of a local network's processes, cgroups and files. They are recorded before they are created, so
- * that a later run can remove exactly what a killed run left behind.
+ * The on-disk record of a simulated network's processes, cgroups and files. They are recorded before they are created,
+ * so that if the creating process is killed, a later one can remove exactly what it left behind.
  */
 import { createHash } from 'node:crypto';
 import {
@@ -28,7 +28,7 @@ export interface RunRecord {
   readonly processes: readonly ProcessId[];
   /** The cgroup names, relative to each controller's root. See `cgroupName`. */
   readonly cgroups: readonly string[];
-  /** The settings that a later run needs to attach to the hosts. */
+  /** The settings that another process needs to attach to the running hosts. */
   readonly hosts: readonly HostRecord[];
   readonly switchPid: number | null;
 }
@@ -37,7 +37,7 @@ export interface HostRecord {
   readonly index: number;
   readonly name: string;
   readonly ip: string;
-  /** The PID of the host's init process in the machine's namespace, or null while the host is off. */
+  /** The PID of the simulated host's init process as seen from the real machine, or null while the host is off. */
   readonly initPid: number | null;
 }
 
@@ -47,8 +47,8 @@ export function runsDir(): string {
 }
 
 /**
- * Returns a host's cgroup name for all controllers. It includes a hash of the directory, so networks with the same name
- * do not collide.
+ * Returns the cgroup name of a simulated host, which is the same under every cgroup controller. The name includes a
+ * hash of the network's directory, so networks with the same name do not collide.
  */
 export function cgroupName(lanDir: string, host: string): string {
   const place = createHash('sha256').update(lanDir).digest('hex').slice(0, 4);
@@ -93,9 +93,11 @@ export async function removeRun(record: RunRecord): Promise<void> {
   const deadline = Date.now() + 10_000;
   for (;;) {
     try {
-      // Repeat on every pass, because a guard that is still alive may refreeze a cgroup that was just thawed.
+      // Kill and thaw on every iteration, because a Trellis process that is still alive may refreeze a cgroup that was
+      // just thawed.
       killRun(record);
-      // After the deadline, remove as much as possible and let the error name what remains.
+      // Once the deadline has passed, try to remove the cgroups and files even if processes are still running. The
+      // resulting error shows what could not be removed.
       if (!record.processes.some(isRunning) || Date.now() > deadline) {
         for (const cgroup of cgroupsOfRun(record)) removeCgroup(cgroup);
         rmSync(record.dir, { recursive: true, force: true });
@@ -120,13 +122,14 @@ function cgroupsOfRun({ cgroups, hosts, dir }: RunRecord): string[] {
 }
 
 /**
- * Lists a host's cgroup gates for exclusive services. All hosts share the machine's cgroup tree, so each gate's name
- * ends with part of its host's ID. `dir` is the host's directory on the machine.
+ * Lists the cgroups in which a simulated host runs its exclusive services (those limited to one host at a time). All
+ * simulated hosts share the machine's cgroup tree, so each name ends with part of the host's ID. `dir` is the directory
+ * that stores the host's data.
  */
 export function gatesOf(dir: string): string[] {
   const idFile = join(dir, 'upper', 'var', 'lib', 'trellis', 'host.id');
   const host = existsSync(idFile) ? readFileSync(idFile, 'utf8').slice(0, 6) : '';
-  // A host without an ID never joined a cluster, or has left and already removed its gates.
+  // A host without an ID either never joined a cluster, or has left it and already removed its service cgroups.
   if (!/^[0-9a-f]{6}$/.test(host)) return [];
   const pattern = new RegExp(`^trellis-x-[0-9a-f]{8}-[0-9a-z]+-${host}$`);
   const base = '/sys/fs/cgroup';

@@ -7,7 +7,10 @@ import { ClusterError } from '../errors.ts';
 import type { ClientLine } from '../operations/wire.ts';
 import type { Clock } from '../ports.ts';
 
-/** Limit on input that the call has not read yet. Above it, responses are delayed until the buffer drains. */
+/**
+ * Maximum amount of buffered input that the operation has not read yet. Above this limit, responses to input requests
+ * are delayed until the buffer drains, which slows the client down.
+ */
 const heldCharsMax = 64 << 10;
 /** Maximum number of requests that can wait for buffer space or for an earlier request. */
 const waitingMax = 8;
