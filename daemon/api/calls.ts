@@ -1,7 +1,8 @@
 /**
  * Bidirectional calls for browsers, which cannot upgrade a connection to a custom protocol. `POST /api/v1/calls` starts
  * an operation and streams its output, with the call's ID in the first line. The client sends input in separate
- * requests to `/api/v1/calls/NUMBER/input`. These return immediately, because browsers allow only a few connections.
+ * requests to `/api/v1/calls/NUMBER/input`. The input requests return immediately, because browsers allow only a few
+ * open connections.
  *
  * A call belongs to the login that started it. It ends when the operation finishes, when that login ends, or after
  * `callMsMax`.
@@ -28,8 +29,8 @@ const callsOfLoginMax = 32;
 const callMsMax = 12 * 3_600_000;
 const numberBytes = 24;
 /**
- * How often a call checks that its login is still valid. A shell must not outlive its login, even if the revocation
- * notice is late or lost.
+ * How often a streaming call checks that its login is still valid. A remote shell must close when its login is revoked,
+ * even if the notification of the revocation is late or lost.
  */
 const loginCheckMs = 1_000;
 const inputBodyBytesMax = 128 << 10;
@@ -89,7 +90,8 @@ export function addCalls(app: FastifyInstance, { context, callerOf }: CallsOptio
     { bodyLimit: inputBodyBytesMax },
     async (request) => {
       const found = open.get(request.params.number);
-      // Another login's call gets the same error as a nonexistent one, so guessing call IDs reveals nothing.
+      // Return the same error for a call that belongs to another login as for one that does not exist, so that guessing
+      // call IDs reveals nothing.
       if (found === undefined || found.owner !== ownerOf(callerOf(request)))
         throw new ClusterError('CONFLICT', {
           reason: 'this call has ended or was started by another login',
@@ -151,8 +153,8 @@ function endWithLogin(
 }
 
 /**
- * Returns a key for the login behind a request. Socket calls need no login, so any socket client can send input to a
- * call that was started without one.
+ * Returns a key that identifies the login behind a request. Unix socket clients that are not logged in all share one
+ * key, so they can send input to each other's calls.
  */
 function ownerOf({ via, session }: Caller): string {
   return `${via} ${session?.id ?? ''}`;

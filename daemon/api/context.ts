@@ -1,6 +1,6 @@
 /**
- * The API's interface to the daemon. The API calls it on every request, because the host may have joined or left a
- * cluster in the meantime.
+ * The interface through which the HTTP API accesses the daemon. Its results are not cached between requests, because
+ * the host can join or leave a cluster at any time.
  */
 import type { SessionId } from '../../crdt/ids.ts';
 import type { EditSession, NodeApi } from '../node-api.ts';
@@ -29,8 +29,8 @@ export interface ApiContext {
   /** Returns the join script (see `bootstrap/join-script.ts`), or null if this host is not in a cluster. */
   joinScript(): string | null;
   /**
-   * Returns the join script without the values that each invitation supplies. It is identical on all members that run
-   * this release.
+   * Returns the install script for joining hosts, without the values that each invitation supplies. The script is
+   * identical on all hosts that run this release.
    */
   pinnedScript(): string;
   /**

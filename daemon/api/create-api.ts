@@ -27,7 +27,10 @@ import { serveUpgrades } from './upgrade.ts';
 export interface ApiLimits {
   readonly socketConnectionsMax: number;
   readonly httpsConnectionsMax: number;
-  /** High enough for browsers and proxies, which open several connections, while stopping a flood from one machine. */
+  /**
+   * Maximum connections per client address. It is high enough for browsers and proxies, which open several connections,
+   * but stops a flood from one machine.
+   */
   readonly connectionsPerAddressMax: number;
   readonly handshakeMsMax: number;
   readonly headersMsMax: number;
@@ -199,7 +202,10 @@ async function makeListener(
   };
 }
 
-/** Enforces the connection limits before the TLS handshake, so that a rejected connection costs only an accept. */
+/**
+ * Enforces the connection limits before the TLS handshake, so that no CPU time is spent on handshakes for rejected
+ * connections.
+ */
 function boundConnections(
   server: Server,
   limits: ApiLimits,

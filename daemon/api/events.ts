@@ -1,6 +1,6 @@
 /**
- * Implements GET /api/v1/events, which sends the retained events and then live ones as server-sent events, until the
- * login ends.
+ * Implements GET /api/v1/events, which sends the stored recent events and then new ones as server-sent events, until
+ * the client's login expires or is revoked.
  */
 import type { ServerResponse } from 'node:http';
 import { ClusterError } from '../errors.ts';
@@ -13,7 +13,10 @@ import type { Clock } from '../ports.ts';
 
 /** Maximum number of concurrent event streams. */
 const followersMax = 64;
-/** A client with more unread bytes than this is disconnected. It gets the retained events when it reconnects. */
+/**
+ * A client that falls behind by more than this many bytes is disconnected. It can catch up from the stored recent
+ * events when it reconnects.
+ */
 const bufferedBytesMax = 1 << 20;
 /** Interval for keep-alive comments, which stop proxies from closing an idle connection. */
 const keepAliveMs = 15_000;
@@ -97,8 +100,8 @@ export class EventFollowers {
 }
 
 /**
- * Returns the IDs of events that a reconnecting client has already received. Events from the minute before its last one
- * are sent again, because events from other hosts can arrive late.
+ * Returns the IDs of events that need not be resent to a reconnecting client. Events from the minute before the last
+ * event it received are resent anyway, because events from other hosts can arrive out of order.
  */
 function alreadyReceivedIds(node: NodeApi, lastId: string | undefined): readonly string[] {
   const events = node.events();

@@ -9,7 +9,10 @@ import type { PlanRows, ServerLine } from '../operations/wire.ts';
 import { progressCodeOf, wireLineBytesMax } from '../operations/wire.ts';
 import { splitLines } from '../operations/wire-lines.ts';
 
-/** Progress lines are dropped once a slow client has this many unread bytes. Data lines wait instead. */
+/**
+ * Progress lines are dropped once a slow client has this many unread bytes. Data lines are never dropped; the writer
+ * waits for the client instead.
+ */
 const progressBufferedBytesMax = 1 << 20;
 
 export class LineWriter {
@@ -29,8 +32,8 @@ export class LineWriter {
   }
 
   /**
-   * Discards all further output, because the error was sent as a normal HTTP response. The operation may still run
-   * briefly.
+   * Discards all further output. Called when the operation's error is sent as a normal HTTP response instead of a
+   * stream, since the operation may still write briefly afterward.
    */
   refuse(): void {
     this.#isRefused = true;
@@ -79,8 +82,8 @@ export class LineWriter {
     return {
       send: (data) => this.write({ type: 'data', data }),
       get input() {
-        // Start the response now. The client sends no input until then, so an operation that reads first would wait
-        // forever.
+        // Send the response headers now. The client sends no input until it receives them, so an operation that reads
+        // before it writes would wait forever.
         begin();
         return input;
       },

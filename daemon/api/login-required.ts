@@ -20,7 +20,10 @@ export function loginRequired(action: string, header: unknown): ClusterError {
   return error;
 }
 
-/** Builds the error for a wall display's token, which grants access only to the live status stream. */
+/**
+ * Builds the error for a request that uses the token of a wall display (a read-only status screen). Such a token grants
+ * access only to the live status stream.
+ */
 export function displayTokenError(display: string, action: string): ClusterError {
   const error = new ClusterError('LOGIN_REQUIRED', { action, token: 'display' });
   error.message = `${action} requires an operator login, but this token is for the wall display ${display}; log in with ${login}`;

@@ -18,7 +18,8 @@ export interface MetricSample {
 export const metricsContentType = 'text/plain; version=0.0.4; charset=utf-8';
 
 /**
- * Renders metrics in the Prometheus text format. Metrics and labels with invalid names indicate a bug and are skipped.
+ * Renders metrics in the Prometheus text format. Metrics and labels with invalid names, which can only result from a
+ * bug, are skipped.
  */
 export function renderMetrics(metrics: readonly Metric[]): string {
   const lines: string[] = [];

@@ -17,8 +17,8 @@ const answer = [
 ].join('\r\n');
 
 /**
- * Responds in plain HTTP if that is why a TLS handshake failed. `failed` is the TLS socket, whose raw connection is in
- * `connections`.
+ * Sends a plain HTTP error if a TLS handshake failed because the client sent plain HTTP. `failed` is the TLS socket,
+ * whose raw connection is in `connections`.
  */
 export function answerPlainHttp(
   error: Error,

@@ -1,7 +1,7 @@
 /**
- * Defines all API routes, which are the same on both listeners. On the unix socket, file permissions control access.
- * Over HTTPS, only the routes needed to join or log in work without a token, and the token is checked before the body
- * is read.
+ * Defines all API routes, which are the same on the unix socket and over HTTPS. On the unix socket, file permissions
+ * control access. Over HTTPS, only the routes needed to join or log in work without a token, and the token is checked
+ * before the body is read.
  */
 import { isUtf8 } from 'node:buffer';
 import { createReadStream } from 'node:fs';
@@ -27,8 +27,8 @@ import { addWebUi, pagePath } from './web-ui.ts';
 import { ServedMethods } from './served-methods.ts';
 
 /**
- * Maximum request body size for authenticated callers. Large files in an apply are uploaded as blobs well below this
- * limit.
+ * Maximum request body size for authenticated callers. `trellis apply` uploads large files separately, in requests that
+ * stay well below this limit.
  */
 export const bodyBytesMax = 8 << 20;
 /** Maximum number of concurrent release bundle downloads. */
@@ -74,10 +74,10 @@ const publicRoutes = new Set([
  */
 const heartbeatOptIn = /;\s*beat=yes\b/;
 
-/** The only route that a wall display's token can access. */
+/** The only route that the token of a wall display (a read-only status screen) can access. */
 const displayRoute = 'POST /api/v1/cluster/live';
 
-/** The `operator` operations that unauthenticated clients use to authenticate. */
+/** The commands in the `operator` group that clients use to log in, and that therefore need no token. */
 const logins = ['login', 'enter', 'redeem'];
 
 export function addRoutes(app: FastifyInstance, options: RouteOptions): void {
@@ -87,7 +87,7 @@ export function addRoutes(app: FastifyInstance, options: RouteOptions): void {
   app.addHook('onRequest', async (request, reply) => {
     reply.headers(securityHeaders);
     const path = pathOf(request.url);
-    // Report a wrong method to unauthenticated clients only for paths that they may access.
+    // Return 405 (wrong method) before authentication only if the path is public.
     if (request.is404 && ['GET', 'POST'].some((method) => isPublicRoute(method, path))) {
       const wrong = served.refusal(request.method, path);
       if (wrong !== null) throw wrong;
@@ -106,7 +106,7 @@ export function addRoutes(app: FastifyInstance, options: RouteOptions): void {
     const node = context.node();
     if (node === null) throw new ClusterError('NOT_INITIALISED');
     const { session } = callerOf(options, request.raw, 'GET', '/api/v1/events', request.ip);
-    // On the unix socket, file permissions control access, so the stream does not end with a session.
+    // On the unix socket, file permissions control access, so the event stream stays open when a login ends.
     const watched = via === 'socket' || session === null ? null : context.bus.watch(session);
     const lastId = request.headers['last-event-id'];
     options.followers.follow(node, reply.raw, securityHeaders, {
@@ -202,8 +202,8 @@ function addParser(app: FastifyInstance): void {
   app.addContentTypeParser('application/json', { parseAs: 'buffer' }, (_request, body, done) => {
     try {
       const bytes = body as Buffer;
-      // Reject other encodings, because decoding them as UTF-8 would silently corrupt characters in the stored
-      // document.
+      // Reject bodies that are not UTF-8, because decoding them anyway would silently corrupt characters in the stored
+      // configuration.
       if (!isUtf8(bytes)) throw new Error('not UTF-8');
       done(null, bytes.length === 0 ? {} : (JSON.parse(bytes.toString('utf8')) as unknown));
     } catch (error) {
@@ -304,7 +304,7 @@ function addressOf(request: FastifyRequest): string {
 }
 
 function addBundle(app: FastifyInstance, { context }: RouteOptions): void {
-  /** Number of downloads in progress for each address group. */
+  /** Number of downloads in progress, by client address or address range. */
   const sending = new Map<string, number>();
   const countOf = (from: string): number => sending.get(from) ?? 0;
   app.get<{ Params: { '*': string } }>('/bundle/*', async (request, reply) => {
@@ -326,7 +326,8 @@ function addBundle(app: FastifyInstance, { context }: RouteOptions): void {
       if (countOf(from) > 1) sending.set(from, countOf(from) - 1);
       else sending.delete(from);
     });
-    // Time out stalled downloads, which would otherwise occupy a slot forever and block other hosts from joining.
+    // Time out stalled downloads, which would otherwise count toward the download limit forever and block other hosts
+    // from joining.
     reply.raw.setTimeout(bundleSilenceMsMax, () => reply.raw.destroy());
     return sendFile(await open(file), request.headers.range, reply);
   });

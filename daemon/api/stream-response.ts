@@ -1,6 +1,6 @@
 /**
- * Streams an operation's response as JSON lines. Headers are not sent until the first line, so an earlier failure gets
- * a normal HTTP error status and body, and clients need only one way to detect it.
+ * Streams an operation's response as JSON lines. Headers are not sent until the first line is written, so a failure
+ * before that point gets the same HTTP error status and body as in a non-streaming call.
  */
 import type { ServerResponse } from 'node:http';
 import type { FastifyReply } from 'fastify';

@@ -7,8 +7,8 @@ import { systemRandom } from '../random.ts';
 import type { Displays } from '../trust/displays.ts';
 
 /**
- * Maximum number of tokens. The oldest is evicted beyond this, so a script that logs in for every call cannot block new
- * logins.
+ * Maximum number of tokens. At the limit, the oldest token is evicted, so a script that logs in for every call cannot
+ * block new logins.
  */
 const tokensMax = 1_000;
 const prefix = 'trellis_';
@@ -16,7 +16,7 @@ const prefix = 'trellis_';
 export class TokenTable implements TokenIssuer {
   /** Sessions by the hex SHA-256 of their token. */
   readonly #sessions = new Map<string, EditSession>();
-  /** Wall displays, whose tokens are not tied to a session. */
+  /** The registered wall displays (read-only status screens), whose tokens are not tied to a login session. */
   readonly displays: Displays;
   readonly #wallMs: () => number;
 

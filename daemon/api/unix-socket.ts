@@ -20,8 +20,9 @@ const group = 'trellis';
  */
 export async function listenOnSocket(server: Server, path: string): Promise<void> {
   mkdirSync(dirname(path), { recursive: true, mode: 0o755 });
-  // The service manager or the guard may have created this directory without access for the group, which must be able
-  // to reach the socket. Everything else in it is readable only by root.
+  // The service manager or Trellis's guard process may have created this directory with permissions that keep the
+  // `trellis` group from reaching the socket. Opening it up is safe, because the other files in it are readable only by
+  // root.
   if (path === rootSocket && process.getuid?.() === 0) chmodSync(dirname(path), 0o711);
   await removeStale(path);
   await new Promise<void>((resolve, reject) => {
@@ -63,8 +64,8 @@ async function removeStale(path: string): Promise<void> {
 }
 
 /**
- * Whether a daemon is listening on the socket. One that does not accept a connection within a second is stuck, and
- * counts as listening.
+ * Whether a daemon is listening on the socket. If connecting times out after a second, the daemon is assumed to be
+ * stuck but still listening.
  */
 function isListening(path: string): Promise<boolean> {
   return new Promise((resolve) => {

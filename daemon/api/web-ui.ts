@@ -23,7 +23,10 @@ const types: Readonly<Record<string, string>> = {
 /** Maximum number of compressed files to cache, which is ample for the files of two releases. */
 const packedMax = 200;
 const nonceBytes = 16;
-/** Placeholders in index.html for the CSP nonce and for the relative path from the current URL to the UI's files. */
+/**
+ * Placeholders in index.html for the Content Security Policy nonce, and for the relative path from the current URL to
+ * the UI's files.
+ */
 const noncePlaceholder = 'NONCE';
 const basePathPlaceholder = 'HERE';
 

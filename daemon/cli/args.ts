@@ -1,9 +1,9 @@
 /**
- * Parses a command line into a command and its parameters. It does not read the environment or files, or contact the
- * daemon.
+ * Parses a command line into a command and its parameters. The parser does not read the environment or files, or
+ * contact the daemon.
  *
- * Flags may appear anywhere before `--`, and everything after it is positional. If a command's last positional is
- * `isRest` (as for `exec`), the words after its fixed positionals are passed on unparsed.
+ * Flags may appear anywhere before `--`, and everything after `--` is positional. For commands such as `exec`, whose
+ * last argument is marked `isRest`, the rest of the command line is passed on unparsed.
  */
 import { durationMs } from '../../crdt/durations.ts';
 import { ClusterError } from '../errors.ts';
