@@ -259,7 +259,8 @@ function unreachableError(socket: string, error: unknown): ClusterError {
   }
   if (code === 'ENOENT' || code === 'ECONNREFUSED' || code === 'ENOTSOCK') {
     const refused = new ClusterError('DAEMON_UNREACHABLE', { socket }, error);
-    // If root already runs a daemon, point the user to it instead of suggesting that they start a second one.
+    // If a daemon is already running as root, point the user to that daemon instead of suggesting that they start a
+    // second one.
     if (socket !== rootSocket && pathExists(rootSocket))
       refused.message = `cannot connect to a daemon at ${socket}, but root runs one; use sudo, or set TRELLIS_SOCKET=${rootSocket}`;
     else if (socket === rootSocket && isSystemdService())

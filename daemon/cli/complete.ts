@@ -170,8 +170,8 @@ function positionalAt(command: Command, index: number): Positional | undefined {
 }
 
 /**
- * Completers whose candidates do not come from the default source, which is the `name` field of the `KIND/ls`
- * operation.
+ * Overrides for where shell completion gets its candidates. By default, it calls the `KIND/ls` operation and uses the
+ * `name` field of each row.
  */
 const sources: Readonly<
   Record<string, { readonly call?: string; readonly field: string; readonly meaning?: string }>

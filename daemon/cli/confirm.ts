@@ -26,9 +26,9 @@ export async function askForConfirmation(run: Run, losses: readonly string[]): P
 /** The response of an operation that was called with `dryRun`. */
 export interface DryRun {
   readonly plan?: readonly string[];
-  /** The resulting plan, for operations that create one. */
+  /** The deployment plan that the operation would carry out, if it creates one. */
   readonly planned?: { readonly id: string } | null;
-  /** For a lease takeover, the host that currently holds the lease, if known. */
+  /** For a forced takeover of a lease, the host that currently holds the lease, if known. */
   readonly from?: string | null;
 }
 
@@ -49,8 +49,8 @@ export async function previewRevert(run: Run): Promise<ToConfirm> {
 }
 
 /**
- * Lists the fields that `history undo` would revert or keep, and the resulting actions on hosts. Empty if there is
- * nothing to revert.
+ * Lists the configuration fields that `history undo` would revert or keep, and the resulting actions on hosts. The list
+ * is empty if there is nothing to revert.
  */
 export async function previewUndo(run: Run): Promise<ToConfirm> {
   const answer = (await dryRun(run)) as unknown as UndoAnswer;
@@ -66,8 +66,8 @@ export async function previewDryRun(run: Run): Promise<ToConfirm> {
 }
 
 /**
- * Pins the rollback to the snapshot that is shown. A relative time such as `1h` could select a different snapshot by
- * the time the user confirms.
+ * Previews a storage rollback and makes sure that it restores the snapshot shown in the prompt. Otherwise, a relative
+ * time such as `1h` could select a different snapshot by the time the user confirms.
  */
 export async function previewStorageRollback(run: Run): Promise<ToConfirm> {
   const { plan = [], snapshot } = (await dryRun(run)) as RollbackAnswer;
@@ -84,8 +84,8 @@ export async function previewLeave(run: Run): Promise<ToConfirm> {
     clusterName?: string;
     host?: { name?: string };
   };
-  // A host that was removed from the cluster has already stopped its services but still has the cluster state, so it
-  // needs a confirmation too.
+  // Skip the prompt only if the host has no cluster state to delete. A host that was removed from the cluster still has
+  // that state, although its services have stopped.
   if (info.isMember === false && info.clusterName === undefined) return { lines: [] };
   const { lines: dryRunLines } = await previewDryRun(run);
   if (info.isMember === false)

@@ -6,8 +6,8 @@ import { ClusterError } from '../errors.ts';
 import type { Params } from './client.ts';
 
 /**
- * Runs `act` with the extra parameters that pin it to the confirmed plan. `plan` is that plan's ID, or undefined if no
- * plan was shown.
+ * Runs `act` with extra parameters that make the operation fail if the plan differs from the one that the user
+ * confirmed. `plan` is the confirmed plan's ID, or undefined if no plan was shown.
  */
 export async function applyConfirmedPlan<T>(
   plan: string | undefined,

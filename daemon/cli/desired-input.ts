@@ -1,7 +1,7 @@
 /**
- * Reads the input file for `apply`, `diff` and `plan`. A desired-state file is sent as text and parsed by the daemon,
- * since the client has no schema. A Compose file is converted to desired state here, by a module that is loaded only
- * for that purpose.
+ * Reads the input file for `apply`, `diff` and `plan`. A file in Trellis's own format is sent as text and parsed by the
+ * daemon, since the CLI does not load the schema. A Compose file is converted to that format here, by a module that is
+ * loaded on demand.
  */
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync, statSync } from 'node:fs';
@@ -14,11 +14,11 @@ import type { Params } from './client.ts';
 import type { Run } from './spec.ts';
 import { unreadable } from './unreadable.ts';
 
-/** Allows for 8 MB of text, which takes twice as much space in UTF-16. */
+/** Maximum input file size. It allows for 8 MB of text even in UTF-16, which takes twice as much space. */
 const fileBytesMax = 17 << 20;
 /** Compose file names, in the order in which Docker Compose searches for them. */
 const composeNames = ['compose.yaml', 'compose.yml', 'docker-compose.yml', 'docker-compose.yaml'];
-/** The daemon's limit on the length of a source name. */
+/** The daemon's length limit for a source name, which records the file or project that an object was applied from. */
 const sourceCharsMax = 200;
 const filesMax = 100;
 
@@ -92,8 +92,8 @@ interface FileText {
 }
 
 async function readFileText(run: Run, found: string): Promise<FileText> {
-  // Shell process substitution (`<(…)`) yields a pipe whose path differs on every run, so it cannot serve as a source
-  // name.
+  // Shell process substitution (`<(…)`) yields a pipe whose path differs on every run, so the path cannot identify the
+  // file in later applies.
   const isPipe = found === '-' || /^\/(dev|proc\/(self|\d+))\/fd\/\d+$/.test(found);
   const fileName = isPipe ? 'stdin' : path.basename(found);
   const bytes = found === '-' ? await run.terminal.readInput(fileBytesMax) : readBytes(found);
@@ -187,8 +187,8 @@ export function composeDirectory(): string | null {
 }
 
 /**
- * Converts a file path to a source name. A path that is too long is shortened to its more informative end, plus a hash
- * that keeps it unique.
+ * Converts a file path to a source name, which records the file that objects were applied from. If the path is too
+ * long, only its end is kept, plus a hash that keeps the name unique.
  */
 function sourceNameOf(file: string): string {
   if (file.length <= sourceCharsMax) return file;

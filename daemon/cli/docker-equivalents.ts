@@ -3,7 +3,8 @@
 const service = 'SERVICE` (`trellis service ls` lists the names)';
 
 /**
- * Suggests both forms, because Compose applies the command to a whole project and Docker applies it to one container.
+ * Suggests both the project and the service form of a command, because Compose applies the command to a whole project
+ * and Docker applies it to one container.
  */
 const both = (command: string): string =>
   `\`trellis project ${command} PROJECT\` for a whole project, or \`trellis service ${command} ${service}`;
@@ -57,14 +58,14 @@ const equivalents: Readonly<Record<string, string>> = {
 export const dockerCommands: readonly string[] = Object.keys(equivalents);
 
 /**
- * Returns the Trellis equivalent of a Docker command, phrased to follow "use", or null if the word is not a known
- * Docker command.
+ * Returns the Trellis equivalent of a Docker command, for a hint of the form "use …", or null if the word is not a
+ * known Docker command.
  */
 export function dockerEquivalent(word: string): string | null {
   return Object.hasOwn(equivalents, word) ? (equivalents[word] ?? null) : null;
 }
 
-/** Project-wide Trellis commands that replace the Compose commands for the current directory. */
+/** Trellis equivalents of the Compose commands that act on the whole project in the current directory. */
 const inProject: Readonly<Record<string, (project: string) => string>> = {
   logs: (project) => `trellis logs --project ${project}`,
   pull: () => 'trellis apply --pull',

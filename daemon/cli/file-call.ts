@@ -59,7 +59,8 @@ export async function withBuilds(
 }
 
 /**
- * Returns the parameters that tell the daemon how to resolve each image before the project's images have been built.
+ * Returns the API parameters that tell the daemon how to look up each image. Images that have not been built yet are
+ * marked to be resolved later.
  */
 export function imageLookupsBeforeBuild({ images }: Pick<DesiredInput, 'images'>): Params {
   if (images === undefined) return {};

@@ -1,6 +1,6 @@
 /**
- * A connection to this host's guard process, using JSON lines over its unix socket. The protocol is in
- * `lease/guard-api.ts`.
+ * A connection to this host's guard process, which manages leases. It uses JSON lines over a unix socket. The protocol
+ * is in `lease/guard-api.ts`.
  */
 import { connect } from 'node:net';
 import type { Socket } from 'node:net';
@@ -11,7 +11,7 @@ import type { FromGuard, ToGuard } from '../lease/guard-api.ts';
 const lineBytesMax = 8 << 20;
 
 export class GuardConnection {
-  /** Resolves when the connection to the guard closes for any reason. */
+  /** Resolves when the connection to the guard process closes for any reason. */
   readonly closed: Promise<void>;
   readonly #socket: Socket;
   #held = '';
@@ -24,11 +24,11 @@ export class GuardConnection {
     });
     socket.setEncoding('utf8');
     socket.on('data', (text) => this.#take(String(text)));
-    // Callers wait for the `close` event, which follows an error.
+    // Socket errors need no further handling, because callers wait for the `close` event, which follows every error.
     socket.on('error', () => socket.destroy());
   }
 
-  /** Connects to the guard's socket. Rejects with GUARD_UNREACHABLE on failure. */
+  /** Connects to the unix socket of the guard process. Rejects with GUARD_UNREACHABLE on failure. */
   static open(path: string): Promise<GuardConnection> {
     return new Promise((resolve, reject) => {
       const socket = connect({ path });
@@ -64,14 +64,14 @@ export class GuardConnection {
 }
 
 /**
- * Returns null for a line that is not JSON, which means that the peer is not a Trellis guard and the connection should
- * be dropped.
+ * Parses a message from the guard process. Returns null if the line is not JSON, which means that some other program is
+ * on the socket and the connection should be dropped.
  */
 function parse(line: string): FromGuard | null {
   try {
     return JSON.parse(line) as FromGuard;
   } catch {
-    // The caller reports this as a lost connection.
+    // The connection is closed on invalid JSON, so the user sees a lost connection.
     return null;
   }
 }

@@ -9,7 +9,8 @@ export async function run(run: Run): Promise<number> {
   const input = await desiredInput(run, { isNeeded: true });
   const { params, notes } = input;
   for (const note of notes) run.terminal.note(`note: ${plainText(note)}`);
-  // The initial role and host affect only placement, so they are not part of the diff.
+  // Leave out the options that choose the initial role and host. They affect only where things first run, so they are
+  // not part of the diff.
   const { firstRole: _role, beginOn: _host, ...file } = params;
   const data = (await callWithFile(run, input, 'desired/diff', file)) as {
     changes: readonly unknown[];

@@ -1,6 +1,6 @@
 /**
- * Implements `trellis doctor`. An unreachable daemon is reported as a failed check. The CLI then checks the daemon's
- * prerequisites itself, since a missing one may be why it does not start.
+ * Implements `trellis doctor`. If the daemon is unreachable, that is reported as a failed check, and the CLI checks the
+ * daemon's prerequisites itself, since a missing prerequisite may be why the daemon does not start.
  */
 import { inMiB } from '../../../crdt/mebibytes.ts';
 import { statfsSync } from 'node:fs';
@@ -71,7 +71,9 @@ async function iptables(): Promise<CheckRow> {
   return checked('iptables', problem, { good: 'rules are readable', todo });
 }
 
-/** Checks for nftables, which the daemon uses to block the traffic of exclusive services. */
+/**
+ * Checks for nftables, which the daemon uses to cut off a service's traffic when this host's lease to run it expires.
+ */
 async function nftables(): Promise<CheckRow> {
   const problem = await tryProgram('nft', ['--version']);
   return checked('traffic gate', problem, {

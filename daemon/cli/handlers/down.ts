@@ -1,7 +1,7 @@
 /**
  * Implements `trellis down`, which removes what a file created, like `docker compose down`, after asking for
  * confirmation. Given a project name, it removes the whole project. Given a Compose file, it removes only that file's
- * services, since the rest may come from another directory with the same name.
+ * services, since the project's other services may come from another directory with the same name.
  */
 import { ClusterError } from '../../errors.ts';
 import type { ApplyAnswer } from '../../operations/desired/desired-answers.ts';
@@ -18,7 +18,10 @@ import { progressHooks, show } from '../show.ts';
 import type { Params } from '../client.ts';
 import type { Run } from '../spec.ts';
 
-/** An empty desired-state file. Applying it with pruning removes every object of the source. */
+/**
+ * An empty configuration file. Applying it with pruning removes every object that was applied from the same file or
+ * project.
+ */
 const emptyFile = 'apiVersion: trellis/v1\n';
 
 interface RemainingState {
@@ -36,7 +39,10 @@ export async function run(run: Run): Promise<number> {
   return await removeSource(run, String(input.params['source']), input);
 }
 
-/** Removes the objects of a source. `input` is null if the user gave the source's name instead of a file. */
+/**
+ * Removes the objects that were applied from one file or project (`source`). `input` is null if the user gave a name
+ * instead of a file.
+ */
 async function removeSource(run: Run, source: string, input: DesiredInput | null): Promise<number> {
   const { overwrite = false } = run.params;
   const scope = scopeOf(run);
@@ -100,8 +106,8 @@ async function removeSource(run: Run, source: string, input: DesiredInput | null
         `the data in ${path} is kept on ${active ?? 'the host that last used it'}: \`trellis apply\` reuses it, or run \`rm -r ${path}\` on that host to delete it`,
       ),
     );
-  // Wait until the containers have stopped, because the user may back up or move the data next. Applying an empty file
-  // avoids waiting for anything else.
+  // Wait until the containers have stopped, because the user may back up or move the data next. The wait is requested
+  // with an empty file so that it does not include the services that remain.
   const ended = { ...params, text: emptyFile, prune: false, wait: true, watchMs: 0 };
   await run.client.call(call, ended, progressHooks(run));
   return 0;
@@ -112,8 +118,9 @@ function scopeOf({ params: { env } }: Run): Params {
 }
 
 /**
- * Resolves a project or file name to the full source name, which for a file is its path. A source without services is
- * not listed, so its name is returned unchanged. Throws AMBIGUOUS if several sources match.
+ * Resolves a project or file name to the full name under which it was applied, which for a file is its path. Only
+ * projects and files that have services are searched, and a name with no match is returned unchanged. Throws AMBIGUOUS
+ * if there are several matches.
  */
 async function resolveSourceName(run: Run, name: string): Promise<string> {
   const rows = (await run.client.call('project/ls', scopeOf(run))) as readonly ProjectRow[];

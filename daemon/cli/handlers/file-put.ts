@@ -1,6 +1,6 @@
 /**
- * Implements `trellis file put NAME FILE`. A small text file is sent inline, and anything else is uploaded as a blob
- * first.
+ * Implements `trellis file put NAME FILE`. A small text file is sent within the request, and any other file is uploaded
+ * separately first.
  */
 import { namedBytesMax, packed, readNamed } from '../../compose/named-files.ts';
 import { ClusterError } from '../../errors.ts';

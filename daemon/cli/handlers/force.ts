@@ -35,7 +35,8 @@ export async function run(run: Run): Promise<number> {
     });
   }
   const call = command.call ?? '';
-  // Declare only the host named in the prompt dead, even if another host has acquired the lease since.
+  // Send the name of the lease holder that the prompt showed, so that only that host is declared dead, even if another
+  // host has acquired the lease since.
   const of = from === undefined ? {} : { of: from ?? '' };
   const data = await run.client.call(
     call,

@@ -1,6 +1,7 @@
 /**
- * Implements `trellis help file [FIELD]`, the reference for the desired-state file. The field tables are part of the
- * CRDT code, which no other CLI command loads, in order to keep startup fast.
+ * Implements `trellis help file [FIELD]`, the reference for the desired-state file. The field definitions are imported
+ * on demand, because they are part of the configuration replication (CRDT) code, which would slow down the startup of
+ * other commands.
  */
 import type {
   composeReference as ComposeReference,

@@ -15,7 +15,8 @@ export async function run(run: Run): Promise<number> {
   const { terminal } = run;
   terminal.setInterruptMessage('the invitation is still valid; check it with `trellis invite ls`');
   terminal.note(terminal.style.dim('waiting for the host to join'));
-  // Print nothing more to stdout, because scripts expect exactly one result and already have it.
+  // Print nothing more to stdout, because scripts expect exactly one result and the invitation has already been
+  // printed.
   await run.client.call('invite/watch', { id: made.id }, progressHooks(run));
   return 0;
 }
