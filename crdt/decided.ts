@@ -1,7 +1,7 @@
 /**
- * Extracts the operators' decisions from a plan's inputs: everything except transient state, such as host status, file
- * locations and previous placements. Fields added by later releases count as decisions, so that older hosts never drop
- * them.
+ * Extracts the configuration that operators chose from the scheduler's inputs, leaving out transient state such as host
+ * status, file locations and previous placements. Unknown fields from later releases are kept, so that an older host
+ * never drops them.
  */
 import { compareText, encode } from './codec.ts';
 import type { Placement, PlanInputs } from './plan.ts';
@@ -17,13 +17,19 @@ export function decidedOf(inputs: PlanInputs): DecidedInputs {
   return decided as DecidedInputs;
 }
 
-/** Whether two sets of decisions are equal, ignoring order. A missing list equals an empty one. */
+/**
+ * Whether two sets of scheduler inputs contain the same operator-defined configuration, ignoring order. A missing list
+ * equals an empty one.
+ */
 export function isSameDecision(a: DecidedInputs, b: DecidedInputs): boolean {
   const names = new Set([...Object.keys(a), ...Object.keys(b)]);
   return [...names].every((name) => partsOf(a, name) === partsOf(b, name));
 }
 
-/** Returns the service rollouts without their progress, which is observed by the host that holds the planner lease. */
+/**
+ * Returns the service rollouts without their progress fields. Progress is not configuration: it is observed by
+ * whichever host currently coordinates rollouts.
+ */
 export function lastingChanges({
   changes = [],
 }: Pick<DecidedInputs, 'changes'>): readonly object[] {
@@ -42,14 +48,18 @@ function partsOf(of: DecidedInputs, name: string): string {
 }
 
 /**
- * Decodes one byte to one character, so that canonical encodings can be compared as strings regardless of field order.
+ * A decoder that maps each byte to one character, so that canonical CBOR encodings can be sorted and compared as
+ * strings.
  */
 const characters = new TextDecoder('latin1');
 function canonicalString(part: unknown): string {
   return characters.decode(encode(part));
 }
 
-/** Whether two plans put every slot on the same host, ignoring any other differences between releases. */
+/**
+ * Whether two plans assign every service instance to the same host. All other fields are ignored, because they can
+ * differ between releases.
+ */
 export function isSamePlacements(a: readonly Placement[], b: readonly Placement[]): boolean {
   return a.length === b.length && placesOf(a) === placesOf(b);
 }

@@ -1,7 +1,7 @@
 /**
- * Detects contradictions in exclusive services and storage: between a service and the storage it follows, between
- * services that share a lease, and between the directories of one role. The same rules validate files and merged
- * documents.
+ * Detects contradictory settings of services and storage that must be active on only one host: between a service and
+ * its storage, between services that share a lease, and between the storage directories of one role. The same rules
+ * check desired-state files and the result of merging concurrent configuration changes.
  */
 import { compareText } from './codec.ts';
 import { leaseDefaults, differsFromDefaults } from './kinds/lease.ts';
@@ -17,7 +17,7 @@ export interface ExclusiveError {
   readonly words: string;
 }
 
-/** The placement policies that non-exclusive services may use. */
+/** The placement policies that are allowed for services that can run on several hosts at once. */
 const sharedPolicies = policies.slice(0, 2);
 
 /** Returns all contradictions, sorted by object and field so that input order does not matter. */
@@ -117,7 +117,10 @@ function disagreements(storage: Storage, services: readonly Service[]): Exclusiv
   return faults;
 }
 
-/** Reports duplicate host ports among services that follow the same storage and therefore run on the same host. */
+/**
+ * Reports host ports that are published by two services which use the same storage and therefore always run on the same
+ * host.
+ */
 function portClashes(services: readonly Service[], storage: Storage): ExclusiveError[] {
   const owners = new Map<string, string>();
   return services.flatMap(({ name, ports }) =>
@@ -164,7 +167,7 @@ function overlaps(all: readonly Storage[]): ExclusiveError[] {
     byRole.set(storage.role, [...(byRole.get(storage.role) ?? []), storage]);
   const faults: ExclusiveError[] = [];
   for (const group of byRole.values()) {
-    // With a trailing slash, a directory sorts directly before its contents.
+    // Sort the paths with a trailing slash appended, so that each directory comes directly before its subdirectories.
     const sorted = group.toSorted(
       (a, b) => compareText(`${a.path}/`, `${b.path}/`) || compareText(a.name, b.name),
     );
@@ -174,7 +177,8 @@ function overlaps(all: readonly Storage[]): ExclusiveError[] {
         outer = one;
         continue;
       }
-      // Two databases of the same kind need the same container path, but their host paths can differ.
+      // Equal paths usually mean that two services, such as two PostgreSQL databases, need the same path in the
+      // container. Suggest different host paths with `mounts`.
       const inside =
         one.path === outer.path
           ? `; use a different host path and mount it at the container path: \`mounts: { ${one.path}: files }\``

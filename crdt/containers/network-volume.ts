@@ -27,7 +27,7 @@ export function formatNetworkVolume(volume: NetworkVolume): string {
   return [device, type, all.filter(Boolean).join(',')].filter(Boolean).join(' ');
 }
 
-/** Returns null if the text is not a valid volume, or contains a password. */
+/** Parses an fstab-style NFS or CIFS volume. Returns null if the text is invalid or contains a password. */
 export function parseNetworkVolume(text: string): NetworkVolume | null {
   const [, device, type, all = ''] = line.exec(text) ?? [];
   if (device === undefined || type === undefined) return null;
@@ -75,7 +75,8 @@ export function networkVolumeProblem({
     return `device must look like ${isNfs ? ':/export/data' : '//server/share'}`;
   if (/[\0\n]/.test(options)) return 'o must be a single line';
   const words = options.split(',');
-  // These options make the kernel ignore the file system type, which would let Docker mount any host directory.
+  // Reject `bind`, `rbind` and `remount`. They make the kernel ignore the file system type, so a supposed network
+  // volume could mount any host directory.
   const local = words.find((word) => ['bind', 'rbind', 'remount'].includes(word));
   if (local !== undefined) return `o cannot contain ${local} for type ${type}`;
   if (words.some((word) => /^cred(entials)?=/.test(word)))
@@ -95,7 +96,10 @@ export function secretOptions(hash: string): string {
   return `x-secret=${hash}`;
 }
 
-/** Returns the hash of the blob that contains the real mount options, or null if the options are not secret. */
+/**
+ * Mount options that contain a password are stored separately and replaced by `x-secret=HASH`. Returns that hash, or
+ * null if the options are given directly.
+ */
 export function secretOf(options: string): string | null {
   return /^x-secret=([0-9a-f]{64})$/.exec(options)?.[1] ?? null;
 }

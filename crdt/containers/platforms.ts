@@ -17,8 +17,8 @@ const otherNames: Readonly<Record<string, string>> = {
 };
 
 /**
- * Lists the architectures that a host can run, by Docker's names and with the native one first. See `InventoryFact` for
- * `emulated`.
+ * Lists the CPU architectures that a host can run, by Docker's names and with the native one first. `emulated` lists
+ * those for which the host has an emulator.
  */
 export function architecturesOf(
   architecture: string,

@@ -1,4 +1,7 @@
-/** Validates the values of container settings, whether they come from a file, a document or a peer. */
+/**
+ * Validates the values of container settings, whether they come from a file, the replicated configuration or another
+ * host.
+ */
 import { containerSettings } from './container-settings.ts';
 import type { SettingName } from './container-settings.ts';
 import type { Setting, SettingValues } from './settings/setting.ts';
@@ -7,7 +10,10 @@ const itemsMax = 256;
 const textMax = 32_768;
 const numberMax = 2 ** 50;
 
-/** Returns the expected form of an invalid value, worded to follow 'must be', or null if the value is valid. */
+/**
+ * If a setting's value is invalid, returns a description of what is expected, such as 'a list of strings'. Returns null
+ * if the value is valid.
+ */
 export function settingExpectation(name: string, value: unknown): string | null {
   if (!isSetting(name)) return 'a known setting';
   const setting: Setting = containerSettings[name];
@@ -15,8 +21,8 @@ export function settingExpectation(name: string, value: unknown): string | null 
 }
 
 /**
- * Returns the error for an invalid value, worded to follow the field name, or null if it is valid. The error names the
- * exceeded limit or the invalid entry.
+ * If a setting's value is invalid, returns an error such as 'has more than 256 entries', which the caller appends to
+ * the field name. Returns null if the value is valid.
  */
 export function settingError(name: SettingName, value: unknown): string | null {
   const setting: Setting = containerSettings[name];
@@ -36,7 +42,10 @@ export function settingError(name: SettingName, value: unknown): string | null {
   return key === undefined ? words : `${words}; check ${JSON.stringify(key.slice(0, 100))}`;
 }
 
-/** Describes the valid values of a setting, worded to follow 'must be'. */
+/**
+ * Describes the valid values of a setting with a phrase, such as 'a list of strings', that completes the error 'must be
+ * …'.
+ */
 export function describeSetting(name: SettingName): string {
   const setting: Setting = containerSettings[name];
   return setting.words ?? typeDescriptions[setting.as];

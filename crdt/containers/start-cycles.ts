@@ -26,8 +26,8 @@ export function neededToStart(service: StartNeeds): readonly (readonly [string, 
 }
 
 /**
- * Returns the shortest cycle in each group of mutually dependent services, starting at a service in `first`. Groups
- * without such a service are skipped.
+ * Finds groups of services that depend on each other, and returns one cycle per group: the shortest one that starts at
+ * the group's first service that is in `first`. Groups with no service in `first` are skipped.
  */
 export function startCycles(edges: Edges, first: ReadonlySet<string>): readonly string[][] {
   return cyclesOf(edges).flatMap((members) => {

@@ -1,12 +1,12 @@
 /**
- * Tracks document leaves that were written concurrently and that no user has resolved yet.
+ * Tracks configuration fields that were written concurrently, until a user picks one of the values.
  *
- * Automerge forgets a conflict at the next write, and only reports it when the leaf is read. Users must see it until
- * they pick a value. The index therefore keeps `current`, the concurrent values that a leaf has now, and `resolved`,
- * every write that overwrote two or more values at once. Both depend only on the set of changes, not on arrival order.
- * A pick is a write to the settings leaf '/picks/<conflict id>', and it settles every resolution in its causal past.
+ * Automerge forgets a conflict at the next write, and only reports it when the field is read. So for each field this
+ * index keeps `current`, the concurrent values that it has now, and `resolved`, every write that overwrote two or more
+ * values at once. Both depend only on the set of changes, not on arrival order. A user's choice is recorded as a write
+ * to '/picks/<conflict id>' in the settings, and closes every entry of `resolved` that causally precedes it.
  *
- * When a limit is reached, every host keeps the same entries: the newest by Lamport time.
+ * When a size limit is reached, every host keeps the same entries: the newest by Lamport time.
  *
  * Two writes of the same value are not listed, and neither is a value that was overwritten before any host saw the
  * competing write.
@@ -16,12 +16,20 @@ import type { Container, DecodedChange, DecodedOp, LeafRef } from './document.ts
 import type { Hash } from '../ids.ts';
 
 const picksPrefix = '/picks/';
-/** The maximum number of resolutions kept per leaf, and of picks per conflict. */
+/**
+ * Limits how many overwritten conflicts are remembered per configuration field, and how many user choices per conflict.
+ */
 const resolvedPerLeafMax = 16;
 const picksPerConflictMax = 16;
-/** The maximum number of leaves to track. Beyond it, the leaves whose names sort last are dropped. */
+/**
+ * The maximum number of conflicting configuration fields to track. Beyond it, the fields whose names sort last are
+ * dropped.
+ */
 const leavesMax = 10_000;
-/** The maximum number of conflicts with picks to track. Those whose IDs sort last are dropped. */
+/**
+ * The maximum number of conflicts for which a user's choice of value is remembered. Beyond it, those whose IDs sort
+ * last are dropped.
+ */
 const pickedMax = 20_000;
 
 interface Resolution {
@@ -44,7 +52,10 @@ interface LeafConflict {
 
 export interface OpenConflict {
   readonly ref: LeafRef;
-  /** The sorted operation IDs of the values that a user can still choose from. */
+  /**
+   * The conflicting values that a user can still choose from, identified by the sorted IDs of the operations that wrote
+   * them.
+   */
   readonly ops: readonly string[];
 }
 
@@ -54,10 +65,13 @@ export function pickPointer(conflictId: string): string {
 
 export class ConflictIndex {
   readonly #leaves = new Map<string, LeafConflict>();
-  /** Maps each conflict ID to the changes that picked a value for it. */
+  /** Maps each conflict ID to the changes in which a user chose one of its values. */
   readonly #picks = new Map<string, readonly Pick[]>();
 
-  /** Records the picks and overwritten conflicts in a change. Call once per change, in any order. */
+  /**
+   * Records which conflicts a change resolves by a user's choice, and which it merely overwrites. Call once per change,
+   * in any order.
+   */
   noteChange(change: DecodedChange, containerOf: (obj: string) => Container | null): void {
     for (const op of change.ops) {
       if (op.key.startsWith(picksPrefix) && containerOf(op.obj) === 'settings') {
@@ -80,16 +94,20 @@ export class ConflictIndex {
     if (this.#picks.size > pickedMax) this.#picks.delete(lastOf(this.#picks.keys()));
   }
 
-  /** Records a leaf's concurrent values after changes were applied. Fewer than two means no current conflict. */
+  /**
+   * Records the concurrent values that a configuration field has after changes were applied. Fewer than two values mean
+   * that it has no conflict now.
+   */
   noteCurrent(ref: LeafRef, ops: readonly string[]): void {
     if (ops.length < 2 && !this.#leaves.has(keyOf(ref))) return;
-    // Concurrent picks all count, so a pick marker is never itself a conflict.
+    // The fields under '/picks/' record that a user resolved a conflict. Concurrent writes to them are all valid, so
+    // they are never reported as conflicts themselves.
     if (ref.container === 'settings' && ref.pointer.startsWith(picksPrefix)) return;
     const leaf = this.#leaf(ref);
     if (leaf !== null) leaf.current = ops.length < 2 ? [] : ops;
   }
 
-  /** Returns the leaves whose current values must be rechecked after any change. */
+  /** Returns the configuration fields that have a conflict now. They must be rechecked after every change. */
   watched(): readonly LeafRef[] {
     return [...this.#leaves.values()]
       .filter((leaf) => leaf.current.length > 0)
@@ -141,7 +159,10 @@ export class ConflictIndex {
     return index;
   }
 
-  /** Returns a leaf's entry, creating it if necessary, or null if the index is full. */
+  /**
+   * Returns the conflict record of a configuration field, creating it if necessary. Returns null if the limit on
+   * tracked fields is reached.
+   */
   #leaf(ref: LeafRef): LeafConflict | null {
     const key = keyOf(ref);
     const known = this.#leaves.get(key);
@@ -156,8 +177,8 @@ export class ConflictIndex {
 }
 
 /**
- * Returns the ID of a change's last write to a leaf. Earlier writes in the same change were never visible to other
- * hosts.
+ * Returns the ID of the last operation in a change that writes the same field as `op`. Earlier writes in that change
+ * were never visible to other hosts.
  */
 function lastWriteOf(change: DecodedChange, op: DecodedOp): string {
   return change.ops.findLast(({ obj, key }) => obj === op.obj && key === op.key)?.id ?? op.id;

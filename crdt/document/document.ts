@@ -1,11 +1,12 @@
 /**
- * A replicated document. It wraps Automerge in a small interface so that no other code depends on Automerge.
+ * The replicated configuration document. It wraps Automerge in a small interface so that no other code depends on
+ * Automerge.
  *
- * The shape is fixed: `{ names: {}, settings: {}, objects: { <id>: {} } }`, created by a genesis change that is built
- * into every daemon. Each map is flat, from RFC 6901 pointers to scalars, and nothing is ever deleted. The reason is
- * that Automerge silently drops edits inside an object that was concurrently replaced or deleted, and hides an entire
- * object when two sides create the same key. Unique object IDs, scalar leaves and `null` for "absent" rule out both, so
- * every concurrent write shows up as a conflict on one leaf.
+ * The shape is fixed: `{ names: {}, settings: {}, objects: { <id>: {} } }`, created by an initial change that is built
+ * into every daemon. Each map is flat, from RFC 6901 pointers to scalar values ("leaves"), and nothing is ever deleted.
+ * The reason is that Automerge silently drops edits inside an object that was concurrently replaced or deleted, and
+ * hides an entire object when two sides create the same key. Unique object IDs, scalar values and `null` for "absent"
+ * rule out both, so every concurrent write shows up as a conflict on one field.
  *
  * Strings are `ImmutableString` (one operation instead of one per character). Lists are stored as JSON bytes, which
  * makes them atomic.
@@ -25,7 +26,9 @@ interface Shape {
   objects: Record<string, Leaves>;
 }
 
-/** A decoded Automerge change, used to verify its envelope and to find conflicts. */
+/**
+ * A decoded Automerge change, used to check the change against the signed record that carried it and to find conflicts.
+ */
 export interface DecodedChange {
   readonly hash: Hash;
   readonly actor: SessionId;
@@ -49,7 +52,7 @@ export interface DecodedOp {
 
 export interface ApplyOutcome {
   readonly touched: ReadonlySet<Container>;
-  /** The leaves that now have more than one concurrent value. */
+  /** The configuration fields that now have more than one concurrent value. */
   readonly conflicted: readonly LeafRef[];
 }
 
@@ -60,7 +63,7 @@ export interface LeafRef {
 
 const genesisActor = '0'.repeat(32);
 const genesisBytes = makeGenesis();
-/** The head of the empty document, which the first edits depend on. */
+/** The hash of the built-in change that creates the empty document. The first edits depend on this change. */
 export const genesisHash = A.decodeChange(genesisBytes).hash as Hash;
 
 const namesOp = `1@${genesisActor}`;
@@ -147,8 +150,8 @@ export class TrellisDocument {
   }
 
   /**
-   * Creates one change by `actor`, or returns null if every leaf already has the requested value. A leaf with
-   * concurrent values is always written, which resolves the conflict.
+   * Writes configuration fields in one Automerge change by `actor`. Returns null if every field already has the
+   * requested value. A field with conflicting values is always written, which resolves the conflict.
    */
   edit(
     actor: SessionId,
@@ -162,13 +165,14 @@ export class TrellisDocument {
     );
     if (A.getActorId(this.#doc) !== actor) this.#doc = A.clone(this.#doc, { actor });
     this.#doc = A.change(this.#doc, { message, time: 0 }, (draft) => {
-      // Cache containers, because looking one up in a draft costs more than the write.
+      // Cache each object's map of fields, because looking it up in an Automerge draft costs more than the write.
       const found = new Map<Container, Leaves>();
       for (const put of wanted) {
         const leaves = found.get(put.object) ?? containerForWrite(draft, put.object);
         found.set(put.object, leaves);
-        // If asked to write the value that already wins, Automerge only deletes the competing values, and the
-        // resolution would be invisible. Writing another value first forces a real write.
+        // When a conflict is resolved in favor of the value that already wins, Automerge records no write and only
+        // deletes the other values, so other hosts could not detect the resolution. Writing a different value first
+        // forces a real write.
         if (kept.has(put)) leaves[put.pointer] = put.value === null ? true : null;
         leaves[put.pointer] = encodeLeaf(put.value);
       }
@@ -178,7 +182,10 @@ export class TrellisDocument {
     return { change, changed: wanted.length };
   }
 
-  /** Returns the writes that `edit` would make. If a leaf is written more than once, the last write wins. */
+  /**
+   * Filters a list of writes down to those that would change a field or resolve a conflict. If a field is written more
+   * than once, the last write wins.
+   */
   differing(puts: readonly LeafPut[]): readonly LeafPut[] {
     const last = new Map(puts.map((put) => [`${put.object} ${put.pointer}`, put]));
     return [...last.values()].filter(
@@ -192,7 +199,7 @@ export class TrellisDocument {
     return readLeaf(containerOf(this.#doc, object), pointer);
   }
 
-  /** Returns an object's non-null leaves, sorted so that the order does not depend on when changes arrived. */
+  /** Returns the non-null fields of an object, sorted so that the order does not depend on when changes arrived. */
   leaves(object: Container): ReadonlyMap<string, LeafValue> {
     return readLeaves(containerOf(this.#doc, object));
   }
@@ -222,8 +229,8 @@ export class TrellisDocument {
   }
 
   /**
-   * Returns the IDs of the writes that make up a leaf's current value, with the winning write first. There are several
-   * if the leaf has a conflict.
+   * Returns the IDs of the operations that wrote a field's current value, with the winning one first. There are several
+   * if the field has a conflict.
    */
   writesOf({ container, pointer }: LeafRef): readonly string[] {
     const leaves = containerOf(this.#doc, container);
@@ -236,7 +243,10 @@ export class TrellisDocument {
     return first === null ? [] : [first, ...ids.filter((id) => id !== first)];
   }
 
-  /** Returns the sorted operation IDs of a leaf's concurrent values, or an empty list if there is no conflict. */
+  /**
+   * Returns the sorted IDs of the operations that wrote conflicting values to a field, or an empty list if there is no
+   * conflict.
+   */
   concurrentOps(ref: LeafRef): readonly string[] {
     const container = containerOf(this.#doc, ref.container);
     if (container === undefined) return [];
@@ -272,8 +282,8 @@ interface RawOp {
 }
 
 /**
- * Accepts only the operations that `edit` produces: creating an object and setting a leaf. Deletions, lists and text
- * are rejected.
+ * Accepts only the two kinds of Automerge operation that Trellis itself produces: creating an object and setting a
+ * field. Deletions, lists and text are rejected.
  */
 function isAllowed(op: DecodedOp): boolean {
   if (op.action === 'makeMap') return op.obj === objectsOp && /^[0-9a-f]{16}$/.test(op.key);
@@ -346,8 +356,8 @@ function decodeList(bytes: Uint8Array): LeafValue {
     const parsed: unknown = JSON.parse(new TextDecoder().decode(bytes));
     return Array.isArray(parsed) ? parsed : null;
   } catch {
-    // A newer release may store other bytes here. This release treats the leaf as absent but keeps the bytes in the
-    // document.
+    // The bytes are not a JSON list, and may be a format from a newer release. Treat the field as absent; the bytes
+    // stay in the document.
     return null;
   }
 }

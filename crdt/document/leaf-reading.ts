@@ -1,4 +1,7 @@
-/** Writes an object's typed fields to document leaves, and validates leaves when reading them back. */
+/**
+ * Converts an object's typed fields to the flat values stored in the replicated configuration, and validates those
+ * values when reading them back.
+ */
 import { compareText } from '../codec.ts';
 import type { ObjectId } from '../ids.ts';
 import type { LeafValue } from './leaves.ts';
@@ -20,7 +23,7 @@ export class LeafSet {
   }
 }
 
-/** Reads typed values from untrusted leaves and remembers the first validation error. */
+/** Reads typed values from an object's stored fields, which are untrusted, and remembers the first validation error. */
 export class Reading {
   readonly #leaves: ReadonlyMap<string, LeafValue>;
   readonly #names = new Map<string, Set<string>>();
@@ -43,7 +46,7 @@ export class Reading {
     else names.add(name);
   }
 
-  /** Returns the sorted names under '/<group>'. */
+  /** Returns the sorted keys that exist below a path, such as the port names below '/ports'. */
   named(...group: readonly string[]): string[] {
     return [...(this.#names.get(group.join('/')) ?? [])].toSorted(compareText);
   }
@@ -67,7 +70,10 @@ export class Reading {
     return this.value(pointer, isGood) as number | undefined;
   }
 
-  /** Reads a non-negative integer. Hosts would reject a plan that contained a fraction here. */
+  /**
+   * Reads a non-negative integer. A fraction is rejected here, because it would be copied into the plan and make hosts
+   * reject the entire plan.
+   */
   whole(pointer: string): number | undefined {
     const isGood = (value: LeafValue) => Number.isSafeInteger(value) && (value as number) >= 0;
     return this.value(pointer, isGood) as number | undefined;
@@ -102,7 +108,7 @@ export class Reading {
     return { kind: 'poison', object, detail: `${subject}: ${this.#wrong}` };
   }
 
-  /** Reads a leaf. Returns undefined if it is absent or has a value that this release cannot use. */
+  /** Reads a stored field. Returns undefined if it is absent or has a value that this release cannot use. */
   value(pointer: string, isGood: (value: LeafValue) => boolean): LeafValue | undefined {
     const value = this.#leaves.get(pointer) ?? null;
     if (value === null) return undefined;

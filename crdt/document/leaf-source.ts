@@ -1,4 +1,7 @@
-/** The input for building a view: a document's object IDs and leaves. `TrellisDocument` implements it. */
+/**
+ * Read access to the object IDs and raw field values of a configuration document, from which the typed configuration is
+ * built. `TrellisDocument` implements it.
+ */
 import type { ObjectId } from '../ids.ts';
 import type { LeafReader } from './leaves.ts';
 

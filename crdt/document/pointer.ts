@@ -1,4 +1,4 @@
-/** Helpers for RFC 6901 JSON pointers, which address document leaves. */
+/** Helpers for RFC 6901 JSON pointers, which address fields in the configuration document. */
 import type { LeafValue } from './leaves.ts';
 
 /** Joins segments, escaping '~' and '/' in each. */
@@ -14,7 +14,7 @@ export function segmentsOf(pointer: string): string[] {
   return segments.map((segment) => segment.replaceAll('~1', '/').replaceAll('~0', '~'));
 }
 
-/** Whether two leaf values are equal. Lists are compared by content. */
+/** Whether two values of a configuration field are equal. Lists are compared by content. */
 export function equalLeaves(a: LeafValue, b: LeafValue): boolean {
   if (a === b) return true;
   return Array.isArray(a) && Array.isArray(b) && JSON.stringify(a) === JSON.stringify(b);

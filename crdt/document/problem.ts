@@ -1,6 +1,6 @@
 import type { ObjectId } from '../ids.ts';
 
-/** An unusable part of a document. The rest of the document stays in effect. */
+/** An error that makes part of the stored configuration unusable. The rest of the configuration stays in effect. */
 export interface Problem {
   readonly kind: 'poison' | 'combined' | 'duplicate-name';
   readonly object: ObjectId | null;

@@ -1,23 +1,28 @@
-/** Parses the 'balancer' status fact, which reports the state of a host's load balancer. */
+/** Parses the status that a host publishes about its load balancer. */
 import { fieldsOf, textOr, enumOr } from './fact-fields.ts';
 
 export const balancerTopic = 'balancer';
-/** The maximum length of each list in the load balancer's status fact. */
+/** The maximum length of each list in the status that a host publishes about its load balancer. */
 export const balancerListMax = 200;
 
 export interface BalancerFact {
   readonly v: 1;
   /** The load balancer's state. `off` means that the host serves no sites. */
   readonly state: 'off' | 'installing' | 'running' | 'failed';
-  /** Why the load balancer is not running or not using the latest plan. Empty if there is no problem. */
+  /** Why the load balancer is not running or not using the latest configuration. Empty if there is no problem. */
   readonly reason: string;
   /** The suggested next step for the problem in `reason`. */
   readonly todo: string;
-  /** The path of the administrator's own haproxy configuration that was adopted, or '' if there is none. */
+  /**
+   * The path of a preexisting, hand-written haproxy configuration that Trellis has taken over, or '' if there is none.
+   */
   readonly adopted: string;
   /** The haproxy version. */
   readonly version: string;
-  /** The plan whose sites the load balancer serves, or '' if it has not applied one yet. */
+  /**
+   * Identifies the plan (the version of the cluster's desired state) that the load balancer is configured from, or ''
+   * if it has not applied one yet.
+   */
   readonly plan: string;
   /** An identifier for the set of active certificates. It changes whenever they change. */
   readonly certificates: string;
@@ -37,7 +42,10 @@ export interface BalancerFact {
   readonly failing: readonly string[];
 }
 
-/** Parses a load balancer status fact. Returns null if it is invalid, which is treated as not reported. */
+/**
+ * Parses the status that a host published about its load balancer. Returns null if it is invalid, which callers treat
+ * as no status.
+ */
 export function readBalancerFact(value: unknown): BalancerFact | null {
   const reported = fieldsOf(value);
   if (typeof reported['state'] !== 'string') return null;

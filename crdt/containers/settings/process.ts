@@ -4,8 +4,8 @@ import { isHostName, isMountPoint, isName, isPath, like } from './setting.ts';
 import type { Setting } from './setting.ts';
 
 /**
- * Whether a `keeps` value is valid. The file is initialized from `carries`, so it cannot specify other initial
- * contents.
+ * Whether a value of `keeps` (the storage path of a writable mounted file) is valid. It must not specify initial
+ * contents, because the file starts as a copy of the upload listed in `carries`.
  */
 function isKeptPart(text: string): boolean {
   const part = parseStoragePart(text);

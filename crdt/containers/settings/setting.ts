@@ -13,7 +13,7 @@ export interface SettingValues {
 }
 
 export interface Setting {
-  /** A short name for the setting, used in plan reasons such as 'changed: entrypoint'. */
+  /** A short name for the setting, used to explain why a container is replaced, as in 'changed: entrypoint'. */
   readonly title: string;
   /** One or two sentences for the file format reference. */
   readonly about: string;
@@ -24,7 +24,7 @@ export interface Setting {
   readonly isText?: (text: string) => boolean;
   /** Validates each key of a map value. */
   readonly isKey?: (key: string) => boolean;
-  /** Describes the valid values, worded to follow 'must be' in an error message. */
+  /** A description of the valid values that completes the error message 'must be …'. */
   readonly words?: string;
   readonly max?: number;
   /** The feature level of the first release that supported the setting; see `levels.ts`. */
