@@ -10,8 +10,9 @@ const gap = '  ';
 const cellCharsMin = 10;
 
 /**
- * Formats a table to fit the terminal width. If it is too wide, an untitled last column moves below its row and the
- * longest cells wrap. The header line is omitted if all titles are empty.
+ * Formats a table to fit the terminal width. If the table is too wide, the longest cells wrap, and if the last column
+ * has no title, its text is printed on a separate line below each row. The header line is omitted if all titles are
+ * empty.
  */
 export function table(
   head: readonly string[],

@@ -164,6 +164,6 @@ function isOpen(socket: string): boolean {
     accessSync(socket, constants.W_OK);
     return true;
   } catch {
-    return false; // The connection attempt will report the reason.
+    return false; // Ignore the error here. If the socket is used anyway, connecting to it reports the cause.
   }
 }

@@ -10,7 +10,10 @@ interface Range {
   readonly isUdp: boolean;
 }
 
-/** Summarizes host ports only. Ports on the service's address are listed by `trellis service show`. */
+/**
+ * Summarizes only the ports that are published on the host. Ports on the service's cluster-internal address are listed
+ * by `trellis service show`.
+ */
 export function shortPorts(ports: InstanceRow['ports']): string {
   const ranges = [false, true]
     .flatMap((isUdp) => {

@@ -35,7 +35,7 @@ export function progressHooks(run: Run): {
   };
 }
 
-/** Prints the result as a single JSON value, or formats it with the command's view. */
+/** Prints the result as a single JSON value with `--json`, and otherwise as text, using the command's formatter. */
 export async function show(run: Run, data: unknown): Promise<void> {
   const { terminal, options, command } = run;
   if (options.isJson) {

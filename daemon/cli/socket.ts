@@ -2,8 +2,8 @@
 export const rootSocket = '/run/trellis/trellis.sock';
 
 /**
- * Returns the path of the local daemon's socket, using the same rules as the daemon. Falls back to root's socket if the
- * user has no daemon and `isOpen` reports that they can access it.
+ * Returns the path of the local daemon's socket, using the same rules as the daemon. If the user runs no daemon of
+ * their own, falls back to the socket of the root daemon, provided that `isOpen` reports it as accessible.
  */
 export function socketPath(
   env: Readonly<Record<string, string | undefined>>,

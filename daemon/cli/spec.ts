@@ -4,9 +4,12 @@ import type { Client, Params } from './client.ts';
 import type { Terminal } from './terminal.ts';
 
 /**
- * The source of completion candidates for an argument. Most values are kinds of names to fetch from the daemon. 'file'
- * is left to the shell, 'object' completes a kind followed by a name of that kind, and 'help' completes a command name,
- * or `file` followed by a 'field'.
+ * Where shell completion gets the candidates for an argument. Most values name a kind of object, such as 'host', whose
+ * names are fetched from the daemon. The exceptions are:
+ * - 'file': file names, completed by the shell
+ * - 'object': an object kind, followed by a name of that kind
+ * - 'help': a command name, or the word `file` followed by a field name
+ * - 'field': a field of the desired-state file
  */
 export type Completer =
   | ObjectKind
@@ -46,13 +49,19 @@ export interface Flag {
   /** Placeholder for the value in help text, such as 'HOST'. */
   readonly value?: string;
   readonly summary: string;
-  /** The parameter that collects the second and later values as a list. If omitted, the flag cannot be repeated. */
+  /**
+   * If the flag is repeated, the API parameter that receives the second and later values as a list. Without it,
+   * repeating a single-value flag is an error.
+   */
   readonly further?: string;
   /** Name of the API parameter. Defaults to `name` in camelCase. */
   readonly param?: string;
-  /** A global flag that is treated as this flag when its value has the form `k=v`, as in `--env KEY=VALUE`. */
+  /**
+   * The name of a global flag that doubles as this flag when its value has the form `k=v`. For example, `--env
+   * KEY=VALUE` sets a variable instead of selecting an environment.
+   */
   readonly pairsOf?: string;
-  /** The view that formats the response when this flag is given, overriding the command's view. */
+  /** The name of the output formatter to use instead of the command's default when this flag is given. */
   readonly view?: string;
   readonly complete?: Completer;
 }

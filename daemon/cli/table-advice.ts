@@ -1,4 +1,4 @@
-/** Commands that show or apply the planner's recommendations. */
+/** Commands that show or apply recommendations for fitting all instances onto the hosts. */
 import type { Command } from './spec.ts';
 import { dryRunFlag, expectedPlanFlag } from './table-cluster.ts';
 

@@ -1,10 +1,9 @@
 /**
- * Implements `trellis lock NAME -- CMD`: acquires a lease, runs CMD inside the lease's cgroup gate, and releases the
- * lease.
+ * Implements `trellis lock NAME -- CMD`, which runs CMD while holding a cluster-wide lease.
  *
- * The child process joins the gate before it executes CMD, so the guard can freeze and kill CMD and its descendants if
- * the lease is lost, even if this process has died. The guard holds the lease while our connection is open. If this
- * process dies, the guard empties the gate and then releases the lease.
+ * The lease is managed by this host's guard process, which keeps it for as long as our connection is open. CMD runs in
+ * a cgroup that the guard controls (the "gate"), so the guard can freeze and kill CMD and its descendants if the lease
+ * is lost. If this CLI process dies, the guard kills everything in the cgroup and then releases the lease.
  */
 import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
@@ -22,15 +21,16 @@ import type { Run } from '../spec.ts';
 const waitMsDefault = 30_000;
 /** Upper limit for `--wait`, because a timer longer than 2^31 ms would fire immediately. */
 const waitMsMax = 24 * 86_400_000;
-/** Extra time that the guard gets to respond, on top of the requested wait. */
+/** Extra time that the guard process gets to answer a lease request, on top of the user's `--wait` time. */
 const answerSlackMs = 10_000;
 /**
- * Maximum time to wait for the lease to be released. If the guard cannot empty the cgroup gate by then, it keeps the
- * lease and the CLI exits anyway.
+ * Maximum time to wait for the lease to be released. If the command's processes cannot all be killed by then, the lease
+ * stays held and the CLI exits anyway.
  */
 const releaseMsMax = 15_000;
 /**
- * How long to wait for the guard's notice that the lease was lost, which can arrive shortly after it kills the command.
+ * How long to wait for a "lease lost" notification after the command is killed. The guard process kills the command
+ * first, so its notification can arrive slightly later.
  */
 const lossNoticeMs = 1_000;
 const waitingNoteMs = 1_000;
@@ -40,13 +40,14 @@ const lastOutputMs = 500;
 const retryMs = 200;
 const newGuardMsMax = 5_000;
 const notEntered = 125;
-/** Message ID of the release request. Acquire requests use the IDs above it. */
+/** Message ID of the request that releases the lease. Requests to acquire the lease use higher IDs. */
 const releaseId = 1;
 
 /**
- * Shell script that joins the `$1` cgroups given as arguments and then executes the command. It exits with 125 if the
- * epoch in file `$2` has changed, which means that the gate now belongs to another command. Once the process is inside
- * the gate, an epoch change kills it.
+ * Shell script that joins the lease's cgroups and then executes the command. `$1` is the number of cgroups, and `$2` is
+ * a file with the lease's epoch, a number that increases with every new holder. If the epoch has changed, the cgroups
+ * now belong to another command and the script exits with 125. If the lease changes hands after this check, the process
+ * is killed.
  */
 const enterGate = [
   'n=$1; file=$2; shift 2',
@@ -90,8 +91,8 @@ class Lock {
   #askId = releaseId;
   #deadlineMs = 0;
   /**
-   * Deadline for a newly started guard process to receive its configuration. Until then, GUARD_UNREACHABLE replies are
-   * retried.
+   * Until this time, lease requests that fail with GUARD_UNREACHABLE are retried, because a guard process that has just
+   * started may not have its configuration yet.
    */
   #newUntilMs = 0;
   #again: NodeJS.Timeout | null = null;
@@ -106,8 +107,8 @@ class Lock {
   }
 
   /**
-   * Acquires the lease, or returns null if a signal interrupts the wait. Throws LEASE_TIMED_OUT or the error that the
-   * guard returns.
+   * Acquires the lease, or returns null if a signal interrupts the wait. Throws LEASE_TIMED_OUT, or the error with
+   * which the request was rejected.
    */
   async acquire(waitMs: number): Promise<Granted | null> {
     const { lease, guardApiVersion } = this.#ticket;
@@ -144,7 +145,10 @@ class Lock {
     }
   }
 
-  /** Runs the command inside the cgroup gate and returns its exit code. Throws LEASE_LOST or GATE_FAULT. */
+  /**
+   * Runs the command in the cgroup that is frozen if the lease is lost, and returns its exit code. Throws LEASE_LOST,
+   * or GATE_FAULT if the cgroup cannot be used.
+   */
   async runCommand(granted: Granted, cmd: readonly string[]): Promise<number> {
     const { gateProcs = [], leaseDir = '', epoch = 0 } = granted;
     const { options, terminal } = this.#run;
@@ -192,7 +196,10 @@ class Lock {
     return code;
   }
 
-  /** Releases the lease and waits, up to a timeout, for the guard to empty the cgroup gate and confirm. */
+  /**
+   * Releases the lease and waits, up to a timeout, for confirmation that the command's remaining processes have been
+   * killed.
+   */
   async giveBack(): Promise<void> {
     for (const signal of forwardedSignals) process.off(signal, this.#onSignal);
     // If the lease was never granted, there is no release to wait for.
@@ -217,10 +224,10 @@ class Lock {
     if (message.kind !== 'notice') return;
     const { notice } = message;
     if (notice.kind !== 'closed' || notice.name !== this.#ticket.lease.name) return;
-    // Ignore notices about an earlier epoch, when another command on this host held the lock.
+    // Ignore notifications meant for another command on this host that held the lock before us.
     if (notice.epoch !== this.#epoch) return;
-    // A gate that is only frozen reopens at the next renewal, so the lease counts as lost only once the processes are
-    // killed.
+    // The lease counts as lost only once the command's processes are killed. If they are merely frozen, they resume
+    // when the lease is next renewed.
     if (notice.isKilled) this.#lost.resolve(notice.why === '' ? 'it expired' : notice.why);
   }
 
@@ -232,8 +239,9 @@ class Lock {
   }
 
   /**
-   * Handles the guard's reply to an acquire request. Retries if another command on this host holds the lock, which the
-   * guard reports immediately, or if the guard has just started and is not configured yet.
+   * Handles the reply to a lease request. Retries if another command on this host holds the lock, because such a
+   * request is rejected immediately instead of being queued. Also retries if the guard process, which grants the
+   * request, has just started and is not configured yet.
    */
   #onAcquireReply(reply: GuardReply): void {
     const now = performance.now();
@@ -261,8 +269,8 @@ class Lock {
   }
 
   /**
-   * Returns why the lease was lost, or null if it was not. An unexpected SIGKILL most likely came from the guard, so
-   * this waits briefly for its notice.
+   * Returns why the lease was lost, or null if it was not. If the command died from SIGKILL, a lost lease is the most
+   * likely cause, so this waits briefly for the notification.
    */
   async #lossReason(code: number): Promise<string | null> {
     if (code !== 128 + constants.signals.SIGKILL) return null;
@@ -297,7 +305,7 @@ class Lock {
   }
 }
 
-/** Guard error codes that mean the lease could not be acquired in time, with their default explanations. */
+/** Error codes that mean the lease could not be acquired in time, with their default explanations. */
 const reasons: Readonly<Record<string, string>> = {
   LEASE_BUSY: 'another host holds it',
   LEASE_TIMED_OUT: 'another host holds it',
@@ -326,8 +334,8 @@ function exitOf(child: ChildProcess): Promise<number> {
     child.once('exit', (code, signal) => {
       const exitCode = signal === null ? (code ?? 1) : 128 + constants.signals[signal];
       const timer = setTimeout(() => resolve(exitCode), lastOutputMs);
-      // Background processes may keep the command's output open, hence the timeout. They are killed when the cgroup
-      // gate is emptied.
+      // Wait for the end of the output only briefly, because background processes started by the command may keep it
+      // open. Those processes are killed when the lease is released.
       child.once('close', () => {
         clearTimeout(timer);
         resolve(exitCode);
@@ -337,9 +345,9 @@ function exitOf(child: ChildProcess): Promise<number> {
 }
 
 /**
- * Kills the command and the other processes in its cgroup gate, in case the guard died before doing so. `others` lists
- * those processes. It must check that the gate is still ours, because another command may own it if this process was
- * stalled for long.
+ * Kills the command and the other processes in the lease's cgroup. The guard process normally does this, but it may
+ * have died. The `others` callback lists those processes, and must first check that we still own the cgroup, because
+ * another command may have taken it over while this process was stalled.
  */
 async function killAll(
   child: ChildProcess,
@@ -369,7 +377,7 @@ function read(file: string): string | null {
   try {
     return readFileSync(file, 'utf8');
   } catch {
-    // The guard removes the cgroup after emptying it.
+    // The file may be gone, because the lease's cgroup is removed once its processes have been killed.
     return null;
   }
 }

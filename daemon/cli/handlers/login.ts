@@ -1,4 +1,4 @@
-/** Implements `trellis login`, which unlocks an operator's key on this host. */
+/** Implements `trellis login`, which uses an operator's passphrase to unlock their signing key on this host. */
 import { knownPassphrase, passphraseFromFile } from '../passphrase.ts';
 import { progressHooks, show } from '../show.ts';
 import type { Run } from '../spec.ts';

@@ -30,7 +30,8 @@ export async function run(run: Run): Promise<number> {
     else if (isFollowing) terminal.out(`${JSON.stringify(entry)}\n`);
     else entries.push(entry);
   };
-  // Users usually request a single run to find out why it exited, so include the exit reason.
+  // With `--attempt`, also show why the container exited, because that is usually why users ask for the logs of a
+  // single run.
   const isOneTry = params['attempt'] !== undefined;
   const asked = isOneTry && !options.isJson ? { ends: true, ...params } : params;
   const answer = (await run.client.call('service/logs', asked, {

@@ -1,6 +1,6 @@
 /**
- * Implements `trellis map [-o FILE]`, which prints the map as text or saves it as a diagram. The CLI writes the file,
- * not the daemon.
+ * Implements `trellis map [-o FILE]`, which prints an overview of the cluster as text or saves it as a diagram. The
+ * file is written by the CLI, not by the daemon.
  */
 import { writeFileSync } from 'node:fs';
 import { ClusterError, reasonOf } from '../../errors.ts';
