@@ -1,12 +1,12 @@
 /**
- * Parses the 'certificates' status fact, which lists a host's certificates and the results of its orders. It contains
- * no private keys.
+ * Parses the status that a host publishes about its TLS certificates and its attempts to obtain them. The status
+ * contains no private keys.
  */
 import { isCertificateId } from '../sites/certificate-id.ts';
 import { fieldsOf, numberOr, textOr, enumOr } from './fact-fields.ts';
 
 export const certificatesTopic = 'certificates';
-/** The maximum number of certificates that one host reports, to keep its status fact small. */
+/** The maximum number of certificates that one host reports, to keep its published status small. */
 export const heldMax = 1_000;
 export const attemptsMax = 100;
 const namesMax = 100;
@@ -47,8 +47,8 @@ export interface Claim {
 export interface OrderAttempt {
   readonly id: string;
   /**
-   * `waiting`: the domain does not point to the cluster yet. `blocked`: this host could not get the lease. `limited`:
-   * the certificate authority asked to retry later.
+   * The outcome of the attempt. `waiting`: the domain does not point to the cluster yet. `blocked`: this host could not
+   * get the lease that allows it to order certificates. `limited`: the certificate authority asked to retry later.
    */
   readonly state: 'waiting' | 'blocked' | 'failed' | 'limited';
   /** Why the attempt failed, using the certificate authority's message if there is one. */
@@ -62,11 +62,14 @@ export interface OrderAttempt {
   readonly after: string;
   /** Identifies the ACME directory that the order was sent to. */
   readonly origin: string;
-  /** Identifies the other settings that the attempt used. */
+  /** Identifies the settings, other than the ACME directory, with which the certificate was ordered. */
   readonly terms: string;
 }
 
-/** Parses a certificates status fact. Returns null if it is invalid, which is treated as not reported. */
+/**
+ * Parses the status that a host published about its certificates. Returns null if it is invalid, which callers treat as
+ * no status.
+ */
 export function readCertificatesFact(value: unknown): CertificatesFact | null {
   const { stamp, account, held, tries } = fieldsOf(value);
   if (!Array.isArray(held)) return null;

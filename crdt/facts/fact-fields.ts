@@ -1,4 +1,4 @@
-/** Lenient readers for the fields of a host's status facts. They fall back to defaults and never throw. */
+/** Lenient parsers for the fields of the status that hosts publish. They fall back to defaults and never throw. */
 
 export function fieldsOf(value: unknown): Readonly<Record<string, unknown>> {
   return typeof value === 'object' && value !== null ? (value as Record<string, unknown>) : {};

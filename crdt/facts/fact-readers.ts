@@ -1,6 +1,6 @@
 /**
- * Parses the status facts of some topics on arrival, so that later code sees this release's format whichever release
- * sent them. Other topics are parsed by the code that uses them.
+ * Normalizes the status that other hosts publish as soon as it arrives, so that later code sees this release's format
+ * whichever release sent it. Only some topics are handled here; the others are parsed by the code that uses them.
  */
 import { readHostFact } from './host-fact.ts';
 import { readInstancesFact } from './instances-fact.ts';
@@ -12,7 +12,10 @@ const readers: Readonly<Record<string, (value: unknown) => unknown>> = {
   turns: readTurnsFact,
 };
 
-/** Parses a status fact by topic. Returns null if it is invalid, which is treated as not reported. */
+/**
+ * Parses a host's published status with the parser for its topic. Returns null if it is invalid, which callers treat as
+ * no status.
+ */
 export function readFact(topic: string, body: unknown): unknown {
   return Object.hasOwn(readers, topic) ? (readers[topic]?.(body) ?? null) : body;
 }

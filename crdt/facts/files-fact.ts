@@ -1,5 +1,5 @@
 /**
- * Parses the 'files' status fact, which reports whether configuration files were written to the host's own file system.
+ * Parses the status in which a host reports whether it could write the managed configuration files to its file system.
  */
 import { fieldsOf, textOr } from './fact-fields.ts';
 
@@ -8,7 +8,7 @@ export const fileFaultsMax = 100;
 
 export interface FilesFact {
   readonly v: 1;
-  /** The hash of the plan whose files the host has processed, or '' if it has no plan. */
+  /** The hash of the plan from which the host last wrote its configuration files, or '' if it has no plan. */
   readonly plan: string;
   readonly faults: readonly {
     readonly path: string;

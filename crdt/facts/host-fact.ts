@@ -1,11 +1,11 @@
-/** Parses the 'host' status fact, which a host publishes about itself, from this or any other release. */
+/** Parses the general status that a host publishes about itself, whichever release the host runs. */
 import { fieldsOf, isAddress, numberOr, textOr, enumOr } from './fact-fields.ts';
 import { levelOf } from '../levels.ts';
 
 const addressesMax = 64;
 const portMax = 65_535;
 
-/** Parses a host status fact. Returns null if it is invalid. */
+/** Parses the general status that a host published about itself. Returns null if it is invalid. */
 export function readHostFact(value: unknown): HostFact | null {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return null;
   const reported = fieldsOf(value);
@@ -40,7 +40,7 @@ function portOf(value: unknown): number {
   return Number.isInteger(port) && port > 0 && port <= portMax ? port : 0;
 }
 
-/** The 'host' status fact: a host's addresses, readiness and version. It is small and rarely changes. */
+/** The general status that a host publishes: its addresses, readiness and version. It is small and rarely changes. */
 export interface HostFact {
   readonly v: 1;
   readonly name: string;
@@ -56,13 +56,13 @@ export interface HostFact {
   readonly isDraining: boolean;
   readonly bootId: string;
   readonly engine: 'ok' | 'absent' | 'hung';
-  /** The pointer hash of the latest plan that this host has applied. */
+  /** The hash that identifies the latest plan that this host has applied. */
   readonly plan: string | null;
   /** True while the actual state differs from the desired state, or a step is waiting to be retried. */
   readonly isBusy: boolean;
   /**
-   * Whether plans made by this host keep services on the hosts where their volumes have data. Omitted by older
-   * releases, which may move them.
+   * Whether this host, when it schedules services, keeps each one on the host where its volumes contain data. Omitted
+   * by older releases, which may move such services.
    */
   readonly plansData?: boolean;
 }

@@ -1,6 +1,6 @@
 /**
- * Parses the 'docker' status fact, which lists the instances on a host. Planning, failover and packet filter rules
- * depend on it, so instances with missing identifying fields are dropped.
+ * Parses the list of service instances that each host publishes. Scheduling, failover and packet filter rules depend on
+ * it, so entries that do not identify their instance are dropped.
  */
 import { fieldsOf, isAddress, numberOr, textOr, enumOr } from './fact-fields.ts';
 import type { ObjectId } from '../ids.ts';
@@ -16,7 +16,7 @@ const healths = ['none', 'starting', 'healthy', 'unhealthy'] as const;
 const runsMax = 3;
 const ends = ['memory', 'no-program', 'not-executable', 'other-processor'] as const;
 
-/** Parses an instances status fact. Returns null if it is invalid. */
+/** Parses the list of service instances that a host published. Returns null if it is invalid. */
 export function readInstancesFact(value: unknown): InstancesFact | null {
   const { engine, instances, volumes } = fieldsOf(value);
   if (!Array.isArray(instances)) return null;
@@ -124,7 +124,7 @@ function readExit(value: unknown): InstanceExit | null {
   };
 }
 
-/** The 'docker' status fact, published by the Docker plugin. */
+/** The status that a host publishes about its container engine and the containers it runs. */
 export interface InstancesFact {
   readonly engine: {
     readonly state: 'ok' | 'absent' | 'hung';
@@ -133,8 +133,8 @@ export interface InstancesFact {
   };
   readonly instances: readonly InstanceFact[];
   /**
-   * Image-declared volumes outside any storage, including those of removed instances. Omitted before the first scan and
-   * by older releases.
+   * Volumes that were created by an image's `VOLUME` instruction and are not part of a Trellis storage, including those
+   * of removed instances. Omitted before the first scan and by older releases.
    */
   readonly volumes?: readonly VolumeFact[];
   /** The reporting host's wall clock time, used with `sinceMs` to compute uptime. Omitted if not reported. */
@@ -162,8 +162,8 @@ export interface InstanceFact {
     readonly number: number | null;
   }[];
   /**
-   * The lease that the container was created to run under, or null if the service is not exclusive. Omitted if the
-   * daemon does not report it.
+   * For an exclusive service (one that runs on at most one host), the lease that the container needs in order to run.
+   * Null for other services; omitted if the daemon does not report it.
    */
   readonly lease?: string | null;
   /** When the instance entered its state, by the host's wall clock. For display only. */
@@ -206,11 +206,14 @@ export interface InstanceFact {
   readonly idlePort?: string;
   /** Set if the process exited successfully and will not be restarted. */
   readonly isDone?: true;
-  /** For a scheduled job, the run that the container was created for, or 0 for none. Omitted for other services. */
+  /**
+   * For a scheduled job, identifies the execution that the container was created for, or 0 if there is none. Omitted
+   * for other services.
+   */
   readonly run?: number;
   /**
-   * For a job, a cluster-wide identifier of the run that `lastEnd` describes. Omitted if there is none or the daemon
-   * does not report it.
+   * For a job, the cluster-wide ID of the execution that exited last (see `lastEnd`). Omitted if there is none or the
+   * daemon does not report it.
    */
   readonly endedWork?: string;
 }

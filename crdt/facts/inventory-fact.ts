@@ -1,12 +1,12 @@
 /**
- * Parses the parts of the 'inventory' status fact that Trellis bases decisions on; the rest is only displayed.
- * Unreported values are null.
+ * Parses the parts of a host's hardware and software inventory that Trellis bases decisions on; the rest is only
+ * displayed. Unreported values are null.
  */
 import { fieldsOf } from './fact-fields.ts';
 
 /**
- * The 'inventory' status fact: a host's hardware and software. It is collected at startup, periodically and on demand,
- * with bounded lists to keep it small. Sizes are in bytes.
+ * The inventory that a host publishes of its hardware and software. It is collected at startup, periodically and on
+ * demand, with bounded lists to keep it small. Sizes are in bytes.
  */
 export interface InventoryFact {
   readonly v: 1;

@@ -1,7 +1,13 @@
-/** Parses `leads` in the 'names' status fact, which tracks where a host's packet filter rules route site traffic. */
+/**
+ * Parses the part of a host's published status that shows when its packet filter rules start routing a site's traffic
+ * to different containers.
+ */
 import { fieldsOf } from './fact-fields.ts';
 
-/** Returns a token for each '<service>/<port>' that changes whenever the active rules route to different containers. */
+/**
+ * Returns an opaque token for each '<service>/<port>'. A token changes whenever the host's packet filter rules start
+ * routing that port to different containers.
+ */
 export function readLeads(value: unknown): Readonly<Record<string, string>> {
   const reported = Object.entries(fieldsOf(fieldsOf(value)['leads']));
   return Object.fromEntries(

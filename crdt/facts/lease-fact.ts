@@ -1,30 +1,39 @@
 /**
- * The 'lease' status fact: what a host's guard process reports, for use by DNS, load balancers and users. It is only a
- * hint and never decides who holds a lease. To stay small, it lists only the leases held here and deviations from a
- * healthy candidate.
+ * The lease status that a host publishes, for use by DNS, load balancers and users. It is informational and never
+ * decides who holds a lease. To stay small, it lists only the leases that the host holds and those that it is currently
+ * unable to take.
  */
 export interface LeaseFact {
   readonly v: 1;
-  /** The TCP port of the guard process, or 0 if it is not running. */
+  /** The TCP port of the guard process, which manages this host's leases, or 0 if it is not running. */
   readonly leasePort: number;
-  /** The guard's voter configuration (`ChosenConfig` in `daemon/lease/model.ts`), or null if it knows none. */
+  /**
+   * The set of hosts that vote on leases, as known to this host's guard process (`ChosenConfig` in
+   * `daemon/lease/model.ts`), or null if it is unknown.
+   */
   readonly chosen: unknown;
   readonly hasQuorum: boolean;
-  /** Set if this host's guard lost a promise that it made as a voter and has therefore stopped voting. */
+  /**
+   * Set if this host lost its record of a vote that it cast on a lease. It has stopped voting, because it could
+   * otherwise contradict that vote.
+   */
   readonly hasForgotten?: boolean;
   /** Why exclusive services cannot run on this host, or null if they can. */
   readonly gateFault: string | null;
   readonly held: readonly {
     readonly name: string;
     readonly epoch: number;
-    /** The `LeaseState`: opening, active, frozen, handing-over or parked. */
+    /**
+     * The state of the lease (`LeaseState`): opening, active, frozen, handing-over or parked (held without renewal
+     * across a restart).
+     */
     readonly state: string;
   }[];
-  /** Leases that this host is a candidate for but is currently ineligible to take, with the reason. */
+  /** Leases that this host would normally be allowed to acquire but currently cannot, each with the reason. */
   readonly unfit: readonly { readonly name: string; readonly why: string }[];
   /**
-   * For a voter, the epoch and holder of its latest grant of each service or storage lease since the machine booted.
-   * Omitted if not reported.
+   * If this host votes on leases, the last grant that it made since booting for each service or storage lease: the
+   * holder and the epoch (a number that increases with each new holder). Omitted if not reported.
    */
   readonly granted?: readonly {
     readonly name: string;

@@ -1,26 +1,32 @@
 /**
- * Parses the 'turns' status fact, which coordinates rollouts. The holder of the planner lease grants rollout steps, and
- * each host reports whose grants it accepts and which instances it is replacing. See `daemon/plan/rollout-steps.ts`.
+ * Parses the status through which hosts coordinate rollouts. One coordinator (the holder of the planner lease) grants
+ * permission to replace each instance. Every host reports which coordinator it obeys and which instances it is
+ * replacing. See `daemon/plan/rollout-steps.ts`.
  */
 import { fieldsOf } from './fact-fields.ts';
 
-/** The maximum number of rollout steps read from one host or one holder of the planner lease. */
+/** The maximum number of entries read from each list in a host's rollout status. */
 const turnsMax = 4_096;
 
 export interface TurnsFact {
   readonly v: 1;
-  /** The highest term whose rollout steps this host accepts. */
+  /** Identifies the newest rollout coordinator from which this host accepts permission to replace instances. */
   readonly heeds: Term;
-  /** The host only accepts rollout steps that carry this ticket. It changes the ticket after accepting any. */
+  /**
+   * A token that the rollout coordinator must include when it permits this host to replace an instance. The host
+   * changes the token after each use, so that an old permission cannot be used again.
+   */
   readonly ticket: string;
-  /** The slots (as `slotKey`) that this host is replacing, each with its target revision. */
+  /** The instances that this host is replacing, each as its `slotKey` and the revision it is being updated to. */
   readonly busy: readonly (readonly [slot: string, revision: string])[];
   /**
    * New versions, as '<service> <revision>', that stayed ready on this host for the whole observation period. If
    * omitted, every version that is not in `busy` counts as passed.
    */
   readonly passed?: readonly string[];
-  /** The rollout steps granted by this host. Set only by the holder of the planner lease. */
+  /**
+   * The permissions to replace instances that this host has granted. Set only on the host that coordinates rollouts.
+   */
   readonly gives?: GivenTurns;
 }
 
@@ -30,19 +36,21 @@ export interface GivenTurns {
 }
 
 /**
- * The epoch of the planner lease and the run number of its holder's daemon. A restarted daemon does not know the
- * rollout steps that it granted earlier.
+ * Identifies one period in which a daemon coordinates rollouts: the epoch of its planner lease and a number for this
+ * start of the daemon. The latter is needed because a restarted daemon does not remember which replacements it
+ * permitted.
  */
 export type Term = readonly [epoch: number, run: number];
 
 /**
- * A rollout step: a slot (as `slotKey`), its target revision and its host's ticket. An empty revision revokes the step.
- * A free step does not count toward the limit on unavailable instances because the slot is not ready anyway, and it is
- * valid only while that is true.
+ * Permission to replace one instance during a rollout: the instance's `slotKey`, its target revision and the current
+ * one-time token of its host. An empty revision revokes the permission. `isFree` marks an instance that is not ready
+ * anyway and so does not count toward the limit on unavailable instances; such a permission lapses once the instance is
+ * ready.
  */
 export type Turn = readonly [slot: string, revision: string, ticket: string, isFree?: true];
 
-/** Parses the rollout status fact. Returns null if it is invalid, which is treated as not reported. */
+/** Parses the rollout status that a host published. Returns null if it is invalid, which callers treat as no status. */
 export function readTurnsFact(value: unknown): TurnsFact | null {
   const { heeds, ticket, busy, passed, gives } = fieldsOf(value);
   if (!isTerm(heeds) || typeof ticket !== 'string' || !Array.isArray(busy)) return null;

@@ -1,4 +1,4 @@
-/** Parses the status facts that hosts publish about their storage. Malformed parts are treated as not reported. */
+/** Parses the status that hosts publish about their storage. Malformed parts are treated as not reported. */
 import type { HostId, ObjectId } from '../ids.ts';
 
 /** The maximum number of earlier versions kept in a storage's history. */
@@ -8,10 +8,10 @@ const leftMax = 256;
 
 type Row = StorageFact['storage'][number];
 
-/** Caches parsed storage facts, which are requested very frequently. */
+/** Caches the parsed storage status of hosts, which is requested very frequently. */
 const known = new WeakMap<object, StorageFact | null>();
 
-/** Parses a storage status fact. Returns null if it is invalid, and never throws. */
+/** Parses the status that a host published about its storage. Returns null if it is invalid, and never throws. */
 export function readStorageFact(value: unknown): StorageFact | null {
   if (typeof value !== 'object' || value === null) return null;
   const before = known.get(value);
@@ -97,17 +97,24 @@ function isInherited(value: unknown): value is InheritedVersion {
   return isVersion(value) && typeof fieldsOf(value)['storage'] === 'string';
 }
 
-/** The 'storage-epochs' status fact: the epochs that a member remembers, by storage ID. */
+/**
+ * The storage epochs that a host remembers and publishes, by storage ID. An epoch is a number that increases each time
+ * a host becomes the storage's primary.
+ */
 export interface StorageEpochsFact {
   readonly v: 1;
   readonly epochs: Readonly<Record<string, number>>;
   /**
-   * The `use` counters (see `StorageFact`) by storage ID. Omitted if there are none or the member does not report them.
+   * By storage ID, the counter that shows which host used the storage last (`use` in `StorageFact`). Omitted if there
+   * are none or the host does not report them.
    */
   readonly uses?: Readonly<Record<string, number>>;
 }
 
-/** Returns up to `max` pairs of storage ID and number from a 'storage-epochs' fact, skipping invalid entries. */
+/**
+ * Reads the `epochs` or `uses` counters from a host's 'storage-epochs' status. Returns up to `max` pairs of storage ID
+ * and number, skipping invalid entries.
+ */
 export function readStorageNumbers(
   value: unknown,
   field: 'epochs' | 'uses',
@@ -127,16 +134,19 @@ function fieldsOf(value: unknown): Readonly<Record<string, unknown>> {
   return typeof value === 'object' && value !== null ? (value as Record<string, unknown>) : {};
 }
 
-/** The 'storage' status fact, published by the storage plugin. */
+/** The status that a host publishes about the storage it has. */
 export interface StorageFact {
   readonly v: 1;
   readonly storage: readonly {
     readonly name: string;
     readonly id: ObjectId;
     readonly state: 'active' | 'replica' | 'absent' | 'failed';
-    /** The epoch of the primary that this data is, or was replicated from. 0 if there never was one. */
+    /**
+     * The epoch in which this copy of the data was written; the number increases each time a host becomes the storage's
+     * primary. 0 if there never was a primary.
+     */
     readonly epoch: number;
-    /** The version of the data within its epoch. */
+    /** The version of the data. It increases with changes made under the same primary. */
     readonly version: number;
     /**
      * The replication lag in milliseconds as the replica measures it: 0 if it is in sync or is the primary, or null if
@@ -145,15 +155,18 @@ export interface StorageFact {
     readonly lagMs: number | null;
     readonly isInSync: boolean;
     readonly bytes: number;
-    /** On the primary, the first version of this epoch since the directory was recreated; see `StorageVersion`. */
+    /**
+     * On the primary, if the storage directory was recreated since it took over, the first data version after that; see
+     * `StorageVersion`.
+     */
     readonly since?: number;
-    /** On the primary, the version of the data that its epoch started with. */
+    /** On the primary, the version of the data that it had when it became the primary. */
     readonly from?: StorageVersion;
-    /** On the primary, the versions that `from` descends from, newest first. */
+    /** On the primary, the ancestors of the data version that it took over with (`from`), newest first. */
     readonly past?: readonly StorageVersion[];
     /**
-     * On the primary, the versions of removed storage whose complete contents it started with. Omitted if there are
-     * none.
+     * On the primary, the data versions of removed storages whose complete contents this storage took over. Omitted if
+     * there are none.
      */
     readonly inherited?: readonly InheritedVersion[];
     /** The newest version that this host knows of, if it does not have that version itself. */
@@ -168,8 +181,8 @@ export interface StorageFact {
      */
     readonly reason: string | null;
     /**
-     * A counter that each host raises above all values it knows when it starts using the storage, so the highest value
-     * marks the last user. 0 if this host never used it; omitted if not reported.
+     * Shows which host used the storage last: a host that starts using it sets this counter above all values it knows
+     * of. 0 if this host never used the storage; omitted if not reported.
      */
     readonly use?: number;
     /**
@@ -186,12 +199,13 @@ export interface StorageFact {
     readonly failover?: Failover;
   }[];
   /**
-   * Why no storage on this host can use snapshots. Omitted if it can, or if the host's release has no snapshot support.
+   * Why this host cannot use btrfs snapshots for any storage. Omitted if it can, or if its release does not support
+   * snapshots.
    */
   readonly snapshotProblem?: string;
   /**
-   * Quarantined data next to storage paths, newest first, including storage that this host no longer has. Omitted if
-   * there is none.
+   * Quarantined data (files that Trellis moved aside instead of deleting), newest first, including that of storage
+   * which this host no longer has. Omitted if there is none.
    */
   readonly asides?: readonly {
     /** The storage that uses the path now or used it last. */
@@ -222,8 +236,8 @@ export interface Failover {
   /** The previous primary, which still has the lost writes, or null if it is unknown. */
   readonly host: HostId | null;
   /**
-   * The previous primary's epoch. If that host returns with unreplicated writes, it quarantines its data as
-   * `aside-EPOCH`.
+   * The epoch (lease number) under which the previous primary ran. If that host returns with unreplicated writes, it
+   * moves its data to a directory named `aside-EPOCH`.
    */
   readonly epoch: number;
   readonly atMs: number;
@@ -233,13 +247,16 @@ export interface Failover {
   readonly missingMs: number | null;
 }
 
-/** Identifies one state of a storage's data. Version numbers increase within an epoch. */
+/**
+ * Identifies one state of a storage's data. The epoch increases with each new primary, and the version with changes
+ * under that primary.
+ */
 export interface StorageVersion {
   readonly epoch: number;
   readonly version: number;
   /**
-   * If the directory was recreated during this epoch, the first version after that. Earlier versions refer to different
-   * files.
+   * If the storage directory was recreated under the current primary, the first version after that. Earlier versions
+   * refer to different files.
    */
   readonly since?: number;
 }

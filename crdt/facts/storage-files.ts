@@ -6,7 +6,10 @@ export interface StorageFiles {
   readonly storage: ObjectId;
   /** The volume's mount point in the container. Omitted for storage. */
   readonly path?: string;
-  /** The highest use counter that any member remembers, including those of removed hosts, or 0 if there is none. */
+  /**
+   * The highest value of the counter that a host raises when it starts using the storage, as remembered by any host and
+   * including values set by removed hosts. 0 if there is none.
+   */
   readonly use: number;
   readonly hosts: readonly {
     readonly host: HostId;

@@ -36,24 +36,29 @@ import {
 } from './file-comparison.ts';
 import { addressPuts, numberPuts } from './number-allocation.ts';
 
-/** The service leaf that lists the fields a rollback has changed since the service's file was applied. */
+/**
+ * The path of the service field that lists which other fields a rollback has changed since the service's file was
+ * applied.
+ */
 export const rolledBackPointer = '/rolledBack';
 
 export interface ApplyInputs {
   readonly file: DesiredFile;
-  /** The source name recorded on every object of this file, by convention the file's path. */
+  /** The name that marks objects as belonging to this file, by convention the file's path. */
   readonly source: string;
-  /** The source name that older releases, which did not record paths, used for the same file. */
+  /**
+   * The name under which older releases recorded this file as the owner of its objects. They did not include the path.
+   */
   readonly former?: LegacySource;
   readonly current: { readonly view: EnvView; readonly reader: LeafSource };
-  /** The environment right after the latest edit from this source, or null if it was never applied. */
+  /** The configuration right after this file was last applied, or null if it was never applied. */
   readonly lastApplied: LeafReader | null;
   readonly options: { readonly prune: boolean; readonly overwrite: boolean };
   /**
-   * The exported file before a user edited it. If set, only the differences between the two files are written: other
-   * fields keep their current values, objects keep their source, and objects deleted from the text are removed. A field
-   * is stale if its current value matches neither file. The next apply of an object's own file sees the change as if a
-   * command had made it.
+   * When a user edits exported configuration, the export as it was before the edit. If set, only the differences
+   * between the two texts are written: other fields keep their current values, objects keep their owning file, and
+   * objects deleted from the text are removed. A field whose current value matches neither text is reported as changed
+   * by someone else. The next apply of an object's own file treats the edit as if a command had made it.
    */
   readonly was?: DesiredFile;
   /** Returns a unique ID for a new object. */
@@ -63,8 +68,8 @@ export interface ApplyInputs {
 export interface LegacySource {
   readonly name: string;
   /**
-   * Groups of objects that were created together. Older releases treated files with the same name as one source, and
-   * these groups tell them apart.
+   * Groups of objects that were created by the same apply. Older releases recorded only the file name as an object's
+   * owner, so the groups are needed to tell apart different files with the same name.
    */
   readonly together: readonly (readonly ObjectId[])[];
 }
@@ -94,13 +99,13 @@ export function applyEdits(inputs: ApplyInputs): ApplyResult {
 }
 
 /**
- * Lists the changes that `apply --prune` would make, for `trellis diff`. It includes fields that `apply` would reject
- * as stale.
+ * Lists the changes that `apply --prune` would make, for `trellis diff`. It includes fields that `apply` would refuse
+ * to overwrite because someone else changed them.
  */
 export function diffFile(
   inputs: Pick<ApplyInputs, 'file' | 'source' | 'former' | 'current'>,
 ): readonly ChangeSummary[] {
-  // A change of ownership alone is not shown as a difference.
+  // Do not list an object if the only change is which file owns it.
   return applyEdits({
     ...inputs,
     lastApplied: null,
@@ -218,8 +223,9 @@ class EditBuilder {
   }
 
   /**
-   * Returns a test for whether an unlisted object belongs to this file. An object under the legacy source name only
-   * does if it was created together with one that the file still lists.
+   * Returns a function that checks whether an object missing from the file still belongs to it. If an older release
+   * recorded only the file name as the owner, the object must also have been created together with one that the file
+   * still lists.
    */
   #ownership(): (object: Pick<ConfigObject, 'id' | 'source'>) => boolean {
     const { source, former, current, file } = this.#inputs;
@@ -236,7 +242,10 @@ class EditBuilder {
       object.source === source || (object.source === former?.name && siblings.has(object.id));
   }
 
-  /** Lists invalid objects, which also belong to a file and must be prunable. */
+  /**
+   * Lists the stored objects that fail validation. They still belong to a file, so `--prune` must be able to remove
+   * them.
+   */
   #unreadable(): { kind: ObjectKind; object: Pick<ConfigObject, 'id' | 'name' | 'source'> }[] {
     const { view, reader } = this.#inputs.current;
     return view.problems.flatMap(({ kind: problem, object: id }) => {
@@ -300,7 +309,8 @@ class EditBuilder {
       const from = now.get(pointer) ?? null;
       const isFileField = isFileLeaf(kind, pointer);
       if (equalLeaves(from, to) || (isFileField && isSame)) continue;
-      // A field is not stale if it was rolled back and the file now has a newer value than the one that failed.
+      // A field that a rollback changed may be overwritten without a conflict, provided that the file now has a
+      // different value than the one that was rolled back.
       const isStale = !options.overwrite && !isNewer(pointer, to) && isChanged(pointer);
       if (isFileField && isStale) {
         const was = applied?.get(pointer) ?? null;
@@ -311,7 +321,8 @@ class EditBuilder {
     }
     if (fields.length > 0 && rolledBack !== null)
       this.puts.push({ object: id, pointer: rolledBackPointer, value: null });
-    // The name index may be empty, or still point to the losing one of two objects with the same name.
+    // Repair the index from names to objects: its entry may be missing, or point to another object that was
+    // concurrently created with the same name.
     const index = pointerOf(kind, name);
     if (fields.length > 0 && current.reader.leaf('names', index) !== id) {
       this.puts.push({ object: 'names', pointer: index, value: id });
@@ -320,8 +331,8 @@ class EditBuilder {
   }
 
   /**
-   * Reports omitted fields of another file's object. They keep their values, whereas the owning file would reset them
-   * to defaults.
+   * Reports the fields that this file omits from an object owned by another file. They keep their values, because only
+   * the owning file resets omitted fields to their defaults.
    */
   #noteForeign(
     kind: ObjectKind,
@@ -352,7 +363,8 @@ class EditBuilder {
     const now = current.reader.leaves(id);
     const pointers = new Set([...now.keys(), ...(applied?.keys() ?? [])]);
     const isChanged = changedSince(kind, applied, now);
-    // Changes made by a rollback do not make the deletion stale.
+    // Ignore fields that a rollback changed when checking whether someone modified the object that is about to be
+    // deleted.
     const rolledBack = now.get(rolledBackPointer);
     if (Array.isArray(rolledBack))
       for (const pointer of rolledBack) pointers.delete(pointer as string);

@@ -6,7 +6,10 @@ import type { Edit, LeafValue } from '../document/leaves.ts';
 import type { ObjectKind } from '../kinds/kinds.ts';
 
 export interface ApplyResult {
-  /** The edit to make. It has no writes if any field is stale. */
+  /**
+   * The configuration change to make. It is empty if the file would overwrite a field that someone else changed since
+   * the last apply.
+   */
   readonly edit: Edit;
   readonly summary: readonly ChangeSummary[];
   readonly stale: readonly StaleField[];
@@ -33,7 +36,10 @@ export interface FieldChange {
 export interface StaleField {
   readonly object: ObjectKind;
   readonly name: string;
-  /** The stale field, or '/deleted' if the object would be removed but was changed in the meantime. */
+  /**
+   * The field that someone else changed since the last apply, or '/deleted' if the apply would remove an object that
+   * was changed.
+   */
   readonly pointer: string;
   /** The value after the last apply. `current` is the value now, and `wanted` is the value in the file. */
   readonly applied: LeafValue;

@@ -43,8 +43,8 @@ export function checkFiles(
   around: FileCheckContext,
   ports: ReadonlyMap<string, ReadonlySet<string>>,
 ): void {
-  // Objects with errors are missing from `file`. Take names from the tree so that references to them cause no extra
-  // errors.
+  // `file` omits objects that have errors. Take the names from the YAML tree instead, so that references to those
+  // objects are not reported as further errors.
   const values = [...new Set([...(around.values?.keys() ?? []), ...keysIn(tree, 'config')])];
   const files = new Set([...(around.configFiles?.keys() ?? []), ...keysIn(tree, 'files')]);
   const services = new Map([...ports].map(([name, own]) => [name, [...own]]));

@@ -28,7 +28,8 @@ export function checkSites(
   if (file.sites === undefined) return;
   const keys = writtenNames(tree, errors);
   const services = new Map((existing?.services ?? []) as Iterable<[string, KnownService | null]>);
-  // Services with errors are missing from `file`. Register them so that their sites get no extra errors.
+  // `file` omits services that have errors. Add their names anyway, so that sites that refer to them are not reported
+  // as further errors.
   for (const name of keysIn(tree, 'services')) services.set(name, null);
   for (const service of file.services) {
     const ports = (service.ports ?? []).map(

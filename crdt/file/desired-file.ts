@@ -30,7 +30,10 @@ import { kubernetesMessage } from './syntax-errors.ts';
 import { parseTemplate } from './templates.ts';
 import { unknownZoneMessage, zonesOf } from '../window-text.ts';
 
-/** The maximum number of ports in an environment, since each needs a unique service number. */
+/**
+ * The maximum number of service ports in an environment, because each needs its own cluster port from the range 20000
+ * to 29999.
+ */
 export const portsMax = numberMax - numberMin + 1;
 
 /** A parsed desired-state file, without defaults. Objects are sorted by name. */
@@ -46,8 +49,8 @@ export interface ExistingServices extends SiteCheckContext, FileCheckContext {
   >;
   readonly storage?: ReadonlyMap<string, Storage>;
   /**
-   * Returns what uses a TCP port on the role's hosts, plus a suggested fix, worded to follow 'port N belongs to'.
-   * Returns null if no owner is known.
+   * Returns what already uses a TCP port on the hosts of a role, followed by a suggested fix, to complete the error
+   * 'port N belongs to …'. Returns null if nothing is known to use it.
    */
   portOwner?(port: number, role: string): string | null;
   /** Whether a time zone exists. If omitted, time zones are not checked. */
@@ -191,8 +194,8 @@ function checkReferences(
       `the services have ${ports} ports in total; the limit is ${portsMax}`,
     );
   }
-  // Services with errors are missing from `file`. Take names from the tree so that references to them cause no extra
-  // errors.
+  // `file` omits services that have errors. Take the names from the YAML tree instead, so that references to those
+  // services are not reported as further errors.
   const named = namesIn(tree, 'services');
   for (const service of file.services) {
     for (const reference of referencesIn(service)) {
@@ -289,8 +292,8 @@ function namesIn(tree: FileNode, section: string): Set<string> {
 }
 
 /**
- * Validates the file's services against the storage they follow. Existing services are checked when the file is
- * applied.
+ * Checks that the settings of the file's services are consistent with the storage they use. Services that are not in
+ * the file are checked later, when it is applied.
  */
 function checkExclusive(
   file: DesiredFile,
@@ -306,8 +309,8 @@ function checkExclusive(
     ...(existing?.storage ?? []),
     ...own.map((one) => [one.name, one] as const),
   ]);
-  // Storage with errors is missing from `file`. Take names from the tree so that services that follow it get no extra
-  // errors.
+  // `file` omits storage that has errors. Take the names from the YAML tree instead, so that services that use such
+  // storage are not reported as further errors.
   const named = namesIn(tree, 'storage');
   const services = file.services.flatMap((spec) => {
     const { isExclusive, follows, lease, placement, run } = spec;
@@ -341,8 +344,8 @@ function checkContainers(
     const service = objectFromLeaves('service', '' as ObjectId, objectToLeaves('service', spec));
     return isProblem(service) ? [] : [service];
   });
-  // Services with errors are missing from `file`. Take names from the tree so that references to them cause no extra
-  // errors.
+  // `file` omits services that have errors. Take the names from the YAML tree instead, so that references to those
+  // services are not reported as further errors.
   const named = namesIn(tree, 'services');
   const isElsewhere = (name: string): boolean =>
     named.has(name) || existing?.services.has(name) === true;
