@@ -78,8 +78,8 @@ const bold: Readonly<Record<number, string>> = {
 const widths = { regular: widthsOf(regular), bold: widthsOf(bold) };
 
 /**
- * The width assumed for characters that Helvetica lacks. They come from fallback fonts, and few are wider than they are
- * tall.
+ * The width assumed for characters that Helvetica lacks. They are drawn in a fallback font, where few characters are
+ * wider than the font size.
  */
 const otherWidth = 1_000;
 

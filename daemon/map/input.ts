@@ -17,7 +17,10 @@ export interface KnownHost {
   readonly meta: Readonly<Record<string, string>>;
 }
 
-/** The lease of an exclusive service or storage. Those that are not exclusive have null instead. */
+/**
+ * Which host holds the lease (the exclusive right to run a service or use a storage), and which hosts could take it
+ * over.
+ */
 export interface KnownLease {
   readonly holder: string | null;
   /** The hosts that would take over the lease if its holder failed, best first. */
@@ -45,13 +48,13 @@ export interface KnownStorage {
   readonly name: string;
   readonly role: string;
   /**
-   * `copied`: replicated to the other hosts of the role. `shared`: all hosts see the same directory. `local`: neither
-   * replicated nor shared.
+   * How the storage is distributed. `copied`: replicated to the other hosts of its role. `shared`: all hosts see the
+   * same directory. `local`: neither replicated nor shared.
    */
   readonly kind: 'copied' | 'shared' | 'local';
   /** The host on which the storage is currently in use. */
   readonly activeOn: string | null;
-  /** The other hosts that have the storage's role. */
+  /** The other hosts on which the storage could be used, because they have the role that it is assigned to. */
   readonly others: readonly {
     readonly host: string;
     readonly hasFiles: boolean;
@@ -82,8 +85,8 @@ export function isService(thing: MapItem): thing is KnownService {
 }
 
 /**
- * Returns the box ID of a host, service or storage. Hosts outside the map's environment `env` include their environment
- * in the ID.
+ * Returns the ID of the map box for a host, service or storage. The ID of a host outside the map's environment `env`
+ * includes the name of that host's environment.
  */
 export function boxId(thing: MapItem, env: string): string {
   const { name } = thing;

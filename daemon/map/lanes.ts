@@ -1,6 +1,6 @@
 /**
- * Groups the map's boxes into lanes: hosts by network or metadata key, and services and storage by role. Whether a host
- * is online does not affect its lane.
+ * Sorts the map's boxes into groups, called lanes: hosts by network or metadata key, and services and storage by role.
+ * Whether a host is online does not affect its lane.
  */
 import type { KnownHost } from './input.ts';
 import { networkOf } from './networks.ts';
@@ -19,10 +19,16 @@ const locationKeys = ['dc', 'site', 'zone', 'rack'];
 
 export const byNetwork = 'network';
 
-/** If there are more groups than this, the smallest ones are merged into one lane. */
+/**
+ * The maximum number of lanes (groups of boxes) that are drawn separately. If there are more, the smallest ones are
+ * merged into one.
+ */
 const lanesMax = 24;
 
-/** Groups hosts into lanes. `by` is 'network' or a metadata key, and by default is chosen from the hosts' metadata. */
+/**
+ * Groups hosts for display on the map. `by` is 'network' or a metadata key, and by default is chosen from the hosts'
+ * metadata.
+ */
 export function hostLanes(
   hosts: readonly KnownHost[],
   by: string = defaultGroupKey(hosts),
@@ -51,7 +57,10 @@ export function roleLanes<T extends { readonly name: string; readonly role: stri
   return lanesOf(members, laneOf, { none: 'without a role', small: 'small roles' });
 }
 
-/** Groups members into lanes. Lanes and their members are sorted by name, and the catch-all lanes come last. */
+/**
+ * Groups map items into lanes (titled groups of boxes). Lanes and their items are sorted by name, and the lanes for
+ * ungrouped items and merged small groups come last.
+ */
 function lanesOf<T extends { readonly name: string }>(
   members: readonly T[],
   laneOf: (member: T) => string | null,
@@ -80,7 +89,10 @@ function lanesOf<T extends { readonly name: string }>(
     .map((lane) => ({ ...lane, members: lane.members.toSorted(byName) }));
 }
 
-/** Returns the minimum size at which a group gets its own lane. Groups of equal size are always treated the same. */
+/**
+ * Returns how many items a group needs in order to be drawn separately instead of being merged with other small groups.
+ * Groups of equal size are always treated the same.
+ */
 function minLaneSize(sizes: readonly number[]): number {
   let least = 0;
   while (sizes.filter((size) => size >= least).length > lanesMax) least++;

@@ -1,6 +1,6 @@
 /**
- * Lays out the cluster map as positioned lanes and boxes. The layout is pure and depends only on the roster and the
- * configuration, so it is the same on every host and does not shift when a host fails.
+ * Computes the position of every box and group on the cluster map. Positions depend only on the member list and the
+ * configuration, so they are the same on every host and do not shift when a host fails.
  */
 import { compareText } from '../../crdt/codec.ts';
 import type { MapAnswer } from './response.ts';
@@ -20,17 +20,25 @@ import { laneFont, margin, widthOf } from './sizes.ts';
 import { visibleText, wrapped } from './text.ts';
 import { hostCounts, workCounts } from './status-text.ts';
 
-/** With more hosts than this, or more services and storage, each lane is collapsed into one summary box. */
+/**
+ * If the map has more hosts than this, each group of hosts is collapsed into one summary box. The same limit applies to
+ * services and storage.
+ */
 export const expandedMax = 60;
 
 export interface MapOptions {
   /** The metadata key by which to group hosts, or 'network'. By default it is chosen from the hosts' metadata. */
   readonly by?: string | undefined;
-  /** The name of a lane to expand, regardless of its size. */
+  /**
+   * The name of a lane (a group of boxes) to show in full, even if the map is large enough for lanes to be collapsed.
+   */
   readonly lane?: string | undefined;
-  /** Whether to expand all lanes. */
+  /** Whether to show every box, instead of collapsing groups into summary boxes on a large map. */
   readonly isWhole?: boolean | undefined;
-  /** The ID of the selected box. Its lane is expanded, and only its links are listed. */
+  /**
+   * The ID of the selected box. The group that contains it is expanded, and only the relationships of this box are
+   * listed.
+   */
   readonly selected?: string | undefined;
 }
 
@@ -101,7 +109,9 @@ function drawingOf(known: MapInput, options: MapOptions, measure: Measure): Draw
   const titleFor = (text: string, width: number): readonly string[] =>
     wrapped(visibleText(text), { width, font: laneFont, measure });
   const boxOf = new Map<string, string>();
-  /** The expanded lanes come first, followed by one lane with a summary box for each collapsed lane. */
+  /**
+   * Expanded groups of boxes come first, followed by one extra group that has a summary box for each collapsed group.
+   */
   const fold = (lanes: readonly Lane<MapItem>[], title: string): Block[] => {
     const count = lanes.reduce((sum, { members }) => sum + members.length, 0);
     const isFew = options.isWhole === true || count <= expandedMax;
@@ -127,8 +137,8 @@ function drawingOf(known: MapInput, options: MapOptions, measure: Measure): Draw
 }
 
 /**
- * Sorts the input so that the map does not depend on reporting order. Failover candidates keep their order, which is
- * their priority.
+ * Sorts the input so that the map does not depend on the order in which hosts reported. Failover candidates are not
+ * sorted, because they are listed by priority.
  */
 function inOrder(known: MapInput): MapInput {
   return {

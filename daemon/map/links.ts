@@ -1,12 +1,15 @@
-/** Computes the links between the map's boxes. They are drawn only for the selected box. */
+/**
+ * Computes the relationships between the map's boxes, such as which host runs a service. They are drawn as lines only
+ * for the selected box.
+ */
 import type { MapAnswer, MapLink, MapRelation } from './response.ts';
 import type { MapInput, KnownLease } from './input.ts';
 
 const linksMax = 5_000;
 
 /**
- * Lists the links between boxes, or only those of the `selected` box. `boxOf` maps each host, service and storage to
- * the box that represents it. Duplicate links to a collapsed lane are merged.
+ * Lists the relationships between all boxes, or only those of the `selected` box. `boxOf` maps each host, service and
+ * storage to the box that represents it. Duplicate lines to the summary box of a collapsed group are merged.
  */
 export function linksOf(
   known: MapInput,

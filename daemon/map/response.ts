@@ -18,21 +18,24 @@ export interface MapBounds {
 
 /** A group of boxes on the map: the hosts of one network or location, or the services and storage of one role. */
 export interface MapLane extends MapBounds {
-  /** The lane's name, such as '10.0.1.0/24', 'dc=east' or 'role web'. It can be passed as the `lane` parameter. */
+  /**
+   * The name of this group of boxes, such as '10.0.1.0/24', 'dc=east' or 'role web'. Pass it as the `lane` parameter to
+   * expand the group.
+   */
   readonly name: string;
-  /** The lane's title, split into lines as drawn. */
+  /** The title of this group of boxes, split into lines as drawn. */
   readonly title: readonly string[];
 }
 
 export interface MapBox extends MapBounds {
   /**
-   * The box's ID, such as 'host/web-1', 'service/site' or 'storage/files'. A collapsed lane has an ID such as
-   * 'lane/10.0.1.0/24'.
+   * The box's ID, such as 'host/web-1', 'service/site' or 'storage/files'. The summary box of a collapsed group has an
+   * ID such as 'lane/10.0.1.0/24'.
    */
   readonly id: string;
   readonly kind: 'host' | 'service' | 'storage' | 'hosts' | 'services';
   readonly name: string;
-  /** The name of the lane that contains the box. */
+  /** The name of the lane (the group of boxes on the map) that contains this box. */
   readonly lane: string;
   /** The status text, such as 'ready', 'dead: last seen 14:01 UTC', '1 of 2 running, failing' or '12 ready, 1 dead'. */
   readonly state: string;
@@ -46,7 +49,10 @@ export interface MapBox extends MapBounds {
   /** The host's address. Present only for hosts. */
   readonly address?: string | null;
   readonly roles?: readonly string[];
-  /** For a collapsed lane, the number of hosts, or of services and storage, that it contains. */
+  /**
+   * The number of hosts, or of services and storage, that this box summarizes. Present only if the box represents a
+   * collapsed group.
+   */
   readonly count?: number;
 }
 
@@ -58,7 +64,7 @@ export interface MapBox extends MapBounds {
 export type MapRelation = 'runs' | 'holds' | 'next' | 'files' | 'uses';
 
 export interface MapLink {
-  /** The ID of the service or storage box where the link starts. `to` is the ID of the related box. */
+  /** The ID of the service or storage box at which this line on the map starts. `to` is the ID of the related box. */
   readonly from: string;
   readonly to: string;
   readonly relation: MapRelation;
@@ -78,9 +84,9 @@ export interface MapAnswer {
   readonly height: number;
   readonly lanes: readonly MapLane[];
   readonly boxes: readonly MapBox[];
-  /** The links between boxes, which are drawn when a user selects a box. */
+  /** The relationships between boxes, which are drawn as lines when a user selects a box. */
   readonly links: readonly MapLink[];
-  /** The number of links that were omitted because there are too many. */
+  /** The number of relationships between boxes that were omitted from `links` because there are too many. */
   readonly moreLinks: number;
 }
 

@@ -1,4 +1,7 @@
-/** Draws the links of the selected box: a curve to each related box, and a label that names the relationship. */
+/**
+ * Draws the relationships of the selected box on the map: a curve to each related box, and a label that names the
+ * relationship.
+ */
 import type { MapAnswer, MapBox, MapBounds, MapRelation } from './response.ts';
 import { widthOnScreen } from './helvetica.ts';
 import { outlineOf, rectangle } from './shapes.ts';
@@ -6,7 +9,8 @@ import type { Shape } from './shapes.ts';
 import { labelFont } from './sizes.ts';
 
 /**
- * The label on the related box, for links that start and that end at the selected box. 'It' refers to the selected box.
+ * The labels shown on a box that is related to the selected box, one for each direction of the relationship. In the
+ * labels, 'it' means the selected box.
  */
 const relationLabels: Readonly<Record<MapRelation, readonly [from: string, to: string]>> = {
   runs: ['runs it', 'runs on it'],

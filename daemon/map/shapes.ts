@@ -23,7 +23,7 @@ export interface TextShape {
   readonly size: number;
   readonly isBold: boolean;
   readonly colour: Color;
-  /** The lines of text, from top to bottom. Search and copy treat them as one text. */
+  /** The lines of text, from top to bottom. Searching and copying in a viewer treat them as one continuous text. */
   readonly lines: readonly string[];
   readonly lineHeight: number;
   /** The width of the enclosing box. Omitted if the text is not in a box. */

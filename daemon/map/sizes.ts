@@ -20,9 +20,9 @@ export const textLine = 16;
 export const stateLine = 20;
 export const laneLine = 16;
 
-/** The distance between columns. All boxes align to this grid, regardless of where their lane starts. */
+/** The horizontal distance between the map's columns. All boxes align to these columns, whichever group they are in. */
 export const columnStep = boxWidth + 24;
-/** The padding between a lane's border and its boxes. */
+/** The padding between the border of a lane (a group of boxes) and the boxes inside it. */
 export const laneEdge = 8;
 export const rowGap = 12;
 export const laneGap = 12;

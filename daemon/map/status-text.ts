@@ -12,7 +12,7 @@ const hostTones: Readonly<Record<HostState, MapTone>> = {
   draining: 'busy',
   drained: 'off',
   suspect: 'warn',
-  // A dead host is only a warning. Any resulting outage is shown on the affected services.
+  // A dead host is shown as a warning, not an error. Any resulting outage is shown on the affected services.
   dead: 'warn',
   left: 'off',
 };

@@ -58,7 +58,7 @@ export function wrapped(text: string, { width, font, measure }: TextBounds): str
   return [...lines, line];
 }
 
-/** No more than this many names can ever fit into the lines of a box. */
+/** An upper bound on the number of names that fit in a box on the map. */
 const namesTriedMax = 64;
 
 /** Lists as many complete names as fit, as in 'on h1, h2 and 7 more'. If none fits, only the count is shown. */

@@ -1,9 +1,9 @@
 /**
- * Records the audit log heads of other hosts. Each audit log is a hash chain whose latest hash its host publishes. If a
- * log is rewritten later, even at its end, it no longer matches the hashes recorded here, and `trellis doctor` reports
- * that.
+ * Records the latest hashes of other hosts' audit logs, to detect tampering. Each audit log is a hash chain, and its
+ * host publishes the latest hash (the head). If a log is rewritten later, even at its end, it no longer matches the
+ * hashes recorded here, and `trellis doctor` reports that.
  *
- * Each host watches only the next few hosts in a ring, so its cost is the same in a cluster of a thousand.
+ * Each host watches only the few hosts that follow it in ID order, so the cost does not grow with the cluster.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -16,7 +16,8 @@ import { writeSecretFile } from '../trust/secret-file.ts';
 
 export const watchedMax = 8;
 /**
- * The maximum number of audit log heads kept per host. Recent ones are close together, and older ones are thinned out.
+ * The maximum number of audit log hashes recorded for each watched host. Older ones are thinned out to stay within this
+ * limit.
  */
 const headsMax = 48;
 const pollIntervalMs = 60_000;
@@ -30,11 +31,14 @@ export interface AuditHeadsOptions {
   readonly log: Log;
   /** Returns the node IDs of all members, sorted. */
   members(): readonly NodeId[];
-  /** Returns the status facts with the topic 'audit'. */
+  /** Returns the latest audit log hash that each host has published. */
   facts(): readonly FactEntry[];
 }
 
-/** Returns the members whose audit logs `watcher` tracks, which are the next few in the ring. */
+/**
+ * Returns the members whose audit logs `watcher` tracks: the few that follow it in the sorted member list, wrapping
+ * around at the end.
+ */
 export function watchedBy(watcher: NodeId, members: readonly NodeId[]): readonly NodeId[] {
   const at = members.indexOf(watcher);
   const others = [...members.slice(at + 1), ...members.slice(0, Math.max(0, at))];
@@ -111,15 +115,16 @@ function headOf(value: unknown): AuditHead | null {
 }
 
 /**
- * Adds an audit log head to the history. The latest head is always kept; earlier ones are thinned to one per hour, and
- * further with age.
+ * Adds the latest hash of a host's audit log to the recorded history. The latest hash is always kept; earlier ones are
+ * thinned to one per hour, and further with age.
  */
 export function withHead(known: readonly SeenHead[], head: SeenHead): readonly SeenHead[] {
   const last = known.at(-1);
   if (last?.seq === head.seq && last.hash === head.hash) return known;
   const before = known.at(-2);
   const isClose = last !== undefined && last.atWallMs - (before?.atWallMs ?? -apartMs) < apartMs;
-  // Replace the previous head only if the log has advanced. After a truncation or rewrite, that head is the evidence.
+  // Replace the previously recorded hash only if the audit log has grown. If the log was truncated or rewritten, that
+  // hash is needed as evidence.
   const isNext = last !== undefined && head.seq > last.seq;
   const next = [...(isClose && isNext ? known.slice(0, -1) : known), head];
   if (next.length <= headsMax) return next;

@@ -1,4 +1,4 @@
-/** Periodically deletes blobs that are no longer referenced. */
+/** Periodically deletes stored image data and service files (blobs) that are no longer referenced. */
 import { carriedBlobs } from '../../crdt/containers/carried-blobs.ts';
 import { blobsOf } from '../../crdt/files/model.ts';
 import type { Hash } from '../../crdt/ids.ts';
@@ -9,7 +9,10 @@ import type { NodeApi } from '../node-api.ts';
 import type { Clock, Log, Timer } from '../ports.ts';
 
 const collectIntervalMs = 10 * 60_000;
-/** New blobs are kept for this long, because no service references an image that was only just stored. */
+/**
+ * Newly stored data is protected from garbage collection for this long, because an image is stored before any service
+ * references it.
+ */
 const graceMs = 60 * 60_000;
 
 export interface BlobCollectionOptions {
@@ -48,8 +51,8 @@ export class BlobCollection {
   }
 
   /**
-   * Returns the blobs to keep: those of every image that is available to services or in the committed plan, and the
-   * files bundled with services.
+   * Returns the hashes of the data to keep: every image that is available to services or used by the current plan, and
+   * the files bundled with services.
    */
   #needed(): ReadonlySet<Hash> {
     const { node, blobs } = this.#options;

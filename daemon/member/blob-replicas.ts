@@ -1,7 +1,7 @@
 /**
  * Keeps each service's image and bundled files on two hosts, if two are alive, so that they survive the failure of the
- * host that first stored them. The hosts are chosen from the blob's hash, so all hosts agree without coordination, and
- * the choice adapts as hosts join and leave.
+ * host that first stored them. The two hosts are derived from the hash of the data, so all hosts agree without
+ * coordination, and the choice adapts as hosts join and leave.
  */
 import { createHash } from 'node:crypto';
 import { carriedBlobs } from '../../crdt/containers/carried-blobs.ts';
@@ -17,12 +17,15 @@ import type { Clock, Log, Timer } from '../ports.ts';
 
 export const blobReplicasMin = 2;
 const scanIntervalMs = 15_000;
-/** The delay between a new plan and the start of blob replication. Until then, only one host may have a new image. */
+/**
+ * How often to check for a new deployment plan, whose images then need to be replicated. Until that happens, a new
+ * image may exist on only one host.
+ */
 const planPollMs = 1_500;
 
 /**
- * Returns the root blobs that a plan needs: image manifests and service files. Previous versions are included for
- * rollbacks.
+ * Returns the hashes of the image manifests and service files that a deployment plan needs. Previous versions are
+ * included for rollbacks.
  */
 export function neededBlobs(
   inputs: Pick<PlanInputs, 'services' | 'images' | 'changes' | 'configFiles'>,
@@ -49,7 +52,7 @@ export function neededBlobs(
   ];
 }
 
-/** Returns the hosts that must keep a replica of a blob, regardless of where it is used, best first. */
+/** Returns the hosts that must keep a copy of an image or file, even if they do not use it, in order of preference. */
 export function replicaHostsOf(
   blob: Hash,
   hosts: readonly Pick<HostView, 'id' | 'liveness' | 'env'>[],
@@ -66,8 +69,8 @@ export function replicaHostsOf(
 }
 
 /**
- * Fetches a blob if it is missing locally and, for an image manifest, every blob that it references. Throws the same
- * errors as `fetch`.
+ * Downloads a blob (data identified by its hash) if this host lacks it. For an image manifest, also downloads
+ * everything that it references. Throws the same errors as `fetch`.
  */
 export async function ensureBlob(
   blobs: Pick<Blobs, 'fetch' | 'has' | 'path'>,
@@ -116,7 +119,10 @@ export class BlobReplicas {
     this.#stopping.abort();
   }
 
-  /** Fetches the missing blobs that this host must keep. Never throws; failed fetches are retried on the next pass. */
+  /**
+   * Downloads the images and files that this host must keep a copy of but lacks. Never throws; failed downloads are
+   * retried on the next pass.
+   */
   async look(): Promise<void> {
     const { node, blobs, log } = this.#options;
     const inputs = node.committedPlan()?.inputs;

@@ -1,4 +1,7 @@
-/** Gives the cluster and operator commands access to this host's cluster. */
+/**
+ * Builds the interface through which the `cluster` and `operator` commands access this host's membership, logins and
+ * peers.
+ */
 import type { ClusterAccess } from '../operations/cluster/lifecycle.ts';
 import { localAddresses, reachableAt } from '../net/local-addresses.ts';
 import { addressPort } from '../net/format-address.ts';

@@ -1,15 +1,15 @@
 /**
- * Tracks hosts that were removed from the cluster. A host that was off at the time does not know about its removal.
- * When it is switched on, even months later, it starts its services until a member responds to it with the signed
- * removal. Members record such contact attempts.
+ * Tracks hosts that were removed from the cluster. A host that was powered off at the time does not know about its
+ * removal. When it boots, even months later, it runs its services until a member sends it the signed removal record.
+ * Members record such contact attempts.
  */
 import type { NodeId } from '../../crdt/ids.ts';
 import type { EventEntry, Exclusion } from '../node-api.ts';
 import type { Roster } from '../replication/roster.ts';
 
 /**
- * How long a removed host counts as online after making contact. It tries about once a minute, and less often per
- * member in a large cluster.
+ * How long a removed host counts as online after it last contacted this host. It tries to connect about once a minute,
+ * but in a large cluster it reaches each member less often.
  */
 const returnedMs = 10 * 60_000;
 
@@ -45,8 +45,8 @@ export class Exclusions {
   }
 
   /**
-   * Raises an alarm event once when this host becomes excluded from the cluster. Call this at startup and after every
-   * roster change.
+   * Raises an alarm event, once, when this host is removed or excluded from the cluster. Call this at startup and
+   * whenever the membership records change.
    */
   tell(): void {
     this.#forgetJoined();

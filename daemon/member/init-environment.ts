@@ -3,7 +3,8 @@ import { ClusterError } from '../errors.ts';
 import type { EditSession, NodeApi } from '../node-api.ts';
 
 /**
- * Sets a new environment to the highest feature level of this release, since it has no older hosts. Throws DISK_FULL.
+ * Sets a new environment's feature level to the highest that this release supports, since it has no hosts with older
+ * releases. Throws DISK_FULL.
  */
 export async function initEnvironment(node: NodeApi, session: EditSession): Promise<void> {
   if (knownLevel === firstLevel) return;

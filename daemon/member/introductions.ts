@@ -1,17 +1,23 @@
 /**
- * Introduces this host to members that do not know it. A member that was offline when this host joined rejects its key,
- * and may be the only member that it can reach. If a member stays disconnected for a while, this host periodically
- * sends it its admission chain over HTTPS.
+ * Introduces this host to members that do not know it yet. A member that was offline when this host joined rejects this
+ * host's connections, and may be the only member within reach. So if a member stays disconnected for a while, this host
+ * periodically sends it the signed records that prove its membership, over HTTPS.
  */
 import type { NodeId } from '../../crdt/ids.ts';
 import { reasonOf } from '../errors.ts';
 import type { MemberInfo } from '../node-api.ts';
 import type { Clock, Log, Timer } from '../ports.ts';
 
-/** The delay before the first introduction, which is longer than a normal reconnect takes. */
+/**
+ * How long a member must be disconnected before this host first sends it proof of membership. This is longer than a
+ * normal reconnect takes.
+ */
 const firstAfterMs = 5_000;
 const againAfterMs = 60_000;
-/** The maximum number of members with a scheduled introduction. The rest wait in a queue. */
+/**
+ * The maximum number of disconnected members for which sending proof of membership is scheduled at once. The rest wait
+ * in a queue.
+ */
 const waitingMax = 64;
 
 export class Introductions {
@@ -21,9 +27,12 @@ export class Introductions {
     introduce(node: NodeId): Promise<void>;
   };
   readonly #waiting = new Map<NodeId, Timer>();
-  /** The disconnected members that have no introduction scheduled yet. A member that has had one goes to the back. */
+  /**
+   * The disconnected members that are waiting to be sent this host's proof of membership. After each attempt, the
+   * member returns to the back of the queue.
+   */
   #queue: readonly NodeId[] = [];
-  /** The disconnected members that have already been sent this host's admission chain. */
+  /** The disconnected members that have already been sent this host's proof of membership. */
   #asked = new Set<NodeId>();
 
   constructor(options: {
@@ -34,7 +43,10 @@ export class Introductions {
     this.#options = options;
   }
 
-  /** Cancels the introductions to connected members, and queues one for each disconnected member. */
+  /**
+   * Schedules sending this host's proof of membership to each disconnected member, and cancels it for members that have
+   * connected.
+   */
   look(members: readonly MemberInfo[]): void {
     const disconnected = new Set(
       members.filter((member) => !member.isConnected).map((member) => member.node),

@@ -52,7 +52,10 @@ export class JoinFiles {
     return renderInvitation({ ...target, pins }, form);
   }
 
-  /** Returns the join script whose hash invitations pin. It is identical on every member that runs this release. */
+  /**
+   * Returns the generic join script, whose hash is included in invitations so that the download can be verified. It is
+   * identical on every member that runs this release.
+   */
   pinned(): string {
     return pinnedScript();
   }
