@@ -1,6 +1,7 @@
 /**
  * Exports an environment as a desired-state file: a plain object that the caller prints as YAML or JSON. Parsing it
- * yields the same objects. Default values, hosts, service numbers and fields set by commands are omitted.
+ * yields the same objects. Default values, hosts, automatically assigned cluster ports and fields set by commands are
+ * omitted.
  */
 import { objectKinds, objectsOf, sectionInFile } from '../kinds/kinds.ts';
 import { objectInFile } from '../kinds/object.ts';

@@ -1,4 +1,4 @@
-/** Compares an object's leaves with its file to find the differences that matter. */
+/** Compares an object's stored fields with its definition in a file, ignoring differences that have no effect. */
 import { compareText } from '../codec.ts';
 import type { LeafValue } from '../document/leaves.ts';
 import { equalLeaves } from '../document/pointer.ts';
@@ -6,7 +6,7 @@ import type { ObjectId } from '../ids.ts';
 import type { ObjectKind } from '../kinds/kinds.ts';
 import { isFileLeaf, objectFromLeaves, areEquivalent } from '../kinds/object.ts';
 
-/** Returns an object's leaves with all file-controlled fields replaced by those in `file`. */
+/** Returns an object's stored fields, with every field that a file can set replaced by its value in `file`. */
 export function inFile(
   kind: ObjectKind,
   now: ReadonlyMap<string, LeafValue>,
@@ -17,8 +17,8 @@ export function inFile(
 }
 
 /**
- * Whether an object would be equivalent after the edit, so that adding or omitting a default value does not count as a
- * change.
+ * Whether applying the file would leave an object effectively unchanged. Adding or omitting a default value does not
+ * count as a change.
  */
 export function isEquivalentAfterEdit(
   kind: ObjectKind,
@@ -33,8 +33,8 @@ export function isEquivalentAfterEdit(
 }
 
 /**
- * Returns a test for whether a field changed since the last apply. If there was no previous apply, no field counts as
- * changed.
+ * Returns a function that checks whether a field changed since the last apply. If there was no previous apply, no field
+ * counts as changed.
  */
 export function changedSince(
   kind: ObjectKind,
@@ -49,21 +49,22 @@ export function changedSince(
     if (!isOther(pointer)) return false;
     isSame ??= areEquivalent(kind, applied, now);
     if (isSame) return false;
-    // Test this field in isolation, because it may only have been made explicit while another field changed.
+    // Check the effect of this field alone. The object may differ because of another field, while this one was only set
+    // explicitly to its default.
     const alone = new Map(applied).set(pointer, now.get(pointer) ?? null);
     return !areEquivalent(kind, applied, alone);
   };
 }
 
 /**
- * Whether a leaf is a service's instance count. Scaling is routine, so it does not prevent the service from being
- * pruned.
+ * Whether a field is a service's instance count. Scaling is routine, so `--prune` may remove a service even if someone
+ * has changed its count.
  */
 export function isNumberOfInstances(kind: ObjectKind, pointer: string): boolean {
   return kind === 'service' && pointer.startsWith('/count/');
 }
 
-/** Whether a leaf has its default value, so that removing it would change nothing. */
+/** Whether a stored field has its default value, so that removing it would change nothing. */
 export function isDefault(
   kind: ObjectKind,
   now: ReadonlyMap<string, LeafValue>,
@@ -77,8 +78,9 @@ export function isDefault(
 }
 
 /**
- * Returns the sorted fields to compare: those in the file and, if `now` is given because the file owns the object, the
- * omitted ones that revert to defaults.
+ * Returns the sorted paths of the fields to compare with a file: those that the file sets and, if `now` is given, all
+ * other stored fields that a file can set. Pass `now` if the file owns the object, because omitted fields then revert
+ * to their defaults.
  */
 export function pointersToCompare(
   kind: ObjectKind,

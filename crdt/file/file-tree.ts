@@ -196,7 +196,10 @@ interface FieldRules {
   readonly otherNames?: Readonly<Record<string, string>>;
   /** The fields of the enclosing map. One of them at this level is probably indented too far. */
   readonly outer?: readonly string[];
-  /** The fields one level deeper, each with a description of its parent. */
+  /**
+   * Fields that are valid one nesting level deeper, each with the name of the section it belongs in. Used to point out
+   * indentation mistakes.
+   */
   readonly inner?: Readonly<Record<string, string>>;
   /** The command that lists all valid fields. */
   readonly allIn?: string;
@@ -277,7 +280,7 @@ function suggestion({ key, at }: MapEntry, rules: FieldRules, before: MapEntry |
   if (outer.includes(key)) return '; it belongs one level up: reduce its indentation';
   if (Object.hasOwn(inner, key)) return `; it belongs to ${inner[key]}: indent it under that`;
   const near = nearest(key, [...rules.known, ...Object.keys(rules.unsupported ?? {})]);
-  // A map whose fields were not indented ends up empty.
+  // If the preceding field is empty, this key may be one of its children that was not indented.
   const isEmpty = before?.value.kind === 'scalar' && before.value.value === null;
   const isBelow = isEmpty && before.at.line < at.line;
   const deeper = `if it belongs to the empty \`${before?.key}\` above, indent it`;
@@ -293,7 +296,10 @@ class TreeBuilder {
   readonly #tags: readonly string[];
   readonly #file: { readonly file?: string };
   readonly #anchors = new Map<string, { node: FileNode; size: number }>();
-  /** Strings that should have been maps. Each is reported once, however often it is merged. */
+  /**
+   * YAML values that are merged with `<<` but were parsed as strings instead of maps. Each is reported only once,
+   * however often it is merged.
+   */
   readonly #misread = new Set<FileNode>();
   #size = 0;
   #isTooLarge = false;
@@ -311,8 +317,8 @@ class TreeBuilder {
   }
 
   /**
-   * Converts a YAML node. An alias shares its anchor's node, so expansion is free, but its size still counts toward the
-   * limit.
+   * Converts a YAML node. An alias reuses its anchor's node instead of copying it, but the node's size still counts
+   * toward the limit on the total number of values.
    */
   #convert(node: Node | null, depth: number): FileNode {
     const at = this.#placeOf(node);
@@ -396,8 +402,8 @@ class TreeBuilder {
     const maps = value.kind === 'list' ? value.items : [value];
     return maps.flatMap((map) => {
       if (map.kind === 'map') return map.entries;
-      // A map with a missing or non-breaking space after a colon parses as a string. Report the error there, not where
-      // it is merged.
+      // An intended map with a missing or non-breaking space after a colon parses as a string. Report the error where
+      // that map is defined, not at the `<<` that merges it.
       const text = map.kind === 'scalar' ? map.text : '';
       const fault = specialSpaceError(text) ?? missingSpaceError(text);
       if (fault !== null && !this.#misread.has(map)) this.#errors.add(map, '', fault);

@@ -1,4 +1,4 @@
-/** Allocates and frees service numbers and service addresses during an apply. */
+/** Allocates and frees the cluster-internal port numbers and IP addresses of services when a file is applied. */
 import { chosenNumber, freeNumber, isServiceNumber } from '../addresses/numbers.ts';
 import { addressIndexRange } from '../addresses/service-address.ts';
 import type { LeafPut, LeafReader } from '../document/leaves.ts';
@@ -13,8 +13,8 @@ interface Given {
 }
 
 /**
- * Allocates service numbers for a file's ports. Numbers are stable: a port keeps its number, even if it was removed and
- * added again.
+ * Allocates a cluster port (20000 to 29999) for each service port in a file. A port keeps its number across applies,
+ * and gets a previously recorded number back if that is still free.
  */
 export function numberPuts(
   { file: { services }, current }: Given,
@@ -44,7 +44,10 @@ export function numberPuts(
   return [...puts, ...freedNumbers(current, summary, wanted)];
 }
 
-/** Frees the service numbers of ports that the edit removes. `wanted` lists the file's ports as '<service>/<port>'. */
+/**
+ * Frees the cluster port numbers of the service ports that an apply removes. `wanted` lists the ports that remain in
+ * the file, as '<service>/<port>'.
+ */
 function freedNumbers(
   { view, reader }: Given['current'],
   summary: readonly ChangeSummary[],

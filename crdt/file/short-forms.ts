@@ -94,7 +94,10 @@ export function longPairs(node: FileNode): FileNode {
   return { kind: 'map', entries: entries as MapEntry[], ...placeOf(node) };
 }
 
-/** Expands `count: 3` to three instances across the role. */
+/**
+ * Expands the short form `count: 3` to `count: { perRole: 3 }`, which means three instances in total on the hosts of
+ * the service's role.
+ */
 export function longCount(node: FileNode): FileNode {
   if (node.kind !== 'scalar') return node;
   return { kind: 'map', entries: [{ key: 'perRole', at: node, value: node }], ...placeOf(node) };

@@ -136,7 +136,10 @@ function explainOne(text: string, problem: SyntaxProblem): Explained {
 export const commentMessage = 'comments must start with `#`';
 export const bracesMessage = 'a value that starts with `{{` needs quotes, as in "{{…}}"';
 
-/** Lines that are valid in other tools, or left behind by them, with an explanation for each. */
+/**
+ * Patterns for common mistakes in YAML files, such as merge conflict markers and `//` comments, each with its error
+ * message.
+ */
 const commonMistakes: readonly (readonly [RegExp, string])[] = [
   [
     /^(<{7}|={7}|>{7}|\|{7})( |$)/,

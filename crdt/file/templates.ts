@@ -11,7 +11,7 @@ export type TemplateRef =
   | { readonly kind: 'host-name' }
   | { readonly kind: 'host-meta'; readonly key: string }
   | { readonly kind: 'value'; readonly name: string }
-  /** Two literal opening braces; see `literal`. */
+  /** Stands for a literal `{{` that must not start a template expression; see `literal`. */
   | { readonly kind: 'braces' }
   /** A reference that is part of the format but not supported by this release. */
   | { readonly kind: 'unsupported'; readonly feature: string };

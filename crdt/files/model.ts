@@ -23,7 +23,10 @@ export interface ConfigValue extends Declared {
 export interface FileBody {
   readonly template?: string;
   readonly content?: string;
-  /** The hash of contents that are binary or too large to store in the document. */
+  /**
+   * The hash of separately stored contents. Used if the file is binary or too large to include in the replicated
+   * configuration.
+   */
   readonly blob?: Hash;
 }
 
@@ -56,9 +59,9 @@ export interface FileMount {
 }
 
 /**
- * A snapshot of the values, ports and files that a service or file refers to, taken when a plan is made. It is part of
- * the service's spec, so changes are rolled out like any other and a rollback restores the previous contents. All lists
- * are sorted by name.
+ * A snapshot of the configuration values, ports and files that a service or file refers to, taken when a plan is
+ * computed. It is part of the service's spec, so a change to any of them triggers a normal rollout, and a rollback
+ * restores the previous contents. All lists are sorted by name.
  */
 export interface ResolvedInputs {
   /** Pairs of name and value. The value is null if it is optional and not set. */
@@ -77,7 +80,7 @@ export interface ResolvedFile extends FileDefinition {
 }
 
 export const filesLevel = 6;
-/** The maximum size of a template, or of contents stored in the document. */
+/** The maximum size of a template, or of file contents that are stored directly in the replicated configuration. */
 export const inlineBytesMax = 64 << 10;
 
 /**

@@ -1,6 +1,6 @@
 /**
- * Validates the names and paths of values and files with strict patterns, so that they never need escaping. Errors are
- * worded to follow the field name.
+ * Validates the names and paths of configuration values and files with strict patterns, so that they never need
+ * escaping. The caller puts the field name in front of each error.
  */
 
 const valueNameCharsMax = 128;
@@ -52,8 +52,8 @@ export function hostPathError(path: string): string | null {
 }
 
 /**
- * Finds pairs of names in which one is a prefix group of the other, such as shop and shop.currency. A template could
- * only reach one of them.
+ * Finds pairs of value names in which one is a dotted prefix of the other, such as `shop` and `shop.currency`. A
+ * template could only refer to one of them.
  */
 export function nameClashes(names: Iterable<string>): readonly (readonly [string, string])[] {
   const all = new Set(names);

@@ -1,4 +1,4 @@
-/** Detects values and files that are valid individually but conflict with each other. */
+/** Detects configuration values and files that are valid individually but conflict with each other. */
 import type { Problem } from '../document/problem.ts';
 import { effectiveValue } from './model.ts';
 import type { ConfigFile, ConfigValue } from './model.ts';

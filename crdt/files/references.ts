@@ -40,7 +40,10 @@ export function resolveName(parts: readonly string[], known: Known): ResolvedNam
   };
 }
 
-/** Resolves a value name. A group name refers to all values in the group. */
+/**
+ * Finds the configuration values that a name in a template refers to. A prefix such as `shop` refers to all values
+ * below it, such as `shop.currency`.
+ */
 function resolveValues(parts: readonly string[], names: readonly string[]): ResolvedName {
   const name = parts.join('.');
   const values = names.filter(
