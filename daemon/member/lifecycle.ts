@@ -1,8 +1,8 @@
 /**
- * Owns everything that exists only while this host is a cluster member: its node and network, leases, alerts, blobs,
- * remote calls and the workload.
+ * Owns everything that exists only while this host is a cluster member: cluster state and networking, leases, alerts,
+ * image and file transfers, remote calls and the services.
  *
- * The constructor creates all parts, and `start` starts them in order. The Unix socket keeps responding in the
+ * The constructor creates all parts, and `start` starts them in order. The daemon's Unix socket keeps responding in the
  * meantime.
  */
 import type { NodeId } from '../../crdt/ids.ts';
@@ -85,7 +85,7 @@ export class MemberLifecycle {
   readonly #alerts: AlertWatch;
   #apiPort = 0;
 
-  /** Throws ROSTER_LOST if the stored roster is missing or does not include this host. */
+  /** Throws ROSTER_LOST if the stored list of cluster members is missing or does not include this host. */
   constructor(options: MemberLifecycleOptions) {
     const { settings, store } = options;
     const { paths, clock, random, log, version, guard, hostsFile } = settings;
@@ -147,7 +147,7 @@ export class MemberLifecycle {
     await this.workload.start();
   }
 
-  /** Stops the daemon's member components. The services on this host keep running. */
+  /** Stops the daemon's cluster components. The services on this host keep running. */
   async stop(): Promise<void> {
     await this.workload.stop();
     this.#alerts.stop();
@@ -170,8 +170,8 @@ export class MemberLifecycle {
         todo: 'reconnect this host, or use --force and then run `trellis host remove` on another host',
       });
     }
-    // Release the leases while still a member, because the guard process needs the other hosts to give up its leases
-    // and its vote.
+    // Release the leases before leaving the cluster, because this host must still be able to reach the other hosts to
+    // give up its leases and its place in the quorum.
     const kept = await this.leases.leave(control.signal, (text) => control.progress(text));
     for (const what of kept) control.progress(`could not release: ${what}`);
     control.progress('notifying the other hosts');
@@ -193,8 +193,8 @@ export class MemberLifecycle {
   }
 
   /**
-   * Stops everything, including the guard process, and removes the guard's files. Used when this host is no longer in a
-   * cluster.
+   * Stops everything, including the separate process that manages leases (the guard), and removes that process's files.
+   * Used when this host is no longer in a cluster.
    */
   async purge(): Promise<void> {
     await this.workload.stop();
@@ -252,7 +252,10 @@ export class MemberLifecycle {
   }
 }
 
-/** Forwards to the leases once they exist. The node is created before them, so they are looked up on every call. */
+/**
+ * Returns a proxy for the lease manager, which is created after the node that uses it. The proxy looks it up on every
+ * call, and reports no leases until it exists.
+ */
 function lazyLeases(leases: () => PlanningLeases | null, leaseRoot: string): PlanningLeases {
   const now = (): PlanningLeases => leases() ?? noLeases;
   return {

@@ -1,6 +1,6 @@
 /**
- * Publishes this host's `host` status fact whenever it changes. The fact describes the host to the other members and
- * includes its readiness, which `init` and `join` wait for.
+ * Publishes this host's status to the other members whenever it changes: its name, version, addresses and readiness.
+ * `init` and `join` wait for the host to become ready.
  */
 import { knownLevel } from '../../crdt/levels.ts';
 import type { HostFact } from '../../crdt/facts/host-fact.ts';
@@ -24,7 +24,7 @@ export interface LocalHostFactOptions {
   readonly apiPort: () => number;
 }
 
-/** The fields of the host fact that other components supply. Omitted fields keep their values. */
+/** The fields of this host's published status that other components supply. Omitted fields keep their values. */
 export type HostState = Partial<
   Pick<HostFact, 'isLeaving' | 'isDraining' | 'engine' | 'plan' | 'isBusy'>
 >;
@@ -42,7 +42,7 @@ export class LocalHostFact {
     this.#lastAddress = options.lastAddress ?? '127.0.0.1';
   }
 
-  /** The most recently published fact, or null if none has been published yet. */
+  /** The status that this host most recently published, or null if it has not published one yet. */
   get published(): HostFact | null {
     return this.#published;
   }

@@ -1,6 +1,6 @@
 /**
- * This host's role as a cluster member: its node on the network, its logins, and the admission of joining hosts.
- * `member/lifecycle.ts` creates and stops it.
+ * The components that make this host a cluster member: its node on the peer network, its operator logins, and the
+ * handling of hosts that want to join. `member/lifecycle.ts` creates and stops them.
  */
 import { join } from 'node:path';
 import type { ClusterId, HostId, NodeId, SessionId } from '../../crdt/ids.ts';
@@ -55,10 +55,14 @@ export interface LocalMemberOptions {
   readonly advertise: string | null;
   readonly version: string;
   /**
-   * The initial addresses of other members, from the join response. The addresses that they publish take precedence.
+   * The addresses of other members that this host received when it joined. Addresses that the members publish later
+   * take precedence.
    */
   readonly hints: readonly PeerHint[];
-  /** The names of the state files that were restored from their backup copies. Each is reported as damage. */
+  /**
+   * The names of the state files that were restored from their backup copies. Each is reported to operators as a
+   * damaged file.
+   */
   readonly repaired: string[];
   readonly leases: PlanningLeases;
   /** Returns the port of the HTTPS API, or 0 while it is not listening. */
@@ -68,8 +72,8 @@ export interface LocalMemberOptions {
 }
 
 /**
- * How long to let a new member record propagate before responding to the joining host. Anti-entropy reaches any members
- * that missed it.
+ * How long to let the record of a new member reach the other members before responding to the joining host. Members
+ * that miss it receive it in a later periodic sync.
  */
 const admitPushMs = 300;
 
@@ -231,7 +235,7 @@ export class LocalMember {
     return null;
   }
 
-  // ---- Roster records ----
+  // ---- Membership and login records ----
 
   /** Persists a signed record and replicates it. Throws JOIN_REFUSED or DISK_FULL. */
   async keep(record: SignedBytes): Promise<void> {
@@ -250,7 +254,10 @@ export class LocalMember {
     });
   }
 
-  /** Like `keep`, but for a member's admission or removal, which takes effect on the network immediately. */
+  /**
+   * Persists and replicates a record that adds or removes a member, and updates the network connections immediately.
+   * Throws the same errors as `keep`.
+   */
   async keepMember(record: SignedBytes): Promise<void> {
     await this.keep(record);
     this.network.rosterChanged();
@@ -310,7 +317,8 @@ export class LocalMember {
   }
 
   /**
-   * Returns the authority record. Throws ROSTER_LOST if the roster must be recovered (see `member/roster-recovery.ts`).
+   * Returns the cluster's founding record, which contains its name and CA certificate. Throws ROSTER_LOST if the
+   * membership records are missing and must be recovered (see `member/roster-recovery.ts`).
    */
   #authority(): NonNullable<ReturnType<RosterAccess['authority']>> {
     const authority = this.roster.authority();
@@ -363,7 +371,10 @@ export class LocalMember {
     this.#introductions.look(this.#others());
   }
 
-  /** Sends this host's admission chain to the HTTPS API of a member that rejects its connections. */
+  /**
+   * Sends the signed records that prove this host's membership to the HTTPS API of a member that rejects this host's
+   * connections.
+   */
   async #introduceTo(node: NodeId): Promise<void> {
     const peer = this.addresses.apiOf(node);
     if (peer === null) return;

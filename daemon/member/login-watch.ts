@@ -1,6 +1,6 @@
 /**
  * Checks every minute for expired logins on this host and revokes them, so that other hosts learn of an expiry
- * promptly. It also revokes stale keys that no other host has revoked.
+ * promptly. It also revokes other outdated keys for which no host has issued a revocation yet.
  */
 import type { HostId, SessionId } from '../../crdt/ids.ts';
 import type { SignedBytes } from '../../crdt/records.ts';
@@ -17,7 +17,7 @@ export interface LoginWatchOptions {
   readonly clock: Clock;
   /** Whether this host is ready. Before that, it may not have received everything that other hosts have signed. */
   readonly isReady: () => boolean;
-  /** Whether everything signed on the given host has been received here. */
+  /** Whether this host has received every configuration change that was signed on the given host. */
   readonly isInStep: (host: HostId) => boolean;
   readonly add: (record: SignedBytes) => void;
 }

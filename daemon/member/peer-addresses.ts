@@ -1,5 +1,6 @@
 /**
- * Resolves the addresses of other members from their status facts, falling back to the addresses in the join response.
+ * Looks up the addresses of other members in the status that they publish, falling back to the addresses that this host
+ * received when it joined.
  */
 import type { NodeId } from '../../crdt/ids.ts';
 import type { HostFact } from '../../crdt/facts/host-fact.ts';

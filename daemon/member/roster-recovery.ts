@@ -1,7 +1,8 @@
 /**
- * Recovers the roster from other members when both local copies are lost. The only remaining trust anchor is the
- * cluster ID, which is the hash of the root public key, and every received record is verified from there. The members'
- * addresses are stored separately, and the members still recognize this host's key.
+ * Recovers the roster (the signed records of all hosts and operators) from other members when both local copies are
+ * lost. Every received record is verified against the cluster ID, which is the hash of the root public key. Connecting
+ * is still possible because the members' addresses are stored separately, and the members still recognize this host's
+ * key.
  */
 import { decode } from '../../crdt/codec.ts';
 import { hex } from '../../crdt/ids.ts';
@@ -24,7 +25,7 @@ export interface RosterRecoveryOptions {
   readonly clusterId: ClusterId;
   readonly store: Store;
   readonly listen: readonly string[];
-  /** The peer addresses from the join response. More recent addresses are read from disk. */
+  /** The peer addresses that this host received when it joined. More recent addresses are read from disk. */
   readonly hints: readonly PeerHint[];
   readonly config: Config;
   readonly clock: Clock;
@@ -33,17 +34,20 @@ export interface RosterRecoveryOptions {
 }
 
 const responseMsMax = 60_000;
-/** The roster arrives in several frames. After this long without one, the responses so far are considered complete. */
+/**
+ * The membership records arrive in several messages. After this long without a message, the responses so far are
+ * considered complete.
+ */
 const quietMs = 300;
 /**
- * How long to wait for the remaining members, since the first to respond may be a host that does not know that it was
- * removed.
+ * How long to wait for the remaining members after the first response. The first to respond may be an outdated host
+ * that was itself removed from the cluster without knowing it.
  */
 const othersMsMax = 5_000;
 
 /**
- * Fetches the roster records from other members, in the order in which they must be added. Throws ROSTER_LOST if none
- * responds.
+ * Fetches the membership records from other members, in the order in which they must be added. Throws ROSTER_LOST if no
+ * member responds.
  */
 export async function fetchRoster(options: RosterRecoveryOptions): Promise<readonly SignedBytes[]> {
   const { clusterId, store, clock, log } = options;
@@ -75,7 +79,7 @@ export async function fetchRoster(options: RosterRecoveryOptions): Promise<reado
     if (isQuiet && (isLate || unheard.size === 0)) resolve();
   };
   network.onPeer((peer, isConnected) => {
-    // Claim to have an empty roster, so that the peer sends all its records.
+    // Report having no membership records, so that the peer sends all of them.
     const nothing = { t: 'det', back: true, r: new Uint8Array() } as const;
     if (isConnected) network.send(peer, encodeMessage(clusterId, nothing));
   });

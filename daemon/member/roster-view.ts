@@ -1,6 +1,6 @@
 /**
- * Adapts the replicated roster to the `RosterAccess` interface. Its `add` method also persists and replicates the
- * record.
+ * Exposes the replicated membership records through the `RosterAccess` interface. The `add` method also persists and
+ * replicates the new record.
  */
 import type { SignedBytes } from '../../crdt/records.ts';
 import type { Roster, RosterOutcome } from '../replication/roster.ts';

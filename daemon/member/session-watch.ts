@@ -52,7 +52,10 @@ export class SessionWatch {
     };
   }
 
-  /** Aborts the signals of closed sessions. Call this after a logout and after every roster change. */
+  /**
+   * Aborts the commands whose login session has closed. Call this after a logout and whenever the membership or login
+   * records change.
+   */
   look(): void {
     for (const [id, { session, controller }] of this.#open) {
       if (!this.#options.isOver(session)) continue;

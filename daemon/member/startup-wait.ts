@@ -1,6 +1,6 @@
 /**
- * Delays changes after the daemon starts, when anything not yet reported would appear to be stopped. The previous
- * daemon's network rules and the running containers are left alone until every other member has reported, or a few
+ * Holds off changes just after the daemon starts, because services on hosts that have not reported yet would appear to
+ * be stopped. The existing network rules and containers are left alone until every other member has reported, or a few
  * seconds have passed.
  */
 import { enginePlugin } from '../alerts/host-faults.ts';
@@ -9,14 +9,19 @@ import { reportedInstances } from '../plan/reported.ts';
 import type { Clock, Timer } from '../ports.ts';
 
 const othersMsMax = 6_000;
-/** The wait for the local container list, which is slightly longer than the container engine's timeout. */
+/**
+ * The maximum time to wait for this host's container list at startup. It is slightly longer than the timeout for
+ * requests to the container engine.
+ */
 const ownMsMax = 12_000;
 const pollMs = 50;
 
 export interface StartupWaitOptions {
   readonly node: Pick<NodeApi, 'self' | 'fact' | 'facts' | 'members'>;
   readonly clock: Clock;
-  /** Whether the guard process has reported which leases this host holds. */
+  /**
+   * Whether the daemon has learned which leases this host holds from the guard, the separate process that manages them.
+   */
   readonly isGuardKnown: () => boolean;
   /** Called once, when the startup wait is over. */
   readonly onWaitOver: () => void;
@@ -69,8 +74,8 @@ export class StartupWait {
   }
 
   /**
-   * Whether a local instance runs under a lease. Its ports would not be routed until the guard process has reported
-   * that lease.
+   * Whether a running container on this host requires a lease. If so, startup waits until the lease's state is known,
+   * because traffic to the container would not be routed without it.
    */
   #runsUnderLease(): boolean {
     const { node } = this.#options;

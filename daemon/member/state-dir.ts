@@ -1,6 +1,6 @@
 /**
- * Manages the store and the audit log in the state directory, which are opened and closed together. Records appended
- * before the node exists are loaded by reopening them.
+ * Manages the data store and the audit log in the state directory, which are opened and closed together. After records
+ * have been written during `init` or `join`, both are reopened so that those records are loaded.
  */
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -17,7 +17,7 @@ export interface StateDirOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
-  /** Called when the head of the audit log changes. See `AuditLogOptions`. */
+  /** Called when the audit log's latest hash changes. See `AuditLogOptions`. */
   readonly onAuditHead: (head: AuditHead) => void;
 }
 
@@ -84,9 +84,8 @@ export class StateDir {
   }
 
   /**
-   * Removes all cluster state. After `leave` the host identity is removed too, because the old key must never be used
-   * by a member again. After a failed join it is kept, so that retrying with the same code does not consume another
-   * use.
+   * Removes all cluster state. After `leave` the host's key is removed too, because it must never be used by a member
+   * again. After a failed join the key is kept, so that a retry does not count as another use of the invitation code.
    */
   async wipe({ keepsIdentity }: { readonly keepsIdentity: boolean }): Promise<void> {
     await this.close();

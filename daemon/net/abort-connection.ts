@@ -13,7 +13,8 @@ export function abortConnection(connection: Connection, reason: unknown): void {
   try {
     connection.abort(reason instanceof Error ? reason : new Error(reasonOf(reason)));
   } catch (error) {
-    // A connection that is already closing cannot send its final frames. Any other error is a bug.
+    // Aborting a connection that is already closing throws, because it cannot send its final frames, so ignore that. An
+    // error on an open connection is a bug.
     if (connection.status === 'open') throw error;
   }
 }

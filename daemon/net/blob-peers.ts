@@ -1,7 +1,7 @@
 /**
- * The blob protocol between members. It has two requests, each sent on a separate stream: ask which blobs a peer has,
- * and read a blob from an offset. One rate limit covers all outgoing transfers. Content is verified in
- * `store/blobs.ts`, not here.
+ * The protocol for transferring blobs (data identified by its hash, such as image layers) between hosts. It has two
+ * requests, each sent on a separate stream: ask which blobs a peer has, and read a blob from an offset. One rate limit
+ * covers all outgoing transfers. Content is verified in `store/blobs.ts`, not here.
  */
 import { decode, encode } from '../../crdt/codec.ts';
 import type { Hash, NodeId } from '../../crdt/ids.ts';
@@ -13,7 +13,7 @@ import type { Pacer } from './pacer.ts';
 import type { BlobPeers, BlobSource, NetworkLimits } from './peer-network.ts';
 import type { Stream } from '@libp2p/interface';
 
-/** The maximum size of a request, and of a response to `have`. */
+/** The maximum size of a request, and of the response that lists which of the requested files a peer has. */
 const headBytesMax = 256 << 10;
 const responseTimeoutMs = 10_000;
 /** The maximum wait between two chunks. A slower source is abandoned in favor of another one. */
@@ -92,7 +92,7 @@ export class StreamBlobPeers implements BlobPeers {
     }
   }
 
-  /** Handles one blob request from a peer. Never throws. */
+  /** Handles one request from a peer to look up or download stored data, such as an image layer. Never throws. */
   async answer(from: NodeId, stream: Stream): Promise<void> {
     const framed = new FramedStream(stream, headBytesMax);
     try {

@@ -1,5 +1,6 @@
 /**
- * Implements `Blobs` for plugins: returns local blobs and fetches missing ones from peers.
+ * Gives plugins access to blobs (data identified by its hash, such as image layers), and downloads missing ones from
+ * peers.
  *
  * All callers that need the same blob share one transfer, and the number of concurrent transfers is limited. If a
  * source fails, the next one resumes where it stopped. Only a complete blob can be verified, so if a blob from several
@@ -15,21 +16,23 @@ import type { BlobPart, BlobStore, Collected } from '../store/blobs.ts';
 
 /** The maximum number of concurrent transfers. Others wait in a queue. */
 const transfersMax = 3;
-/** How many peers are asked in parallel whether they have a blob. */
+/** How many peers are asked in parallel whether they have the data to download. */
 const askedTogetherMax = 8;
 /** A transfer fails after this many rounds over all sources without progress. */
 const fruitlessRoundsMax = 4;
 const roundDelayMs = 1_000;
 const progressEveryMs = 100;
-/** The maximum number of (blob, source) pairs that are remembered as corrupt. */
+/**
+ * The maximum number of entries in the list of peers that supplied corrupt data. There is one entry per hash and peer.
+ */
 const badPairsMax = 1_000;
 
 export interface BlobTransferOptions {
   readonly store: BlobStore;
   readonly peers: BlobPeers;
   /**
-   * Whether a host may read blobs. Access is limited to this environment, because blobs contain the secrets of Compose
-   * projects and their hashes are not secret.
+   * Whether a host may download stored images and files. Only hosts in this environment may, because the files include
+   * the secrets of Compose projects, and knowing a hash does not prove authorization.
    */
   readonly mayRead: (node: NodeId) => boolean;
   readonly random: Random;
@@ -59,7 +62,7 @@ export class BlobTransfer implements Blobs {
   /** The number of bytes fetched from peers and stored, for metrics. */
   fetchedBytes = 0;
 
-  /** Starts serving this host's blobs to peers immediately. */
+  /** Immediately starts serving this host's stored images and files to peers. */
   constructor(options: BlobTransferOptions) {
     this.#options = options;
     options.peers.serve(options.store, options.mayRead);
@@ -77,7 +80,7 @@ export class BlobTransfer implements Blobs {
     return this.#options.store.put(bytes);
   }
 
-  /** Garbage-collects unreferenced blobs, except those that are being fetched. */
+  /** Garbage-collects unreferenced images and files, except those that are being downloaded. */
   collect(isReferenced: (hash: Hash) => boolean, graceMs: number): Promise<Collected> {
     return this.#options.store.collect(
       (hash) => this.#transfers.has(hash) || isReferenced(hash),
@@ -86,8 +89,8 @@ export class BlobTransfer implements Blobs {
   }
 
   /**
-   * Fetches a blob and returns its file path. Throws BLOB_UNAVAILABLE, DISK_FULL or the signal's abort reason, and
-   * keeps the partial download.
+   * Downloads the data with the given hash, unless it is already stored, and returns its file path. Throws
+   * BLOB_UNAVAILABLE, DISK_FULL or the signal's abort reason, and keeps a partial download for the next attempt.
    */
   async fetch(
     hash: Hash,
@@ -97,7 +100,8 @@ export class BlobTransfer implements Blobs {
     if (here !== null) return here;
     const { signal, onProgress } = options;
     signal?.throwIfAborted();
-    // Wait for a canceled transfer of the same blob, because it still has the partial file open.
+    // If a canceled download of the same data is still shutting down, wait for it, because it has the partial file
+    // open.
     for (
       let old = this.#transfers.get(hash);
       old?.stop.signal.aborted === true;
@@ -127,8 +131,8 @@ export class BlobTransfer implements Blobs {
     const done = this.#run(hash, stop.signal, listeners).finally(() => {
       if (this.#transfers.get(hash)?.done === done) this.#transfers.delete(hash);
     });
-    // Each waiter handles the rejection itself. If no waiter is left, it would be an unhandled rejection and crash the
-    // process.
+    // Callers that wait for the transfer handle its failure themselves. This handler prevents an unhandled rejection,
+    // which would crash the process, when no caller is left.
     done.catch((error: unknown) =>
       this.#options.log.debug('blobs.fetch-failed', { hash, reason: reasonOf(error) }),
     );
@@ -157,7 +161,7 @@ export class BlobTransfer implements Blobs {
     }
   }
 
-  /** Downloads from the available sources until the blob is complete and verified. */
+  /** Downloads from the available peers until the data is complete and matches its hash. */
   async #fill(hash: Hash, part: BlobPart, signal: AbortSignal, progress: Progress): Promise<void> {
     let isOneSourceOnly = false;
     for (let fruitless = 0; fruitless < fruitlessRoundsMax; fruitless++) {
@@ -176,14 +180,16 @@ export class BlobTransfer implements Blobs {
           await part.reserve(source.sizeBytes);
           hasFit = true;
         } catch (error) {
-          // Reported sizes are not verified, so another source may offer the same blob with its real, smaller size.
+          // There is no disk space for the size that this peer reported. The size may be wrong, so try the next peer,
+          // which may report a smaller one.
           tooLarge = error;
           continue;
         }
         const isComplete = await this.#download(hash, source, part, signal, progress);
         if (part.size > before) {
           contributors.add(source.node);
-          // In single-source mode a partial download is not progress, because the next source starts again from byte 0.
+          // When all data must come from a single peer, a partial download does not count as progress, because the
+          // download from the next peer starts again at byte 0.
           if (!isOneSourceOnly) fruitless = 0;
         }
         if (!isComplete) continue;
@@ -197,7 +203,7 @@ export class BlobTransfer implements Blobs {
     throw new ClusterError('BLOB_UNAVAILABLE', { hash });
   }
 
-  /** Downloads the rest of a blob from one source. Returns true if all bytes have arrived. */
+  /** Downloads the remaining bytes from one peer. Returns true if all bytes have arrived. */
   async #download(
     hash: Hash,
     source: Source,
@@ -227,7 +233,10 @@ export class BlobTransfer implements Blobs {
     }
   }
 
-  /** Finds connected peers that have a blob, in random order, skipping those known to have a corrupt copy. */
+  /**
+   * Finds connected peers that have the data with the given hash, in random order, skipping those known to have a
+   * corrupt copy.
+   */
   async #sources(hash: Hash, signal: AbortSignal): Promise<Source[]> {
     const peers = this.#shuffled(
       this.#options.peers.connected().filter((node) => !this.#bad.has(`${hash} ${node}`)),
@@ -248,13 +257,15 @@ export class BlobTransfer implements Blobs {
       const sizeBytes = (await this.#options.peers.have(node, [hash], signal)).get(hash);
       return sizeBytes === undefined ? null : { node, sizeBytes };
     } catch (error) {
-      // Treat an unreachable peer as not having the blob.
+      // Treat an unreachable peer as not having the requested data.
       this.#options.log.debug('blobs.ask-failed', { node, reason: reasonOf(error) });
       return null;
     }
   }
 
-  /** Remembers the source of a corrupt blob. This is only possible if a single source supplied all of it. */
+  /**
+   * Remembers which peer supplied a corrupt download. The peer can be identified only if it supplied all of the data.
+   */
   #blame(hash: Hash, contributors: ReadonlySet<NodeId | 'earlier run'>): void {
     const [only] = contributors;
     this.#options.log.warn('blobs.corrupt', { hash, sources: [...contributors] });
@@ -275,7 +286,8 @@ export class BlobTransfer implements Blobs {
       signal.throwIfAborted();
       const slot = Promise.withResolvers<void>();
       const onAbort = (): void => {
-        // Remove the canceled transfer from the queue so that it does not take a waiting transfer's slot.
+        // Remove the canceled transfer from the queue, so that the next free turn goes to a transfer that is still
+        // waiting.
         const at = this.#queue.indexOf(slot.resolve);
         if (at !== -1) this.#queue.splice(at, 1);
         slot.reject(signal.reason as Error);

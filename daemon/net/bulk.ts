@@ -1,7 +1,8 @@
 /**
- * Opens a second connection on demand for potentially large traffic: blobs, logs, exec and calls. On the control
- * connection this traffic would delay probes (a request alongside an unthrottled blob took 48 ms). If the member cannot
- * be dialed, for example because it is behind NAT, the control connection is used after all.
+ * Opens a second connection to a member on demand for potentially large traffic: image transfers, logs, exec and remote
+ * calls. On the main (control) connection this traffic would delay liveness checks; a request alongside an unthrottled
+ * transfer took 48 ms. If the member cannot be dialed, for example because it is behind NAT, the main connection is
+ * used instead.
  */
 import type { Connection, Stream } from '@libp2p/interface';
 import type { NodeId } from '../../crdt/ids.ts';
@@ -11,7 +12,10 @@ import { abortConnection } from './abort-connection.ts';
 
 export interface BulkOptions {
   readonly dialer: Dialer;
-  /** Returns the connection of the member's control session, or null if it is not connected. */
+  /**
+   * Returns the main connection to a member, which carries the cluster protocol, or null if the member is not
+   * connected.
+   */
   readonly controlConnection: (node: NodeId) => Connection | null;
   /** Describes how long ago the member was last heard from, for error messages. */
   readonly lastSeen: (node: NodeId) => string;
@@ -30,8 +34,8 @@ export class Bulk {
   }
 
   /**
-   * Opens a stream to a member, or throws HOST_UNREACHABLE. Set `isSmall` for a few packets that may use the control
-   * connection.
+   * Opens a stream to a member, or throws HOST_UNREACHABLE. Set `isSmall` if the stream carries only a few packets, so
+   * that it can share the main connection instead of using a second one.
    */
   async openStream(
     node: NodeId,
@@ -80,7 +84,8 @@ export class Bulk {
         return Promise.resolve(other ?? connection);
       });
     } catch {
-      // The peer can dial this host but not the other way around, so share the control connection.
+      // This host cannot open a second connection to the peer, for example because of NAT, so share the main
+      // connection.
       return control;
     }
   }

@@ -1,6 +1,7 @@
 /**
- * Caches cipher keys as key objects. Noise passes its key to `createCipheriv` as raw bytes for every message, and
- * Node.js throws and catches two exceptions to detect that. This took a sixth of the CPU time of a large transfer.
+ * Caches cipher keys as `KeyObject`s. The Noise encryption library passes its key to `createCipheriv` as raw bytes for
+ * every message, and Node.js internally throws and catches two exceptions to detect the key's type. This took a sixth
+ * of the CPU time of a large transfer.
  */
 import { createSecretKey, type KeyObject } from 'node:crypto';
 
@@ -12,7 +13,10 @@ type Cipher = (
   ...rest: unknown[]
 ) => unknown;
 
-/** The library encrypts shorter messages in WebAssembly, which needs the key as raw bytes. */
+/**
+ * The size from which the Noise library uses Node.js's native ciphers. It encrypts shorter messages in WebAssembly,
+ * which needs the key as raw bytes.
+ */
 const nativeBytesMin = 1_200;
 const keyObjects = new WeakMap<Uint8Array, KeyObject>();
 

@@ -1,9 +1,9 @@
 /**
- * Access control for all inbound peer connections. A key that is not in the roster is rejected as soon as the Noise
- * handshake has authenticated it. Connections that are not yet authenticated are limited in number and duration. Known
- * member addresses get generous limits, because many members may share one address behind NAT or on one machine; other
- * addresses get tight limits. The limits built into libp2p are set too high to trigger, because their rejections cannot
- * be counted.
+ * Access control for all inbound peer connections. A key that does not belong to a cluster member is rejected as soon
+ * as the Noise handshake has authenticated it. Connections that are not yet authenticated are limited in number and
+ * duration. Known member addresses get generous limits, because many members may share one address behind NAT or on one
+ * machine; other addresses get tight limits. The limits built into libp2p are set too high to trigger, because their
+ * rejections cannot be counted.
  */
 import type { ConnectionGater, MultiaddrConnection } from '@libp2p/interface';
 import type { NodeId } from '../../crdt/ids.ts';
