@@ -58,7 +58,7 @@ export abstract class NodeApiImpl implements NodeApi {
   protected abstract readonly eventLog: EventLog;
   protected abstract readonly hostList: KnownHosts;
   protected abstract readonly leases: PlanningLeases;
-  /** The feature level that this host's release supports. */
+  /** The highest feature level (version of the configuration features) that this host's release supports. */
   protected abstract readonly level: number;
   protected abstract readonly planning: Planning;
   protected abstract readonly turns: TickScheduler;
@@ -142,7 +142,7 @@ export abstract class NodeApiImpl implements NodeApi {
     return this.replica.edits.dryRun(session, doc, edit);
   }
 
-  /** Adds a roster record created on this host: a session, invitation, member or removal. */
+  /** Adds a signed record that was created on this host: a login session, an invitation, a new member or a removal. */
   addRecord(signed: SignedBytes, synced?: (error?: Error) => void): RosterOutcome {
     return this.replica.addRoster(signed, synced);
   }
@@ -195,7 +195,7 @@ export abstract class NodeApiImpl implements NodeApi {
     return this.leases.grants();
   }
 
-  /** Signals that the lease state behind `NodeOptions.leases` has changed. */
+  /** Notifies the node that the state of the leases has changed, so that it recomputes what should run. */
   leasesChanged(): void {
     this.turns.changed();
   }
@@ -220,7 +220,7 @@ export abstract class NodeApiImpl implements NodeApi {
     return this.replica.journal.damages();
   }
 
-  /** Records state damage that was repaired before this node was created. */
+  /** Records that a damaged state file was repaired earlier during startup, so that it is reported to operators. */
   noteDamage(damage: Damage): void {
     this.replica.journal.note(damage);
     this.eventLog.emitDamage(damage);
@@ -235,8 +235,8 @@ export abstract class NodeApiImpl implements NodeApi {
   }
 
   /**
-   * Whether the host is alive and has the same documents as this one, which means that every change signed there has
-   * arrived here.
+   * Whether the given host is alive and its configuration is identical to this host's, which means that every change
+   * signed there has arrived here.
    */
   isInStep(host: HostId): boolean {
     const member = this.members().find((one) => one.host === host);

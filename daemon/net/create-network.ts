@@ -1,7 +1,7 @@
 /**
  * Connects the members of a cluster using libp2p with TCP, Noise and yamux only. The identify, ping and pubsub services
- * are omitted: addresses are distributed in status facts, and a protocol that is not registered needs no access
- * control. See ADR 4.
+ * are omitted: hosts publish their addresses through Trellis's own replication, and a protocol that is not registered
+ * needs no access control. See ADR 4.
  */
 import { generateKeyPairFromSeed } from '@libp2p/crypto/keys';
 import type { Connection, Libp2p, Stream } from '@libp2p/interface';
@@ -43,8 +43,8 @@ import { noiseWithCoalescedWrites } from './coalesced-writes.ts';
 
 const bulkOpenTimeoutMs = 10_000;
 /**
- * The largest receive window of a stream. The read buffer is larger still, so that a paused reader never loses its
- * stream.
+ * The largest receive window of a stream. The read buffer is twice this size, so that it cannot overflow and abort the
+ * stream while reading is paused.
  */
 const windowBytesMax = 4 << 20;
 const readBufferBytesMax = 2 * windowBytesMax;
@@ -314,7 +314,7 @@ class Libp2pNetwork implements PeerNetwork {
         inboundUpgradeTimeout: limits.handshakeMsMax,
         maxParallelDials: 2 * limits.dialsParallelMax,
       },
-      // Each link monitors its own session instead (see `Link.tick`).
+      // Disable libp2p's connection monitor, because Trellis detects dead connections itself (see `Link.tick`).
       connectionMonitor: { enabled: false },
     });
   }
@@ -455,7 +455,10 @@ class Libp2pNetwork implements PeerNetwork {
     }
   }
 
-  /** Closes unused connections: idle bulk connections, and connections that never completed the handshake. */
+  /**
+   * Closes unused connections: idle ones that were opened for large transfers, and those that never completed the
+   * handshake.
+   */
   #sweep(): void {
     const nowMs = performance.now();
     const inUse = new Set([...this.#links.values()].map((link) => link.session?.connection));

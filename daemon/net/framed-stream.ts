@@ -192,8 +192,8 @@ export class FramedStream {
     try {
       this.#stream.resume();
     } catch (error) {
-      // Resuming first delivers the buffered data. If the connection closes during that, the window update fails
-      // harmlessly.
+      // Resuming first delivers the buffered data. If the connection closes meanwhile, the flow-control update that
+      // follows throws, which is harmless.
       if (this.#stream.status === 'open') throw error;
     }
   }

@@ -1,10 +1,10 @@
 /**
  * Checks whether the default gateway is reachable. In a two-host cluster this is the only way to tell whether the other
- * host has failed or this one is cut off. The check runs in the background while needed, so that the synchronous core
- * can read a cached result.
+ * host has failed or this one is cut off. The check runs in the background while needed, so that synchronous code can
+ * read a cached result.
  *
- * Some cloud gateways respond only to ARP, not to pings or connections. For those the kernel's neighbor entry is used,
- * which each ping causes the kernel to revalidate.
+ * Some cloud gateways respond only to ARP, not to pings or connections. For those the kernel's ARP table is checked
+ * instead; each ping makes the kernel revalidate the gateway's entry.
  */
 import { spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -14,8 +14,8 @@ import type { Log } from '../ports.ts';
 const pollIntervalMs = 1_000;
 const timeoutSeconds = 1;
 /**
- * The kernel takes up to 8 seconds to notice that a neighbor is gone, so an entry that survives this many polls has
- * been revalidated.
+ * An ARP entry must survive this many polls before the gateway counts as reachable, because the kernel takes up to 8
+ * seconds to notice that a neighbor is gone.
  */
 const neighborPollsMin = 10;
 
@@ -163,8 +163,8 @@ function tableLines(read: () => string): readonly string[] {
   try {
     return read().split('\n').slice(1);
   } catch {
-    // The table is unavailable, for example outside Linux. No gateway can be checked then, so a lone host never takes
-    // over.
+    // The kernel's routing or ARP table is unavailable, for example outside Linux. The gateway then counts as
+    // unreachable, so in a two-host cluster this host never takes over from the other.
     return [];
   }
 }

@@ -1,6 +1,6 @@
 /**
- * The hello frame that opens a control stream, sent first by the dialer and then by the listener. `dial()` resolves
- * even if the listener rejects the connection, so a peer counts as connected only after this exchange.
+ * The hello message that both peers exchange at the start of a connection, the dialing side first. `dial()` resolves
+ * even if the other side rejects the connection, so a peer counts as connected only after this exchange.
  */
 import { decodeFrame, encode } from '../../crdt/codec.ts';
 import type { ClusterId } from '../../crdt/ids.ts';

@@ -1,9 +1,10 @@
 /**
- * The local end of the connection to one member. It has at most one active session and a queue of outgoing frames.
+ * Manages the connection to one member: at most one active session (a connection that has completed the handshake) and
+ * a queue of outgoing messages.
  *
  * If two members dial each other simultaneously, both keep the session dialed by the member with the lower ID.
- * Otherwise a new session replaces the old one, even if that seems healthy: a peer dials only after losing its session,
- * through a restart or a network failure that this side has not noticed yet.
+ * Otherwise a new session replaces the old one, even if the old one seems healthy: a peer dials only after losing its
+ * session, through a restart or a network failure that this side has not noticed yet.
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import type { NodeId } from '../../crdt/ids.ts';
@@ -14,14 +15,17 @@ import type { NetworkLimits } from './peer-network.ts';
 import type { Session } from './session.ts';
 import { abortConnection } from './abort-connection.ts';
 
-/** Two sessions opened within this interval are treated as a simultaneous dial. */
+/**
+ * If two peers each open a connection to the other within this interval, they are considered to have dialed
+ * simultaneously.
+ */
 const simultaneousMs = 5_000;
-/** How long a discarded session stays open to deliver the frames in flight. */
+/** How long a redundant or replaced connection stays open to deliver the messages in flight. */
 const retireMs = 500;
 const finishMs = 300;
 /** The time allowed for the last bytes in the socket buffer to reach the other host. */
 const flushMs = 30;
-/** The message types. The type is the first byte of every message after the hello. */
+/** The message types. After the handshake, the first byte of every message is its type. */
 const kindFrame = 0;
 const kindPing = 1;
 const kindPong = 2;
@@ -45,7 +49,10 @@ export class Link {
   readonly #outbox: Outbox;
   #session: Session | null = null;
   #isPumping = false;
-  /** When the first frame was sent since the last one was received, or null if nothing has been sent since. */
+  /**
+   * When the oldest message that the peer has not responded to was sent, or null if nothing was sent since the peer was
+   * last heard from.
+   */
   #unansweredSinceMs: number | null = null;
   #tickedMs = performance.now();
   /** The `performance.now()` time of the last received frame, or null if there has been none. */
@@ -92,9 +99,9 @@ export class Link {
   }
 
   /**
-   * Detects a silently dropped connection, where sent frames go unanswered or nothing arrives for a long time, and
-   * closes it. This adds no traffic while frames are arriving, whereas the library's monitor would send ten packets per
-   * connection and interval from each side.
+   * Closes the connection if it seems to have been dropped silently, because sent messages go unanswered or nothing
+   * arrives for a long time. This adds no traffic while messages are arriving, whereas libp2p's own monitor would send
+   * ten packets per connection and interval from each side.
    */
   tick(): void {
     const nowMs = performance.now();

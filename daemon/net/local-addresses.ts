@@ -11,8 +11,8 @@ export interface LocalAddress {
 }
 
 /**
- * Matches the interfaces of container engines and similar virtual networks. On another host, their addresses would lead
- * somewhere else.
+ * Matches the interfaces of container engines and similar virtual networks. Their addresses are local to this machine,
+ * so other hosts cannot use them to reach it.
  */
 const virtualInterface =
   /^(docker|br-|veth|trellis|tr-[0-9a-f]{12}$|virbr|cni|flannel|cali|tunl|kube|podman|lxc|dummy)/;
@@ -49,8 +49,8 @@ function readAddresses(): readonly LocalAddress[] {
 }
 
 /**
- * Returns the addresses in `all` at which a browser can reach a server bound to `listen`, falling back to loopback. The
- * IPv4 wildcard excludes IPv6 addresses.
+ * Returns the addresses in `all` at which a browser can reach a server bound to `listen`, falling back to loopback.
+ * IPv6 addresses are omitted if `listen` is 0.0.0.0.
  */
 export function reachableAt(listen: string, all: readonly string[]): readonly string[] {
   if (listen !== '0.0.0.0' && listen !== '::') return [listen];

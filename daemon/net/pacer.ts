@@ -1,6 +1,6 @@
 /**
- * A token bucket that limits bandwidth by delaying writes. All blob transfers on a host share one. Unthrottled, they
- * saturate the event loop and raise the latency of other requests from 0.2 ms to 48 ms.
+ * A token bucket that limits bandwidth by delaying writes. All image and file transfers on a host share one.
+ * Unthrottled, they saturate the event loop and raise the latency of other requests from 0.2 ms to 48 ms.
  */
 import { setTimeout as pause } from 'node:timers/promises';
 

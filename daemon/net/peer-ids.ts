@@ -15,7 +15,10 @@ export function nodeIdOf(peer: PeerId): NodeId | null {
   return peer.type === 'Ed25519' ? (hex(peer.publicKey.raw) as NodeId) : null;
 }
 
-/** Converts a node ID to a peer ID. Throws if it is not a valid key, which never happens for IDs from the roster. */
+/**
+ * Converts a node ID to a libp2p peer ID. Throws if the node ID is not a valid key, which never happens for cluster
+ * members.
+ */
 export function peerIdOf(node: NodeId): PeerId {
   const raw = unhex(node);
   if (raw?.length !== 32) throw new Error(`invalid node ID: ${node}`);

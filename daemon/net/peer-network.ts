@@ -1,7 +1,7 @@
 /**
- * The interface of the peer-to-peer network. It provides the `Network` port to the protocol core, and calls, streams
- * and blobs to the rest of the daemon. `createNetwork` in `create-network.ts` implements it. Addresses are multiaddrs
- * without a peer ID, such as '/ip4/10.0.0.2/tcp/7440'.
+ * The interface of the peer-to-peer network. It provides messaging for the replication and membership protocols, and
+ * remote calls, streams and file transfers for the rest of the daemon. `createNetwork` in `create-network.ts`
+ * implements it. Addresses are multiaddrs without a peer ID, such as '/ip4/10.0.0.2/tcp/7440'.
  */
 import type { ClusterId, Hash, NodeId } from '../../crdt/ids.ts';
 import type { Config } from '../config.ts';
@@ -17,7 +17,7 @@ export interface NetworkOptions {
    * Whether a node is allowed to connect. Called for every connection and stream, so it must be fast and synchronous.
    */
   readonly isMember: (node: NodeId) => boolean;
-  /** Returns a node's addresses, best first, from its status facts or its member record. */
+  /** Returns the known addresses of a node, in the order in which to try them. */
   readonly addressesOf: (node: NodeId) => readonly string[];
   /** Returns the name of a node's host, or null if it is unknown. */
   readonly nameOf: (node: NodeId) => string | null;
@@ -41,7 +41,8 @@ export interface PeerNetwork extends Network {
    */
   stop(): Promise<void>;
   /**
-   * Call this when the roster or a member's address changes. It dials unconnected members and disconnects former ones.
+   * Call this when the member list or a member's address changes. It dials unconnected members and disconnects hosts
+   * that are no longer members.
    */
   rosterChanged(): void;
   /**
@@ -90,7 +91,7 @@ export interface PeerNetwork extends Network {
 
 /**
  * What a stream is used for: `calls` (the default) for remote logs and exec, `copies` for storage replication, which is
- * throttled like blobs, and `keys` for the keys of site certificates.
+ * rate limited, and `keys` for the keys of site certificates.
  */
 export type StreamPurpose = 'calls' | 'copies' | 'keys';
 
@@ -120,29 +121,36 @@ export interface MessageStream {
 }
 
 /**
- * Access to the blobs of other hosts. Transfers use separate connections so that they do not delay votes and probes.
+ * Access to the blobs (data identified by its hash, such as image layers) of other hosts. Transfers use separate
+ * connections so that they do not delay cluster protocol messages.
  */
 export interface BlobPeers {
-  /** Asks a node which of up to `blobHashesMax` blobs it has, and returns their sizes. Throws HOST_UNREACHABLE. */
+  /**
+   * Asks a node for which of the given hashes (at most `blobHashesMax`) it stores the data, and returns the sizes.
+   * Throws HOST_UNREACHABLE.
+   */
   have(
     node: NodeId,
     hashes: readonly Hash[],
     signal?: AbortSignal,
   ): Promise<ReadonlyMap<Hash, number>>;
   /**
-   * Streams a blob from `offset` to its end, without verifying the content. Throws HOST_UNREACHABLE or
-   * BLOB_UNAVAILABLE.
+   * Downloads the data with the given hash from a node, starting at `offset`, without verifying it. Throws
+   * HOST_UNREACHABLE or BLOB_UNAVAILABLE.
    */
   read(node: NodeId, hash: Hash, offset: number, signal?: AbortSignal): AsyncIterable<Uint8Array>;
-  /** Starts serving blobs to other hosts. A host that `mayRead` rejects sees every blob as missing. */
+  /**
+   * Starts serving stored images and files to other hosts. A host that `mayRead` rejects is told that the data does not
+   * exist.
+   */
   serve(source: BlobSource, mayRead: (node: NodeId) => boolean): void;
   connected(): readonly NodeId[];
 }
 
 export interface BlobSource {
-  /** Returns the blob's size in bytes, or null if it is not stored on this host. */
+  /** Returns the size in bytes of the data with the given hash, or null if it is not stored on this host. */
   size(hash: Hash): number | null;
-  /** Streams the blob from `offset` to its end. */
+  /** Streams the data with the given hash, from `offset` to the end. */
   read(hash: Hash, offset: number): AsyncIterable<Uint8Array>;
 }
 
@@ -156,7 +164,7 @@ export interface NetworkCounters {
   /** The number of frames dropped because there was no connection to the recipient. */
   readonly framesDroppedUnconnected: number;
   readonly framesDroppedTooLarge: number;
-  /** The number of connections rejected because their key is not in the roster. */
+  /** The number of connections rejected because their key does not belong to a cluster member. */
   readonly strangersRefused: number;
   /** The number of connections rejected before authentication because of a concurrency or rate limit. */
   readonly connectionsLimited: number;
@@ -189,7 +197,10 @@ export interface NetworkLimits {
   readonly knownConnectionsPerSecondMax: number;
   readonly connectionsPerMemberMax: number;
   readonly connectionsMax: number;
-  /** The timeout for dialing one address, from the first packet to the hello. This takes about six round trips. */
+  /**
+   * The timeout for dialing one address, from the first packet to the end of the handshake. This takes about six round
+   * trips.
+   */
   readonly dialTimeoutMs: number;
   readonly dialsParallelMax: number;
   readonly redialMsMin: number;
@@ -209,15 +220,18 @@ export interface NetworkLimits {
   readonly sweepMs: number;
   /** The timeout for the ping that is sent after a local address change. */
   readonly verifyMs: number;
-  /** A connection that has no session and no streams is closed after this time. */
+  /** A connection is closed after being idle for this long, unless it is the main connection to a member. */
   readonly idleConnectionMs: number;
-  /** The maximum number of concurrent call, message and blob streams from one peer. */
+  /**
+   * The maximum number of concurrent streams from one peer, for each of remote calls, message streams and file
+   * transfers.
+   */
   readonly streamsPerPeerMax: number;
   readonly blobHashesMax: number;
   readonly blobChunkBytes: number;
   /**
-   * The bandwidth limit for blobs sent to all peers combined. The default leaves a fifth of a gigabit link for other
-   * traffic.
+   * The bandwidth limit for images and files sent to all peers combined. The default leaves a fifth of a gigabit link
+   * for other traffic.
    */
   readonly blobBytesPerSecondMax: number;
 }

@@ -7,9 +7,9 @@ import type { NodeId } from '../../crdt/ids.ts';
 import type { Random } from '../ports.ts';
 import type { NetworkLimits } from './peer-network.ts';
 
-/** A session must last at least this long to reset the backoff. */
+/** A connection must last at least this long to reset the reconnection backoff. */
 const stableMs = 5_000;
-/** The member with the higher ID waits this long, so that the other one dials first. */
+/** To avoid simultaneous dials between two members, the one with the higher ID waits this long before dialing. */
 const tieBreakDelayMs = 300;
 /** After the network recovers, the dials to all members are spread over this interval. */
 const spreadMs = 500;

@@ -15,7 +15,7 @@ import type { Stream } from '@libp2p/interface';
 
 const callTimeoutMs = 30_000;
 const closeTimeoutMs = 5_000;
-/** A reader that accepts no data for this long is considered lost. */
+/** A stream is considered lost if the receiving side accepts no data for this long. */
 const sendStallMs = 60_000;
 /** The request must arrive within this time after its stream is opened. */
 const requestTimeoutMs = 10_000;

@@ -1,6 +1,6 @@
 /**
- * A session is a control stream on which both sides have exchanged hello frames. A peer counts as connected only if it
- * has one.
+ * A session is the main stream to a peer, after both sides have exchanged handshake (hello) messages. A peer counts as
+ * connected only if it has a session.
  */
 import type { Connection, Stream } from '@libp2p/interface';
 import { FramedStream } from './framed-stream.ts';
