@@ -1,7 +1,7 @@
 /**
- * Combines this host's ways to stop a workload in time: cgroup gates, the deadman process that closes them if the guard
- * fails, the packet filter, and the hardware watchdog. A lease that cannot be fenced here is never acquired here, even
- * if the daemon allows it.
+ * Combines this host's ways to stop a workload before its lease expires: freezing its cgroup, a deadman process that
+ * does so if the guard process fails, the packet filter, and the hardware watchdog. This host never acquires a lease
+ * whose workload it could not stop, even if the daemon allows it.
  */
 import { join } from 'node:path';
 import { hex } from '../../crdt/ids.ts';
@@ -28,7 +28,7 @@ export interface FencingParts {
   readonly clocks: Clocks;
   readonly random: Random;
   readonly bootId: string;
-  /** The cgroup gates, or a string that explains why this host cannot freeze cgroups. */
+  /** The manager of the leases' cgroups, or a string that explains why this host cannot freeze cgroups. */
   readonly gates: Gates | string;
   readonly table: LeaseTable;
   /** Returns the time until which a lease's workload may run. See `WatchdogOptions`. */
@@ -36,7 +36,7 @@ export interface FencingParts {
 }
 
 export class Fencing {
-  /** The cgroup gates, or null if this host cannot freeze cgroups. */
+  /** The manager of the leases' cgroups, or null if this host cannot freeze cgroups. */
   readonly gates: Gates | null;
   readonly dirs: LeaseDirs;
   readonly deadman: Deadman;
@@ -91,8 +91,8 @@ export class Fencing {
   }
 
   /**
-   * Creates gates and lease directories before the daemon creates containers. `core` is null until the lease core has
-   * started.
+   * Creates each lease's cgroup and directory before the daemon creates containers that use them. `core` is null until
+   * the lease state machine has started.
    */
   prepare(desired: GuardDesired, core: Core | null): void {
     const { table } = this.#parts;
@@ -110,17 +110,23 @@ export class Fencing {
     }
   }
 
-  /** Returns the desired state with acquisition disabled for leases that this host cannot fence. */
+  /**
+   * Returns the desired state, modified so that this host does not acquire leases whose workloads it could not stop in
+   * time.
+   */
   mask(desired: GuardDesired): GuardDesired {
     return this.#fenceSupport.mask(this.#gateHealth.mask(desired));
   }
 
-  /** Runs the gate self-test unless it has already passed since boot. Must finish before any gate is opened. */
+  /**
+   * Tests that this host can freeze a cgroup, unless the test has already passed since boot. Must finish before any
+   * exclusive workload is allowed to run.
+   */
   ensureTried(desired: GuardDesired): Promise<void> {
     return this.#gateHealth.ensure(desired);
   }
 
-  /** Runs the gate self-test now, at a client's request. */
+  /** Tests now, at a client's request, that this host can freeze, thaw and kill processes in a cgroup. */
   async test(desired: GuardDesired | null): Promise<GuardReply> {
     await this.#gateHealth.run(desired);
     const reason = this.#gateHealth.fault;
@@ -130,7 +136,10 @@ export class Fencing {
       : { isOk: false, code: 'GATE_FAULT', details: { host, reason } };
   }
 
-  /** Retries failed self-tests, and should be called periodically. Returns true if the result of `mask` has changed. */
+  /**
+   * Retries the cgroup freezer test and opening the hardware watchdog if they failed. Call this periodically. Returns
+   * true if either result changed, which may change the leases that this host can acquire.
+   */
   async again(desired: GuardDesired | null): Promise<boolean> {
     const hasWatchdogChanged = this.#watchdog?.again() === true;
     const { monoMs } = this.#parts.clocks.now();
@@ -150,7 +159,10 @@ export class Fencing {
     return { kind: 'event', event: 'guard.reset-ahead', severity: 'warn', name: null, text };
   }
 
-  /** Shuts down fencing. Every gate must already be closed, or be allowed to stay open without a guard. */
+  /**
+   * Stops the mechanisms that enforce lease deadlines. Every workload must already be frozen, unless it may keep
+   * running without the guard process.
+   */
   close(): void {
     this.deadman.close();
     this.#watchdog?.close();

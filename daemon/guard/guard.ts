@@ -1,9 +1,10 @@
 /**
- * The guard process of a host. It connects the lease core to clocks, disks, gates, peers and clients.
+ * The guard process, which runs beside the daemon on each host, votes on leases, holds them, and freezes workloads
+ * whose lease is lost. This file connects the lease state machine to clocks, disks, cgroups, peers and clients.
  *
- * A saved desired state is enough to keep renewing, fencing and granting leases; without one, the guard waits for a
- * daemon. If an earlier guard left its state during this boot, the same session continues. Otherwise all of this host's
- * gates are closed and emptied first.
+ * The guard can work from a saved desired state; without one, it waits for a daemon. If an earlier guard saved its
+ * state during this boot, this one continues with the same leases. Otherwise it first freezes and kills all exclusive
+ * workloads on this host.
  */
 import { existsSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -43,7 +44,7 @@ export interface GuardParts {
   readonly clocks: Clocks;
   readonly random: Random;
   readonly bootId: string;
-  /** The cgroup gates, or a string that explains why this host cannot freeze cgroups. */
+  /** The manager of the leases' cgroups, or a string that explains why this host cannot freeze cgroups. */
   readonly gates: Gates | string;
   readonly makeCore: (start: CoreStart) => Core;
   /** Exits the process. */
@@ -134,7 +135,10 @@ export class Guard {
     this.#housekeeping = setInterval(() => this.#housekeep(), housekeepingMs);
   }
 
-  /** Handles SIGTERM: parks or releases the held leases (see `AutoPark`) and stops the guard. */
+  /**
+   * Handles SIGTERM: releases the held leases or parks them so that they need no renewal (see `AutoPark`), and stops
+   * the guard process.
+   */
   async shutDownGracefully(): Promise<void> {
     const isShutdown = isHostStopping();
     if (this.#run.isRunning) await this.#autoPark.end(() => isShutdown);
@@ -153,8 +157,9 @@ export class Guard {
   }
 
   /**
-   * Stops the guard. Open gates are frozen because nothing will enforce their deadlines; a guard that restarts in time
-   * reopens them. Workloads without a deadline keep running: those with a parked lease or with `onLoss: keep`.
+   * Stops the guard process. Running workloads are frozen, because nothing will enforce their lease deadlines; a guard
+   * that restarts in time thaws them. Workloads without a deadline keep running: those whose lease is parked (held
+   * without renewal) and those with `onLoss: keep`.
    */
   async stop(): Promise<void> {
     this.#isStopped = true;
@@ -174,7 +179,8 @@ export class Guard {
     }
     await Promise.race([this.#lastWrites(), pause(lastWriteMs, null, { ref: false })]);
     this.#fencing.close();
-    // The daemon uses this final status to keep routing to parked services.
+    // Send a final status, so that the daemon keeps routing traffic to the services that continue to run while the
+    // guard process is down.
     this.#clients.pushStatus();
     this.#clients.close();
     this.#mesh.close();
@@ -197,7 +203,8 @@ export class Guard {
     if (fault !== null) return this.#log.error('guard.desired-refused', { fault });
     const { gates } = this.#fencing;
     const withGates = keepGates(received, this.#table, (gate) => gates?.look(gate) === 'populated');
-    // Save the state with any unknown profiles intact, because a newer guard may support them.
+    // Save the desired state as received, including timing profiles that this version does not know, because a newer
+    // guard process may support them.
     this.#desiredFile.keep(withGates, this.#log);
     this.#apply(withKnownProfiles(withGates, before) as GuardDesired);
   }
@@ -205,8 +212,8 @@ export class Guard {
   #apply(desired: GuardDesired): void {
     const before = this.#run.desired;
     if (before !== null && (before.env !== desired.env || before.self !== desired.self)) {
-      // A guard serves only one environment. This one fences its workloads and exits, and its supervisor or the daemon
-      // starts a new one.
+      // The host's environment or id has changed, which a running guard process cannot handle. It freezes its workloads
+      // and exits, and its supervisor or the daemon starts a new one.
       this.#log.warn('guard.environment-changed', { from: before.env, to: desired.env });
       return this.#end();
     }
@@ -217,7 +224,8 @@ export class Guard {
   }
 
   #onStarted(): void {
-    // Release leases acquired by command, because their clients were connected to the previous guard.
+    // Release the leases that clients acquired directly, because their connections ended with the previous guard
+    // process.
     this.#commands.abandon(this.#table.acquired().map(({ name }) => name));
     void this.#autoPark.takeUp();
   }
@@ -276,8 +284,8 @@ export class Guard {
   }
 
   /**
-   * Announces this guard's shutdown to all peers. Non-voters need it too, because they may hold leases that depend on
-   * this vote.
+   * Announces this guard process's shutdown to all peers. Hosts that are not voters must be told too, because they may
+   * need this host's vote to renew their leases.
    */
   #announceStopping(): boolean {
     const { env = '', peers = [], self } = this.#run.desired ?? {};
@@ -378,7 +386,7 @@ export class Guard {
       if (this.#run.desired !== null) this.#fencing.prepare(this.#run.desired, this.#run.core);
       await this.#clients.listen(path);
     } catch (error) {
-      // This is retried in a second.
+      // Recreating the run directory is retried in a second.
       this.#log.error('guard.socket-not-made', { path, error: reasonOf(error) });
     }
   }

@@ -54,8 +54,8 @@ export class HistoryFile {
   }
 
   /**
-   * Reads the saved history of each lease. Times are converted to this process's authority clock, so most predate its
-   * start.
+   * Reads the saved history of each lease. Wall-clock times are converted to the clock used for lease deadlines, so
+   * most of them lie before this process started.
    */
   read(
     owner: HistoryOwner,

@@ -1,6 +1,7 @@
 /**
- * Handles timing profiles from a daemon that is newer than its guard, which is only restarted manually. This host does
- * not acquire a lease with an unknown profile, but still votes on it and keeps it if it already holds it.
+ * Handles lease timing profiles that this guard process does not know. That can happen after an upgrade, because the
+ * guard keeps running its old version until an operator restarts it. This host does not acquire a lease with an unknown
+ * profile, but still votes on it and keeps it if it already holds it.
  */
 import type { GuardDesired } from '../lease/guard-api.ts';
 import { profiles } from '../lease/profiles.ts';

@@ -21,8 +21,8 @@ export class CgroupV1 implements Freezer {
   }
 
   /**
-   * Thaws the gate and its descendants, including containers frozen by `docker pause`, because a frozen process cannot
-   * die.
+   * Thaws the cgroup and its descendants, including containers frozen by `docker pause`, because a killed process
+   * cannot exit while it is frozen.
    */
   letDie(dir: string): void {
     for (const cgroup of cgroupsOf(dir)) {

@@ -1,12 +1,13 @@
 /**
- * The deadman process closes gates when the guard cannot. It is a 1 MB shell in its own session that reads each gate's
- * deadline from a file on tmpfs and freezes the gate when it passes. The guard extends the deadline with every renewal
- * and removes gates that it closes itself, so the shell acts only if the guard hangs, or was killed and not restarted
- * in time. It sleeps until the earliest deadline, for at most half a second.
+ * The deadman process is a watchdog that freezes exclusive workloads when the guard process cannot. It is a 1 MB shell
+ * in its own session that reads a deadline for each lease's cgroup from a file on tmpfs, and freezes the cgroup when
+ * the deadline passes. The guard extends the deadline with every lease renewal and removes the cgroups that it freezes
+ * itself, so the shell acts only if the guard hangs, or was killed and not restarted in time. The shell sleeps until
+ * the earliest deadline, for at most half a second.
  *
- * Each guard starts its own deadman, identified by a generation id in the file's first line. The previous one exits
+ * Each guard starts its own deadman, identified by a generation id in the file's first line. The previous deadman exits
  * when it reads a different id. The deadman never thaws or kills; the restarted guard decides what to do with frozen
- * gates.
+ * workloads.
  */
 import { spawn } from 'node:child_process';
 import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
@@ -16,19 +17,19 @@ import { overwriteSync } from '../../store/durable.ts';
 import type { CgroupTree } from './gates.ts';
 
 export interface DeadmanEntry {
-  /** The name of the gate's cgroup directory, relative to the deadman's cgroup root. */
+  /** The name of the cgroup directory to freeze, relative to the cgroup root. */
   readonly gate: string;
-  /** The time at which to freeze the gate, in milliseconds on CLOCK_BOOTTIME. */
+  /** The time at which to freeze the cgroup, in milliseconds on CLOCK_BOOTTIME. */
   readonly deadlineMs: number;
 }
 
 /**
- * The deadman's shell script. It refreezes an expired gate every 50 ms for three seconds and then every 500 ms, because
- * a guard that stalled just before opening the gate may open it late and then be killed.
+ * The shell script that freezes cgroups whose lease has expired. It freezes such a cgroup again every 50 ms for three
+ * seconds and then every 500 ms, because a stalled guard process may still thaw the cgroup late and then be killed.
  *
- * Times are in hundredths of a second, as in /proc/uptime. The script uses only shell built-ins, apart from sleep. It
- * starts before the file has its generation id and waits up to two seconds for it, during which the previous deadman
- * remains responsible.
+ * Times are in hundredths of a second, as in /proc/uptime. The script uses only shell built-ins, apart from sleep. At
+ * startup it waits up to two seconds for its generation id to appear in the deadline file; until then, the previous
+ * instance of the script enforces the deadlines.
  */
 const script = `
 file=$1 mine=$2 name=$3 value=$4 idle=0 seen=0 early=0
@@ -77,7 +78,7 @@ export class Deadman {
     readonly path: string;
     /** An id without whitespace that is unique to this guard process. */
     readonly generation: string;
-    /** Null if this host cannot freeze cgroups, in which case no gate is ever opened. */
+    /** The cgroup hierarchy, or null if this host cannot freeze cgroups and so never runs exclusive workloads. */
     readonly tree: CgroupTree | null;
     readonly log: Log;
   }) {
@@ -87,26 +88,29 @@ export class Deadman {
     this.#log = options.log;
   }
 
-  /** Replaces all deadlines. Throws file system errors, in which case no gate may be opened. */
+  /**
+   * Replaces all deadlines at which cgroups are to be frozen. Throws file system errors, in which case no workload may
+   * be thawed.
+   */
   arm(entries: readonly DeadmanEntry[]): void {
     const lines = entries.map(({ gate, deadlineMs }) => `${Math.floor(deadlineMs / 10)} ${gate}\n`);
     const text = lines.join('');
     if (text === this.#text && this.starts > 0) return;
     const content = `${this.#generation}\n${text}`;
     const hasSpace = this.#draft(content);
-    // Start the new shell first, because replacing the file ends the previous one and this guard could be killed in
-    // between.
+    // Start the new watchdog shell before replacing the deadline file. Replacing the file makes the previous shell
+    // exit, so in the opposite order, killing this process in between would leave no watchdog.
     if (entries.length > 0) this.#start();
-    // If there is no space for a temporary file, overwrite in place. At worst, the shell reads a partial file and
-    // closes a gate for a second, until the next write.
+    // If there is no space for a temporary file, overwrite the deadline file in place. At worst, the watchdog shell
+    // reads a partial file and freezes a workload for a second, until the next write.
     if (hasSpace) renameSync(this.#draftPath, this.#path);
     else overwriteSync(this.#path, content);
     this.#text = text;
   }
 
   /**
-   * Writes the temporary file. Returns false if the file system is full, which must not cause the gates of held leases
-   * to close.
+   * Writes the new deadlines to a temporary file. Returns false instead of throwing if the file system is full, because
+   * that must not cause workloads with valid leases to be frozen.
    */
   #draft(content: string): boolean {
     try {
@@ -124,8 +128,8 @@ export class Deadman {
   }
 
   /**
-   * Clears all deadlines during a clean shutdown, after the guard has closed its gates. The shell then exits on its
-   * own.
+   * Clears all deadlines during a clean shutdown, after the guard process has frozen the workloads itself. The watchdog
+   * shell then exits on its own.
    */
   close(): void {
     this.arm([]);

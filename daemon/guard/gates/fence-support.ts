@@ -1,4 +1,7 @@
-/** Disables acquisition of leases whose fencing method is unavailable on this host, even if the daemon allows it. */
+/**
+ * Keeps this host from acquiring a lease whose configured fencing method (a hardware watchdog or a forced reboot) is
+ * unavailable here, even if the daemon allows it.
+ */
 import type { GuardDesired, LeaseDesired } from '../../lease/guard-api.ts';
 import { profiles } from '../../lease/profiles.ts';
 import type { Settings } from '../settings.ts';

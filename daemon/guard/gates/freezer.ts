@@ -1,8 +1,8 @@
-/** The kernel interface for gates, which freezes, thaws and empties a cgroup directory. */
+/** The kernel interface for freezing and thawing a cgroup and killing its processes. */
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** Maximum number of cgroups visited under one gate. A container creates one or two. */
+/** The maximum number of cgroups visited under one lease's cgroup. A container creates one or two. */
 const cgroupsMax = 1_024;
 
 /**
@@ -11,7 +11,8 @@ const cgroupsMax = 1_024;
  */
 export interface Freezer {
   /**
-   * The file and value that `freeze` writes to close a gate. The deadman process writes the same when the guard cannot.
+   * The cgroup file, and the value to write to it, that freeze a cgroup. Exposed so that the watchdog shell can do the
+   * same if the guard process fails.
    */
   readonly closing: { readonly name: string; readonly value: string };
   /** Requests a freeze without waiting for it; poll `isFrozen` for completion. Idempotent. */
@@ -26,8 +27,8 @@ export interface Freezer {
   /** Thaws the cgroup if that is needed for killed processes to exit. */
   letDie(dir: string): void;
   /**
-   * Kills all processes without thawing the gate. Intended for processes that never ran in it. In cgroup v1, they are
-   * moved out of the gate to die.
+   * Kills all processes in a frozen cgroup without thawing it. Intended for processes that were added while it was
+   * frozen. In cgroup v1, they are moved to another cgroup so that they can exit.
    */
   expel(dir: string): void;
   /** Removes the helper cgroup that `expel` created. Returns false if it still contains processes. */

@@ -1,7 +1,7 @@
 /**
- * Tracks whether cgroup gates work on this host. The self-test runs once per boot, on request, and again after a
- * failure, since the host may just have been overloaded. A restarted guard reuses a successful result from the same
- * boot, because it must be running before its leases expire.
+ * Tracks whether this host can freeze cgroups, as exclusive services require. The self-test runs once per boot, on
+ * request, and again after a failure, since the host may just have been overloaded. A restarted guard process reuses a
+ * successful result from the same boot, because it must resume renewing its leases before they expire.
  */
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -28,7 +28,10 @@ export class GateHealth {
   #result: GateTest | null = null;
   #running: Promise<void> | null = null;
   #failures = 0;
-  /** The monotonic time at which the last failure was noticed, or null if none has been since the last test. */
+  /**
+   * The monotonic time at which the latest self-test was seen to have failed, from which the retry delay is counted.
+   * Null until a failure is seen.
+   */
   #failedMs: number | null = null;
 
   constructor(options: {
@@ -80,7 +83,7 @@ export class GateHealth {
     return this.fault !== before;
   }
 
-  /** Disables acquisition of leases that this host cannot fence, even if the daemon allows it. */
+  /** Keeps this host from acquiring leases whose workloads it could not freeze, even if the daemon allows it. */
   mask(desired: GuardDesired): GuardDesired {
     const { fault } = this;
     if (fault === null) return desired;

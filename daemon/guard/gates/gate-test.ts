@@ -1,7 +1,7 @@
 /**
- * Tests the cgroup gate with real processes in a scratch gate. Busy processes must stop when frozen, a process added to
- * the frozen gate must not run until it is thawed, and killing must remove them all. A host that fails this test may
- * not run exclusive workloads.
+ * Tests the cgroup freezer with real processes in a temporary cgroup. Busy processes must stop when frozen, a process
+ * added to the frozen cgroup must not run until it is thawed, and killing must remove them all. A host that fails this
+ * test may not run exclusive workloads.
  */
 import { spawn, type ChildProcess } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -26,8 +26,8 @@ const stepLimitMs = 5_000;
 const stillMs = 60;
 
 /**
- * Runs the self-test. `gate` must be an unused name and is removed afterward. The test processes write marker files
- * under `runDir`. Never rejects.
+ * Runs the cgroup freezer self-test. `gate` is an unused name for the temporary cgroup, which is removed afterward. The
+ * test processes write marker files under `runDir`. Never rejects.
  */
 export async function testGate(gates: Gates, gate: string, runDir: string): Promise<GateTest> {
   const times = { freezeMs: null, thawMs: null, killMs: null } as {

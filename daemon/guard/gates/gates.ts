@@ -25,24 +25,31 @@ import { CgroupV1 } from './cgroup-v1.ts';
 import { CgroupV2 } from './cgroup-v2.ts';
 import { cgroupsOf, type Freezer } from './freezer.ts';
 
-/** The timeout for `clear`, after which the lease core falls back to stronger fencing. */
+/**
+ * How long `clear` keeps trying to kill a cgroup's processes. After that, a stronger fencing method, such as rebooting
+ * the host, may be used.
+ */
 export const clearLimitMs = 2_000;
 /** The timeout for a freeze or thaw to complete. */
 const settleLimitMs = 2_000;
 /** The polling interval while waiting for a cgroup to change state. */
 const pollMs = 2;
-/** How long killed processes get to exit in a thawed cgroup v1 gate before it is frozen and checked again. */
+/**
+ * In cgroup v1, how long a cgroup stays thawed so that its killed processes can exit, before it is frozen and checked
+ * again.
+ */
 const dyingMs = 50;
 
 export type CgroupDriver = 'cgroupfs' | 'systemd';
 
-/** The cgroup hierarchy that contains the gates, and the freezer implementation for it. */
+/** The cgroup hierarchy that contains the leases' cgroups, and the freezer implementation for it. */
 export interface CgroupTree {
   readonly version: 'v1' | 'v2';
   readonly root: string;
   readonly freezer: Freezer;
   /**
-   * The roots of the other cgroup v1 hierarchies, where container engines leave empty directories named after a gate.
+   * The roots of the other cgroup v1 hierarchies, where container engines leave empty directories named after a lease's
+   * cgroup.
    */
   readonly others: readonly string[];
 }
@@ -70,7 +77,8 @@ export function findCgroupTree(root: string | null, mount = '/sys/fs/cgroup'): C
 }
 
 /**
- * Checked even if the self-test passed earlier in this boot, because that may have been outside the current container.
+ * Whether the cgroup directory is writable. This is checked even if the freezer self-test passed earlier in this boot,
+ * because the test may have run on the host while this process runs in a container.
  */
 function isWritable(dir: string): boolean {
   try {
@@ -83,8 +91,8 @@ function isWritable(dir: string): boolean {
 }
 
 /**
- * Returns the systemd slice name for a gate. Dashes are escaped, because systemd would nest 'trellis-x-a.slice' three
- * levels deep.
+ * Returns the systemd slice name for a lease's cgroup. Dashes are escaped, because systemd would nest
+ * 'trellis-x-a.slice' three levels deep.
  */
 export function sliceName(gate: string): string {
   return `${gate.replaceAll('-', '\\x2d')}.slice`;
@@ -103,8 +111,8 @@ export class Gates {
   }
 
   /**
-   * Sets the cgroup driver that the container engine reports. Gates named for the other driver can still be found with
-   * `list`.
+   * Sets the cgroup driver that the container engine reports. `list` still finds cgroups that were named for the other
+   * driver.
    */
   setDriver(driver: CgroupDriver): void {
     this.#driver = driver;
@@ -114,12 +122,12 @@ export class Gates {
     return join(this.tree.root, this.#driver === 'systemd' ? sliceName(gate) : gate);
   }
 
-  /** Returns the files to write a PID to in order to move that process into the gate. */
+  /** Returns the files to which a PID must be written to move that process into the lease's cgroup. */
   procsFiles(gate: string): readonly string[] {
     return [join(this.dirOf(gate), 'cgroup.procs')];
   }
 
-  /** Creates the gate in the frozen state if it does not exist. Throws kernel errors. */
+  /** Creates the lease's cgroup in the frozen state if it does not exist. Throws kernel errors. */
   ensure(gate: string): void {
     const dir = this.dirOf(gate);
     if (existsSync(dir)) return;
@@ -163,7 +171,10 @@ export class Gates {
     });
   }
 
-  /** Kills all processes in the gate. Returns 'empty' only after verifying that the gate is frozen and empty. */
+  /**
+   * Kills all processes in the lease's cgroup. Returns 'empty' only after verifying that the cgroup is frozen and
+   * empty.
+   */
   async clear(gate: string): Promise<GateResult> {
     const turn = this.#startOperation(gate);
     const dir = this.dirOf(gate);
@@ -175,7 +186,7 @@ export class Gates {
       while (!isDone && performance.now() < endMs && turn()) {
         isDone = await this.#clearOnce(turn, dir);
       }
-      // A newer operation has taken over and determines the gate's state.
+      // A newer operation on the same cgroup has started, so give up and leave the cgroup's state to that operation.
       if (!turn()) return 'failed';
       freezer.freeze(dir);
       return isDone ? 'empty' : 'populated';
@@ -196,14 +207,17 @@ export class Gates {
     freezer.letDie(dir);
     await this.#until(isMine, dyingMs, () => {
       if (!freezer.isPopulated(dir)) return true;
-      // Kill again, because a process may have entered while the gate was thawed.
+      // Kill again, because a new process may have entered the cgroup while it was thawed.
       freezer.kill(dir);
       return false;
     });
     return false;
   }
 
-  /** Kills processes that entered a closed gate, without ever opening it. Does not interfere with other operations. */
+  /**
+   * Kills processes that were added to a frozen cgroup, without thawing it. Does not cancel other operations on the
+   * cgroup.
+   */
   async expel(gate: string): Promise<void> {
     const dir = this.dirOf(gate);
     const { freezer } = this.tree;
@@ -219,8 +233,8 @@ export class Gates {
   }
 
   /**
-   * Returns the gate's state according to the kernel. `absent` means that it was removed, and the container engine
-   * would recreate it unfrozen.
+   * Returns whether the lease's cgroup is thawed (`open`), frozen (`closed`) or missing (`absent`). The container
+   * engine would recreate a missing one unfrozen.
    */
   stands(gate: string): 'open' | 'closed' | 'absent' {
     try {
@@ -243,7 +257,7 @@ export class Gates {
   }
 
   /**
-   * Removes an empty gate, along with any directories of the same name that container engines left in other
+   * Removes a lease's empty cgroup, along with any directories of the same name that container engines left in other
    * hierarchies.
    */
   remove(gate: string): void {
@@ -255,7 +269,7 @@ export class Gates {
     if (this.#driver === 'systemd') this.#dropSlice(gate);
   }
 
-  /** Lists the names of existing gates, under the naming scheme of either cgroup driver. */
+  /** Lists the names of the existing lease cgroups, under the naming scheme of either cgroup driver. */
   list(isOurs: (gate: string) => boolean): string[] {
     return readdirSync(this.tree.root)
       .map((name) => name.replace(/\.slice$/, '').replaceAll('\\x2d', '-'))
@@ -294,8 +308,8 @@ export class Gates {
   }
 
   /**
-   * Starts a systemd unit that keeps the slice's cgroup alive while it is empty. The gate works without it, so this
-   * does not wait.
+   * Starts a systemd unit that keeps the slice's cgroup from being removed while it is empty. Freezing works without
+   * the unit, so this does not wait for it.
    */
   #keepSlice(gate: string): void {
     const unit = sliceName(gate);

@@ -1,6 +1,6 @@
 /**
- * Fences a whole host when a gate is not enough: the local host by rebooting it, and a remote host with an operator's
- * fence command.
+ * Stops a whole host when freezing a workload's cgroup is not enough: the local host by rebooting it, and a remote host
+ * by running a command that an operator configured.
  */
 import { execFile } from 'node:child_process';
 import { writeFileSync } from 'node:fs';

@@ -1,6 +1,6 @@
 /**
- * The second line of defense: manages the packet filter rules for all leases with container addresses, and reports when
- * they fail.
+ * Manages the packet filter rules that cut off an exclusive container's traffic when its lease expires, and reports
+ * when they fail. They are a second line of defense after freezing the container.
  */
 import type { Log } from '../../ports.ts';
 import type { GuardDesired, GuardNotice } from '../../lease/guard-api.ts';
@@ -21,19 +21,19 @@ export class TrafficFilter {
     this.#log = log;
   }
 
-  /** The traffic gate, or null until some lease has container addresses. */
+  /** The manager of the nftables rules, or null until some lease has container addresses to filter. */
   get gate(): TrafficGate | null {
     return this.#gate;
   }
 
-  /** The reason why the traffic gate is not working, or null if it works or is not needed. */
+  /** The reason why the traffic of expired leases cannot be blocked, or null if blocking works or is not needed. */
   get fault(): string | null {
     return this.#gate?.fault ?? null;
   }
 
   /**
-   * Updates the filtered addresses. It consults the lease core, so that a restarted guard does not block the traffic of
-   * leases that are still open.
+   * Updates the container addresses to filter. Also passes on the current lease deadlines, so that a restarted guard
+   * process does not block the traffic of leases that are still valid.
    */
   follow(table: LeaseTable, desired: GuardDesired, core: Core): void {
     const wanted = new Map(
@@ -55,8 +55,8 @@ export class TrafficFilter {
   }
 
   /**
-   * Returns an event if the traffic gate's health has changed, or null. A failure is only a warning, because fencing
-   * relies on the cgroup gate.
+   * Returns an event if the packet filter rules have started failing or have recovered, or null. A failure is only a
+   * warning, because freezing the workload is what guarantees exclusivity.
    */
   news(): GuardNotice | null {
     const { fault } = this;

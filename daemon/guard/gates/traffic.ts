@@ -18,7 +18,10 @@ const priority = -20;
 /** Maximum number of addresses in one nft command. A line with several commands is one transaction. */
 const addressesPerLineMax = 256;
 const restartMs = 1_000;
-/** Deadlines further away than this, such as those of parked leases, produce set elements without a timeout. */
+/**
+ * A lease that expires further in the future than this is treated as never expiring, so its addresses get no nftables
+ * timeout. This applies to leases held without renewal.
+ */
 const endlessMs = 86_400_000;
 /** Maximum unread input for a slow nft process. Beyond this, it is restarted and sent the complete state. */
 const unreadBytesMax = 1 << 20;
@@ -27,8 +30,8 @@ const errorCharsMax = 300;
 export interface TrafficState {
   readonly addresses: readonly string[];
   /**
-   * The time until which traffic may pass, on the authority clock. Null blocks it, and a time more than `endlessMs`
-   * ahead means no limit.
+   * The time until which traffic may pass, on the clock used for lease deadlines. Null blocks traffic, and a time more
+   * than `endlessMs` ahead means no limit.
    */
   readonly untilMs: number | null;
 }
@@ -46,8 +49,8 @@ export class TrafficGate {
   #faults = 0;
   #isClosed = false;
   /**
-   * The reason why the traffic gate is not working, or null if it works. This is only a warning, because safety relies
-   * on the cgroup gate.
+   * The reason why the nftables rules are not working, or null if they work. This is only a warning, because freezing
+   * the workload is what guarantees exclusivity.
    */
   fault: string | null = null;
   lines = 0;
@@ -60,7 +63,7 @@ export class TrafficGate {
     readonly cluster8: string;
     readonly host4: string;
     readonly log: Log;
-    /** Returns the current time on the authority clock. */
+    /** Returns the current time on the clock used for lease deadlines, which includes time spent suspended. */
     readonly nowMs: () => number;
     /** An alternative command for running nft, for example in another network namespace. */
     readonly command?: readonly string[];
@@ -73,8 +76,8 @@ export class TrafficGate {
 
   /**
    * Sets the addresses to filter for each lease, and starts nft if there are any. Unlisted addresses are no longer
-   * filtered. `open` has the deadlines of open leases, so that a running workload is not blocked when its addresses are
-   * first added.
+   * filtered. `open` has the deadlines of the leases that this host holds, so that a running workload is not blocked
+   * when its addresses are first added.
    */
   setLeases(
     wanted: ReadonlyMap<string, readonly string[]>,

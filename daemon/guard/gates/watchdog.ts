@@ -36,8 +36,8 @@ export interface WatchdogOptions {
   readonly markPath: string;
   readonly log: Log;
   /**
-   * Returns the time until which the lease's workload may run, on the authority clock, or Infinity if the gate is
-   * verified closed or has no deadline.
+   * Returns the time until which the lease's workload may run, or Infinity if its cgroup is known to be frozen or the
+   * lease has no deadline. The time is on the clock that includes suspends.
    */
   readonly openUntilMs: (name: LeaseName) => number;
   /** The sysfs directory that describes the watchdog devices. */
@@ -69,7 +69,7 @@ export class Watchdog {
     if (this.#timerMs !== null && !this.#isStoppable && existsSync(markPath)) this.#open();
   }
 
-  /** Returns the reason why leases with this profile cannot rely on the watchdog, or null if they can. */
+  /** Returns the reason why leases with these timeouts cannot rely on the hardware watchdog, or null if they can. */
   faultFor(profile: Profile): string | null {
     return this.#incompatibilityWith(profile) ?? this.#failure;
   }
@@ -91,8 +91,8 @@ export class Watchdog {
   }
 
   /**
-   * Takes all leases of the environment. Opens the device, which starts the watchdog, once a lease needs it and has a
-   * compatible profile.
+   * Updates which leases rely on the hardware watchdog, given all leases of the environment. Opens the device, which
+   * starts the watchdog, once a lease needs it and has compatible timeouts.
    */
   setLeases(leases: readonly Pick<LeaseDesired, 'name' | 'fence' | 'gate' | 'profile'>[]): void {
     this.#armed = leases
@@ -115,7 +115,8 @@ export class Watchdog {
   }
 
   /**
-   * Feeds the watchdog if that is safe. This is cheap and should be called often. `nowMs` is on the authority clock.
+   * Feeds the watchdog, unless a lease that relies on it would expire before the watchdog times out. This is cheap and
+   * should be called often. `nowMs` is on the clock used for lease deadlines.
    */
   pet(nowMs: number): void {
     if (this.#fd === null || nowMs - this.#lastPetMs < petMs) return;
@@ -176,7 +177,10 @@ export class Watchdog {
     this.#failure = failure;
   }
 
-  /** Checks that the watchdog's timeout fits the profile, without opening the device, which would start it. */
+  /**
+   * Checks that the watchdog's timeout is short enough for the lease's timing profile. Does not open the device,
+   * because that would start the watchdog.
+   */
   #incompatibilityWith({ name, authorityMs, renewMs }: Profile): string | null {
     const { path } = this.#options;
     if (this.#timerMs === null) return `${path} is not a hardware watchdog`;
