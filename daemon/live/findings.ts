@@ -123,19 +123,10 @@ function inProgressFindings(
   const reported = (names: readonly string[], one: string, more: string): string | null =>
     names.length === 0 ? null : `${listed(names)} ${names.length === 1 ? one : more}`;
   const objects = [
-    ...objectRefs(
-      'service',
-      services.map(({ name }) => name),
-    ),
+    ...namedRefs('service', services),
     ...objectRefs('instance', extra),
-    ...objectRefs(
-      'storage',
-      copying.map(({ name }) => name),
-    ),
-    ...objectRefs(
-      'host',
-      hosts.map(({ name }) => name),
-    ),
+    ...namedRefs('storage', copying),
+    ...namedRefs('host', hosts),
   ];
   if (objects.length === 0) return [];
   return [
@@ -175,6 +166,16 @@ function inProgressFindings(
           : 'no action is needed unless you want a waiting rollout to start now',
     },
   ];
+}
+
+function namedRefs(
+  kind: string,
+  items: readonly { readonly name: string }[],
+): readonly ObjectRef[] {
+  return objectRefs(
+    kind,
+    items.map(({ name }) => name),
+  );
 }
 
 /**

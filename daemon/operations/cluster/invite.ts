@@ -72,17 +72,7 @@ function inviteCreate({ lifecycle, renderInvitation }: InviteDeps): Operation {
       ttlMs: z.int().min(1_000).max(inviteTtlMsMax, 'must be at most 30 days').default(3_600_000),
       hostName: nameSchema.optional(),
       form: z.enum(invitationForms, `must be one of ${invitationForms.join(', ')}`).default('curl'),
-      addrs: z
-        .array(
-          z
-            .string()
-            .regex(
-              /^(\[[\da-f:]+\](:\d+)?|[\da-f:]+|[\w.-]+(:\d+)?)$/i,
-              'must be ADDRESS or ADDRESS:PORT',
-            ),
-        )
-        .max(32)
-        .default([]),
+      addrs: addressesParam(),
       meta: metaParam,
     }),
     run: async (context, given) => {
@@ -129,6 +119,21 @@ function inviteCreate({ lifecycle, renderInvitation }: InviteDeps): Operation {
       };
     },
   });
+}
+
+/** Returns the schema for the addresses at which the new host can reach the cluster. */
+function addressesParam() {
+  return z
+    .array(
+      z
+        .string()
+        .regex(
+          /^(\[[\da-f:]+\](:\d+)?|[\da-f:]+|[\w.-]+(:\d+)?)$/i,
+          'must be ADDRESS or ADDRESS:PORT',
+        ),
+    )
+    .max(32)
+    .default([]);
 }
 
 function levelOfEnv(node: NodeApi): number {

@@ -73,7 +73,7 @@ export async function apply(context: OperationContext, given: ApplyParams): Prom
   const was = await parseOriginalText(context, node, given);
   const before = node.envView();
   const compared = compare(context, given, file, was);
-  const { result, role } = compared;
+  const { result } = compared;
   await yieldToEventLoop();
   const found = await imagesOf(context, node, file, given);
   const images = given.noPush ? [] : found.here;
@@ -89,24 +89,8 @@ export async function apply(context: OperationContext, given: ApplyParams): Prom
     isDone: !given.dryRun,
   });
   const filterPlan = relevantPlanFilter(node, file, bound);
-  const answer: ApplyAnswer = {
-    hash: null,
-    changed: result.edit.puts.length,
-    ...createdRoleOf(role),
-    pruned: namesOf(result.summary, 'delete'),
-    ...changesOf(result.summary),
-    foreign: foreignFields(result.summary),
-    ...notesOn(node, file, result, { images: given.dryRun ? found : null, beginOn: given.beginOn }),
-    pushed: images,
-    plan: given.noPlan
-      ? null
-      : withSpaceWarnings(
-          node,
-          storageIn(file, viewAfter(node, result.edit.puts)),
-          filterPlan(proposal.answer),
-        ),
-    dryRun: given.dryRun,
-  };
+  const proposed = given.noPlan ? null : filterPlan(proposal.answer);
+  const answer = previewAnswer(node, given, { file, compared, found, images, proposed });
   if (given.dryRun) return answer;
   refuseOtherPlan(given.seenPlan, proposal);
   if (given.noPush) refuseUnpushed(found);
@@ -142,6 +126,37 @@ export async function apply(context: OperationContext, given: ApplyParams): Prom
   const planned: ApplyAnswer = { ...done, plan };
   const isNews = hash !== null || final.isNews;
   return isWaiting ? await waitUntilRunning(context, { planned, given, file, isNews }) : planned;
+}
+
+/** Describes what applying the file would change. A dry run returns this response as it is. */
+function previewAnswer(
+  node: NodeApi,
+  given: ApplyParams,
+  preview: {
+    readonly file: DesiredFile;
+    readonly compared: ReturnType<typeof compare>;
+    readonly found: ImagesOfFile;
+    readonly images: ApplyAnswer['pushed'];
+    readonly proposed: PlanAnswer | null;
+  },
+): ApplyAnswer {
+  const { file, compared, found, images, proposed } = preview;
+  const { result, role } = compared;
+  return {
+    hash: null,
+    changed: result.edit.puts.length,
+    ...createdRoleOf(role),
+    pruned: namesOf(result.summary, 'delete'),
+    ...changesOf(result.summary),
+    foreign: foreignFields(result.summary),
+    ...notesOn(node, file, result, { images: given.dryRun ? found : null, beginOn: given.beginOn }),
+    pushed: images,
+    plan:
+      proposed === null
+        ? null
+        : withSpaceWarnings(node, storageIn(file, viewAfter(node, result.edit.puts)), proposed),
+    dryRun: given.dryRun,
+  };
 }
 
 function createdRoleOf(role: ReturnType<typeof compare>['role']): Pick<ApplyAnswer, 'madeRole'> {

@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { compareText } from '../../../crdt/codec.ts';
 import { hex } from '../../../crdt/ids.ts';
-import type { SessionId } from '../../../crdt/ids.ts';
+import type { ClusterId, SessionId } from '../../../crdt/ids.ts';
 import { nameSchema, seal } from '../../../crdt/records.ts';
 import type { OperatorRecord } from '../../../crdt/records.ts';
 import { systemCrypto } from '../../crypto.ts';
@@ -303,19 +303,11 @@ function recover(lifecycle: Lifecycle): Operation {
     run: async (context, request) => {
       const cluster = clusterOf(lifecycle);
       const { roster, node } = cluster;
-      const found = parseRecovery(request.recovery);
-      if (found === null || found.clusterId !== node.clusterId) {
-        throw new ClusterError('INVALID', {
-          reason:
-            found === null
-              ? 'this is not a valid recovery key; check it for typos'
-              : `this recovery key is for another cluster (${found.clusterName})`,
-        });
-      }
+      const seed = recoverySeed(request.recovery, node.clusterId);
       if (request.check) return { cluster: node.clusterName, operator: null, removed: [] };
       const chosen = request.passphrase ?? generatePassphrase();
       assertStrongPassphrase(chosen, [request.name, node.clusterName]);
-      const authority = systemCrypto.keyPair(found.seed);
+      const authority = systemCrypto.keyPair(seed);
       const sign = (bytes: Uint8Array): Uint8Array => authority.sign(bytes);
       const out = operatorsToRemove(roster, request.without);
       const taken = roster.operators().some(({ name }) => name === request.name);
@@ -355,6 +347,20 @@ function recover(lifecycle: Lifecycle): Operation {
       };
     },
   });
+}
+
+/** Returns the secret seed of a recovery key. Throws INVALID if the key is malformed or belongs to another cluster. */
+function recoverySeed(recovery: string, clusterId: ClusterId): Uint8Array {
+  const found = parseRecovery(recovery);
+  if (found === null || found.clusterId !== clusterId) {
+    throw new ClusterError('INVALID', {
+      reason:
+        found === null
+          ? 'this is not a valid recovery key; check it for typos'
+          : `this recovery key is for another cluster (${found.clusterName})`,
+    });
+  }
+  return found.seed;
 }
 
 /**
