@@ -30,8 +30,8 @@ export function serviceFindings(seen: Situation, causes: Causes): Draft[] {
 }
 
 /**
- * Warnings that have no alert: nothing listens on a service's published port, or a job runs so long that it skips
- * scheduled runs.
+ * Creates findings for two service warnings that raise no alert: nothing listens on a published port, or a job runs so
+ * long that it misses scheduled runs.
  */
 export function idleFindings(seen: Situation): Draft[] {
   return seen.services
@@ -49,7 +49,7 @@ export function idleFindings(seen: Situation): Draft[] {
         objects: objectRefs('service', [name]),
         text: cause ?? '',
         todo: todo ?? '',
-        // Date the problem from the start of the oldest running instance.
+        // Use the start time of the oldest running instance as the time when the problem began.
         since: own.flatMap(({ since }) => since ?? []).toSorted()[0] ?? null,
       };
     });
@@ -76,7 +76,7 @@ function serviceFinding(
       ? ranks.short
       : ranks.warnings;
   const alerts = alert === null ? [] : [alert];
-  // During a retry the service only shows as starting, so take the last failure from the alert.
+  // While a failed service is being retried, its status only says "starting", so take the last failure from the alert.
   const reported = row.condition === 'starting' && alert !== null ? alert : null;
   return {
     id: `${serviceAlertKind}:${name}`,
@@ -120,8 +120,8 @@ export function sinceOf(
 }
 
 /**
- * Creates one finding for all services that share a lease, since they start together. The failing service is its
- * subject.
+ * Creates a single finding for all services that share a lease, since they start together. The finding is named after
+ * the service that is failing.
  */
 function leaseFinding(
   seen: Situation,

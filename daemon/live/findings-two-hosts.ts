@@ -1,6 +1,6 @@
 /**
- * In a two-host cluster, reports which host failure exclusive services can survive. Skipped if an operator has chosen
- * the voters.
+ * In a two-host cluster, only one host votes on leases by default. Reports that exclusive services survive a failure of
+ * the other host but not of that one. Skipped if an operator has chosen the voters.
  */
 import { listed } from '../../crdt/listed.ts';
 import { votersOf } from '../operations/environments/quorum.ts';
@@ -14,7 +14,7 @@ export function twoHostFindings({ world, env }: Situation): Draft[] {
   const hosts = [...world.hosts.values()].filter(
     (host) => host.env === env && host.liveness !== 'left',
   );
-  // A host that has already failed has its own finding.
+  // Skip this finding if one of the hosts has already failed, because another finding reports that.
   const isPair = hosts.length === 2 && hosts.every(({ liveness }) => liveness !== 'dead');
   if (!isPair || world.view.voters !== null) return [];
   const voter = hosts.find(({ id }) => id === votersOf(world).join());

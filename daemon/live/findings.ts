@@ -179,8 +179,9 @@ function namedRefs(
 }
 
 /**
- * Adds the acknowledgement to a finding. An acknowledgement lasts until the problem ends or gets worse. For a finding
- * without a start time, it lasts as long as the finding's fingerprint is unchanged.
+ * Marks a finding as acknowledged if an operator has acknowledged it and the problem has not since recurred or become
+ * worse. A finding without a start time stays acknowledged while its severity, affected objects and numbers are
+ * unchanged.
  */
 function withAcknowledgement(seen: Situation, draft: Draft): Finding {
   const { alerts, isMore, ...finding } = draft;
@@ -220,7 +221,10 @@ export function textHash({ text }: Pick<Finding, 'text'>): number {
   return hash32(text);
 }
 
-/** Identifies a finding by its severity, objects and numbers, so that rewording it keeps its acknowledgement. */
+/**
+ * Hashes a finding's severity, affected objects and the numbers in its text. The wording is left out, so that an
+ * acknowledgement still matches after a release rewords the text.
+ */
 export function fingerprintOf({ severity, objects, text }: Omit<Finding, 'acknowledged'>): number {
   const numbers = (text.match(/\d+/g) ?? []).toSorted();
   return hash32(JSON.stringify([severity, objects.map(keyOf).toSorted(), numbers]));
@@ -231,6 +235,7 @@ function isSameFinding(
   finding: Omit<Finding, 'acknowledged'>,
 ): boolean {
   if (fingerprint !== null) return fingerprint === fingerprintOf(finding);
-  // Older releases stored only a hash of their own wording. Trust the ID for a warning, but not for a failure.
+  // Older releases stored only a hash of the finding's text, which may have been reworded since. If the hash differs,
+  // still accept the acknowledgement for a warning, but not for a failure.
   return words === textHash(finding) || (words !== null && finding.severity === 'warn');
 }

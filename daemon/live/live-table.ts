@@ -1,6 +1,7 @@
 /**
- * Computes the rows of the live stream once for all subscribers, and only while there are any. Each row carries a
- * sequence number, so a subscriber that reconnects can resume from the last number it received.
+ * Computes the data that is streamed live to clients such as the web UI. It is computed once for all subscribers, and
+ * only while there are any. Each row carries a sequence number, so a subscriber that reconnects can resume from the
+ * last number it received.
  */
 import { asClusterError } from '../errors.ts';
 import type { ClusterError } from '../errors.ts';
@@ -16,7 +17,10 @@ const pollShare = 0.01;
 const idlePollMsMin = 1_000;
 const idlePollMsMax = 5_000;
 const idlePollShare = 0.004;
-/** The number of deleted rows remembered for subscribers that reconnect. Beyond it, they receive a full snapshot. */
+/**
+ * How many deleted rows are remembered, so that subscribers that reconnect can be told about them. If more are deleted,
+ * those subscribers receive a full snapshot.
+ */
 const goneMax = 5_000;
 
 /** Topics whose rows never change, because they describe past events. */
@@ -129,8 +133,8 @@ export class LiveTable {
     try {
       this.#take(this.#read());
     } catch (error) {
-      // Rows are built from data sent by other hosts. If bad data threw from this timer, it would crash this daemon and
-      // then every daemon that the web UI fails over to.
+      // Catch every error, because rows are built from data sent by other hosts. An uncaught error would crash this
+      // daemon, and then each daemon that the web UI connects to next.
       this.#error = asClusterError(error);
     }
     this.#polledAtMs = this.#clock.monotonicMs();
@@ -141,7 +145,7 @@ export class LiveTable {
     if (this.#error !== null || this.#change !== before) for (const tell of this.#followers) tell();
   }
 
-  /** Stores the new rows. All differences from one poll share a sequence number. */
+  /** Stores the new rows. All rows that changed in the same poll get the same sequence number. */
   #take(rows: TableRows): void {
     const change = this.#change + 1;
     for (const [topic, now] of Object.entries(rows) as [SharedTopic, Rows][]) {

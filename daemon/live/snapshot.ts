@@ -194,7 +194,10 @@ function drainOf({ sinceMs, endsWithBoot, left }: DrainedHost): LiveDrain {
   return { since, endsWithBoot, left: left.slice(0, leftMax) };
 }
 
-/** Validates a number from a status fact, which may come from a host with a different release. */
+/**
+ * Returns the value if it is a finite number, and otherwise null. The value was published by another host, which may
+ * run a different release.
+ */
 function numberOf(value: unknown): number | null {
   return typeof value === 'number' && Number.isFinite(value) ? value : null;
 }

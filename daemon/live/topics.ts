@@ -34,7 +34,7 @@ export interface LiveCluster {
   }[];
   /** The number of plan steps that have not been applied yet. */
   readonly stepsWaiting: number;
-  /** The hash of the most recent configuration change on this host, or null if there is none. */
+  /** The hash of the most recent configuration change that this host knows of, or null if there is none. */
   readonly newestEdit: string | null;
   /** Why this host was removed from the cluster, or null if it is a member. */
   readonly removed: string | null;
@@ -115,7 +115,10 @@ export interface LiveHost {
   readonly meta: Readonly<Record<string, string>>;
   /** Set when the host's container engine is not available (`absent`) or not responding (`hung`). */
   readonly engineFault?: 'absent' | 'hung';
-  /** The state of the drain, if an operator has drained the host and it is reachable. Older releases omit it. */
+  /**
+   * The progress of moving services off this host, if an operator has drained it and it is reachable. Older releases
+   * omit this field.
+   */
   readonly drain?: LiveDrain;
 }
 

@@ -23,7 +23,7 @@ const depthMax = 6;
 const placesMax = 8;
 /** The maximum number of containers whose cgroup path is cached. */
 const knownMax = 1_000;
-/** The number of reads to skip before searching again for a cgroup that was not found. */
+/** If a container's cgroup was not found, skip this many readings of its usage before searching again. */
 const hiddenReads = 20;
 
 interface Files {
@@ -36,7 +36,10 @@ export class ContainerUsages {
   readonly #root: string;
   /** Cgroup path templates with an '{id}' placeholder, most recently successful first. */
   #places: readonly string[] = ['docker/{id}', 'system.slice/docker-{id}.scope'];
-  /** The cgroup path of each container ID, or the number of reads to skip if the path was not found. */
+  /**
+   * For each container ID, its cgroup path or, if none was found, the number of readings to skip before searching
+   * again.
+   */
   readonly #known = new Map<string, string | number>();
 
   constructor(root = '/sys/fs/cgroup') {

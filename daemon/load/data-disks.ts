@@ -118,7 +118,7 @@ async function isReadOnly(path: string): Promise<boolean> {
     await access(path, constants.W_OK);
     return false;
   } catch (error) {
-    // Other errors are about the daemon's permissions, not about the disk.
+    // Only EROFS means that the disk is read-only. Other errors concern the daemon's permissions.
     return (error as NodeJS.ErrnoException).code === 'EROFS';
   }
 }

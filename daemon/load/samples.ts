@@ -8,7 +8,7 @@ export const samplesMax = 3_600_000 / stepMs;
 
 export class Samples {
   readonly #values = new Float64Array(samplesMax).fill(Number.NaN);
-  /** The time step of the most recent sample. */
+  /** The number of the sampling interval in which the most recent sample was taken. */
   #last = -1;
 
   /** Stores a sample. `step` must never decrease between calls. */

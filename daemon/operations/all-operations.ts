@@ -1,5 +1,6 @@
 /**
- * Lists every operation of this release for the operation bus. A test compares this list with the CLI's command table.
+ * Lists every API operation of this release, for the dispatcher in `bus.ts`. A test compares this list with the CLI's
+ * command table.
  */
 import { alertOperations } from './overview/alert.ts';
 import { applyOperations } from './desired/apply.ts';

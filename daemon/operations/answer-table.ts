@@ -277,8 +277,8 @@ export interface RouteAnswers {
 }
 
 /**
- * The response type of an operation. A missing table entry resolves to a sentence, so that the compiler error explains
- * the fix.
+ * The response type of an operation. If the operation is missing from the table, the type is a string literal with
+ * instructions, which then appears in the compiler error.
  */
 export type AnswerOf<Name extends string, IsStream = false> = Name extends keyof Answers
   ? [IsStream, Name] extends [true, Exclude<Name, keyof Messages>]

@@ -1,4 +1,6 @@
-/** Types for audit log entries, and for the log heads that other hosts record. */
+/**
+ * Types for audit log entries, and for the hash of a log's latest entry, which other hosts record to detect tampering.
+ */
 import type { Caller } from '../operation.ts';
 
 export interface AuditEntry {

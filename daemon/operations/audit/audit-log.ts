@@ -1,7 +1,7 @@
 /**
  * The audit log records who ran which operation on this host, as one JSON line per mutation. Each line includes the
- * hash of the previous one, so changing or removing a line in the middle breaks the hash chain. The head of the chain
- * is published as the `audit` status fact, so history that peers have seen cannot be rewritten either.
+ * hash of the previous one, so changing or removing a line in the middle breaks the hash chain. The hash of the latest
+ * line (the head) is published to the other hosts, so history that they have seen cannot be rewritten either.
  *
  * The log is written to `audit.jsonl` and rotated to `audit.1.jsonl`, `audit.2.jsonl` and so on, up to `filesMax`
  * files. Lines are appended in order and fsynced in batches. A partial line left by a crash is truncated at the next
@@ -38,7 +38,7 @@ export interface AuditLogOptions {
   readonly host: string;
   readonly clock: Clock;
   readonly log: Log;
-  /** Called with the new head after each batch of lines is synced to disk. */
+  /** Called with the number and hash of the latest line after each batch of lines is synced to disk. */
   readonly onHead: (head: AuditHead) => void;
 }
 
@@ -122,7 +122,8 @@ export class AuditLog {
 
   /**
    * Verifies the entire audit log. Returns a description of the problem if the hash chain is broken or does not match
-   * the heads that other hosts have seen, and null otherwise. Lines dropped by rotation do not count as missing.
+   * the line hashes that other hosts have recorded, and null otherwise. Lines dropped by rotation do not count as
+   * missing.
    */
   async fault(seen: readonly AuditHead[]): Promise<string | null> {
     const wanted = new Map(seen.map(({ seq, hash }) => [seq, hash]));

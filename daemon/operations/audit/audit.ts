@@ -51,7 +51,7 @@ export function auditOperations(tools: HostTools): readonly Operation[] {
           via: line.via,
           group: line.group,
           command: line.command,
-          // Redact again, because older releases logged complete command lines.
+          // Redact the parameters again when reading the log, because older releases logged complete command lines.
           params: auditedParams(line.params),
           result: line.outcome,
         }));

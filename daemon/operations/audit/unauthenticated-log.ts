@@ -26,14 +26,14 @@ export interface UnauthenticatedLine {
   /** The requested operation, such as 'operator login'. */
   readonly asked: string;
   readonly address: string;
-  /** An error code, 'checked' or 'introduced'. */
+  /** The result of the request: an error code, or one of the steps before a host joins, 'checked' or 'introduced'. */
   readonly outcome: string;
   readonly count: number;
 }
 
 /**
- * Whether an entry comes from an unauthenticated client. A successful login does not: it goes into the audit log with
- * the operator's name.
+ * Whether an audit entry comes from an unauthenticated client. A successful login does not count as one, and goes into
+ * the audit log with the operator's name.
  */
 export function isUnauthenticated(entry: AuditEntry): boolean {
   return (
