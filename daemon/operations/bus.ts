@@ -53,7 +53,10 @@ export interface BusHost {
   /** Throws NOT_INITIALISED if this host is not in a cluster. */
   blobs(): Blobs;
   remote(): RemoteCaller | null;
-  /** Omitted if this daemon has no component that talks to a guard process. */
+  /**
+   * Returns the interface to this host's leases. Omitted if this daemon does not communicate with a guard process,
+   * which manages them.
+   */
   leases?(): LeaseApi | null;
 }
 
@@ -154,8 +157,8 @@ export class Bus {
     this.#running++;
     try {
       signal.throwIfAborted();
-      // Subscribe before the operation does, so that the caller receives the abort reason and not an error caused by
-      // the abort.
+      // Listen for the abort signal before the operation does, so that the caller receives the reason for the abort and
+      // not a follow-up error from the operation.
       const aborted = rejectOnAbort(signal);
       const run = (async () => operation.run(this.#context(caller, control, signal), params))();
       return await Promise.race([aborted, run]);
@@ -196,7 +199,8 @@ export class Bus {
    */
   #abortOnRemoval(limit: AbortController): () => void {
     const node = this.#options.host.node();
-    // A host that was already out of the cluster still responds, because the caller wants its last known state.
+    // Do not abort a stream that was opened after this host left the cluster, because the caller wants to see the
+    // host's last known state.
     if (node === null || node.exclusion() !== null) return () => undefined;
     return node.onChange(() => {
       const how = node.exclusion()?.how;
@@ -220,7 +224,7 @@ export class Bus {
       runtime: host.runtime(),
       leases: host.leases?.() ?? null,
       get blobs() {
-        // Resolved lazily, because there is no blob store before `init`.
+        // A getter, because the store for images and uploaded files does not exist before `trellis init`.
         return host.blobs();
       },
       remote: async (target, call, remoteIo) => {
@@ -249,7 +253,10 @@ export class Bus {
     };
   }
 
-  /** Watches a session for expiry or revocation. Also used by streams that do not go through the bus. */
+  /**
+   * Watches a login session for expiry or revocation. Public because streams that are not run by this class need it
+   * too.
+   */
   watch(session: EditSession): Watched {
     return this.#options.watch?.(session) ?? { signal: new AbortController().signal, release() {} };
   }
@@ -311,9 +318,9 @@ export class Bus {
 }
 
 /**
- * Returns the operator to record for a public operation, which runs without a session. `login` and `enter` name the
- * operator in their response. A failed login uses the requested name, but only on the local socket, because anyone can
- * send any name over the network.
+ * Returns the operator name to write to the audit log for an operation that needs no login. A successful `login` or
+ * `enter` has the name in its response. For a failed login, the requested name is logged only if the call came over the
+ * local socket, because anyone can send any name over the network.
  */
 function auditedOperator(call: Call, caller: Caller, answer: unknown): string | null {
   const payload = answer === undefined && caller.via === 'socket' ? call.params : answer;

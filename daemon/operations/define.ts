@@ -30,7 +30,7 @@ export const timeoutMsParam = z.int().min(1).max(waitTimeoutMsMax).default(waitT
 
 export const watchMsDefault = 5_000;
 
-/** Passing this parameter also implies that the caller waits for the result. */
+/** How long to keep watching services for failures after they start. Passing this parameter implies `wait`. */
 export const watchMsParam = z.int().min(0).max(waitTimeoutMsMax).optional();
 
 /**
@@ -51,9 +51,9 @@ export const seenPlanParam = z
   .optional();
 
 /**
- * Parameters of operations that change the configuration. `dryRun` only reports the result. `seenPlan` is the plan ID
- * from such a dry run: the change is rejected if it would now produce a different plan, because committing a plan also
- * applies other operators' pending steps.
+ * Parameters of operations that change the configuration. `dryRun` reports the result without changing anything.
+ * `seenPlan` is the plan ID from such a dry run: the change is rejected if it would now produce a different plan. This
+ * matters because the plan also includes changes that other operators have saved but not yet applied.
  */
 export const editParams = {
   ...waitParams,

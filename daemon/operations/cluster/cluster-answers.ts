@@ -43,7 +43,7 @@ export interface LeaveAnswer {
   readonly toldPeers?: number;
   /** One line for each storage whose data exists only on this host. Omitted if there is none. */
   readonly files?: readonly string[];
-  /** With `dryRun`, the lines that `files` would contain. */
+  /** With `dryRun`, one line for each storage whose data exists only on this host. */
   readonly plan?: readonly string[];
 }
 
@@ -63,7 +63,10 @@ export interface WhoAnswer {
 /** Result of logging out on this host, or of logging out the current token. */
 export interface OwnLogoutAnswer {
   readonly operators: readonly string[];
-  /** The operator whose login this host's socket uses from now on, or null if there is none. Omitted over HTTPS. */
+  /**
+   * After the logout, the operator that commands on this host's local socket run as, or null if none is logged in.
+   * Omitted over HTTPS.
+   */
   readonly next?: string | null;
 }
 
@@ -103,7 +106,7 @@ export interface PassphraseAnswer {
 
 export interface RecoverAnswer {
   readonly cluster: string;
-  /** The recovered operator, or null with `check`. */
+  /** The name of the admin that was created, or null if the recovery key was only verified (`check`). */
   readonly operator: string | null;
   readonly removed: readonly string[];
   /** The generated passphrase, if none was provided. It is shown once and never stored. */
@@ -134,10 +137,10 @@ export interface StrangerRow {
   readonly count: number;
 }
 
-/** One row of `display ls`. */
+/** A wall display (a screen with a read-only view of the cluster), as listed by `trellis display ls`. */
 export interface DisplayRow {
   readonly name: string;
-  /** The operator who added the display. */
+  /** The operator who added the wall display. */
   readonly operator: string;
   readonly since: string;
 }
@@ -155,7 +158,7 @@ export interface DisplayAnswer {
 
 export interface ReconnectAnswer {
   readonly host: string;
-  /** The member was already connected, so the address was not used. */
+  /** True if the host was already connected, so the given address was not used. */
   readonly wasConnected: boolean;
   /** With `dryRun`, the steps that would be taken. */
   readonly plan?: readonly string[];

@@ -220,8 +220,8 @@ function inviteWatch({ lifecycle }: InviteDeps): Operation {
         check: () => {
           const hosts = invitedHosts(cluster, nowMs())(invite.id);
           for (const one of hosts.toReversed()) {
-            // Prefer the name as the key. A host's address may become known later, and the same step would then be
-            // reported twice.
+            // Identify the host by name if possible. Its address may become known only later, and the same progress
+            // step would then be reported twice.
             const step = `${one.host ?? one.address} ${one.step} ${one.reason ?? ''}`;
             if (!reported.has(step)) context.progress(formatInviteProgress(one));
             reported.add(step);
@@ -241,8 +241,8 @@ function inviteWatch({ lifecycle }: InviteDeps): Operation {
 }
 
 /**
- * Whether all invited hosts are ready, or no further host can join. Throws CONFLICT if the invitation expired or was
- * revoked before any host joined.
+ * Whether there is nothing left to wait for: the invitation can no longer be used, and no host that joined is still
+ * starting. Throws CONFLICT if the invitation expired or was revoked before any host joined.
  */
 function isInviteFinished(
   roster: RosterAccess,
@@ -276,8 +276,8 @@ function findInvite(roster: RosterAccess, id: string): InviteRecord {
 }
 
 /**
- * Returns a function that looks up the operator and host of a signing session. Both are null if this host no longer
- * knows the session.
+ * Returns a function that looks up the operator and host of the login session that signed an invitation. Both are null
+ * if this host no longer knows the session.
  */
 function creatorLookup({
   node,

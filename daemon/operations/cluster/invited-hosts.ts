@@ -1,6 +1,6 @@
 /**
- * Tracks the progress of invited hosts. Members are read from the roster, and other hosts from the join attempts that
- * members reported.
+ * Tracks the progress of invited hosts. Hosts that have joined are read from the member list, and the rest from the
+ * join attempts that members have reported.
  */
 import type { HostFact } from '../../../crdt/facts/host-fact.ts';
 import { hostNames } from '../../host-names.ts';
@@ -29,7 +29,8 @@ export function invitedHosts(
     (all) => new Set<string>(all.map((member) => member.node)),
   );
   /**
-   * Current members already have a row. A host that has left is shown again only if its installer reported a reason.
+   * Hide the join attempts of current members, which are already listed. A host that has left is listed again only if
+   * its installer reported why it could not rejoin.
    */
   const isShown = ({ node: key, step }: HostAttempt): boolean =>
     key === null || (step === 'joined' ? everNodes : liveNodes)?.has(key) !== true;

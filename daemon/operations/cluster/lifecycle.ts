@@ -53,21 +53,26 @@ export interface ClusterAccess {
   readonly sessions: SessionKeyring;
   /** The cluster's CA certificate in PEM format. */
   readonly caPem: string;
-  /** Whether the session is allowed to sign new changes to the document. */
+  /** Whether the login session is allowed to change the given configuration document. */
   mayWrite(session: SessionId, doc: DocName): boolean;
   /** The 'address:port' of HTTPS APIs: this host's first, then those of online members. */
   apiPeers(): readonly string[];
-  /** Dials a member at this IP address before its known ones. Null removes the address. */
+  /**
+   * Sets an IP address to try first when connecting to a member, before its known addresses. Null removes the address.
+   */
   dialAt(node: NodeId, address: string | null): void;
   /** Unlocks an operator's key on this host (see `trust/login.ts`). Fails with LOGIN_REFUSED. */
   login(request: LoginRequest): Promise<EditSession>;
   /** Persists a signed record and sends it to the other hosts. Fails with JOIN_REFUSED or DISK_FULL. */
   keep(record: SignedBytes): Promise<void>;
-  /** Starts a session for a login whose key is already unlocked. With `isKept`, the local socket uses this login. */
+  /**
+   * Starts a session for an operator whose key is already decrypted. If `isKept` is true, later commands on the local
+   * socket run as this operator.
+   */
   begin(login: Login, isKept: boolean): EditSession;
   /**
-   * Starts a browser session under a login stored on this host (see `trust/login.ts`). Returns null if that login is no
-   * longer valid.
+   * Starts a browser session that is derived from a login stored on this host (see `trust/login.ts`). Returns null if
+   * that login is no longer valid.
    */
   openBrowserSession(loginKey: string): EditSession | null;
   /**

@@ -3,11 +3,11 @@
  * or remove one.
  */
 
-/** Effects of an apply on existing objects that the plan's steps do not show. */
+/** Side effects that applying a file has on existing services and storage, and that the plan's steps do not show. */
 export interface ApplyNotes {
   /**
-   * Objects ('<kind> <name>') that were created from this source but are no longer in the file. They are kept unless
-   * `prune` is set.
+   * Objects ('<kind> <name>') that an earlier version of the file created but that are no longer in it. They are kept
+   * unless `prune` is set.
    */
   readonly absent: readonly string[];
   /** Services in the file that an operator has stopped. */
@@ -41,7 +41,7 @@ export interface ReplicationNote {
   readonly storage: string;
   /** The replication method: 'snapshots' or 'rsync'. */
   readonly method: string;
-  /** The storage has never been active, so `method` is a prediction. */
+  /** True if the storage has not been used on any host yet, so that `method` is only a prediction. */
   readonly isNew: boolean;
   /** Why the storage uses rsync or a different method than its file specifies. Null if neither applies. */
   readonly reason: string | null;
@@ -49,7 +49,10 @@ export interface ReplicationNote {
   readonly hasNetworkVolumes?: boolean;
 }
 
-/** An object that belongs to another file, as reported by `apply`, `plan` and `diff`. */
+/**
+ * Fields of an object that the applied file omits but that keep their values, because the object belongs to another
+ * file. Reported by `apply`, `plan` and `diff`.
+ */
 export interface ForeignFields {
   /** The object's kind and name, such as 'service site'. */
   readonly object: string;
@@ -66,7 +69,7 @@ export interface ApartServices {
   readonly other: string;
 }
 
-/** Storage that already existed when a host was requested for its initialization. */
+/** Storage that was requested to be created on a specific host but already exists, so the request had no effect. */
 export interface SettledStorage {
   readonly storage: string;
   /** The hosts on which the storage is active or has its files. */
@@ -93,13 +96,13 @@ export interface UnseenImage {
   readonly image: string;
   /** The services that use the image. */
   readonly services: readonly string[];
-  /** All services that wait for these services to start, directly or indirectly. */
+  /** All services that cannot start until the services that use the image have started, directly or indirectly. */
   readonly waiting: readonly WaitingService[];
   /** Whether this host's container engine was checked for the image. */
   readonly isLookedFor: boolean;
 }
 
-/** An image that the CLI would build before applying the file. Daemons do not know about it. */
+/** An image that the CLI would build before applying the file. Only the CLI uses this type; daemons never send it. */
 export interface ImageToBuild {
   readonly service: string;
   readonly image: string;
@@ -122,7 +125,7 @@ export interface ImagesFound {
 
 export interface WaitingService {
   readonly service: string;
-  /** One of the dependencies that the service's file lists. */
+  /** The dependency that this service is waiting for, as listed in its file. */
   readonly waitsFor: string;
 }
 

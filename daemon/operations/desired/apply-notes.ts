@@ -36,8 +36,9 @@ export function applyNotes({ before, after, services, summary }: Applied): Apply
 const apartShownMax = 100;
 
 /**
- * Lists the services that may run on a different host than a service that joins their network. Names on a network
- * resolve only within one host, and only services that follow the same storage are guaranteed to share a host.
+ * For a service that newly joins a network, lists the other services on that network that may run on a different host.
+ * This matters because names on a network resolve only within one host. Only services that use the same storage are
+ * guaranteed to share a host.
  */
 function splitNetworkPairs(before: EnvView, after: EnvView, name: string): ApartServices[] {
   const { networks = {}, follows } = after.services.get(name) ?? {};
@@ -88,8 +89,8 @@ export function refuseSharedFiles(
 }
 
 /**
- * Throws CONFLICT if every message in `problems` involves a service that is no longer in the file, for example one that
- * still holds a port.
+ * Throws CONFLICT if all problems are caused by services that were deleted from the file but still exist, for example
+ * one that still occupies a port.
  */
 export function refuseConflictsWithAbsent(
   problems: readonly string[],
@@ -117,7 +118,7 @@ function absentServices(summary: readonly ChangeSummary[]): string[] {
 const filesShownMax = 100;
 
 /**
- * Finds paths in retained storage that a service wrote to before this apply and that no service writes to afterwards.
+ * Finds directories that this apply leaves unused: their storage still exists, but no service writes to them anymore.
  */
 function unusedFiles(before: EnvView, after: EnvView): UnusedFiles[] {
   const used = [...after.services.keys()].flatMap((name) => [
@@ -129,7 +130,8 @@ function unusedFiles(before: EnvView, after: EnvView): UnusedFiles[] {
     const now = writtenPaths(after, name);
     for (const [target, path] of writtenPaths(before, name)) {
       const instead = now.get(target);
-      // Mounting a parent or child directory instead also changes which files the container sees at that mount point.
+      // If a service now mounts a parent or child of its old directory, still report the old one, because the container
+      // sees different files at that mount point.
       const isSeen = used.some((one) => pathsOverlap(one, path));
       if (found.has(path) || instead === path || (instead === undefined && isSeen)) continue;
       found.set(path, { path, ...(instead === undefined ? {} : { service: name, instead }) });

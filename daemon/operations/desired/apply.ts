@@ -53,7 +53,10 @@ const runTimeLimitMs = 3_700_000;
 
 const namedFilesMax = 2_000;
 
-/** The files referenced with `{ from: FILE }`, each as text or as a blob uploaded with `file/put`. */
+/**
+ * The contents of the files referenced with `{ from: FILE }`, each as text or as the hash of an upload made with
+ * `file/put`.
+ */
 const sentParam = z
   .array(
     z.strictObject({
@@ -72,7 +75,10 @@ const setParam = z.record(z.string().max(128), valueParam).default({});
 const fileShape = {
   text: z.string().max(textBytesMax),
   fileName: z.string().min(1).max(200).default('file'),
-  /** The source that the file's objects belong to, by convention the file's path. Required for `prune`. */
+  /**
+   * The name under which the file's objects are tracked, by convention the file's path. `prune` requires it to find the
+   * objects that this file created.
+   */
   source: z.string().min(1).max(200).optional(),
   sent: sentParam,
 };

@@ -46,14 +46,16 @@ export interface FileParams {
   readonly fileName: string;
   readonly source?: string | undefined;
   /**
-   * The text before a user edited it by hand. If set, only the differences are written, and `source` and `prune` are
-   * ignored.
+   * The file's text before a user edited it by hand. If set, only the user's changes are written, and `source` and
+   * `prune` are ignored.
    */
   readonly was?: string | undefined;
   readonly sent?: readonly SentFile[] | undefined;
-  /** Environment-specific values. If omitted, missing values are not checked. */
+  /** The configuration values to set in this environment, by name. If omitted, required values are not checked for. */
   readonly set?: Readonly<Record<string, string>> | undefined;
-  /** Additional writes for the same edit, from a command that generated the text. */
+  /**
+   * Additional fields to write in the same configuration change, supplied by a command that generated the file's text.
+   */
   readonly extraPuts?: readonly LeafPut[];
   readonly prune: boolean;
   readonly overwrite: boolean;
@@ -103,7 +105,7 @@ export function compare(
   const origin = isProject ? originPuts(node, { source, directory, profiles }, changed) : [];
   const puts = origin.length === 0 ? wanted : [...wanted, ...origin];
   const result = { ...compared, edit: { ...compared.edit, puts } };
-  // Reject an oversized edit before planning, which would be slow for it.
+  // Reject an oversized configuration change now, because computing a plan for it would be slow.
   const tooLarge = checkEditSize(result.edit, defaultConfig);
   if (tooLarge !== null) throw tooLarge;
   const { needs = firstLevel } = node.envView();
@@ -128,9 +130,9 @@ export function appliedTo(
 }
 
 /**
- * Returns the source that a file's objects belong to. Older clusters may still have objects recorded under just the
- * file's base name (`former`), so that two files with the same name share a source. Throws USAGE if `prune` is set
- * without a source.
+ * Returns the source name under which a file's objects are tracked. Older releases used only the file's base name,
+ * which two files can share; if objects are still tracked under that name, it is returned as `former`. Throws USAGE if
+ * `prune` is set without a source.
  */
 export function sourcesOf(
   node: NodeApi,

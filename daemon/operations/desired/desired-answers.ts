@@ -26,8 +26,8 @@ export interface ApplyAnswer extends ApplyNotes {
   readonly dryRun: boolean;
   readonly seenBy?: readonly string[];
   /**
-   * After waiting, the services that still run their previous version because a maintenance window or a freeze delays
-   * their rollout. Omitted if there are none.
+   * The services that still run their previous version after the wait, because their rollout is waiting for a
+   * maintenance window or an operator has frozen changes. Omitted if there are none.
    */
   readonly held?: readonly string[];
   /** Fields that the file omits but that keep their values. */
@@ -39,7 +39,10 @@ export interface DiffAnswer {
   /** Number of changes omitted because the list is too long. */
   readonly more: number;
   readonly pruned: readonly string[];
-  /** Objects from this source that are no longer in the file. They are kept unless `prune` is set. */
+  /**
+   * Objects that an earlier version of the file created but that are no longer in it. They are kept unless `prune` is
+   * set.
+   */
   readonly absent: readonly string[];
   readonly foreign: readonly ForeignFields[];
 }

@@ -1,5 +1,6 @@
 /**
- * `trellis export`: writes the desired state, or the part that belongs to one source, as a file that `apply` accepts.
+ * `trellis export`: writes the desired state, or the part that came from one file or project, as a file that `apply`
+ * accepts.
  */
 import { z } from 'zod';
 import { stringify } from 'yaml';
@@ -34,7 +35,8 @@ export const exportOperations: readonly Operation[] = [
       if (format === 'compose') {
         // Loaded on demand, because no other part of the daemon handles Compose files.
         const { composeExport } = await import('../../compose/compose-export.ts');
-        // Compose files cannot describe sites, and a site with a redacted `include` could not be parsed again.
+        // Leave out sites (load balancer entries). Compose files cannot describe them, and a site whose `include`
+        // setting was redacted would fail to parse during the conversion.
         const rest = { ...view, sites: new Map() };
         const call = (_name: string, asked: { readonly source?: unknown }) =>
           Promise.resolve(exportFile(ofSource(rest, asked.source as string | undefined)));
