@@ -38,8 +38,8 @@ export class LeaseDirs {
   }
 
   /**
-   * Updates the lease files. `deadlineMs` is on the authority clock; null means that the lease is not held, and leaves
-   * the `epoch` file unchanged.
+   * Updates the lease files that the container sees. `deadlineMs` is the lease's expiry time on CLOCK_BOOTTIME; null
+   * means that the lease is not held, and leaves the `epoch` file unchanged.
    */
   write(gate: string, epoch: number, deadlineMs: number | null): void {
     const text = `${epoch}\n`;
@@ -52,7 +52,10 @@ export class LeaseDirs {
     this.#replace(gate, 'lease.json', `${JSON.stringify({ epoch, deadlineBoottimeNs })}\n`);
   }
 
-  /** Resets the cache after all lease directories were deleted. Running containers have lost access to theirs. */
+  /**
+   * Resets the cache after something else has deleted the lease directories. Running containers cannot see the
+   * recreated directories, because they mounted the old ones.
+   */
   forget(): void {
     this.#epochs.clear();
     mkdirSync(this.#root, { recursive: true, mode: dirMode });

@@ -1,6 +1,6 @@
 /**
- * The settings needed to execute effects for each lease on this host, whether configured by the daemon or acquired by a
- * tool.
+ * The settings, such as the cgroup and fencing method, that the guard process needs to enforce each lease on this host.
+ * Covers both the daemon's leases and those that clients acquire directly.
  */
 import type { GuardDesired, LeaseDesired } from '../lease/guard-api.ts';
 import type { LeaseName } from '../lease/model.ts';
@@ -16,13 +16,14 @@ export interface LeaseEntry {
 }
 
 /**
- * Maximum number of removed leases that are remembered so that they can still be fenced. The oldest are dropped first.
+ * The maximum number of removed leases whose settings are kept so that their workloads can still be stopped. The oldest
+ * are dropped first.
  */
 const removedMax = 256;
 
 export class LeaseTable {
   #wanted = new Map<LeaseName, LeaseEntry>();
-  /** The leases acquired by tools, by name. */
+  /** The leases that clients acquired directly, outside the daemon's desired state, by name. */
   readonly #acquired = new Map<LeaseName, LeaseEntry>();
   readonly #removed = new Map<LeaseName, LeaseEntry>();
 
@@ -47,17 +48,22 @@ export class LeaseTable {
     return this.#wanted.get(name) ?? this.#acquired.get(name) ?? this.#removed.get(name) ?? null;
   }
 
-  /** Whether the lease is in the daemon's desired state. Such a lease cannot be acquired by command. */
+  /**
+   * Whether the lease is in the daemon's desired state. Clients cannot take such a lease with the `acquire` command.
+   */
   isWanted(name: LeaseName): boolean {
     return this.#wanted.has(name);
   }
 
-  /** Returns all leases that are currently configured or acquired by command. */
+  /** Returns all leases that are in the desired state or that clients have acquired directly. */
   all(): LeaseEntry[] {
     return [...this.#wanted.values(), ...this.#acquired.values()];
   }
 
-  /** Whether a tool holds or recently held the lease, so that the daemon knows nothing about its processes. */
+  /**
+   * Whether the lease is known but not in the daemon's desired state, as when a client acquired it directly. The daemon
+   * does not manage the processes of such a lease.
+   */
   isAcquired(name: LeaseName): boolean {
     return !this.#wanted.has(name) && this.get(name) !== null;
   }
@@ -66,7 +72,10 @@ export class LeaseTable {
     return [...this.#acquired.values()];
   }
 
-  /** Restores leases acquired by command after a guard restart. Their clients are no longer connected. */
+  /**
+   * After a restart of the guard process, restores the leases that clients had acquired directly. Those clients are no
+   * longer connected.
+   */
   restoreAcquired(entries: readonly LeaseEntry[]): void {
     for (const entry of entries) this.#acquired.set(entry.name, entry);
   }
@@ -81,8 +90,8 @@ export class LeaseTable {
 }
 
 /**
- * Keeps a lease's gate in the desired state while it contains processes, even if the daemon has dropped it. Those
- * processes must be killed when another host takes over.
+ * Keeps a lease's cgroup in the desired state as long as it contains processes, even if the daemon no longer lists it.
+ * The guard must still be able to kill those processes when another host takes over the lease.
  */
 export function keepGates(
   desired: GuardDesired,
@@ -96,7 +105,7 @@ export function keepGates(
   return { ...desired, leases };
 }
 
-/** Validates a gate name. It becomes a directory name, so it must not allow path traversal. */
+/** Validates the name of a lease's cgroup. It becomes a directory name, so it must not allow path traversal. */
 export function isGateName(text: unknown): text is string {
   return typeof text === 'string' && /^[a-z0-9][a-z0-9-]{0,79}$/.test(text);
 }

@@ -61,7 +61,8 @@ export function createGuardLog(nowMs: () => number): GuardLog {
       file = openLog(path);
     },
     toJournal: (fd) => {
-      // Unlike process.stderr, a socket never blocks: a stalled journald must not delay a renewal.
+      // Write to the journal through a socket, which unlike process.stderr never blocks. A stalled journald must not
+      // delay a lease renewal.
       journal = new Socket({ fd, readable: false }).on('error', () => (journal = null));
     },
   };

@@ -72,15 +72,16 @@ function writePid(path: string, log: Log): void {
 }
 
 /**
- * Guesses the cgroup driver. By default, container engines use systemd's if it is running and the host has cgroup v2.
+ * Guesses the container engine's cgroup driver. Engines default to the systemd driver if systemd is running and the
+ * host has cgroup v2.
  */
 function guessDriver(cgroups: 'v1' | 'v2' | null): 'cgroupfs' | 'systemd' {
   return cgroups === 'v2' && existsSync('/run/systemd/system') ? 'systemd' : 'cgroupfs';
 }
 
 /**
- * Raises the guard's scheduling priority and protects it from the OOM killer. Any step may be denied, which can delay
- * the guard under load but affects only availability.
+ * Raises the guard process's scheduling priority and protects it from the OOM killer. If the kernel denies a step, the
+ * guard may be slow under load and lose a lease, but two hosts still never run the same workload.
  */
 function raisePriority(settings: Settings, log: Log): void {
   attempt(log, 'guard.priority', 'oom', () => writeFileSync('/proc/self/oom_score_adj', '-1000'));

@@ -7,7 +7,7 @@ export interface Settings {
   readonly stateDir: string;
   readonly runDir: string;
   readonly listen: { readonly address: string; readonly port: number };
-  /** The cgroup directory in which to create gates, or null for the machine's freezer hierarchy. */
+  /** The directory in which to create the leases' cgroups, or null for the machine's freezer hierarchy. */
   readonly cgroupRoot: string | null;
   /** The container engine's cgroup driver, or null to detect it from the machine until the daemon reports it. */
   readonly cgroupDriver: 'cgroupfs' | 'systemd' | null;

@@ -32,7 +32,7 @@ export interface SocketEvents {
 
 export class Connection {
   readonly #socket: Socket;
-  /** True once the client has sent `desired`, which identifies it as the daemon. */
+  /** True once the client has sent a `desired` message, which only the daemon does. */
   isDaemon = false;
   /** True once the client has sent `hello`, which subscribes it to status updates and notices. */
   isGreeted = false;
@@ -59,7 +59,9 @@ export class Connection {
     this.#socket.end();
   }
 
-  /** Whether the client has unread output, behind which another status update would only queue up. */
+  /**
+   * Whether the client has not yet read earlier output, so that another status update would only wait in the buffer.
+   */
   get isBehind(): boolean {
     return this.#socket.writableLength > 0;
   }
@@ -191,8 +193,8 @@ interface UnknownLine {
 }
 
 /**
- * Parses a line and checks only its envelope; the content is validated where it is used. Returns null on a protocol
- * violation.
+ * Parses a request line and checks only its kind and id; the rest is validated where it is used. Returns null on a
+ * protocol violation.
  */
 function parseLine(text: string): ToGuard | UnknownLine | null {
   try {

@@ -1,7 +1,7 @@
 /**
- * Carries state from one guard process to the next: what is saved on tmpfs, when it can be trusted, and what happens to
- * existing gates. If a guard saved its state during this boot, the same session continues. Otherwise the epochs of
- * running workloads are unknown, so all of this host's gates are closed and emptied.
+ * Carries state from one guard process to the next on the same host. If a guard saved its state on tmpfs during this
+ * boot, the next one continues with the same leases. Otherwise it is unknown whether running workloads still have a
+ * valid lease, so all exclusive workloads on this host are frozen and killed.
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import { reasonOf } from '../../errors.ts';
@@ -24,7 +24,7 @@ export interface SavedState {
   readonly env: string;
   /** CLOCK_BOOTTIME minus CLOCK_MONOTONIC. If it has grown, the host was suspended while no guard was running. */
   readonly bootAheadMs: number;
-  /** The leases that tools had acquired by command. */
+  /** The leases that clients had acquired directly, outside the daemon's desired state. */
   readonly acquired: readonly LeaseEntry[];
   readonly core: unknown;
 }
@@ -35,7 +35,9 @@ export interface ContinuityParts {
   readonly clocks: Clocks;
   readonly log: Log;
   readonly table: LeaseTable;
-  /** Null if this host cannot freeze cgroups, in which case no gate was ever opened. */
+  /**
+   * Manages the leases' cgroups. Null if this host cannot freeze cgroups and so has never run an exclusive workload.
+   */
   readonly gates: Gates | null;
 }
 
@@ -47,8 +49,8 @@ export class Continuity {
   }
 
   /**
-   * Returns the previous guard's state, or null if it cannot be trusted. In that case the voter abstains for a while
-   * and a new session starts.
+   * Returns the state that the previous guard process saved, or null if it cannot be trusted. In that case this guard
+   * starts without any leases, and does not vote until earlier grants have expired.
    */
   read(desired: GuardDesired): SavedState | null {
     const { bootId, clocks, store, log } = this.#parts;
@@ -84,7 +86,10 @@ export class Continuity {
     store.write(saved);
   }
 
-  /** Closes and empties the gates left by a previous guard, except those of leases with `onLoss: keep`. */
+  /**
+   * Freezes the lease cgroups left by a previous guard process and kills their processes, except for leases with
+   * `onLoss: keep`.
+   */
   async closeLeftovers(desired: GuardDesired): Promise<void> {
     const { gates, log } = this.#parts;
     if (gates === null) return;
@@ -101,13 +106,14 @@ export class Continuity {
   }
 
   /**
-   * Opens the gates that the lease core considers open and closes all others. The core's first tick closes any that
-   * have expired. From now on, `effects` tracks these gates as open.
+   * After a guard restart, thaws the cgroups of the leases that were held according to the saved state, and freezes all
+   * others. The thawed cgroups are registered with `effects`, and are frozen in the first loop iteration if their lease
+   * has expired.
    */
   async resumeGates(core: Core, desired: GuardDesired, effects: Effects): Promise<void> {
     const { gates, clocks, table } = this.#parts;
     if (gates === null) return;
-    /** Maps each gate that should be open to the time by which it must be closed again. */
+    /** Maps each cgroup that should be thawed to the time by which it must be frozen again. */
     const open = new Map<string, number>();
     const resumed: Parameters<Effects['resumeOpen']>[0][number][] = [];
     const now = clocks.now();
@@ -131,7 +137,7 @@ export class Continuity {
     await Promise.all(closed.map((gate) => gates.freeze(gate)));
   }
 
-  /** Removes the empty gates of leases that no longer involve this host, and returns their names. */
+  /** Removes the empty cgroups of leases that this host neither holds nor could acquire, and returns their names. */
   removeUnused(desired: GuardDesired, open: ReadonlySet<string>): string[] {
     const { gates, table } = this.#parts;
     if (gates === null) return [];
@@ -149,8 +155,8 @@ export class Continuity {
   }
 
   /**
-   * Lists this host's gates. Gate names include the host id, because several hosts on a test machine share one cgroup
-   * tree.
+   * Lists this host's lease cgroups. Their names include the host id, because several hosts on a test machine share one
+   * cgroup tree.
    */
   ourGates(desired: GuardDesired): string[] {
     const prefix = `trellis-x-${desired.cluster8}-`;

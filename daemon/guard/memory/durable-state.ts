@@ -1,6 +1,6 @@
 /**
- * The guard's files that survive a reboot: the lease core's log, the last desired state, and the id of the boot in
- * which the guard last ran.
+ * The guard process's files that survive a reboot: the log of the lease protocol's records, the last desired state, and
+ * the id of the boot in which the guard last ran.
  *
  * Log appends use group commit, with one fdatasync for everything queued during the previous one. When the log has
  * grown, it is compacted to the last record for each kind and key. A failed write is retried and blocks all later ones,
@@ -42,7 +42,7 @@ import { withKnownProfiles } from '../known-profiles.ts';
  * the log and before any response is sent.
  */
 const markFile = 'link.json';
-/** The log is compacted once it has this many records more than the one needed for each key. */
+/** The log is compacted once it contains this many superseded records. */
 const compactAfterRecords = 4_096;
 const retryMs = 250;
 
@@ -98,8 +98,8 @@ export class DurableLog {
   }
 
   /**
-   * Rewrites the log with the intact records and a 'forgotten' marker in one atomic write, so that the next start also
-   * knows about the loss.
+   * Rewrites a damaged log with its intact records, plus a 'forgotten' record that says that data was lost. Both go in
+   * one atomic write, so that the next start also knows about the loss.
    */
   #recordLoss(good: Uint8Array): void {
     const quarantined = existsSync(this.#path) ? quarantineFile(this.#path) : null;
@@ -138,7 +138,8 @@ export class DurableLog {
       await this.#persist(batches.flatMap((batch) => batch.records));
       for (const batch of batches) batch.synced();
     }
-    // Nothing can run between the last check of the queue and this line, so a later append starts a new drain.
+    // No other code can run between the last check of the queue and this line, so no record is missed: a later append
+    // starts a new write loop.
     this.#writing = null;
   }
 
@@ -149,7 +150,8 @@ export class DurableLog {
     let isWritten = false;
     for (;;) {
       try {
-        // Write the records only once, so that retries of the marker file do not make the log grow.
+        // Write the records only once, so that the log does not grow when only the following write of the voter
+        // configuration file is retried.
         if (!isWritten) {
           if (this.#appended > compactAfterRecords + this.#newest.length) await this.#rewrite();
           else await this.#write(encodeBatch(records));
@@ -165,7 +167,10 @@ export class DurableLog {
     }
   }
 
-  /** Updates the marker file asynchronously, so that leases keep being renewed in the meantime. */
+  /**
+   * Updates the file that identifies the newest voter configuration. The write is asynchronous, so that leases keep
+   * being renewed in the meantime.
+   */
   async #raiseMark(records: readonly DurableRecord[]): Promise<void> {
     const mark = newestMark(records, this.#mark);
     if (mark === null || mark === this.#mark) return;
@@ -199,7 +204,7 @@ function encodeMark(mark: LinkMark): Uint8Array {
   return Buffer.from(JSON.stringify(mark));
 }
 
-/** Reads the marker file, or returns null if it is missing or invalid. */
+/** Reads the file that identifies the newest voter configuration, or returns null if it is missing or invalid. */
 function readMark(path: string): LinkMark | null {
   const text = readText(path);
   if (text === null) return null;
@@ -212,8 +217,8 @@ function readMark(path: string): LinkMark | null {
 }
 
 /**
- * Returns the newest voter configuration among the records and `before`, together with the longest exclusion period of
- * any of them.
+ * Identifies the newest voter configuration among the records and `before`, together with the longest lease duration
+ * that any of those configurations allows.
  */
 function newestMark(records: readonly DurableRecord[], before: LinkMark | null): LinkMark | null {
   let newest = before;
@@ -228,8 +233,8 @@ function newestMark(records: readonly DurableRecord[], before: LinkMark | null):
 }
 
 /**
- * Whether the log is older than the marker file. If they are from different environments, they cannot be compared and
- * the log is trusted.
+ * Whether the log lacks the newest voter configuration, which a separate file identifies, and so has lost records. If
+ * the log and the file are from different environments, they cannot be compared and the log is trusted.
  */
 function isBehind(known: LinkMark | null, mark: LinkMark | null): boolean {
   if (mark === null) return false;
@@ -281,8 +286,8 @@ export class DesiredFile {
   }
 
   /**
-   * Saves the desired state without waiting for the disk. If the write is lost, the previous state is used only after a
-   * reboot without a daemon.
+   * Saves the desired state without waiting for the disk. Losing the write matters little, because the outdated file is
+   * used only after a reboot and only until the daemon connects.
    */
   keep(desired: GuardDesired, log: Log): void {
     this.#file.keep(JSON.stringify(desired), log);

@@ -1,7 +1,8 @@
 /**
- * Stores the state that a killed guard recovers within the same boot. It alternates between two checksummed slots in
- * one file on tmpfs, and never syncs. A kill during a write corrupts one slot, but the other has the previous state. No
- * peer has seen anything newer, because messages are sent only after the write completes.
+ * Stores the state that the guard process needs if it is killed and restarted without a reboot. Writes alternate
+ * between two checksummed regions (slots) of one file on tmpfs, and are never synced. A kill during a write corrupts
+ * one region, but the other has the previous state. No peer has seen anything newer, because messages are sent only
+ * after the write completes.
  */
 import { hash } from 'node:crypto';
 import { closeSync, openSync, readSync, writeSync } from 'node:fs';
@@ -9,11 +10,11 @@ import { join } from 'node:path';
 import { privateFileMode } from '../../store/durable.ts';
 
 const fileName = 'lease.state';
-/** The size of one slot. The file is sparse, so only the used part takes memory. */
+/** The size of each of the two regions of the state file. The file is sparse, so only the used part takes memory. */
 const slotBytesDefault = 16 << 20;
 /**
- * The slot header is `sequence:f64 length:u32 sum:32`. The checksum is the SHA-256 of the slot with the checksum field
- * zeroed.
+ * Each saved copy of the state starts with the header `sequence:f64 length:u32 sum:32`. The checksum is the SHA-256 of
+ * the header and body with the checksum field zeroed.
  */
 const headBytes = 8 + 4 + 32;
 
@@ -38,7 +39,7 @@ export class VolatileStore {
     closeSync(before);
   }
 
-  /** Returns the contents of the newest intact slot, or null if there is none. */
+  /** Returns the newer of the two saved copies of the state, ignoring a corrupt one, or null if neither is intact. */
   read(): unknown {
     const slots = [0, 1].flatMap((slot) => readSlot(this.#fd, slot, this.#slotBytesMax) ?? []);
     const newest = slots.toSorted((a, b) => b.sequence - a.sequence)[0];
@@ -47,7 +48,10 @@ export class VolatileStore {
     return JSON.parse(newest.body.toString('utf8')) as unknown;
   }
 
-  /** Saves the state. Throws if the file system is full, in which case no messages may be sent. */
+  /**
+   * Saves the state. Throws if the file system is full; the guard must then send no messages, because it would not
+   * remember them after a restart.
+   */
   write(value: unknown): void {
     const text = JSON.stringify(value);
     const length = this.#place(text);
@@ -105,7 +109,7 @@ function readSlot(
   return { sequence: head.readDoubleLE(0), body: whole.subarray(headBytes) };
 }
 
-/** Computes the checksum of a slot whose checksum field is zeroed. */
+/** Computes the checksum of a saved copy of the state. The checksum field in its header must be zeroed. */
 function checksum(slot: Buffer): Buffer {
   return hash('sha256', slot, 'buffer');
 }

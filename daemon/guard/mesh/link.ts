@@ -101,8 +101,8 @@ export class Link {
   }
 
   /**
-   * Sends messages and returns the number of frames and bytes used. Responses (`isAnswer`) expect nothing back;
-   * otherwise a voter would ping the holder after every renewal.
+   * Sends messages and returns the number of frames and bytes used. `isAnswer` marks responses, which start no reply
+   * timeout; otherwise a voter would ping the lease holder after every renewal.
    */
   sendMessages(
     messages: readonly Message[],
@@ -115,9 +115,9 @@ export class Link {
   }
 
   /**
-   * Checks that the peer is alive. The transport calls this every `lookMs`. It counts calls rather than time, so that
-   * after this process stalls, buffered responses are read before a timeout. Returns false if it closed an unresponsive
-   * connection.
+   * Checks that the peer is alive, and returns false after closing an unresponsive connection. The transport calls this
+   * at a fixed interval. Timeouts are counted in calls rather than in time, so that after this process stalls, buffered
+   * responses are read before the peer is given up on.
    */
   look(limits: {
     readonly pingAfter: number;
@@ -212,7 +212,7 @@ function parse(body: Uint8Array): unknown {
   try {
     return JSON.parse(Buffer.from(body).toString('utf8')) as unknown;
   } catch {
-    // An unauthenticated peer may send anything.
+    // Invalid JSON is not an error here, because the peer has not been authenticated yet and may send anything.
     return undefined;
   }
 }

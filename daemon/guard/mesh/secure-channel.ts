@@ -25,7 +25,10 @@ export interface Frame {
 }
 
 export interface SecureChannel {
-  /** The peer's public lease key, as 64 hex digits. The handshake proved that the peer has the private key. */
+  /**
+   * The public key of the peer's guard process, as 64 hex digits. The handshake proved that the peer has the private
+   * key.
+   */
   readonly leaseKey: string;
   send(frame: Frame): void;
   /** The number of bytes not yet handed to the kernel. */

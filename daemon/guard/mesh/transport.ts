@@ -313,7 +313,8 @@ export class Transport {
       },
     };
     const certificate = this.#certificate;
-    // The socket's event listeners keep the link alive.
+    // The connection object needs no reference here, because the socket's event listeners keep it from being garbage
+    // collected.
     void new Link({ open, direction, certificate, events, nowMs: this.#nowMs });
   }
 
@@ -389,7 +390,8 @@ export class Transport {
         this.counters.framesDropped += 1;
         continue;
       }
-      // Encode only when sending, because the encoding depends on the definitions already sent on that connection.
+      // Encode the messages only now that the connection is chosen, because the encoding refers to values that were
+      // sent earlier on the same connection.
       const { frames, bytes } = link.sendMessages(frame.messages, frame);
       this.counters.framesOut += frames;
       this.counters.bytesOut += bytes;
