@@ -9,7 +9,7 @@ import type { ApplyNotes } from './desired/apply-answers.ts';
 
 /** The response of every operation that changes the configuration. */
 export interface EditAnswer {
-  /** The hash of the edit, or null if nothing needed to change. */
+  /** The hash that identifies the configuration change, or null if nothing needed to change. */
   readonly hash: string | null;
   readonly changed: number;
   /** With `wait`, the names of the online members that have received the change. */
@@ -33,7 +33,7 @@ export interface PlanAnswer extends Partial<ApplyNotes> {
   readonly services?: readonly PlannedService[];
   /** Number of services that the plan does not change. Omitted by daemons that run an older release. */
   readonly unchanged?: number;
-  /** Set if the plan has no steps but contains newer information than the active plan. */
+  /** Set if the plan requires no action on any host, but was computed from newer information than the active plan. */
   readonly isQuiet?: true;
   readonly warnings: readonly string[];
   readonly unplaceable: readonly Unplaceable[];

@@ -1,4 +1,4 @@
-/** Promise-based helpers for editing a replicated document. */
+/** Promise-based helpers for changing the configuration that is replicated to all hosts. */
 import type { Edit } from '../../crdt/document/leaves.ts';
 import { ClusterError, reasonOf } from '../errors.ts';
 import type { DocName, EditReceipt } from '../node-api.ts';
@@ -8,8 +8,8 @@ import { unreplicatedWarning } from './unreplicated-warning.ts';
 import { nodeOf, sessionOf, envDoc } from './member-access.ts';
 
 /**
- * Writes an edit. A large edit is split into parts (see `edit-pieces.ts`), and `hash` is that of the last part. Fails
- * with the error from `NodeApi.edit`, or with CONFLICT if some parts were already written.
+ * Writes a configuration change. A large change is split into parts (see `edit-pieces.ts`), and the returned `hash` is
+ * that of the last part. Fails with the error from `NodeApi.edit`, or with CONFLICT if some parts were already written.
  */
 export async function editDocument(
   context: OperationContext,

@@ -5,12 +5,21 @@
  */
 import type { LeafPut } from '../../crdt/document/leaves.ts';
 
-/** Writes per part. This takes about 70 ms on a slow CPU, on both the sending and the receiving hosts. */
+/**
+ * The number of fields written in each part of a large configuration change. One part takes about 70 ms on a slow CPU,
+ * on both the sending and the receiving hosts.
+ */
 export const putsPerPiece = 1_000;
-/** Hard limit for a part that is extended to keep one object's fields together. No real object has this many fields. */
+/**
+ * The hard limit on fields per part. A part may grow beyond the usual size to keep one object's fields together, but no
+ * real object has this many.
+ */
 const putsPerPieceMax = 2 * putsPerPiece;
 
-/** Splits writes into ordered parts, never separating an object's fields or its name index entry. */
+/**
+ * Splits a list of field writes into ordered parts. An object's fields and its entry in the name index stay in the same
+ * part.
+ */
 export function splitIntoParts(
   puts: readonly LeafPut[],
   size: number = putsPerPiece,
@@ -33,7 +42,10 @@ function mayEndBefore(next: LeafPut, last: LeafPut | undefined): boolean {
   return next.object !== 'names' && next.object !== last?.object;
 }
 
-/** Parses the part number from an edit's message. Returns null if the edit was not split into parts. */
+/**
+ * Parses the "(part N of M)" suffix of a configuration change's description. Returns null if the change was not split
+ * into parts.
+ */
 export function parsePartMessage(
   message: string,
 ): { readonly text: string; readonly number: number; readonly count: number } | null {

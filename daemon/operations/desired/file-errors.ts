@@ -37,7 +37,7 @@ export function fileError(fileName: string, errors: readonly FileError[]): Clust
   return new ClusterError('FILE_INVALID', { file: fileName, reason, errors, ...takenIn(errors) });
 }
 
-/** Flags the whole error as a port conflict, which selects a different message in `errors.ts`. */
+/** If all errors are port conflicts, returns a flag that makes `errors.ts` use its port conflict message. */
 function takenIn(errors: readonly FileError[]): { readonly isTaken?: true } {
   return arePortsTaken(errors.map(({ message }) => message)) ? { isTaken: true } : {};
 }
@@ -59,7 +59,8 @@ export function staleError(
     return `${place}/${now.field} (now ${JSON.stringify(now.to)})`;
   });
   const more = andMore(fields.length - named.length);
-  // `trellis down` may have no file to compare, so for an object that would be removed, point to its history instead.
+  // If the conflict is about removing an object, suggest `trellis history` and not `trellis diff`, because `trellis
+  // down` may have no file to compare with.
   const gone = fields.find(({ path }) => path.endsWith('/deleted'));
   const look =
     gone === undefined

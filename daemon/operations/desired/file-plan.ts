@@ -27,7 +27,10 @@ import { replicationNotes } from '../storage/replication-notes.ts';
 import { existingStorageNotes } from '../storage/existing-storage.ts';
 import { appliedTo } from './compare-file.ts';
 
-/** Builds the notes for a file. `images` is null if the images are about to be fetched. */
+/**
+ * Builds the notes that are shown when a file is planned or applied. `images` is null in a real apply, where missing
+ * images are about to be fetched and need no note.
+ */
 export function notesOn(
   node: NodeApi,
   file: DesiredFile,
@@ -46,8 +49,8 @@ export function notesOn(
 }
 
 /**
- * Returns a filter that removes warnings and unplaceable services from a plan if they existed before and concern
- * objects outside the file. `bound` lists extra warnings that the planner cannot compute.
+ * Returns a filter that hides a plan's warnings and placement failures if they are not new and concern objects outside
+ * the applied file. The filter also adds `bound`, the warnings about missing host paths.
  */
 export function relevantPlanFilter(
   node: NodeApi,
@@ -88,7 +91,7 @@ export function initialHostsOf(
   );
 }
 
-/** Adds the writes that record on which hosts new storage is initialized. */
+/** Extends a configuration change with the fields that record on which host each new storage is created. */
 export function withInitialHosts(
   node: NodeApi,
   given: readonly LeafPut[],

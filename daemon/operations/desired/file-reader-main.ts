@@ -7,8 +7,8 @@ import { readHere } from './file-reading.ts';
 import type { Reading, ReadResult } from './file-reading.ts';
 
 /**
- * Parses the file. If it is too large to apply, returns only the error, because the daemon would reach the same result
- * more slowly.
+ * Parses the file. If it is too large to apply, returns only that error, which saves copying the result to the main
+ * thread just to be rejected there.
  */
 function read(given: Reading): ReadResult {
   const result = readHere(given);

@@ -59,11 +59,12 @@ async function readInWorker(given: Reading, signal: AbortSignal): Promise<ReadRe
 }
 
 /**
- * Keeps only the data needed to validate the file's references. Copying all services to the thread would take as long
- * as parsing.
+ * Reduces the worker thread's input to the data needed to validate the file's references. Copying all services to the
+ * thread would take as long as parsing.
  */
 function workerInput(given: Reading): Reading {
-  // Sites need the full data, because their defaults come from services, images and settings.
+  // If the file may define sites (load balancer entries), pass everything, because their defaults come from services,
+  // images and settings.
   if (given.text.includes('sites')) return given;
   const services = new Map(
     [...given.existing.services].map(

@@ -1,6 +1,6 @@
 /**
- * Finds a project's salt, the random text at the start of its packed files, by reading the packed files that already
- * exist.
+ * Finds a project's salt by reading its existing file archives. The salt is random text at the start of each archive,
+ * which keeps anyone from guessing the contents from the hash.
  */
 import { open } from 'node:fs/promises';
 import { carriedBlobs } from '../../../crdt/containers/carried-blobs.ts';
@@ -11,13 +11,15 @@ import { reasonOf } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import type { OperationContext } from '../operation.ts';
 
-/** Returns the hashes of all packed files that the services of this source use. */
+/** Returns the hashes of all uploaded file archives that the services of one project use. */
 export function filesOf(node: NodeApi, source: string): readonly Hash[] {
   const services = [...node.envView().services.values()].filter((one) => one.source === source);
   return [...new Set(services.flatMap((service) => carriedBlobs(service)))];
 }
 
-/** Returns the salt, or null if no packed file on a reachable host has one. */
+/**
+ * Returns the salt (the random prefix) of the given file archives, or null if no archive on a reachable host has one.
+ */
 export async function saltOf(
   { blobs, signal, log }: Pick<OperationContext, 'blobs' | 'signal' | 'log'>,
   names: readonly Hash[],

@@ -1,6 +1,6 @@
 /**
- * `file put`: uploads a service's packed files to the cluster as a blob, addressed by hash, before the configuration
- * refers to them.
+ * `file put`: uploads an archive of a service's files to the cluster, so that the configuration can then refer to it by
+ * its hash.
  */
 import { z } from 'zod';
 import type { Hash } from '../../../crdt/ids.ts';
@@ -40,7 +40,8 @@ export const fileOperations: readonly Operation[] = [
     group: 'file',
     command: 'salt',
     summary: "Get the salt of a project's packed files, so that unchanged files keep their hashes",
-    // Not available to viewers, because the salt would let them test password guesses against a file's hash.
+    // Not available to read-only operators: with the salt, they could check guesses of a password in a file against the
+    // file's hash.
     access: 'local',
     privilege: 'none',
     isMutation: false,

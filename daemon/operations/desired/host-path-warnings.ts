@@ -23,8 +23,8 @@ export function requiredHostPaths(services: readonly Service[]): readonly string
 }
 
 /**
- * Returns the warnings for the services in `names`. If `isDone` is false, directories that the apply creates are
- * allowed to be missing.
+ * Returns warnings about host paths that the services in `names` need but that some hosts lack. In a dry run (`isDone`
+ * is false), directories that the apply would create may be missing on all hosts.
  */
 export async function hostPathWarnings(
   context: OperationContext,

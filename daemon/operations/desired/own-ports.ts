@@ -27,7 +27,8 @@ export async function sshHostsOf(context: OperationContext, node: NodeApi): Prom
   const ports = await Promise.all(hosts.map((host) => sshPortsOn(context, host)));
   const names = (isMeant: (own: readonly number[] | undefined) => boolean): string[] =>
     hosts.filter((_, i) => isMeant(ports[i])).map(({ name }) => name);
-  // An offline host does not block changes to a service that has the port already.
+  // If a service already publishes port 22, ignore hosts that did not respond, so that they do not block changes to
+  // that service.
   const isPublished = [...node.envView().services.values()].some((service) =>
     service.ports.some(({ host, protocol }) => host === sshPort && protocol === 'tcp'),
   );
@@ -43,7 +44,8 @@ async function sshPortsOn(
   { id }: HostView,
 ): Promise<readonly number[] | undefined> {
   try {
-    // With `as`, a host also answers before its first plan, and fails if it cannot list its listeners.
+    // Request a firewall preview (`as`), because it lists the SSH ports even before the host has any rules, and fails
+    // if the host cannot determine its listening ports.
     const call = { group: 'firewall', command: 'show', params: { as: 'off' } };
     return ((await context.remote(id, call)) as FirewallAnswer).sshPorts;
   } catch (error) {

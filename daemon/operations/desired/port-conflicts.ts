@@ -1,6 +1,6 @@
 /**
- * Rejects a file that publishes a port of another service. The check runs before anything is written, and the error
- * includes the line number and possible fixes.
+ * Rejects a file that publishes a port that another service already uses. The check runs before anything is written,
+ * and the error includes the line number and possible fixes.
  */
 import { formatPortClash, clusterPortClashes } from '../../../crdt/addresses/cluster-ports.ts';
 import type { PortClash } from '../../../crdt/addresses/cluster-ports.ts';
@@ -67,7 +67,10 @@ function isWideIn({ needs = firstLevel }: EnvView): boolean {
   return needs < narrowPortsLevel;
 }
 
-/** Throws FILE_INVALID where a service has more ports than hosts of the previous release accept. */
+/**
+ * Throws FILE_INVALID if a service has more ports than the previous Trellis release accepts, unless the environment's
+ * feature level has been raised to allow that.
+ */
 export function refuseManyPorts(given: GivenFile, { needs = firstLevel, services }: EnvView): void {
   if (needs >= raisedLimitsLevel) return;
   const words = `publishing more than ${earlierPortsMax} ports requires feature level ${raisedLimitsLevel}; upgrade all hosts and run \`trellis env set level ${raisedLimitsLevel}\`, or publish fewer ports`;
@@ -103,8 +106,8 @@ export function refuseOwnedPorts(node: NodeApi, given: GivenFile, views: Views):
 }
 
 /**
- * Throws FILE_INVALID if a service with storage is given a port that another service uses on the same host. Neither
- * service could move without unrequested downtime.
+ * Throws FILE_INVALID if a service with storage is given a port that another service uses on the same host. Resolving
+ * this would mean moving a service, with downtime that the user did not ask for.
  */
 export function refuseSameHostPorts(
   node: NodeApi,
@@ -151,8 +154,9 @@ export function refuseSameHostPorts(
 }
 
 /**
- * Returns a function that finds the host on which a service runs or is planned to run. With `hasBegun`, it ignores
- * services whose lease has never been held, because they can still start on any host.
+ * Returns a function that finds the host on which a service runs or is planned to run. If its `hasBegun` argument is
+ * true, it returns null for an exclusive service whose lease no host holds yet, because that service can still start on
+ * any host.
  */
 function serviceHostLookup(node: NodeApi): (service: Service, hasBegun?: boolean) => HostId | null {
   const committed = node.committedPlan();
@@ -182,8 +186,8 @@ function refuse(
   for (const { service, words } of taken) {
     const path = `services.${service}.ports`;
     const at = placeOf(tree, service) ?? (isOfFile ? { line: 0, column: 0 } : null);
-    // A service without a position is defined outside this file. The caller's general error message covers that
-    // conflict.
+    // Skip a service that is not found in the file's text, because it is defined elsewhere. The caller reports that
+    // conflict with a more general message.
     if (at !== null) errors.add(at, path, `${path}: ${words}`);
   }
   if (errors.count > 0) throw fileError(fileName, errors.sorted());

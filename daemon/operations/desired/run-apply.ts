@@ -222,7 +222,10 @@ async function waitUntilRunning(
   };
 }
 
-/** Adds warnings about services that have since written to volumes, which ties them to their hosts. */
+/**
+ * Adds warnings about services that wrote to volumes while the apply was waiting. Those services are now tied to their
+ * hosts.
+ */
 async function withVolumeWarnings(
   node: NodeApi,
   plan: PlanAnswer | null,
@@ -235,8 +238,8 @@ async function withVolumeWarnings(
 }
 
 /**
- * Reports the plan's warnings and the host privileges that it grants before anything is written, so that the operator
- * sees them even if the apply fails later.
+ * Shows the plan's warnings and any root-level host access that it grants to containers. This happens before anything
+ * is written, so that the operator sees them even if the apply fails later.
  */
 function reportWarnings(context: OperationContext, { powers = [], warnings }: PlanAnswer): void {
   for (const words of [...powers, ...warnings]) context.progress(`${warningMark}${words}`);

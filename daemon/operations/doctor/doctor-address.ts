@@ -25,8 +25,8 @@ export async function addressCheck(
 }
 
 /**
- * Whether the advertised address is on none of the host's interfaces. Loopback addresses are exempt, because status
- * facts do not list them.
+ * Whether the advertised address is on none of the host's interfaces. Returns false for a loopback address, because a
+ * host's published address list never includes those.
  */
 export function isForeignAddress({ advertise, addresses }: Addresses): boolean {
   return !addresses.includes(advertise) && !/^(?:127\.|::1$|$)/.test(advertise);

@@ -45,8 +45,8 @@ function watchers(node: NodeApi) {
 }
 
 /**
- * Returns a function that fetches a host's record of this audit log. The result is null if the host cannot be queried
- * or its release keeps no such record.
+ * Returns a function that asks another host which hashes it has recorded for this host's audit log. The result is null
+ * if that host cannot be queried or its release records none.
  */
 function ask(context: OperationContext, node: NodeApi) {
   return async (host: ReturnType<typeof watchers>[number]): Promise<readonly SeenHead[] | null> => {

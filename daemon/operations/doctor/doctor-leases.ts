@@ -1,6 +1,7 @@
 /**
- * Checks what exclusive services need on this host: a guard process, a cgroup gate that really stops processes, the
- * lease port, and voters. A problem is a failure if the environment has exclusive workloads, and a warning otherwise.
+ * Checks what this host needs to run exclusive services (those that run on one host at a time): a guard process to
+ * manage leases, the ability to freeze containers through cgroups, the lease port, and voters. A problem is a failure
+ * if the environment has such services, and a warning otherwise.
  */
 import type { NodeId } from '../../../crdt/ids.ts';
 import type { InventoryFact } from '../../../crdt/facts/inventory-fact.ts';
@@ -41,8 +42,8 @@ export function leaseChecks(
 }
 
 /**
- * Returns the lease port that another host's guard reports. The list is empty if that host runs no guard or reports
- * nothing.
+ * Returns the port on which another host's guard process listens for lease traffic, as a list of one. The list is empty
+ * if that host reports no such port.
  */
 export function leasePortOf(context: OperationContext, owner: NodeId): number[] {
   const fact = context.leases?.facts().find((one) => one.owner === owner)?.fact;
@@ -79,7 +80,9 @@ function guardCheck(world: LeaseWorld, grade: typeof bad): CheckResult {
   return good(status.isParked ? `${detail}; parked` : detail);
 }
 
-/** Tests the cgroup gate by freezing, starting and killing real processes. */
+/**
+ * Tests the cgroup that stops a service when its lease is lost, by freezing, starting and killing real processes in it.
+ */
 async function gateCheck(
   context: OperationContext,
   leases: LeaseApi | null,
@@ -115,7 +118,7 @@ function cgroupsCheck(node: NodeApi, grade: typeof bad): CheckResult {
 }
 
 /**
- * Checks the second layer of fencing, in which the kernel blocks traffic when the lease expires even if no Trellis
+ * Checks that nftables works. It lets the kernel block a service's traffic when its lease expires, even if no Trellis
  * process is running.
  */
 async function trafficCheck(tools: HostTools): Promise<CheckResult> {

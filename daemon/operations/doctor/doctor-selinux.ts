@@ -35,7 +35,7 @@ export async function selinuxCheck(
   );
 }
 
-/** Null if the kernel has no such setting. */
+/** Reads an SELinux on/off setting. Returns null if the kernel has no such setting. */
 function readFlag(path: string): boolean | null {
   return existsSync(path) ? readFileSync(path, 'utf8').startsWith('1') : null;
 }

@@ -40,7 +40,8 @@ const skewMsWarn = 2_000;
 const skewMsFail = 60_000;
 const diskFreeBytesWarn = 2 * 2 ** 30;
 /**
- * Tolerance for deciding that two paths are on the same disk, since data may be written between the two measurements.
+ * Two paths count as being on the same disk if their free space differs by at most this much. Data may be written
+ * between the two measurements.
  */
 const sameDiskBytes = 64 * 2 ** 20;
 
@@ -201,8 +202,8 @@ async function diskCheck(context: OperationContext, tools: HostTools): Promise<C
 const diskFullAdvice = 'free up disk space: writes are being rejected';
 
 /**
- * Describes the disks that services write to: their problems, or their free space if they are not the state directory's
- * disk.
+ * Describes the disks that services write to. Lists the problem of each faulty disk, and the free space of each healthy
+ * one except the disk with the daemon's state.
  */
 async function describeDataDisks(
   tools: HostTools,
@@ -235,8 +236,8 @@ function keysCheck(tools: HostTools): CheckResult {
 async function minimumsCheck(context: OperationContext, node: NodeApi): Promise<CheckResult> {
   const fact = node.fact('inventory', node.self.node)?.value as InventoryFact | undefined;
   if (fact === undefined) return warn('no inventory yet', 'run `trellis host rescan`');
-  // Query the engine again, because the inventory is refreshed rarely and the engine may have been installed or removed
-  // since.
+  // Ask the container engine directly, because this host's cached hardware and software inventory is refreshed rarely,
+  // and the engine may have been installed or removed since.
   const { state = fact.engine.state, version = fact.engine.version } =
     (await context.runtime?.engine()) ?? {};
   const short = shortfalls({ ...fact, engine: { ...fact.engine, state, version } }).map(
@@ -263,7 +264,10 @@ function stateCheck(node: NodeApi): CheckResult {
     : warn(detail, 'the missing data will be fetched from other hosts; check the disk');
 }
 
-/** Estimates clock skew from the timestamp in each member's inventory and the age of that status fact. */
+/**
+ * Estimates how far each member's clock is from this host's, by adding the age of the member's last inventory report to
+ * the timestamp in that report.
+ */
 function clockCheck(context: OperationContext, node: NodeApi): CheckResult {
   const names = new Map(node.hosts().map((host) => [host.node, host]));
   const skews = node.facts('inventory').flatMap((entry) => {
@@ -319,7 +323,8 @@ async function membersCheck(context: OperationContext, node: NodeApi): Promise<C
   if (context.caller.session === null) {
     return good(`this host sees ${mine.length} online; log in to compare with the other hosts`);
   }
-  // A call from another host has no signing key here, so it cannot be passed on.
+  // If `doctor` was started from another host, this host lacks the operator's signing key and cannot query further
+  // hosts.
   if (context.caller.via === 'peer') return good(`this host sees ${mine.length} online`);
   const call = { group: 'host', command: 'ls', params: {} };
   const differing: string[] = [];
@@ -341,7 +346,10 @@ async function membersCheck(context: OperationContext, node: NodeApi): Promise<C
   );
 }
 
-/** Reports the host problems that alerts cover, with the same wording, even before an alert is raised. */
+/**
+ * Lists this host's current problems in the same words as its alerts, including problems too recent to have raised an
+ * alert.
+ */
 function hostProblemsCheck(tools: HostTools): CheckResult {
   const [first, ...others] = tools.faults();
   if (first === undefined) return good('no problems found');

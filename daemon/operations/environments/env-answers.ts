@@ -8,7 +8,10 @@ export interface EnvRow {
   readonly name: string;
   readonly hosts: number;
   readonly live: number;
-  /** The environment's voters. Empty for environments other than this host's, whose voters it does not know. */
+  /**
+   * The hosts that vote on leases in the environment. Empty for other environments, because a host knows only the
+   * voters of its own.
+   */
   readonly voters: readonly string[];
   readonly hasQuorum: boolean | null;
   readonly frozen: boolean | null;
@@ -28,7 +31,7 @@ export interface EnvDetails extends EnvRow {
   readonly settings?: Readonly<Record<string, string>>;
   /** The feature level that a host must support to make changes in the environment. */
   readonly level: number;
-  /** The highest feature level that all hosts support, and so the maximum for `env set level`. */
+  /** The highest feature level that all hosts support, which is the highest that `trellis env set level` accepts. */
   readonly levelMax: number;
   readonly quorum: QuorumAnswer;
   /** The host that creates plans automatically, or null if there is none. */
