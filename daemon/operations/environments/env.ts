@@ -170,7 +170,8 @@ interface SetGiven {
 async function set(context: OperationContext, given: SetGiven): Promise<EditAnswer> {
   const node = nodeOf(context, given);
   const { key, value } = given;
-  // An empty `window` is left to its own parser, whose error explains the syntax and how to turn the window off.
+  // Let the `window` parser reject an empty value, because its error explains the syntax and how to turn the
+  // maintenance window off.
   if (key !== 'window' && value.includes(''))
     throw new ClusterError('INVALID', {
       reason: `${key} requires a value: see \`trellis help env set\``,
@@ -182,7 +183,8 @@ async function set(context: OperationContext, given: SetGiven): Promise<EditAnsw
   // Changing the voters requires a quorum of the current voters.
   const without = lost === null ? null : `there is no quorum${lostQuorumAdvice(lost)}`;
   if (without !== null && given.wait && !given.dryRun) throw refused(node.env, without);
-  // These settings are not part of a plan, so changing them must not commit other edits that have not been applied yet.
+  // These settings take effect without a new plan. If other configuration changes are waiting to be applied, create no
+  // plan, because it would apply them too.
   const noPlan = ['frozen', 'window', ...siteSettingKeys].includes(key) && isPlanStale(node);
   const answer = await editAndPlan(context, { ...given, noPlan }, { message, puts: [put] });
   const notes = [
@@ -295,8 +297,8 @@ interface ForceGiven {
 }
 
 /**
- * Forces a new set of voters. The call is forwarded to a surviving host, because only the survivors' guard processes
- * can vote.
+ * Replaces the voters after their quorum is lost. Only a surviving voter can do this, so the call is forwarded to one
+ * if this host is not among them.
  */
 async function forceVoters(
   context: OperationContext,
@@ -330,7 +332,7 @@ async function forceVoters(
   const survivor = voters.find((voter) => voter.liveness === 'alive');
   if (!isHere) {
     if (survivor === undefined) throw refused(node.env, 'none of the surviving hosts is reachable');
-    // The survivor automatically treats removed hosts as dead, so they are not passed on.
+    // Leave removed hosts out of the forwarded call, because the receiving host treats them as dead anyway.
     const members = dead.filter(({ id }) => !removed.some((one) => one.id === id));
     const call = { voters: answer.voters, dead: members.map(nameOf), confirm: node.env };
     return (await runOn(context, survivor, {
@@ -346,8 +348,8 @@ async function forceVoters(
 }
 
 /**
- * Returns the voters that were removed from the cluster. They count as voters until they are replaced, although no
- * guard communicates with them.
+ * Returns the voters whose hosts were removed from the cluster. They still count toward the quorum size until they are
+ * replaced, although no host communicates with them.
  */
 function removedVoters(world: LeaseWorld): readonly RemovedHost[] {
   return votersOf(world)
@@ -402,8 +404,8 @@ function distinct<T extends { readonly id: HostId }>(hosts: readonly T[]): reado
 }
 
 /**
- * Checks that every current voter is either a survivor or declared dead. An unlisted voter would keep voting in the old
- * configuration.
+ * Checks that the operator has listed every current voter as either surviving or dead. An unlisted voter could keep
+ * granting leases as part of the old set of voters.
  */
 function assertCovers(world: LeaseWorld, known: readonly HostId[], survivors: number): void {
   const { node } = world;
@@ -414,7 +416,7 @@ function assertCovers(world: LeaseWorld, known: readonly HostId[], survivors: nu
       node.env,
       `every current voter must be listed as a survivor or declared dead; missing: ${forgotten.join(', ')}`,
     );
-  // A removed voter also counts as lost here, regardless of its last known status.
+  // A voter that was removed from the cluster counts as lost, even if it was reachable when last seen.
   const isLost = lostMajority(world, null) !== null || !quorumOf(world).hasQuorum;
   if (!isLost && voters.length > 0 && survivors >= majorityOf(voters.length)) {
     throw refused(
@@ -425,7 +427,8 @@ function assertCovers(world: LeaseWorld, known: readonly HostId[], survivors: nu
 }
 
 /**
- * Describes the risk of forcing the voters. `dead` is empty if all voters are still present but have lost their state.
+ * Describes the risk of forcibly replacing the voters. `dead` is empty if all voters are still online but have lost
+ * their stored votes.
  */
 function forceRisk(dead: readonly string[]): string {
   return dead.length === 0

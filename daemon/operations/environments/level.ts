@@ -13,8 +13,8 @@ export function levelOfAll(node: NodeApi): number {
 }
 
 /**
- * Builds the write that raises the feature level. Throws INVALID for a bad level, or CONFLICT if a host does not
- * support it or has not reported its level.
+ * Builds the configuration change that raises the feature level. Throws INVALID for a bad level, or CONFLICT if a host
+ * does not support it or has not reported its level.
  */
 export function raisedLevel(
   node: NodeApi,

@@ -1,6 +1,7 @@
 /**
  * Detects that the voters have lost their quorum, or would lose it without a given host, and builds the command that
- * replaces them. A removed voter counts as lost even if it is still running, because no guard communicates with it.
+ * replaces them. A voter that was removed from the cluster counts as lost even if it is still running, because no host
+ * communicates with it.
  */
 import { compareText } from '../../../crdt/codec.ts';
 import type { HostId } from '../../../crdt/ids.ts';

@@ -12,9 +12,10 @@ export function quorumOf(world: LeaseWorld): QuorumAnswer {
   const size = voters.length;
   const answering = voters.filter((voter) => voter.isReachable && !voter.isSilent);
   const needed = size === 0 ? 0 : majorityOf(size);
-  // Guards can reach each other even while one of them is not voting, so reachability alone does not imply a quorum.
+  // A voter can be reachable and still not be voting, so count only those that are both.
   const isEnough = size > 0 && answering.length >= needed;
-  // A guard that has just started does not know the voters yet, so its view of the quorum is ignored.
+  // Also honor the local guard process if it reports no quorum, unless it has just started and does not know the voters
+  // yet.
   const isDoubted =
     world.status !== null && world.status.chosen !== null && !world.status.hasQuorum;
   const hasQuorum = isEnough && !isDoubted;
@@ -65,7 +66,10 @@ function voterRow(world: LeaseWorld, host: HostId): VoterRow {
   };
 }
 
-/** Returns the newest known voter configuration. A higher generation always wins, regardless of the sequence number. */
+/**
+ * Returns the newest known set of voters. Sets are compared first by generation, which only a forced recovery raises,
+ * and then by sequence number.
+ */
 function newestConfig(world: LeaseWorld): VoterConfig | null {
   const known = [world.status?.chosen, ...world.facts.map(({ fact }) => fact.chosen)];
   const configs = known.flatMap((chosen) => {
@@ -75,7 +79,7 @@ function newestConfig(world: LeaseWorld): VoterConfig | null {
   return configs.toSorted((a, b) => b.generation - a.generation || b.n - a.n)[0] ?? null;
 }
 
-/** Validates a voter configuration from another host's status fact. Malformed ones are ignored. */
+/** Whether a set of voters published by another host is well-formed. Malformed ones are ignored. */
 function isConfig(value: unknown): value is VoterConfig {
   const config = value as Partial<VoterConfig> | null | undefined;
   return (

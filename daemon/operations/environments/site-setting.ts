@@ -9,7 +9,10 @@ import type { SiteSettingKey } from '../../../crdt/sites/site-settings.ts';
 import type { SiteSettings } from '../../../crdt/sites/site.ts';
 import { ClusterError } from '../../errors.ts';
 
-/** Builds the write for a site setting. The value 'off' removes the setting. Throws INVALID. */
+/**
+ * Builds the configuration change for a certificate or load balancer setting. The value 'off' removes the setting.
+ * Throws INVALID.
+ */
 export function siteSettingPut(key: SiteSettingKey, words: readonly string[]): LeafPut {
   const isOff = ['off', 'none'].includes(words.join(' '));
   const value = isOff ? null : siteSettings[key].read(words);
@@ -18,7 +21,7 @@ export function siteSettingPut(key: SiteSettingKey, words: readonly string[]): L
   throw new ClusterError('INVALID', { reason });
 }
 
-/** Returns the site settings by key, in the form that `env set` accepts. */
+/** Returns the certificate and load balancer settings by key, in the form that `env set` accepts. */
 export function shownSiteSettings(settings: SiteSettings = {}): Readonly<Record<string, string>> {
   return Object.fromEntries(
     siteSettingKeys.flatMap((key) => {

@@ -8,7 +8,7 @@ import type { NodeApi } from '../../node-api.ts';
 import { findHost } from '../find-host.ts';
 
 export interface VoterChoice {
-  /** Sorted host IDs, or null if the host that holds the planner lease selects the voters automatically. */
+  /** The sorted host IDs of the voters, or null if Trellis should select them automatically. */
   readonly voters: readonly HostId[] | null;
   readonly warnings: readonly string[];
 }

@@ -53,7 +53,7 @@ export const configOperations: readonly Operation[] = [
     ...changeCommon,
     command: 'set',
     summary: 'Set a value for this environment and update the services that use it',
-    // The parameter is named `text` so that the audit log redacts it.
+    // The parameter for the value is named `text`, because the audit log redacts parameters with that name.
     params: params({ name: nameParam, text: valueParam, ...changeShape, now: nowParam }),
     run: (context, given) => {
       const value = findValue(nodeOf(context, given), given.name);
@@ -112,8 +112,8 @@ function originOf(value: ConfigValue): ValueRow['from'] {
 }
 
 /**
- * Finds, for each value ID, the newest edit that wrote the current value. For concurrent edits, this is the one that
- * won.
+ * For each configuration value, finds who set it and when, from the newest change that wrote its current content. If
+ * changes were concurrent, that is the one that won.
  */
 async function settersOf(
   node: NodeApi,

@@ -1,4 +1,4 @@
-/** Validation and writes for edits that change configuration values and files. */
+/** Validates and writes changes to configuration values and configuration files. */
 import { z } from 'zod';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import type { DesiredFile } from '../../../crdt/file/desired-file.ts';
@@ -30,7 +30,10 @@ export const valueParam = z.string().check((context) => {
   if (fault !== null) context.issues.push({ code: 'custom', message: fault, input: context.value });
 });
 
-/** Returns the reasons why an edit would newly prevent some host from rendering its files, or '' if there are none. */
+/**
+ * Returns the errors that a change would newly cause when hosts render their configuration files, or '' if there are
+ * none.
+ */
 export function newFileErrors(node: NodeApi, after: EnvView): string {
   const now = node.envView();
   if ([now, after].every((view) => view.values.size + view.configFiles.size === 0)) return '';
@@ -41,7 +44,10 @@ export function newFileErrors(node: NodeApi, after: EnvView): string {
   return withMore(causes, faultsNamedMax).join('; ');
 }
 
-/** Builds the writes for `--set`. `puts` is the file's own edit, which may declare the values. */
+/**
+ * Builds the field writes for the `--set` flags. `puts` contains the writes from the applied file, which may declare
+ * the values being set.
+ */
 export function setPuts(
   node: NodeApi,
   puts: readonly LeafPut[],
@@ -56,7 +62,9 @@ export function setPuts(
   });
 }
 
-/** Returns the services in the active plan whose values and files match `isMeant`. */
+/**
+ * Returns the services in the active plan for which `isMeant` accepts the configuration values and files that they use.
+ */
 function servicesWith(
   node: NodeApi,
   isMeant: (given: ResolvedInputs) => boolean,
@@ -101,13 +109,14 @@ export async function editValueOrFile(
   const services = usersIn(node, edit.of).flatMap((name) => after.services.get(name) ?? []);
   const change = { services, message: edit.message, also: edit.puts };
   const answer = await changeServices(context, given, change, () => []);
-  // Any file may use a changed value, so wait for all of them.
+  // If a configuration value changed, wait for all configuration files to be written, because any of them may use the
+  // value.
   const files = edit.of.configFiles ?? [...after.configFiles.values()];
   if (given.wait && !given.dryRun) await waitForHostFiles(context, files, given.timeoutMs);
   return answer;
 }
 
-/** Builds the writes that make a file object match the given spec. */
+/** Builds the field writes that make a stored configuration file match the given spec. */
 export function filePuts(node: NodeApi, object: ObjectId, spec: FileSpec): readonly LeafPut[] {
   const now = node.reader(envDoc(node)).leaves(object);
   const wanted = objectToLeaves('file', spec);
@@ -124,8 +133,8 @@ export function asPlanned(node: NodeApi, service: Service): Service {
 }
 
 /**
- * Builds the writes that restore the values and files of a previous service spec. This affects every service that uses
- * them.
+ * Builds the field writes that reset configuration values and files to what an earlier version of a service used. This
+ * also affects every other service that uses them.
  */
 export function restorePreviousPuts(node: NodeApi, { given }: Service): readonly LeafPut[] {
   const { values, configFiles } = node.envView();

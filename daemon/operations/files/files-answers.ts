@@ -15,9 +15,12 @@ export interface ValueRow {
   readonly from: 'environment' | 'default' | 'missing' | 'unset';
   readonly default: string | null;
   readonly description: string;
-  /** The edit that set the value. Null if there is no value or this host no longer has that edit. */
+  /**
+   * The configuration change that set the value. Null if there is no value or this host no longer has that change in
+   * its history.
+   */
   readonly setBy: { readonly operator: string; readonly at: string; readonly edit: string } | null;
-  /** The services that use the value, and host files that use it, listed as 'file NAME'. */
+  /** What uses the value: services by name, and files that are written to hosts as 'file NAME'. */
   readonly usedBy: readonly string[];
   /** The file that declares the value. */
   readonly source: string;
@@ -25,14 +28,17 @@ export interface ValueRow {
 
 export interface FileText {
   readonly kind: 'template' | 'content';
-  /** The text, or null if the content is large or binary and is stored as a blob. */
+  /** The file's text, or null if the content is large or binary and is stored separately under the hash in `blob`. */
   readonly text: string | null;
   readonly blob: string | null;
 }
 
 export interface FileRow {
   readonly name: string;
-  /** The kind of the file's default content, or null if it has only variants. */
+  /**
+   * Whether the file's default content is a template or plain content. Null if the file has only host-specific
+   * variants.
+   */
   readonly kind: FileText['kind'] | null;
   readonly variants: number;
   readonly onChange: 'restart' | 'reload' | 'none';

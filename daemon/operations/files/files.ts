@@ -66,7 +66,10 @@ export const filesOperations: readonly Operation[] = [
         .string()
         .regex(/^[0-9a-f]{64}$/)
         .optional(),
-      /** How to treat the content. If omitted, an existing file keeps its kind and a new file is `content`. */
+      /**
+       * Whether to treat the text as a template or as plain content. If omitted, an existing file keeps its kind and a
+       * new file is plain content.
+       */
       as: z.enum(['template', 'content']).optional(),
       ...changeShape,
       now: nowParam,

@@ -1,4 +1,4 @@
-/** Waits until files that have a `path` are written on their hosts. */
+/** Waits until configuration files that are installed directly on hosts (those with a `path`) have been written. */
 import { filesTopic, readFilesFact } from '../../../crdt/facts/files-fact.ts';
 import { listed } from '../../../crdt/listed.ts';
 import { ClusterError } from '../../errors.ts';

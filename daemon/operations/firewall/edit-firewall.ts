@@ -1,6 +1,6 @@
 /**
- * Writes firewall settings. They are not part of a plan, so changing them must not commit other edits that have not
- * been applied yet.
+ * Writes firewall settings, which take effect without a new plan. If other configuration changes are waiting to be
+ * applied, no plan is created, because it would apply them too.
  */
 import type { Edit } from '../../../crdt/document/leaves.ts';
 import type { EditAnswer } from '../edit-answers.ts';
@@ -18,7 +18,8 @@ export async function editFirewall(
   const node = nodeOf(context, options);
   const noPlan = isPlanStale(node);
   const answer = await editAndPlan(context, { ...options, noPlan }, edit);
-  // Hosts do not change their firewall until a plan exists, even an empty one.
+  // Hosts do not touch their firewall until the environment has a plan, so commit a first plan now, even if it is
+  // empty.
   const isFirst = node.committedPlan() === null;
   if (isFirst && !noPlan && options.dryRun !== true) await commit(context, proposePresent(node));
   const waits =

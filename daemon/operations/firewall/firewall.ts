@@ -1,6 +1,6 @@
 /**
- * `trellis firewall …`: shows who can reach which ports, confirms rules that are on trial, and opens or closes ports of
- * programs that Trellis does not manage.
+ * `trellis firewall …`: shows who can reach which ports, confirms new rules that would otherwise be reverted
+ * automatically, and opens or closes ports of programs that Trellis does not manage.
  */
 import { z } from 'zod';
 import {

@@ -1,11 +1,14 @@
-/** Queries this host's firewall on behalf of commands that must also work without it. */
+/** Queries this host's firewall for commands that must keep working when the firewall is disabled or failing. */
 import { PluginError } from '../../../plugins/api.ts';
 import { firewallName } from '../../../plugins/firewall/plugin.ts';
 import type { RunningFirewall } from '../../../plugins/firewall/plugin.ts';
 import { ClusterError } from '../../errors.ts';
 import type { HostTools } from '../tools.ts';
 
-/** Returns an empty list if the firewall is disabled or failing. A failure raises its own alert. */
+/**
+ * Runs a firewall query, and returns an empty list if the firewall is disabled or failing. Firewall failures are
+ * reported by a separate alert.
+ */
 export async function queryFirewall<T>(
   tools: HostTools,
   ask: (firewall: RunningFirewall) => readonly T[] | Promise<readonly T[]>,

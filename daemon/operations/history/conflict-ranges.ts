@@ -10,7 +10,7 @@ import type { ConflictEntry } from '../../node-api.ts';
 /** One conflict as it is presented to users. */
 export interface OpenChoice {
   readonly entry: ConflictEntry;
-  /** The underlying conflicts: a single field, or a minimum and a maximum. */
+  /** The conflicting fields behind this entry: a single field, or the minimum and maximum of an instance count. */
   readonly fields: readonly ConflictEntry[];
 }
 
@@ -24,7 +24,8 @@ export function openChoices(conflicts: readonly ConflictEntry[]): readonly OpenC
     );
     if (other === undefined || editsOf(other) !== editsOf(entry))
       return [{ entry, fields: [entry] }];
-    // Report the pair once, at the minimum, which takes precedence if the two contradict each other.
+    // Report the minimum and maximum as one conflict, listed under the minimum, which takes precedence if the two
+    // contradict each other.
     return entry.pointer.endsWith('/min') ? [rangeChoice(entry, other)] : [];
   });
 }
@@ -39,12 +40,15 @@ function rangeChoice(min: ConflictEntry, max: ConflictEntry): OpenChoice {
   return { entry: { ...min, pointer, values }, fields: [min, max] };
 }
 
-/** Formats a range in the form that `service scale` accepts. */
+/** Formats a range of instance counts in the form that `service scale` accepts. */
 function rangeText(min: LeafValue, max: LeafValue): LeafValue {
   return min === max ? min : `${String(min ?? '')}-${String(max ?? '')}`;
 }
 
-/** Adjusts the other end of a range if resolving a conflict at one end would leave the minimum above the maximum. */
+/**
+ * If resolving a conflict over the minimum or maximum instance count would leave the minimum above the maximum, returns
+ * a write that sets the other limit to the same value.
+ */
 export function otherEnd(put: LeafPut, reader: LeafSource): readonly LeafPut[] {
   const pointer = siblingOf(put.pointer);
   if (pointer === null || put.object === 'names' || put.object === 'settings') return [];

@@ -105,7 +105,8 @@ async function pick(
 }
 
 function findChoice(node: NodeApi, id: string): OpenChoice {
-  // Match the ID of any field in the conflict, because other releases list each field separately.
+  // Accept the ID of any field in the conflict, because hosts on other releases list the minimum and maximum of a range
+  // as separate conflicts.
   const found = openChoices(node.conflicts()).filter(({ fields }) =>
     fields.some((field) => field.id.startsWith(id)),
   );
@@ -151,8 +152,8 @@ function jsonOf(text: string): LeafValue | undefined {
 
 /**
  * Resolves a conflict between two objects with the same name. The object that was not chosen is deleted, because
- * nothing refers to it anymore. The chosen one is kept, even if another operator concurrently deleted it or chose the
- * other.
+ * nothing refers to it anymore. The chosen object is kept, even if another operator deleted it or chose differently at
+ * the same time.
  */
 function resolveDuplicateNames(entry: ConflictEntry, kept: LeafValue): LeafPut[] {
   if (entry.object !== 'names') return [];
