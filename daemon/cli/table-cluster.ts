@@ -23,7 +23,10 @@ export const dryRunFlag: Flag = {
   view: 'dryRun',
 };
 
-/** The `--plan` flag, for commands that decide for themselves which instances to move. */
+/**
+ * The `--plan` flag, for commands that choose which instances to move. It makes the command fail unless the plan is the
+ * one that an earlier `--dry-run` printed.
+ */
 export const expectedPlanFlag: Flag = {
   name: 'plan',
   kind: 'string',

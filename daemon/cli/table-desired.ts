@@ -60,7 +60,7 @@ const sourceFlag: Flag = {
     "Name under which the file's objects are tracked (default: the file's path in the CLI, `file` in the API)",
   complete: 'project',
 };
-/** `--dry-run` without a separate view, for commands whose normal view also formats a dry run. */
+/** The `--dry-run` flag for commands that need no separate output formatter for a dry run. */
 const fileDryRunFlag: Flag = {
   name: 'dry-run',
   kind: 'boolean',

@@ -1,4 +1,4 @@
-/** Commands for managing leases, voters and alerts. */
+/** Commands for managing leases, the hosts that vote to grant them, and alerts. */
 import type { Command, Flag, Positional } from './spec.ts';
 import { dryRunFlag, editFlags } from './table-cluster.ts';
 
