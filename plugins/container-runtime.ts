@@ -47,7 +47,7 @@ export interface ContainerRuntime {
   runs(instance: string): readonly InstanceRun[];
   /**
    * Returns the container's last start time by the engine's clock, even if it has exited since. Null if it never
-   * started or its cgroup gate is closed.
+   * started, or if it may be frozen because this host does not hold its lease.
    */
   startedAt(containerId: string): Promise<string | null>;
   exec(
@@ -56,15 +56,15 @@ export interface ContainerRuntime {
       command: readonly string[];
       isTty: boolean;
       env?: readonly string[];
-      /** Defaults to the container's own setting. */
+      /** The user to run the command as. Defaults to the container's user. */
       user?: string;
       workingDir?: string;
       signal: AbortSignal;
     },
   ): Promise<ExecSession>;
   /**
-   * Copies a local image into the cluster's blob store. Rejects with IMAGE_UNAVAILABLE if the engine does not have the
-   * image and pulling is not allowed.
+   * Copies a local image into the cluster's shared file store, from which other hosts can download it. Rejects with
+   * IMAGE_UNAVAILABLE if the engine does not have the image and pulling is not allowed.
    */
   pushImage(
     reference: string,
@@ -100,8 +100,8 @@ export interface ContainerRuntime {
   /** Returns the ID of a local image, or null if the engine does not have it. */
   localImageId(reference: string): Promise<string | null>;
   /**
-   * Looks up an image in its registry without pulling it. Returns null if the registry does not have it for this host
-   * or does not respond.
+   * Looks up an image in its registry without pulling it. Returns null if the registry does not make the image
+   * available to this host, or does not respond.
    */
   atRegistry(reference: string): Promise<RegistryImage | null>;
   /**
@@ -115,7 +115,10 @@ export interface ContainerRuntime {
   imageHints(reference: string): Promise<ImageHints | null>;
   /** Whether a local image defines a health check, or null if the engine does not have the image. */
   imageHealth(reference: string): Promise<boolean | null>;
-  /** Returns the wall-clock time at which this host received a cluster image, or null if it is unknown. */
+  /**
+   * Returns the wall-clock time at which this host received an image that is stored in the cluster, or null if it is
+   * unknown.
+   */
   imageSinceMs(held: { readonly manifest: Hash }): Promise<number | null>;
   /**
    * Compares this host's image with the cluster's image of the same name. Comparing IDs is not enough, because engines

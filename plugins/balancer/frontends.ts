@@ -2,7 +2,8 @@
  * Generates the haproxy rules that route a request to its site. No side effects.
  *
  * The rules look sites up in map files instead of naming them, so a thousand sites cost no more per request than one,
- * and maps can be updated while haproxy runs. The same rules are used in the Trellis frontend and in adopted frontends.
+ * and maps can be updated while haproxy runs. The same rules are used in the Trellis frontend and in the frontends of
+ * an administrator's own configuration.
  */
 import { placeOfSite, isWildcard } from '../../crdt/sites/site-name.ts';
 import type { DesiredBalancer, DesiredSite } from '../balancer-api.ts';
@@ -16,8 +17,8 @@ const scheme = 'txn.trellis_scheme';
 const proxiesMax = 5;
 
 /**
- * Generates a frontend's request rules. Set `isShared` for an adopted frontend, where requests for other domains must
- * be left unchanged.
+ * Generates a haproxy frontend's request rules. Set `isShared` for a frontend from the administrator's own
+ * configuration, where requests for domains that Trellis does not serve must be left unchanged.
  */
 export function requestRules(
   { sites, trust }: Pick<DesiredBalancer, 'sites' | 'trust'>,
@@ -78,8 +79,8 @@ function clientRules(trust: readonly string[]): readonly string[] {
 }
 
 /**
- * Steps back one entry in X-Forwarded-For, since each trusted proxy vouches for the entry before its own. An entry that
- * is not an address ends the chain.
+ * Generates the rule that takes the client address from the previous entry of X-Forwarded-For if the current one is a
+ * trusted proxy. The search stops at an entry that is not an IP address.
  */
 function forwardedForRule(skipped: number): string {
   const entry = (number: number): string => `req.hdr_ip(x-forwarded-for,-${number})`;

@@ -29,7 +29,10 @@ export class Generations {
     this.current = join(stateDir, 'current');
   }
 
-  /** Makes these files the current generation. Returns haproxy's validation errors, or null on success. */
+  /**
+   * Writes these files as a new haproxy configuration and makes it the current one. Returns haproxy's validation
+   * errors, or null on success.
+   */
   async put(all: Files): Promise<string | null> {
     const draft = join(this.#dir, '.draft');
     const refusal = await validateFiles(draft, all);
@@ -45,8 +48,8 @@ export class Generations {
   }
 
   /**
-   * Flushes the current generation to disk and then removes old generations. This is a separate step so that clients do
-   * not wait for the flush.
+   * Flushes the current haproxy configuration to disk and then removes old ones. This is a separate step so that
+   * haproxy can be reloaded without waiting for the flush.
    */
   async settle(all: Files): Promise<void> {
     const paths = [...Object.keys(all), sumsFile, 'certificates', '.'].map((one) =>
@@ -60,12 +63,12 @@ export class Generations {
       await rm(join(this.#dir, name), { recursive: true, force: true });
   }
 
-  /** Reads a file of the current generation, or returns null if it does not exist. */
+  /** Reads a file of the current haproxy configuration, or returns null if it does not exist. */
   read(file: string): Promise<string | null> {
     return readFile(join(this.current, file), 'utf8').catch(() => null);
   }
 
-  /** Returns the certificates of the current generation, by file name. */
+  /** Returns the certificates of the current haproxy configuration, by file name. */
   async certificates(): Promise<ReadonlyMap<string, string>> {
     const found = new Map<string, string>();
     for (const name of await readdir(join(this.current, 'certificates')).catch(() => [])) {
@@ -101,7 +104,8 @@ export async function validateFiles(dir: string, all: Files): Promise<string | n
     await writeFile(join(dir, file), text, { mode: 0o600 });
   const { code, stdout, stderr } = await runTool('haproxy', ['-c', '-C', dir, '-f', files.config]);
   if (code === 0) return null;
-  // Any other exit code means that the check did not finish, so it says nothing about the files.
+  // haproxy exits with 1 for an invalid configuration. Any other code means that the check itself failed, so the files
+  // may still be valid.
   if (code !== 1)
     throw new Error(`haproxy -c: ${stderr.trim().slice(0, 300) || `exit code ${code}`}`);
   return (

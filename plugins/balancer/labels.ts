@@ -48,8 +48,8 @@ export function certificateFile(id: string): string {
 }
 
 /**
- * Returns an absolute certificate path, because haproxy would prefix a relative path with the `crt-base` of an adopted
- * configuration.
+ * Returns an absolute certificate path, because haproxy would resolve a relative one against any `crt-base` in the
+ * administrator's own configuration.
  */
 export function certificatePath(file: string): string {
   return `/proc/self/cwd/${file}`;

@@ -10,7 +10,10 @@ export interface ManagedHaproxy {
   readonly ports: readonly number[];
   /** The run directory, which identifies the Trellis haproxy by its command line. */
   readonly runDir: string;
-  /** The adopted configuration file. A haproxy started with it is about to be stopped, so it is not a conflict. */
+  /**
+   * The administrator's configuration file that Trellis is taking over. A haproxy started with it is about to be
+   * stopped, so its ports do not count as conflicts.
+   */
   readonly adopted: string | null;
 }
 

@@ -1,6 +1,6 @@
 /**
- * Updates the certificates and maps of a running haproxy. A reload would also work, but would close its WebSocket
- * connections an hour later.
+ * Updates the certificates and maps of a running haproxy without a reload. After a reload, the old workers are stopped
+ * within an hour, which would cut long-lived WebSocket connections.
  */
 import type { Control } from './control.ts';
 import { certificatePath, files } from './labels.ts';
@@ -19,8 +19,8 @@ export async function updateTlsFiles(
     const listed = new Set(
       (await control.ask(`show ssl crt-list ${files.certificates}`)).split('\n'),
     );
-    // Stale lines require a reload: the first line for a domain wins, and an unused private key must not stay in
-    // memory.
+    // Outdated entries in haproxy's certificate list require a reload, because the first entry for a domain wins and an
+    // unused private key must not stay in memory.
     const wanted = new Set(list);
     const stale = [...listed].find((line) => /^[^#\s]/.test(line) && !wanted.has(line));
     if (stale !== undefined) throw new Error(`${stale} is still listed`);
@@ -39,7 +39,7 @@ export async function updateTlsFiles(
 
 async function updateCertificate(control: Control, file: string, pem: string): Promise<void> {
   await control.send([`new ssl cert ${file}`]);
-  // An empty line would terminate the command's payload.
+  // Remove empty lines from the certificate, because haproxy treats one as the end of the command's data.
   const lines = pem.split('\n').filter((line) => line.trim() !== '');
   await runExpecting(control, `set ssl cert ${file} <<\n${lines.join('\n')}\n`, /Transaction/);
   await runExpecting(control, `commit ssl cert ${file}`, /Success/);

@@ -54,7 +54,8 @@ function ambiguityRules(domains: readonly string[]): readonly string[] {
   return [
     ...aclLines(`trellis_guarded var(${host}) -m str`, domains),
     refuse(`!{ var(${path}) -m found }`),
-    // Reject path parameters whose end depends on whether the application decodes the path first.
+    // Reject a path with a ';' parameter that contains an encoded slash or a backslash, because applications disagree
+    // about where such a parameter ends.
     refuse(String.raw`{ path -m reg -i '%00|;[^/]*(%(25)?(2f|5c)|[\\])' }`),
     // Build the loosest interpretation of the path: decoded twice if possible, with backslashes as slashes and without
     // whitespace.

@@ -1,7 +1,7 @@
 /**
  * Serves this host's sites with haproxy, which keeps running without the daemon or the container engine. See ADR 23.
  *
- * On a host without sites, the plugin runs no haproxy and publishes no status fact.
+ * On a host without sites, the plugin runs no haproxy and publishes no status.
  */
 import { existsSync } from 'node:fs';
 import { mkdir, readFile, readdir, rm } from 'node:fs/promises';
@@ -105,12 +105,15 @@ class Balancer implements RunningBalancer {
   readonly #streaks = new ErrorStreaks();
   #wanted: DesiredBalancer | null = null;
   #fact = off;
-  /** The file fingerprint and haproxy process ID at the last reconcile. */
+  /**
+   * A fingerprint of the haproxy binary and the administrator's configuration files, and haproxy's process ID, as of
+   * the last reconcile.
+   */
   #stamp = '';
   #pid: number | undefined;
   /**
-   * The active certificates by file name, or null until they are read. They continue to be served even if the daemon
-   * loses them.
+   * The certificates that haproxy is serving, by file name, or null until they have been read from disk. They stay in
+   * use even if the daemon loses its own copies.
    */
   #activeCertificates: ReadonlyMap<string, string> | null = null;
   #eagerPolls = 0;
@@ -150,8 +153,8 @@ class Balancer implements RunningBalancer {
   }
 
   /**
-   * Reports a reconcile error. Known problems need an administrator, so they are marked as permanent and do not make
-   * the host look busy to commands that wait for it.
+   * Reports an error from updating the load balancer. Errors that only an administrator can fix are marked as
+   * permanent, so that commands that wait for this host to finish its work do not wait for them.
    */
   async #failed(error: unknown): Promise<ItemFailure> {
     const running = await this.#control.running();
@@ -167,7 +170,10 @@ class Balancer implements RunningBalancer {
     return failure('balancer', words, !isKnown);
   }
 
-  /** Returns a fingerprint of the haproxy binary, the adopted configuration and the files that it refers to. */
+  /**
+   * Returns a fingerprint of the haproxy binary, the administrator's own configuration file, and the files that this
+   * configuration refers to.
+   */
   async #stampOf({ adopted }: DesiredBalancer): Promise<string> {
     if (adopted === null) return `${programStamp()}`;
     return `${programStamp()} ${await fileStamp(adopted)} ${await this.#administrator.filesStamp(adopted)}`;

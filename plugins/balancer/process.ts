@@ -31,7 +31,7 @@ export function hasSystemd(): boolean {
 }
 
 /**
- * A script that starts haproxy with the newest configuration generation that is intact and valid. `$1` is the socket
+ * A script that starts haproxy with the newest saved configuration that is intact and valid. `$1` is the socket
  * directory.
  */
 const startScript = `#!/bin/sh
@@ -120,8 +120,8 @@ export class BalancerProcess {
   }
 
   /**
-   * Prepares SELinux and logging, and must run before the first configuration check. `logSocket` is where an adopted
-   * configuration expects /dev/log inside its chroot.
+   * Prepares SELinux and logging for haproxy, and must run before the first configuration check. `logSocket` is where
+   * the administrator's own configuration expects /dev/log inside haproxy's chroot.
    */
   async prepare(logSocket: string | null): Promise<void> {
     if (!this.#isSelinuxDone && existsSync(selinuxSwitch))

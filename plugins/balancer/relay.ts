@@ -15,28 +15,36 @@ const relay = 'trellis-relay';
 const header = 'X-Trellis-Relay';
 const isTls = 'txn.trellis_tls';
 /**
- * Matches haproxy sample fetches whose values are lost in the second pass. Addresses are not affected, because the
- * PROXY protocol carries them.
+ * Matches the haproxy sample fetches that lose their values when a request is relayed through haproxy a second time.
+ * Addresses are not affected, because the PROXY protocol carries them.
  */
 const firstPassOnly = /(?<![\w-])(ssl_fc_|ssl_c_|fc_|fe_|so_|var\()/;
-/** Added to the relay's timeouts so that the site's own timeout expires first. */
+/**
+ * Added to the timeouts of the connection from haproxy back to itself, so that the site's own timeout expires first.
+ */
 const marginMs = 30_000;
 const timeoutMsMax = 7 * 86_400_000;
 
 /**
- * Whether a site's requests can take the second pass through haproxy. False if its `include` lines would behave
- * differently there.
+ * Whether a site's requests can be relayed through haproxy a second time. False if its custom haproxy lines (`include`)
+ * would then behave differently.
  */
 function isRelayed({ include }: Pick<DesiredSite, 'include'>): boolean {
   return !include.some((line) => firstPassOnly.test(line));
 }
 
-/** Makes `ssl_fc` in an included line refer to the client's connection in both passes. */
+/**
+ * Rewrites `ssl_fc` in a site's custom haproxy line, so that it describes the client's connection even if the request
+ * is relayed through haproxy a second time.
+ */
 export function withClientTls(line: string): string {
   return line.replaceAll(/(?<=\{\s+!?|%\[|^acl\s+\S+\s+)ssl_fc(?![\w-])/g, `var(${isTls}),bool`);
 }
 
-/** Generates the frontend rules for the relay. They must come before the rule that selects the site's backend. */
+/**
+ * Generates the frontend rules that relay a request through haproxy a second time. They must come before the rule that
+ * selects the site's backend.
+ */
 export function relayRules(sites: readonly DesiredSite[]): readonly string[] {
   const acl = (name: string, isMember: (one: DesiredSite) => boolean): readonly string[] =>
     aclLines(
@@ -51,8 +59,8 @@ export function relayRules(sites: readonly DesiredSite[]): readonly string[] {
     ...direct,
     ...withPassword,
     ...(direct.length === 0 ? [] : [`${toSite} trellis_direct`]),
-    // Do not relay requests without credentials. The second pass would close right after its 401, which the first pass
-    // may miss while it is still uploading.
+    // Send requests that lack a required password straight to the site's backend. If they were relayed through haproxy
+    // again, the inner connection would close right after the 401 response, which could be lost during an upload.
     ...(withPassword.length === 0
       ? []
       : [`${toSite} trellis_password !{ req.hdr(authorization) -m found }`]),
@@ -61,8 +69,8 @@ export function relayRules(sites: readonly DesiredSite[]): readonly string[] {
 }
 
 /**
- * Generates the relay's backend and frontend. They use an abstract socket so that it is reachable from a chroot, and
- * `controlSocket` makes its name unique on the host.
+ * Generates the backend and frontend through which haproxy relays requests to itself. They use an abstract socket,
+ * which is reachable from a chroot; `controlSocket` makes its name unique on the host.
  */
 export function relaySections(sites: readonly DesiredSite[], controlSocket: string): string[][] {
   const address = `abns@${relay}-${digest(controlSocket)}`;
@@ -84,8 +92,8 @@ export function relaySections(sites: readonly DesiredSite[], controlSocket: stri
       `frontend ${relay}-in from trellis`,
       `bind ${address} accept-proxy`,
       `timeout client ${timeout}`,
-      // A first request never reuses a connection to an instance, so idle connections would pile up without this
-      // option.
+      // Every relayed request is the first on its connection, and haproxy never reuses a server connection for a first
+      // request. Without this option, idle connections to instances would pile up.
       'option http-server-close',
       `http-request set-var(${site}) ${field(1)}`,
       `http-request set-var(${client}) ${field(2)}`,

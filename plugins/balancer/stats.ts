@@ -62,7 +62,10 @@ export function backendStats(control: Control): Promise<readonly StatRow[]> {
 export class Counts {
   #before = new Map<string, SiteCount>();
 
-  /** Returns the counts since haproxy started, or since its last reload if that happened before this daemon started. */
+  /**
+   * Returns each site's request counts since haproxy started. Counts from before a reload are included only if this
+   * daemon process performed the reload.
+   */
   async of(control: Control, sites: readonly DesiredSite[]): Promise<readonly SiteCount[]> {
     const rows = new Map((await backendStats(control)).map((row) => [row['pxname'], row]));
     return sites.map(({ name: site }) => {

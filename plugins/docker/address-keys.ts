@@ -1,10 +1,10 @@
 /**
  * Tracks the containers that an instance has side by side during a replacement. The active one has the instance's own
- * name, the new one on trial ends in `.next`, and a draining one ends in `.old`. The names alone show the replacement's
- * progress, so a restarted daemon can resume it.
+ * name, the new one that is still being checked ends in `.next`, and a draining one ends in `.old`. The names alone
+ * show the replacement's progress, so a restarted daemon can resume it.
  *
- * A container keeps its address and hosts file for life, even when it is renamed. They are stored under an address key
- * (a "place"), and an instance's containers rotate through its keys.
+ * A container keeps its IP address and hosts file for life, even when it is renamed. Both are stored under an address
+ * key (`place` in the code), such as 'site-0.2', and an instance's containers take turns using its keys.
  */
 import type { DesiredInstance } from '../api.ts';
 import { type Self, containerNameOf, isOurs, label } from './labels.ts';
@@ -32,7 +32,10 @@ export function oldNameOf(containerName: string, id: string, taken: boolean): st
   return `${containerName}.old${taken ? `.${id.slice(0, 8)}` : ''}`;
 }
 
-/** Determines a container's role from its name. Null if it was renamed or copied, or is not managed by Trellis. */
+/**
+ * Determines from a container's name whether it is its instance's active, new or replaced container. Null if it was
+ * renamed or copied, or is not managed by Trellis.
+ */
 export function roleOf({ names, labels }: Labelled, self: Self): Role | null {
   if (!isOurs(labels, self)) return null;
   const own = containerNameOf(self, labels[label.instance] ?? '');
@@ -41,7 +44,9 @@ export function roleOf({ names, labels }: Labelled, self: Self): Role | null {
   return names.some((name) => name.startsWith(`${own}.old`)) ? 'old' : null;
 }
 
-/** Returns the replacement role that a container's name indicates, or null for the active container. */
+/**
+ * Returns 'next' if the name is that of a new container, 'old' for a replaced one, or null for the active container.
+ */
 export function replacementRoleOf(name: string): 'next' | 'old' | null {
   const word = roleSuffix.exec(name)?.[1];
   if (word === undefined) return null;
@@ -55,7 +60,9 @@ export function servingNameOf(name: string): string {
 
 const roleSuffix = /\.(next|before|old(\.[0-9a-f]+)?)$/;
 
-/** Returns the instance that an address key belongs to, such as 'site-0' for 'site-0.2'. */
+/**
+ * Returns the instance name for a key under which a container's IP address is stored, such as 'site-0' for 'site-0.2'.
+ */
 export function instanceOf(place: string): string {
   return place.replace(/\.\d+$/, '');
 }
@@ -66,11 +73,11 @@ function placeOf({ labels }: Pick<Labelled, 'labels'>): string {
 
 export class AddressKeys {
   readonly #self: Self;
-  /** The address key of each instance's current or future active container. */
+  /** For each instance, the key under which the IP address of its current or future active container is stored. */
   #serving: ReadonlyMap<string, string> = new Map();
-  /** The spec hash of each instance's active container. */
+  /** The configuration hash of each instance's active container. */
   #specs: ReadonlyMap<string, string> = new Map();
-  /** The address keys that are in use by a container, by instance. */
+  /** For each instance, the keys of the IP addresses that its existing containers use. */
   #taken: ReadonlyMap<string, ReadonlySet<string>> = new Map();
 
   constructor(self: Self) {
@@ -103,17 +110,20 @@ export class AddressKeys {
     this.#taken = taken;
   }
 
-  /** Returns the address key of an instance's current or future active container. */
+  /** Returns the key under which the IP address of an instance's current or future active container is stored. */
   of(instance: string): string {
     return this.#serving.get(instance) ?? instance;
   }
 
-  /** Returns a free address key for one more container, or null if the instance already has too many. */
+  /**
+   * Returns an unused key under which to store the IP address of one more container, or null if the instance already
+   * has too many containers.
+   */
   free(instance: string): string | null {
     return freeAmong(instance, this.#taken.get(instance) ?? new Set());
   }
 
-  /** Returns all of an instance's address keys that have a container or are about to. */
+  /** Returns the keys of all IP addresses that an instance's containers use or are about to use. */
   all({
     instance: name,
     replacement,

@@ -51,7 +51,7 @@ export async function compareWithClusterImage(
   return laterMs < 0 ? 'older' : laterMs > 0 ? 'newer' : 'other';
 }
 
-/** Returns the creation time of a cluster image, or NaN if it cannot be determined. */
+/** Returns the creation time of an image that is stored in the cluster, or NaN if it cannot be determined. */
 async function createdMs(
   context: Here['context'],
   reference: string,
