@@ -33,7 +33,8 @@ export function editedText(
 }
 
 /**
- * Warns about fields that were left unchanged because another file manages the object. Only that file can remove them.
+ * Warns about fields that this file omits but that were kept because another file manages the object. Only the managing
+ * file can remove them.
  */
 export function foreignLines(
   foreign: readonly ForeignFields[] | undefined,
@@ -91,7 +92,10 @@ export function noteLines(
 
 const signs = { start: '+', stop: '-', move: '>', update: '~' } as const;
 
-/** Formats the host privileges that a plan grants. They are printed before the rest of the plan. */
+/**
+ * Formats the root-level host access that a plan would give to containers or commands. These lines are printed before
+ * the rest of the plan.
+ */
 export function privilegeLines(
   { powers = [] }: Pick<PlanAnswer, 'powers'>,
   style: Style,
@@ -99,7 +103,10 @@ export function privilegeLines(
   return powers.map((power) => style.bad(power));
 }
 
-/** Formats one line per changed service, or one line per step if the daemon is too old to report services. */
+/**
+ * Formats a plan with one line per changed service. If the daemon is too old to group the plan by service, formats one
+ * line per step instead.
+ */
 function changedLines({ services, steps }: PlanAnswer, style: Style): readonly string[] {
   if (services === undefined)
     return steps.map(
@@ -118,7 +125,7 @@ export function planLines(plan: PlanAnswer, style: Style): string[] {
   return lines;
 }
 
-/** Formats a plan's summary line, which covers all steps and any downtime. Older daemons do not provide it. */
+/** Formats a plan's summary line, which sums up its steps and any downtime. Older daemons do not provide a summary. */
 export function summaryLines(plan: PlanAnswer, style: Style): string[] {
   const { summary, interrupts, steps, unchanged = 0 } = plan as Partial<PlanAnswer>;
   if (summary === undefined || (steps?.length === 0 && interrupts?.length === 0)) return [];
@@ -133,7 +140,10 @@ export function shellQuote(text: string): string {
   return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }
 
-/** Formats a table of instances. The EPOCH column appears only if an instance runs under a lease. */
+/**
+ * Formats a table of instances. The EPOCH column, which counts the holders of a lease, appears only if an instance
+ * needs a lease to run.
+ */
 export function instanceTable(rows: readonly InstanceRow[], style: Style): string {
   const hasEpochs = rows.some((row) => row.epoch !== null);
   return table(
@@ -151,7 +161,7 @@ export function instanceTable(rows: readonly InstanceRow[], style: Style): strin
     rows.map((row) => [
       row.instance,
       row.host,
-      // Older daemons do not report `condition`, so fall back to the raw state.
+      // Older daemons do not report the summarized status in `condition`, so fall back to the instance's raw state.
       state((row.condition as string | undefined) ?? row.state, style),
       row.health === 'none' ? '' : state(row.health, style),
       ...(hasEpochs ? [row.epoch === null ? '' : String(row.epoch)] : []),

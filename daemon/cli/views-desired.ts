@@ -92,8 +92,9 @@ export const desiredViews: Views = {
 };
 
 /**
- * Formats a plan that moves instances. `command` is the subcommand that applies it, or null if it has been applied.
- * `plan apply` cannot be suggested, because it would replan without these moves.
+ * Formats a plan that moves instances. `command` is the subcommand to suggest for applying the plan, or null if it has
+ * already been applied. The usual `plan apply` cannot be suggested, because it would compute a new plan without these
+ * moves.
  */
 function movedText(data: PlanAnswer, style: Style, command: string | null): string {
   const end =
@@ -104,8 +105,9 @@ function movedText(data: PlanAnswer, style: Style, command: string | null): stri
 }
 
 /**
- * Builds the hint for instances that cannot be placed. `plan advise` only examines the current desired state, so it
- * cannot help with an unapplied file or with `--without`.
+ * Builds the hint for instances that do not fit on any host. `plan advise` examines only the configuration that is
+ * already applied, so the hint says to apply a file first, and does not suggest that command for a `--without`
+ * simulation.
  */
 function unplaceableHint({ file, without }: Readonly<Record<string, unknown>>): string {
   if (typeof without === 'string') return `some instances cannot be placed without ${without}`;

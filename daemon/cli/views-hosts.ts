@@ -13,7 +13,10 @@ import type { Style } from './terminal.ts';
 import type { Views } from './view.ts';
 import { editedText, instanceTable } from './view-parts.ts';
 
-/** The inventory fields that `host show` prints. The full inventory is available with `--json`. */
+/**
+ * The hardware and operating system details that `host show` prints. The full host inventory is available with
+ * `--json`.
+ */
 interface Inventory {
   os?: { name?: string };
   kernel?: { release?: string };
@@ -101,7 +104,7 @@ export const hostViews: Views = {
   },
   hostRemove: (data: HostRemovedAnswer, { style, params }) => {
     const summary = `${data.removed ?? String(params['host'])} was removed from the cluster`;
-    // Removing a host that has no settings changes no fields, so there may be no configuration change to report.
+    // If the removed host had no settings, the configuration did not change, so only the warnings are printed.
     const warnings = (data.warnings ?? []).map((text) => style.warn(`warning: ${text}`));
     return [summary, ...(data.hash === null ? warnings : [editedText(data, style)])].join('\n');
   },
