@@ -139,8 +139,8 @@ export class ContainerActions {
   }
 
   /**
-   * Starts a container. If the engine was killed earlier and can no longer start it, kills its leftover processes and
-   * recreates it.
+   * Starts a container. If that fails because Docker was killed earlier and left state behind, kills the container's
+   * leftover processes and recreates the container.
    */
   async #start(instance: DesiredInstance, view: DesiredView, old: Observed): Promise<string> {
     const { containerName, exclusive, stopGraceMs } = instance;
@@ -166,8 +166,8 @@ export class ContainerActions {
     { old, place = this.#places.of(instance.instance) }: { old: Observed | null; place?: string },
   ): Promise<void> {
     const name = instance.instance;
-    // On a retry, keep reporting the failure until there is progress. Otherwise the status would look fine every few
-    // seconds.
+    // During a retry, keep reporting the previous failure until the retry makes progress. Otherwise the instance would
+    // briefly appear to be fine on every attempt.
     const fault = this.#situations.faultOf(name);
     const isRetry = this.#situations.isTriedAgain(instance);
     if (!isRetry) this.#situations.settle(name, { state: 'pulling' });

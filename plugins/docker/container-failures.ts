@@ -40,8 +40,8 @@ export class ContainerFailures {
   }
 
   /**
-   * Logs each manually renamed container once. If one blocks its instance, that is also reported as a failure of the
-   * instance.
+   * Logs each manually renamed container once. If such a container prevents Trellis from managing its instance, the
+   * instance is also reported as failed.
    */
   reportStrays(strays: readonly Stray[], batch: Batch): void {
     for (const { container, inPlaceOf } of strays) {

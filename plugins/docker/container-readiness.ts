@@ -56,7 +56,7 @@ export async function checkReadiness(
   const isRunning = state.Running && !state.Restarting;
   const mayEnd = instance.whenEnded !== undefined;
   const hasEndedWell = !isRunning && state.ExitCode === 0 && mayEnd;
-  // A server that exits with code 0 is no more ready than one that crashes.
+  // A container that should listen on a port is not ready once it has exited, even with code 0.
   const isDone = hasEndedWell && awaitedPorts(instance, expected).length === 0;
   const fault = isRunning
     ? notReadyReason(instance, info, expected)
@@ -97,8 +97,8 @@ async function notReadyReason(
 }
 
 /**
- * Returns the ports that the container must listen on. Even a process that may exit must listen where its predecessor
- * did.
+ * Returns the ports on which a new container must listen to count as ready. They include the ports that the previous
+ * container listened on, even for a service that is allowed to exit.
  */
 function awaitedPorts(instance: DesiredInstance, expected: Expected): readonly number[] {
   const before = instance.ports
@@ -119,7 +119,7 @@ export async function portsOf(engine: Engine, id: string): Promise<readonly numb
     const info = await inspectContainer(engine, id);
     return info === null ? [] : ((await openPorts(id, info.State.Pid)) ?? []);
   } catch {
-    // If the old container has just exited, the new one is evaluated by its declared ports.
+    // The old container may have just exited. The new one is then checked against its declared ports instead.
     return [];
   }
 }

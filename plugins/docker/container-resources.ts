@@ -29,8 +29,8 @@ export class ContainerResources {
   /** The directory that contains each instance's hosts file. */
   readonly #hostsDir: string;
   /**
-   * Caches each instance's complete mount list for one spec. It is computed at creation, so that starting needs no
-   * engine query.
+   * Caches each instance's complete mount list for its current configuration. The list is computed when the container
+   * is created, so that starting it needs no query to Docker.
    */
   readonly #complete = new Map<string, DesiredInstance>();
 
@@ -76,8 +76,8 @@ export class ContainerResources {
   }
 
   /**
-   * Writes the instance's files, unless a reload is trying new content. That reload decides what to keep, even if the
-   * process exits.
+   * Writes the configuration files that the instance mounts, unless a reload with new file content is in progress. That
+   * reload decides which content to keep, even if the container exits.
    */
   async #giveFiles(instance: DesiredInstance): Promise<void> {
     if (instance.files !== undefined && this.given.takenBy(instance)?.isTrying !== true)
@@ -109,8 +109,8 @@ export class ContainerResources {
   }
 
   /**
-   * Initializes network volumes. Call this only right before a start, because it writes to shares that other hosts may
-   * be using until then.
+   * Copies the initial content into an instance's network volumes. Call this only right before the container starts,
+   * because until then another host may be using the same network shares.
    */
   async fillNetworkVolumes(instance: DesiredInstance): Promise<void> {
     await this.networkVolumes.fill(instance, () => this.#images.pulls.resolve(instance));

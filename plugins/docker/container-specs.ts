@@ -1,6 +1,6 @@
 /**
- * Remembers the specs that containers were created from. After a service changes, its old containers keep serving for a
- * while with the ports, health check and revision of their original spec.
+ * Remembers the configurations that containers were created from. After a service changes, its old containers keep
+ * serving for a while with their original ports, health check and revision.
  */
 import type { HealthCheck, ServicePort } from '../../crdt/objects.ts';
 import type { DesiredInstance } from '../api.ts';
@@ -12,7 +12,9 @@ export interface ContainerSpec {
   readonly health?: HealthCheck;
 }
 
-/** How many specs are kept per instance: the running one, the one being rolled out, and the previous one. */
+/**
+ * How many configurations are remembered per instance: the running one, the one being rolled out, and the previous one.
+ */
 const keptMax = 3;
 
 export class ContainerSpecs {
@@ -32,8 +34,8 @@ export class ContainerSpecs {
   }
 
   /**
-   * Returns the spec that a container was created from. Null if it is unknown, because an earlier release or daemon
-   * process created the container before its service changed.
+   * Returns the configuration that a container was created from. Null if that is unknown, which can happen if the
+   * service has changed since an earlier release or daemon process created the container.
    */
   of(labels: Readonly<Record<string, string>>): ContainerSpec | null {
     const known = this.#known.get(labels[label.instance] ?? '')?.get(labels[label.spec] ?? '');
@@ -41,7 +43,7 @@ export class ContainerSpecs {
   }
 }
 
-/** Builds the value of the `trellis.serves` label. */
+/** Builds the value of the `trellis.serves` label, which records a container's ports and health check. */
 export function servesText({ ports, health }: Pick<DesiredInstance, 'ports' | 'health'>): string {
   return JSON.stringify({ ports, ...(health === undefined ? {} : { health }) });
 }

@@ -28,14 +28,16 @@ export interface ContainerState {
   readonly reason: string | undefined;
   /** How the container's process exited, while it is not running. */
   readonly ended: InstanceExit | null;
-  /** The last start and exit according to the engine. Null if the container never ran or was only listed. */
+  /**
+   * The container's last start and exit according to Docker. Null if the container never ran or has not been inspected.
+   */
   readonly run: FoundRun | null;
   /** True if the engine is about to restart the container automatically. */
   readonly isLooping: boolean;
   readonly engineHealth: InstanceFact['health'];
   /**
-   * The last output of Docker's own health check while it is failing. Null otherwise, or if the container was only
-   * listed.
+   * The last output of Docker's own health check while it is failing. Null otherwise, or if the container has not been
+   * inspected.
    */
   readonly engineAnswer: string | null;
   readonly sinceMs: number;
@@ -43,8 +45,8 @@ export interface ContainerState {
   readonly restarts: number;
   readonly image: string;
   /**
-   * The container's entry in the engine's list at the time of inspection. If it is unchanged, no new inspection is
-   * needed.
+   * What Docker's container list showed for this container when it was last inspected. As long as the list shows the
+   * same, no new inspection is needed.
    */
   readonly listed: string;
 }
@@ -78,8 +80,8 @@ export function fromInspection(
 }
 
 /**
- * Converts a container list entry, which has no exact times or details beyond a status such as 'Exited (137) 2 minutes
- * ago'. Times are when the daemon observed the change.
+ * Converts an entry of Docker's container list, which has no exact times or details beyond a status such as 'Exited
+ * (137) 2 minutes ago'. The times in the result are when the daemon noticed each change.
  */
 export function fromListEntry(
   info: ContainerInfo,
@@ -115,8 +117,8 @@ interface Endpoint {
 }
 
 /**
- * Finds a container's address. `network` is the Trellis bridge network. A container without external access is only on
- * shared networks, whose names start with that name.
+ * Finds a container's IP address on `network`, the Trellis bridge network. A container without external access is not
+ * on that network, so its address on its project's network is used instead.
  */
 function networkStateOf(
   info: Pick<ContainerInfo, 'NetworkSettings'> & {
@@ -145,7 +147,10 @@ function runOf(state: ContainerInspectInfo['State']): FoundRun | null {
 
 type Situation = Pick<ContainerState, 'state' | 'reason' | 'ended' | 'isLooping'>;
 
-/** The reason for a dead container. The engine also reports a container as dead while removing it. */
+/**
+ * The reason shown for a container in Docker's 'dead' state. Docker also reports that state while it is removing a
+ * container.
+ */
 export const deadReason = 'DEAD: the engine could not remove it';
 
 function without(state: ContainerState['state'], reason?: string): Situation {

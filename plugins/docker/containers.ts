@@ -94,7 +94,7 @@ export class Containers {
   readonly #actions: ContainerActions;
   readonly #faults: ContainerFailures;
   readonly situations: ProgressTracker;
-  /** Containers that the last reconcile left unchanged because it was too early to decide. */
+  /** Containers that the last reconcile left unchanged for now, for example because the daemon had just started. */
   #postponed: readonly string[] = [];
   /** The most recent reconcile, which may still be running after it was aborted. */
   #last: Promise<void> = Promise.resolve();
@@ -176,7 +176,7 @@ export class Containers {
     });
   }
 
-  /** Whether Trellis is currently changing this container, in which case its events are expected. */
+  /** Whether Trellis is currently changing this container, in which case Docker events about it are expected. */
   isBusy(container: string): boolean {
     return this.#tasks.isBusy(container) || this.departures.ending().includes(container);
   }
@@ -239,7 +239,10 @@ export class Containers {
     await this.given.purge();
   }
 
-  /** Removes the containers of finished pre-rollout commands that no instance is waiting for. */
+  /**
+   * Removes the containers of finished pre-rollout commands (such as database migrations) once no instance is waiting
+   * for their result.
+   */
   async tidyCommands({ instances }: Pick<DesiredView, 'instances'>): Promise<void> {
     const awaited = new Set(
       instances.flatMap(({ containerName, replacement }) =>
@@ -287,7 +290,8 @@ export class Containers {
     await this.#network.allocate(places, claimsOf(containers, this.#context.self));
     signal.throwIfAborted();
     const hosts = this.#writeHosts(view);
-    // A task in progress keeps the spec that it started with.
+    // Record the new configuration only for idle containers. A task in progress still works with the configuration that
+    // it started with.
     for (const { instance, containerName, spec } of view.instances)
       if (!this.#tasks.isBusy(containerName)) this.situations.take(instance, spec);
     const work = this.#startTasks({ view, containers, busy, batch, hosts }).then(() =>
@@ -435,8 +439,8 @@ export class Containers {
   }
 
   /**
-   * Whether a replacement involving this container is in progress. `busy` is from before the containers were listed,
-   * since the new container may have become the active one after that.
+   * Whether a replacement involving this container is in progress. Also checks `busy`, the containers that had a task
+   * before Docker's list was fetched, because a replacement that has finished since then makes the list stale.
    */
   #isBeingReplaced(next: string, busy: ReadonlySet<string>): boolean {
     const name = servingNameOf(next);
@@ -453,7 +457,7 @@ export class Containers {
     void this.#tasks.start({ container: name, item: name, run }, batch);
   }
 
-  /** Reports why a container with an outdated spec is still running. */
+  /** Reports why a container with an outdated configuration is still running. */
   #reportWaiting(instance: DesiredInstance): void {
     if (this.#tasks.isBusy(instance.containerName)) return;
     const isRefused = this.tries.isRefused(instance);
@@ -530,8 +534,8 @@ export class Containers {
   }
 
   /**
-   * Decides whether an instance may start now. Returns no gate state if nothing restricts it. An exclusive container
-   * with a task in progress is evaluated after the task finishes.
+   * Decides whether an instance may start now. Returns an empty object if nothing restricts it. A container that runs
+   * under a lease is not started while another task is working on it.
    */
   #gateOf(
     instance: DesiredInstance,
@@ -561,7 +565,10 @@ export class Containers {
   }
 }
 
-/** Returns the drain time of a container's instance, or undefined if the instance is no longer desired or has none. */
+/**
+ * Returns how long a container may take to finish its connections, or undefined if its instance is no longer desired or
+ * has no such setting.
+ */
 function drainMsOf({ labels }: Observed, { instances }: DesiredView): number | undefined {
   const own = instances.find(({ instance }) => instance === labels[label.instance]);
   return own?.replacement?.drainMs;

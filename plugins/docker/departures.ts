@@ -52,8 +52,8 @@ export class Departures {
   }
 
   /**
-   * Drains exactly the instances in `leaving`. An instance that is desired again is kept, or recreated if it is already
-   * being stopped.
+   * Starts draining the instances in `leaving`, and cancels all other drains. If a draining instance should run here
+   * again, its container is kept, or recreated if it is already being stopped.
    */
   follow({ leaving = [], isEarly }: DesiredView, containers: readonly Observed[]): void {
     const wanted = new Map(leaving.map((one) => [one.instance, one.drainMs]));
@@ -88,8 +88,8 @@ export class Departures {
     this.#leaving.set(instance, departure);
     this.#parts.onChange();
     void this.#end(instance, { container, drainMs, departure }).then((hasEnded) => {
-      // Keep reporting a stopped instance as draining until all hosts have seen that, so that it does not receive
-      // traffic again.
+      // After the container has stopped, keep reporting the instance as draining until all hosts have seen that status,
+      // so that none of them sends it traffic again.
       const isOver = !hasEnded || !this.#wanted.has(instance);
       if (isOver && this.#leaving.get(instance) === departure) this.#leaving.delete(instance);
       if (hasEnded) this.#parts.context.requestReconcile(`${instance} finished draining`);

@@ -1,7 +1,7 @@
 /**
- * Manages files that are deployed with services. Each is a blob with one archived file or directory named `content`,
- * unpacked once per host in the plugin's state directory. Unpacked files are never modified, so all containers see the
- * same content.
+ * Manages files that are deployed with services. Each is distributed as a tar archive with one file or directory named
+ * `content`, and is unpacked once per host in the plugin's state directory. Unpacked files are never modified, so all
+ * containers see the same content.
  */
 import { execFile } from 'node:child_process';
 import { lstat, mkdir, mkdtemp, readFile, readdir, rename, rm, stat } from 'node:fs/promises';
@@ -15,8 +15,9 @@ const unpackTimeoutMs = 60_000;
 const run = promisify(execFile);
 
 /**
- * Unpacks a blob to `directory/content`, preserving modes and owners. The archive has no timestamps, so files get the
- * current time, which web servers use to tell browsers about changes. Rejects if the blob is unavailable.
+ * Downloads an archive and unpacks it to `directory/content`, preserving modes and owners. Files get the current time
+ * as their modification time, so that web servers can tell browsers that they changed. Rejects if the archive is
+ * unavailable.
  */
 export async function unpack(
   context: PluginContext,
@@ -50,7 +51,7 @@ export class DeployedFiles {
     );
   }
 
-  /** Returns the path of a blob's unpacked content. */
+  /** Returns the path of the unpacked content of the archive with this hash. */
   async contentOf(hash: string): Promise<string> {
     await this.#ensure(hash);
     return join(this.#dir, hash, 'content');

@@ -6,7 +6,7 @@
  * - Containers without Trellis labels, and instances in `keep`, are never touched.
  * - A container whose labels match the desired state is left running.
  * - There is at most one action per container name.
- * - Behind a closed cgroup gate, no active container is touched and none is started.
+ * - If a lease is not held, its containers may be frozen, so no active one is touched and none is started.
  * - Right after the daemon starts, no active container is removed or replaced.
  * - Of an instance's duplicates, the serving one is kept, and no running one is removed.
  * - A running container is replaced only when the rollout allows it.
@@ -45,22 +45,25 @@ export interface Observed {
 /** A desired instance, with the additional state needed to decide on its container. */
 export interface Wanted {
   readonly instance: DesiredInstance;
-  /** The expected value of the `trellis.bind` label. */
+  /** The expected value of the `trellis.bind` label, which records the container's IP address and published ports. */
   readonly bind: string;
-  /** The cgroup gate state of an exclusive instance. If omitted, the instance may run. */
+  /** Whether the instance's lease and dependencies currently allow it to start. If omitted, the instance may run. */
   readonly gate?: GateState;
   /**
-   * The containers whose namespaces or volumes it must share (see `joined-containers.ts`), or null if one is missing. Omitted if
-   * it shares nothing.
+   * The containers whose namespaces or volumes this instance must share (see `joined-containers.ts`), or null if one of
+   * them is missing. Omitted if it shares nothing.
    */
   readonly joined?: string | null;
   /** True if the container was started before a container whose network or PID namespace it shares. */
   readonly isCutOff?: boolean;
-  /** The service of a shared container that is not running yet, or null if all are running. */
+  /**
+   * The name of a service whose namespaces or volumes this instance shares and that is not running yet, or null if all
+   * such services are running.
+   */
   readonly awaits?: string | null;
-  /** Set if the current spec was already tried and the instance did not become ready. */
+  /** Set if the desired configuration was already tried and the instance did not become ready. */
   readonly isRefused?: true;
-  /** Set if the existing container is from such a failed attempt, so stopping it loses nothing. */
+  /** Set if the existing container has a configuration that never became ready, so nothing is lost by stopping it. */
   readonly isBroken?: true;
   /**
    * Set if the container is missing a network or has another changed setting that can be restored in place. See
@@ -70,9 +73,10 @@ export interface Wanted {
 }
 
 /**
- * The state of a cgroup gate. `closed`: containers in it may be frozen, so active ones are not queried and are left to
- * the guard process. `resting`: open, but nothing may start now, for example during a handover or after a failure.
- * `open`: containers should run.
+ * The state of the cgroup (the "gate") that is frozen when a lease is lost. `closed`: its containers may be frozen, so
+ * Docker is not asked about active ones, and only the guard process acts on them. `resting`: not frozen, but nothing
+ * may start now, for example after a failure or while the lease moves to another host. `open`: its containers should
+ * run.
  */
 export type GateState = 'closed' | 'resting' | 'open';
 
@@ -146,7 +150,8 @@ export interface DiffInput {
   /** See `DesiredView.isEarly`. */
   readonly isEarly?: boolean;
   /**
-   * Whether containers behind this lease's cgroup gate may be frozen. Called for containers that are no longer desired.
+   * Whether the containers that run under this lease may be frozen because the lease is not held. Called for containers
+   * that are no longer desired.
    */
   isClosed?(lease: string): boolean;
 }
@@ -196,8 +201,8 @@ export function diff(input: DiffInput): Difference {
 }
 
 /**
- * Compares the desired instances with the containers. Instances with a container in `unnamed` are skipped until it has
- * been renamed.
+ * Compares the desired instances with the existing containers. An instance is skipped while its new container still has
+ * a temporary name (`unnamed`).
  */
 function compare(
   { self, keep, containers, ...input }: DiffInput,
@@ -310,7 +315,8 @@ function serversOf(
   },
 ): Map<Wanted, Observed> {
   const owners = new Map(all.map(({ instance }) => [instance.containerName, instance.instance]));
-  // A container that has another desired instance's name blocks that instance, whichever instance it serves.
+  // A container that has been given another instance's name prevents that other instance from being created, so it is
+  // not treated as serving its own instance.
   const isInTheWay = (container: Observed): boolean =>
     container.names.some(
       (name) => owners.has(name) && owners.get(name) !== ownedInstance(container, known.self),
@@ -335,7 +341,7 @@ function hasOwnName({ names, labels }: Observed, self: Self): boolean {
   return names.some((name) => isOwnName(name, labels, self));
 }
 
-/** Decides what to do with a container that no desired instance claims. Null means leave it alone. */
+/** Decides what to do with a container that belongs to no desired instance. Returns null to leave it alone. */
 function classifyUnclaimed(
   container: Observed,
   context: {
@@ -404,8 +410,8 @@ function hasStartedRun({ run }: DesiredInstance, { labels, state }: Observed): b
 }
 
 /**
- * Whether the container is behind a closed cgroup gate. Uses the lease that the container was created under, which may
- * differ from the desired one.
+ * Whether the container may be frozen because this host does not hold its lease. Checks the lease that the container
+ * was created under, which may differ from the one that it should now use.
  */
 function isBehindClosedGate(
   wanted: Wanted,
@@ -419,7 +425,10 @@ function isBehindClosedGate(
 
 const changed = 'its configuration changed';
 const wrongInstance = 'it was created for another instance';
-/** Such a container is attached to a network that no longer exists until it is recreated too. */
+/**
+ * When a container is recreated, any container that shared its network namespace loses its network and must be
+ * recreated too.
+ */
 const sharedRecreated = 'a container whose namespaces or volumes it shares was recreated';
 
 /**
@@ -433,8 +442,8 @@ function canRunAlongside(
 ): boolean {
   const { settings, exclusive, service } = instance;
   const isShared = all.some((one) => joinedServices(one.instance.settings).includes(service));
-  // Check both containers for engine-published ports. The old one may have them from a time when Trellis could not
-  // forward them.
+  // Check whether Docker publishes ports for either container. The old one may have been created while Trellis could
+  // not forward those ports itself.
   const isPublished = `${bind}${container.labels[label.bind] ?? ''}`.includes(' ');
   return (
     exclusive === undefined &&
