@@ -47,8 +47,8 @@ function serviceTable(map: MapAnswer, style: Style): string {
 }
 
 /**
- * Returns the lane, name and state cells for a map box. For a collapsed lane, the name cell shows how many items it
- * contains.
+ * Returns the group, name and state cells for one item of the cluster map. For a collapsed group, the name cell shows
+ * how many items it contains.
  */
 function named(box: MapBox, style: Style, noun: string): string[] {
   const { name, lane, state, tone, count: many } = box;
@@ -66,8 +66,8 @@ const colors: Readonly<Record<MapTone, 'good' | 'warn' | 'bad' | 'dim'>> = {
 };
 
 /**
- * Lists the names connected to a box by a relation: incoming links for a host, and outgoing links for a service or
- * storage.
+ * Lists the items of the cluster map that have the given relation to this one, such as the services that run on a host
+ * or the hosts that run a service.
  */
 function linked({ links }: MapAnswer, { id, kind }: MapBox, relation: MapRelation): string {
   const [own, other] = kind === 'host' ? (['to', 'from'] as const) : (['from', 'to'] as const);

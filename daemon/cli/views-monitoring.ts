@@ -82,7 +82,7 @@ function plainNameTable(rows: readonly NameRow[], style: Style): string {
   return table(['IN CONTAINERS', 'ADDRESS', 'ALSO ON HOSTS', 'PORT', 'TARGETS'], lines, style);
 }
 
-/** Formats the name table for an environment whose services do not have dedicated addresses yet. */
+/** Formats the `trellis names show` table for an environment whose services do not have their own IP addresses yet. */
 function longNameTable(rows: readonly NameRow[], style: Style): string {
   const lines = rows.map((row) => [
     row.name,
@@ -133,7 +133,10 @@ function rejectedRequestTable(rows: readonly StrangerRow[], style: Style): strin
   );
 }
 
-/** Formats the `--redundancy` table. A daemon of the previous release does not send these rows. */
+/**
+ * Formats the `status --redundancy` table, which shows how many more host failures each service can tolerate. Older
+ * daemons do not send this data.
+ */
 function redundancyTable(data: StatusAnswer, style: Style): string {
   const rows = (data.exclusive as StatusAnswer['exclusive'] | undefined) ?? [];
   const lines = rows.map((row) => [
@@ -158,7 +161,8 @@ function headline(data: StatusAnswer, style: Style): string {
     data.conflicts === 0 ? 'no conflicts' : count(data.conflicts, 'conflict'),
   ];
   const verdict = data.ok ? style.good('OK') : style.bad('needs attention');
-  // A host that was removed from the cluster no longer knows any hosts, so omit the counts.
+  // Omit the host and service counts if no hosts are known, which happens after this host has been removed from the
+  // cluster.
   const counts = data.hosts.length === 0 ? '' : ` (${parts.join('; ')})`;
   return `${data.cluster} / ${data.env}: ${verdict}${counts}`;
 }

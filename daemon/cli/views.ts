@@ -1,4 +1,7 @@
-/** All views by name. The command table selects the view that formats each response, unless `--json` is given. */
+/**
+ * All output formatters by name. Each command's definition names the formatter for its response, which is used unless
+ * `--json` is given.
+ */
 import type { View } from './view.ts';
 import { adviceViews } from './views-advice.ts';
 import { clusterViews } from './views-cluster.ts';

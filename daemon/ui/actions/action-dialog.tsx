@@ -110,8 +110,8 @@ function usePreview(
     void attempt(async () => {
       const params = { ...action.params, dryRun: true };
       const answer = await call<ActionAnswer>(action.call, params, { signal: ending.signal });
-      // Fetch the labels after the plan. If the rollout changes in between, the plan is out of date and the host
-      // rejects it.
+      // Fetch the dialog's title and button text after the plan, so that they are never older than it. If the rollout
+      // changes in between, the host rejects the outdated plan.
       words.value = await currentLabels(action);
       preview.value = answer;
     }, problem);

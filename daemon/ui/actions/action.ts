@@ -14,16 +14,19 @@ export interface Action {
   readonly params: Readonly<Record<string, unknown>>;
   /** Explanations to show in the dialog in addition to the plan. */
   readonly about?: readonly string[];
-  /** Warnings about effects that have no plan step, such as previously postponed work that now starts. */
+  /** Warnings about side effects that the plan does not list, such as postponed service moves that will now start. */
   readonly effects?: readonly string[];
   /**
-   * Computes labels that depend on a service's latest rollout. They are refreshed with every plan, so that the button
-   * always matches the plan.
+   * Computes the dialog's title and button text from a service's latest rollout. They are recomputed with every plan,
+   * so that the button always matches the plan.
    */
   readonly ofChange?: { readonly service: string; words(change: ChangeAnswer): ActionLabels };
   /** Set if the operation has no dry run. The dialog then shows only `about`. */
   readonly hasNoPlan?: true;
-  /** Set to show the response's text lines instead of its plan, because they contain more information. */
+  /**
+   * Set to show the dry run's plain-text description instead of its structured plan, for operations whose description
+   * is more informative.
+   */
   readonly isToldInLines?: true;
   /**
    * The label of the confirm button, such as 'Scale to 3' or 'Remove h4'. If null, the label counts the steps, as in
@@ -34,7 +37,10 @@ export interface Action {
   readonly typed?: string;
   /** The message to show on success, such as 'Scaling mail to 3'. */
   readonly done: string;
-  /** Called on success, but only if the dialog is still open, so that the user is not redirected after moving on. */
+  /**
+   * Called on success, but only if the dialog is still open, so that a user who has closed it is not unexpectedly taken
+   * to another page.
+   */
   onDone?(answer: unknown): void;
 }
 

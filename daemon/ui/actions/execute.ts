@@ -25,7 +25,8 @@ export async function executeAction(
   if (seen === null) return { now: await preview() };
   const plan = planIn(seen);
   if (plan === null) {
-    // Lease handovers have no plan ID for the host to check, so repeat the dry run and compare the results here.
+    // Some actions, such as moving a lease to another host, have no plan ID that the host could verify. For those,
+    // repeat the dry run and check that its result has not changed.
     const now = await preview();
     if (JSON.stringify(now.plan) !== JSON.stringify(seen.plan)) return { now };
   }
@@ -39,7 +40,9 @@ export async function executeAction(
   }
 }
 
-/** Returns the action's labels, updated from the current state of the service's latest rollout. */
+/**
+ * Returns the dialog's title and button text for an action, based on the current state of the service's latest rollout.
+ */
 export async function currentLabels({ ofChange }: Pick<Action, 'ofChange'>): Promise<ActionLabels> {
   if (ofChange === undefined) return {};
   const { change } = await call<ServiceDetails>('service/show', { service: ofChange.service });

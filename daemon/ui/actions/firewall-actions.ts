@@ -47,8 +47,8 @@ export function allow(host: string, port: string): Action {
 }
 
 /**
- * Confirms firewall rules that are on trial. If `isOnTrial` is false, the trial has expired and the action starts a new
- * one.
+ * Builds the action that confirms new firewall rules, which are reverted unless they are confirmed during a trial
+ * period. If `isOnTrial` is false, the period has expired and the action starts a new trial.
  */
 export function confirmRules(host: string, isOnTrial: boolean): Action {
   return {

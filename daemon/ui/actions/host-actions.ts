@@ -21,8 +21,8 @@ export function drainUntilBoot(host: string): Action {
 }
 
 /**
- * Completes a drain immediately. Use it for a draining host whose remaining services are waiting for a maintenance
- * window.
+ * Builds the action that finishes draining a host now, without waiting for the maintenance window in which its
+ * remaining services would move.
  */
 export function drainNow(
   host: string,

@@ -18,7 +18,10 @@ const spread: Action = {
   done: 'Rebalancing instances across hosts',
 };
 
-/** How to follow a recommendation: an action, a path under /ui/ to open, or null if it requires the CLI. */
+/**
+ * How the user can act on a recommendation: an action to run, a path under /ui/ to open, or null if it can only be done
+ * with the CLI.
+ */
 export type Remedy = Action | { readonly path: readonly string[] } | null;
 
 export function remedyFor(command: string): Remedy {

@@ -32,7 +32,10 @@ export function Undo({ edit, what = edit.message }: UndoProps) {
   );
 }
 
-/** How many recent changes to search, because other operators may have made changes in the meantime. */
+/**
+ * How many recent changes to search for the user's own change. It may not be the newest, because other operators can
+ * make changes at the same time.
+ */
 const newestAsked = 10;
 
 /** The Undo button for a change that was just made, which is looked up by its hash. */

@@ -13,13 +13,16 @@ import type { ActivityQuery, ActivityEntry, ActivityPage } from './entry.ts';
 export const entriesMax = 5_000;
 const pageRows = 300;
 /**
- * The time span of the first request. The span then grows, because a busy cluster fills a page in an hour and a quiet
- * one takes months.
+ * The time span that the first request for activity covers. Later requests cover longer spans, because a page of
+ * entries can take an hour to accumulate on a busy cluster and months on a quiet one.
  */
 const spanMsFirst = 6 * 3_600_000;
 const spanMsMax = 400 * 86_400_000;
 const spanFactor = 8;
-/** How far requests overlap, to allow for clock differences between hosts and for events that arrive late. */
+/**
+ * How much the time ranges of consecutive requests overlap, to allow for clock differences between hosts and for events
+ * that arrive late.
+ */
 const lateMsMax = 60_000;
 
 export interface ActivityOptions {
@@ -56,7 +59,8 @@ export class ActivityFeed {
       const page = await load(asked, signal);
       const isCut = page.leftOut > 0;
       const oldest = page.rows.at(-1)?.at;
-      // If the page was truncated, it may lack other entries that have the same timestamp as its oldest one.
+      // A truncated page may be missing entries with the same timestamp as its oldest entry, so the next request
+      // includes that timestamp again.
       this.#fromMs =
         Date.parse(isCut && oldest !== undefined ? oldest : page.from) + (isCut ? 1 : 0);
       const isAll = !isCut && this.#spanMs >= spanMsMax;
