@@ -34,7 +34,10 @@ interface Differences {
   readonly networks: readonly SharedNetwork[];
   /** The body of the `docker update` that restores the settings. */
   readonly update: Readonly<Record<string, unknown>>;
-  /** Limits that the service does not have. Docker cannot remove one from a container. */
+  /**
+   * Resource limits that the container has but its service does not define. Docker cannot remove a limit from an
+   * existing container.
+   */
   readonly extraLimits: readonly string[];
 }
 
@@ -87,13 +90,14 @@ export class Drift {
     const current = JSON.stringify(endpoints);
     if (known?.endpoints === current) return known.found !== null && isRepairable(known.found);
     const lease = labels[label.lease];
-    // Behind a closed cgroup gate the container may be frozen, and the inspection would hang.
+    // Inspect a container that needs a lease only while the lease is held. Otherwise it may be frozen, and the
+    // inspection would hang.
     if (lease === undefined || this.#parts.gates.isOpen(lease))
       void this.#inspect(instance, id, current);
     return false;
   }
 
-  /** Reports drift that can only be fixed by recreating the container. */
+  /** Reports manual changes to a container's settings that can only be undone by recreating the container. */
   failures(instances: readonly DesiredInstance[], containers: readonly Observed[]): ItemFailure[] {
     return containers.flatMap(({ id, names }) => {
       const limits = this.#inspections.get(id)?.found?.extraLimits ?? [];
@@ -153,7 +157,7 @@ export class Drift {
       if (endpoint === undefined) return true;
       const aliases = (endpoint.Aliases ?? []) as readonly string[];
       const { address = endpoint.IPAddress } = network;
-      // A stopped container has no address, which is not drift.
+      // A stopped container has no IP address, which does not count as a changed setting.
       const isMoved = endpoint.IPAddress !== '' && endpoint.IPAddress !== address;
       return isMoved || network.aliases.some((alias) => !aliases.includes(alias));
     });

@@ -110,8 +110,8 @@ export class Engine {
   /**
    * Makes one engine call with a timeout. Rejects with ENGINE_UNREACHABLE or ENGINE_REFUSED (`details.status` is the
    * HTTP status). `what` completes the phrase "failed to ...". `call` must pass its signal on as `abortSignal`. Set
-   * `mayBlock` for calls on a single container, which its cgroup gate may freeze and which the engine locks while
-   * starting, stopping or removing it. A timeout of such a call does not mark the engine as hung.
+   * `mayBlock` for calls on a single container, which can hang while that container is frozen or is being started,
+   * stopped or removed. A timeout of such a call does not mark the engine as hung.
    */
   async call<T>(
     what: string,

@@ -1,6 +1,7 @@
 /**
- * Manages containers that run under a lease. They are created in advance behind a closed cgroup gate, and started only
- * while it is open. When the gate closes, the guard process freezes or kills them, and this code only observes.
+ * Manages containers that may run only while this host holds a lease. They are created in advance inside a cgroup (the
+ * "gate"), and started only while the gate is open, meaning that the lease is valid. When the gate closes, the separate
+ * guard process freezes or kills them, and this code only observes.
  *
  * Rules for engine calls here: if a container's gate may be closed, only list it, create it, or remove it when it is
  * not running. Every call has a timeout, and there is one call at a time per container. A gate can still close during a
@@ -26,49 +27,56 @@ import { cgroupParentOf } from './spec.ts';
 import { type Tasks, newBatch } from './tasks.ts';
 import type { StartOrder } from './start-order.ts';
 
-/** The delay between checks of instances that wait for others, while the state of those others is changing. */
+/** How often to check whether a waiting instance can start, while the containers on this host are changing state. */
 const activePollMs = 300;
-/** The delay between checks while nothing changes. It is longer because each check lists all containers. */
+/**
+ * How often to check whether a waiting instance can start, while no container changes state. The interval is long
+ * because each check lists all containers.
+ */
 const idlePollMs = 3_000;
 /** The minimum time that a service gets to start, also used if it defines no start period. */
 const startPeriodMsMin = 5_000;
 
 /**
- * How long a container must fail to be created before the rest of its lease runs without it. Until then, another host
- * may be able to create it.
+ * How long the creation of one container must keep failing before the other containers that share its lease are run
+ * without it. The wait gives another host, which may be able to create it, a chance to take the lease.
  */
 const faultMsMin = 30_000;
-/** The shorter wait that applies if no other host can create all the containers either. */
+/**
+ * How long the creation of one container must keep failing before the other containers that share its lease are run
+ * without it, if no other host can create all of them either.
+ */
 const sharedFaultMsMin = 1_000;
 
 type AskLater = (leases: ReadonlySet<string>) => ReadonlyMap<string, string>;
 
-/** The daemon's direct controls for exclusive containers, in addition to the desired state. */
+/** Lets the daemon directly control containers that run under a lease, without going through the desired state. */
 export interface ExclusiveControl {
   /**
-   * Sets the cgroup gates that are currently open, by lease. After the first call, this overrides the epochs in the
-   * desired state.
+   * Sets the leases whose containers may currently run on this host. After the first call, this overrides the lease
+   * information in the desired state.
    */
   setGates(open: ReadonlyMap<string, OpenGate>): void;
   /**
-   * Starts a lease's prepared containers immediately after its cgroup gate opens, without waiting for a full reconcile.
+   * Starts a lease's already created containers as soon as this host has acquired the lease, without waiting for a full
+   * reconcile.
    */
   startNow(lease: string): void;
   /**
-   * Registers a callback that says, for leases held elsewhere, which standby containers need not be created yet and
-   * why. It is called whenever there is something to create. Without it, nothing is deferred.
+   * Registers a callback that decides whether to postpone creating standby containers for leases that other hosts hold.
+   * It returns the reason for each postponed lease. Without a callback, nothing is postponed.
    */
   askLater(ask: AskLater): void;
   /** Returns what is missing before the lease's containers can start, or null if all are ready. */
   unpreparedReason(lease: string): string | null;
   /**
-   * Whether the lease's containers are ready except for those that have been failing to be created for a while. Set
-   * `isSharedFault` if no other host can create all of them either.
+   * Whether all of the lease's containers are ready to start, ignoring those whose creation has been failing for a
+   * while. Set `isSharedFault` if no other host can create all of them either, which shortens that wait.
    */
   isReadyButForFaults(lease: string, isSharedFault: boolean): boolean;
   /**
-   * Stops all of a lease's containers in order and within their grace periods, even if the engine is down. Rejects if a
-   * responding engine fails to stop them.
+   * Stops all of a lease's containers in order and within their grace periods, even if Docker is down. Rejects if
+   * Docker responds but fails to stop them.
    */
   stopAll(lease: string, signal: AbortSignal): Promise<void>;
 }
@@ -90,12 +98,14 @@ export class Exclusive {
   readonly #restarts = new Restarts();
   #wakeTimer: NodeJS.Timeout | null = null;
   #wakeAtMs = Number.POSITIVE_INFINITY;
-  /** True if an instance is waiting for others and has been checked since the last change. */
+  /**
+   * True if an instance is waiting for other containers, and no container has changed state since it was last checked.
+   */
   #isWaiting = false;
-  /** The last time that a change triggered a check. */
+  /** When a container state change last triggered a check of the waiting instances. */
   #lastTriggeredMs = Number.NEGATIVE_INFINITY;
   #askLater: AskLater = () => new Map();
-  /** The leases whose standby containers were deferred in the last reconcile, with the reason. */
+  /** The leases for which the last reconcile postponed creating standby containers, with the reason for each. */
   #later: ReadonlyMap<string, string> = new Map();
 
   constructor(options: Options) {
@@ -122,7 +132,7 @@ export class Exclusive {
     const { turns } = this.#options;
     if (turns.endOf(instance, view) !== null) return 'resting';
     const epoch = String(attempt.epoch);
-    // A restarted daemon did not see the run start, but knows its recorded result.
+    // After a daemon restart, a recorded exit is the only evidence that the instance has already run under this lease.
     const hasBegun =
       this.#restarts.hasBegun(instance.instance, attempt) || turns.hasEndedIn(epoch, instance);
     const run = hasBegun ? epoch : null;
@@ -162,8 +172,8 @@ export class Exclusive {
   }
 
   /**
-   * Filters out actions that only prepare standby containers for a lease that another host is starting. Calls `onLater`
-   * with each deferred instance and the reason.
+   * Removes from the list the actions that would only create standby containers for a service that another host is
+   * currently starting. Calls `onLater` with each postponed instance and the reason.
    */
   dueNow(
     actions: readonly Action[],
@@ -207,8 +217,8 @@ export class Exclusive {
   }
 
   /**
-   * Whether nothing under the lease is running here or could run before the failing instances do. Any running instance
-   * is a reason to keep the lease on this host.
+   * Whether all instances that share this lease are failing, finished, disabled or waiting for another instance. If any
+   * of them is running, the lease should stay on this host.
    */
   #isNoneUp(lease: string, view: DesiredView, containers: readonly Observed[]): boolean {
     const { turns } = this.#options;
@@ -221,7 +231,7 @@ export class Exclusive {
     });
   }
 
-  /** Creates the container, and starts it if its cgroup gate is open. */
+  /** Creates the container, and starts it if this host holds its lease. */
   async create(instance: DesiredInstance, options: ContainerCreateOptions): Promise<void> {
     this.#ensureLeaseDir(instance);
     const { lifecycle } = this.#options;
@@ -230,8 +240,8 @@ export class Exclusive {
   }
 
   /**
-   * Runs a step that a container needs before it starts. If the container should be running here, a failure counts as a
-   * failed start so that another host can try.
+   * Runs a preparation step for a container. If the container should be running on this host, an error counts as a
+   * failed start, so that the service can move to another host.
    */
   async beforeStart<T>(instance: DesiredInstance, step: () => Promise<T>): Promise<T> {
     const attempt = this.#isToRun(instance) ? this.#attemptOf(instance) : null;
@@ -244,7 +254,7 @@ export class Exclusive {
     }
   }
 
-  /** Starts the container, unless its cgroup gate has closed in the meantime. Rejects if an engine call fails. */
+  /** Starts the container, unless this host has lost its lease in the meantime. Rejects if an engine call fails. */
   async start(instance: DesiredInstance, id: string): Promise<void> {
     const attempt = this.#attemptOf(instance);
     if (attempt === null) return;
@@ -253,11 +263,11 @@ export class Exclusive {
     try {
       await this.#assertGate(instance);
       await this.#options.lifecycle.start(instance, id);
-      // Check again after the start period, when the container no longer counts as failing.
+      // Check again after the start period. If the container is still running by then, it no longer counts as failing.
       if (this.#failureOf(instance) !== null) this.#wakeAt(this.#nowMs() + attempt.startPeriodMs);
     } catch (error) {
-      // The cgroup gate closed and killed or froze the container during its start, which is not the container's
-      // failure.
+      // The lease was lost while the container was starting, so it was killed or frozen. That does not count as a
+      // failed start.
       if (this.#attemptOf(instance)?.epoch !== attempt.epoch) return;
       // An unreachable engine may be a reason for another host to take over, but is not this container's failure.
       if (isUnreachable(error)) throw error;
@@ -322,7 +332,8 @@ export class Exclusive {
         this.scheduleRecheck();
         continue;
       }
-      // The batch is closed from the start, so the task's result is picked up by the next reconcile.
+      // No reconcile is waiting for this task, so mark its batch as finished. The next reconcile then reports the
+      // task's result.
       const batch = { ...newBatch(), isOver: true };
       void this.#options.tasks.start(
         {
@@ -358,7 +369,10 @@ export class Exclusive {
     return isFree && this.#options.gates.stateOf(exclusive?.lease ?? '') === 'open';
   }
 
-  /** Returns the instance's current start attempt, or null while its cgroup gate is closed. */
+  /**
+   * Returns the details that identify the instance's current start attempt, or null while this host does not hold its
+   * lease.
+   */
   #attemptOf(instance: DesiredInstance): Attempt | null {
     const epoch = this.#options.gates.epochOf(instance.exclusive?.lease ?? '');
     if (epoch === null) return null;
@@ -367,8 +381,8 @@ export class Exclusive {
   }
 
   /**
-   * Checks that the cgroup gate exists where the engine will put the container, and rejects with GATE_FAULT otherwise.
-   * A guard process that assumed the wrong cgroup driver would be watching an empty gate.
+   * Checks that the cgroup that is frozen on lease loss exists where Docker will place the container, and rejects with
+   * GATE_FAULT otherwise. If it had been created for the wrong cgroup driver, freezing it would not stop the container.
    */
   async #assertGate({ exclusive }: DesiredInstance): Promise<void> {
     if (exclusive === undefined) return;
@@ -379,8 +393,8 @@ export class Exclusive {
   }
 
   /**
-   * Creates the lease directory. It is on a volatile file system that is cleared on reboot, and the engine refuses to
-   * mount a missing path.
+   * Creates the directory with the lease files that the container mounts. It is on a file system that is cleared on
+   * reboot, and Docker refuses to mount a missing path.
    */
   #ensureLeaseDir({ exclusive }: DesiredInstance): void {
     if (exclusive !== undefined) mkdirSync(exclusive.leaseDir, { recursive: true, mode: 0o755 });
@@ -411,7 +425,10 @@ function isSpent({ run }: DesiredInstance, container: Pick<Observed, 'state'> | 
   return !run.mayStart || (container !== null && container.state !== 'created');
 }
 
-/** Returns the lease for which an action prepares a standby container, or null for any other action. */
+/**
+ * If the action creates a standby container for a lease that this host does not hold, returns that lease. Otherwise
+ * returns null.
+ */
 function standbyLeaseOf(action: Action): string | null {
   if (action.kind !== 'create' && action.kind !== 'recreate') return null;
   const { gate, instance } = action.wanted;
@@ -419,8 +436,8 @@ function standbyLeaseOf(action: Action): string | null {
 }
 
 /**
- * Whether an error is the container's own failure. An unreachable engine is not, nor is a name conflict (409) with an
- * older container.
+ * Whether an error counts as a failure of the container itself. It does not if Docker is unreachable, or if an older
+ * container still has the same name (HTTP 409).
  */
 function isAboutContainer(error: unknown): boolean {
   return (

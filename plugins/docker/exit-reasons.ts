@@ -94,8 +94,8 @@ const phrases: readonly { pattern: RegExp; why?: Why; text: (program: string) =>
     text: (program) => `exec format error: ${program} ${wrongArchitecture}`,
   },
   {
-    // The same fallback for a binary of another OS, which the shell reads as a script without `#!`. A real script would
-    // not fail on its first line.
+    // A binary for another operating system is passed to a shell, which reads it as a script and reports "not found" on
+    // line 1. A real script would not fail on its first line.
     pattern: /(?:^|\n)(?<program>\/(?![^\s:]*sh:)[^\s:]+): (?:line )?1: [^\n]*not found/,
     why: 'other-processor',
     text: (program) => `exec format error: ${program} ${wrongArchitecture}`,

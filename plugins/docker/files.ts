@@ -78,7 +78,7 @@ export class Limiter {
       return await task();
     } finally {
       const next = this.#waiting.shift();
-      // Hand the slot directly to the next waiter, so that a new task cannot jump the queue.
+      // Start the next waiting task without decrementing the count, so that a new task cannot jump the queue.
       if (next === undefined) this.#running--;
       else next();
     }

@@ -1,6 +1,6 @@
 /**
- * Finds and signals the processes in a cgroup gate directly through the kernel, for when the engine is not responding.
- * Nothing is killed here; processes that outlast their grace period are left to the guard process.
+ * Finds and signals the processes in a lease's cgroup directly through the kernel, for when Docker is not responding.
+ * It never sends SIGKILL; the separate guard process deals with processes that outlast their grace period.
  */
 import { existsSync, readFileSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -12,22 +12,22 @@ const freezerRoots = ['/sys/fs/cgroup/freezer', '/sys/fs/cgroup'];
 const pollMs = 50;
 
 /**
- * Returns the directory of a cgroup gate, given its name in the engine's cgroup driver format, or null if it does not
- * exist.
+ * Returns the directory of a lease's cgroup, given its name in the format of Docker's cgroup driver, or null if it does
+ * not exist.
  */
 export function gateDirOf(parent: string): string | null {
   return freezerRoots.map((root) => join(root, parent)).find((dir) => existsSync(dir)) ?? null;
 }
 
 /**
- * Sends SIGTERM to the main process of every container in the cgroup gate. An image's custom stop signal cannot be
- * used, because only the engine knows it. Resolves when the gate is empty, `graceMs` has passed or `signal` aborts.
+ * Sends SIGTERM to the main process of every container in a lease's cgroup. An image's custom stop signal cannot be
+ * used, because only Docker knows it. Resolves when the cgroup is empty, `graceMs` has passed or `signal` aborts.
  */
 export async function terminateGate(
   gate: string,
   { graceMs, signal }: { readonly graceMs: number; readonly signal: AbortSignal },
 ): Promise<void> {
-  // Try both cgroup drivers, because the engine cannot be asked which one it uses.
+  // Try both cgroup drivers, because Docker is not responding and cannot be asked which one it uses.
   const dirs = ['cgroupfs', 'systemd'].flatMap(
     (driver) => gateDirOf(cgroupParentOf(gate, driver)) ?? [],
   );

@@ -1,15 +1,20 @@
 /**
- * Tracks which cgroup gates are open. Only behind an open gate may exclusive containers be started or even queried.
+ * Tracks the state of each lease's "gate", the cgroup that is frozen (closed) unless the lease is valid. Its containers
+ * may be started or even inspected only while the gate is open.
  *
- * The state comes from the guard process, or from the desired state if there is no guard. An unknown gate counts as
- * closed, because a call on a frozen container hangs in the engine and blocks everything that waits for that container.
+ * The state comes from the guard process, which holds the leases, or from the desired state if there is no guard. An
+ * unknown gate counts as closed, because a call on a frozen container hangs in the engine and blocks everything that
+ * waits for that container.
  */
 import type { DesiredView } from '../api.ts';
 import type { GateState } from './diff.ts';
 
 export interface OpenGate {
   readonly epoch: number;
-  /** False during a handover, when running containers are left alone and none are started. */
+  /**
+   * False while the lease is being handed over to another host. Running containers are then left alone, and none are
+   * started.
+   */
   readonly mayStart: boolean;
 }
 
@@ -17,7 +22,7 @@ export class Gates {
   #open: ReadonlyMap<string, OpenGate> = new Map();
   #isSetByGuard = false;
 
-  /** Sets the gates that are currently open, by lease. */
+  /** Sets the leases whose containers may currently run on this host. */
   set(open: ReadonlyMap<string, OpenGate>): void {
     this.#isSetByGuard = true;
     this.#open = open;
@@ -36,7 +41,10 @@ export class Gates {
     return this.#open.has(lease);
   }
 
-  /** Returns the lease's epoch, or null if its gate is closed. */
+  /**
+   * Returns the lease's epoch (a number that increases with every new holder), or null if its containers may not run on
+   * this host.
+   */
   epochOf(lease: string): number | null {
     return this.#open.get(lease)?.epoch ?? null;
   }

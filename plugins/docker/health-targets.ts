@@ -1,6 +1,6 @@
 /**
  * Decides which of this host's containers are health-checked, and at which address. Only running containers are
- * checked, and none behind a closed cgroup gate.
+ * checked, and not those that may be frozen because their lease is not held.
  */
 import type { DesiredInstance, PluginContext } from '../api.ts';
 import type { ContainerSpecs } from './container-specs.ts';
@@ -51,8 +51,9 @@ export class HealthTargets {
   }
 
   /**
-   * Updates the set of checked containers. `desired` returns an instance's spec, or undefined if it is no longer
-   * desired. Probes are keyed by container, so a new container keeps its health status when it takes over.
+   * Updates the set of health-checked containers. `desired` returns an instance's configuration, or undefined if it is
+   * no longer desired. Results are tracked by container, so a new container keeps its health status when it replaces
+   * the old one.
    */
   watch(desired: (instance: string) => DesiredInstance | undefined): void {
     const targets = new Map<string, Target>();
@@ -87,7 +88,10 @@ export class HealthTargets {
     this.listeners.watch(programs);
   }
 
-  /** Returns a container's main process, or null if its cgroup gate has closed or it is gone. */
+  /**
+   * Returns a container's main process, or null if the container is gone or may be frozen because its lease is not
+   * held.
+   */
   async #processOf(id: string): Promise<Process | null> {
     const labels = this.#seen.get(id)?.labels;
     if (labels === undefined || this.#seen.isGateClosed(labels)) return null;

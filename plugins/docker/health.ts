@@ -36,7 +36,10 @@ export interface Target {
   /** The port to probe, as numbered inside the container. */
   readonly port: number;
   readonly check: HealthCheck;
-  /** The site request to imitate. Omitted if no site routes to the port. */
+  /**
+   * The host name and protocol that make the check look like a client's request to the site. Omitted if no site routes
+   * to the port.
+   */
   readonly site?: SiteRequest | undefined;
   /** The container's wall-clock start time in milliseconds. */
   readonly startedMs: number;
@@ -74,7 +77,8 @@ export class Prober {
   watch(targets: ReadonlyMap<string, Target>): void {
     for (const [instance, probe] of this.#probes) {
       const target = targets.get(instance);
-      // A change of the site does not reset the status, so a healthy instance keeps its traffic.
+      // Keep the health status if only the site's host name or protocol changed, so that a healthy instance keeps
+      // receiving traffic.
       if (target !== undefined && isSame(target, probe.target)) probe.target = target;
       else this.#drop(instance, probe);
     }
@@ -145,8 +149,8 @@ export class Prober {
   }
 
   /**
-   * Returns the longest delay until the next probe. A slow process may be marked unhealthy before it listens, and
-   * should then not wait a full interval for traffic.
+   * Returns the longest delay until the next health check. An instance that has never passed is checked more often, so
+   * that a slow starter receives traffic soon after it begins to listen.
    */
   #pauseMsMax({ status, hasPassed, sinceMs }: Probe): number {
     if (status === 'starting') return startingIntervalMs;
@@ -195,7 +199,7 @@ export async function runProbe(target: Target): Promise<ProbeResult> {
   try {
     return await (target.check.kind === 'http' ? probeHttp(target) : probeTcp(target));
   } catch (error) {
-    // An invalid path or port fails the check, as it would in a shell.
+    // If the configured path or port is invalid, report a failed health check instead of throwing.
     return `cannot build a request for ${target.check.path ?? '/'}: ${(error as Error).message}`;
   }
 }
