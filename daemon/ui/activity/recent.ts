@@ -1,4 +1,7 @@
-/** Merges recent events and configuration changes into one list, newest first, without duplicates or routine events. */
+/**
+ * Merges recent events and configuration changes into one list, newest first. Duplicates and routine events are left
+ * out.
+ */
 import type { EventRow } from '../../operations/overview/overview-answers.ts';
 import type { HistoryRow } from '../../operations/history/history-answers.ts';
 import type { ActivityEntry } from './entry.ts';

@@ -118,7 +118,8 @@ function MainFields({ faults }: FieldsProps) {
 
 function MoreFields({ faults }: FieldsProps) {
   const { command, count, env, data, health, memory } = fields();
-  // Once the section is open, keep it open, so that it does not collapse when the user clears a field.
+  // Keep the collapsible section open once any of its fields has a value, so that it does not collapse when the user
+  // clears a field.
   const isUsed = useRef(false);
   isUsed.current ||= [command, count, env, data, health, memory].some(({ value }) => value !== '');
   return (

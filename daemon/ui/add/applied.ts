@@ -1,4 +1,6 @@
-/** After a file is applied, navigates to the services that it started, or to the log if there is only one. */
+/**
+ * After a file is applied, navigates to the services that it started. If it started only one, opens that service's log.
+ */
 import type { ApplyAnswer } from '../../operations/desired/desired-answers.ts';
 import { at, go } from '../route.ts';
 

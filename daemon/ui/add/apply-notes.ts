@@ -1,4 +1,7 @@
-/** Builds notes about effects of an apply on existing resources that the plan's steps do not show. */
+/**
+ * Builds notes about side effects of applying a file that the plan does not list, such as storage that will no longer
+ * be used.
+ */
 import type { ApplyAnswer } from '../../operations/desired/desired-answers.ts';
 import { splitNetworkGroups } from '../../operations/desired/split-networks.ts';
 import { formatUnseenImage } from '../../operations/images/format-image-notes.ts';

@@ -6,7 +6,10 @@ import type { ProjectImages } from '../../compose/file-input.ts';
 import { ClusterError } from '../../errors.ts';
 import { call } from '../data/api.ts';
 
-/** Returns the image lookup parameter for `desired/apply`. Throws CONFLICT if an image must be built first. */
+/**
+ * Returns the `desired/apply` parameter that tells the daemon how to look up each image. Throws CONFLICT if an image
+ * must be built first.
+ */
 export async function checkImages({
   builds,
   looks,

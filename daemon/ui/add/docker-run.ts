@@ -269,8 +269,8 @@ function fileOf(runs: readonly Run[]): Record<string, Plain> {
 }
 
 /**
- * Names the only service of a project. Its full name is 'PROJECT-SERVICE', so 'app' is used to avoid names like
- * `grafana-grafana`.
+ * Chooses the service name for a project with a single service. The name is normally taken from the image, but is 'app'
+ * if that would repeat the project name, as in `grafana-grafana`.
  */
 function soleName({ image }: Run, project: string): string {
   const program = plainName(imageBaseName(image));

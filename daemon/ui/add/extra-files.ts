@@ -38,7 +38,8 @@ export class ExtraFiles implements ProjectFiles {
   }
 
   /**
-   * Switches to the project's salt for computing archive hashes, and discards the archives that were already packed.
+   * Switches to the salt that the project uses when hashing its uploaded files. Archives that were already packed are
+   * discarded, because their hashes depend on the salt.
    */
   follow(project: ProjectSalt | null): void {
     this.#salting.follow(project);

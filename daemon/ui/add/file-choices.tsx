@@ -19,7 +19,7 @@ export function FileChoices({ isCompose, refusal }: FileChoicesProps) {
 function ComposePart({ refusal }: Pick<FileChoicesProps, 'refusal'>) {
   const element = useRef<HTMLDetailsElement>(null);
   const asked = refusal === null ? null : fieldAsked(refusal.text);
-  // Once the section is open, keep it open, so that it does not collapse while the user fills it in.
+  // Keep the options section open once an error has opened it, so that it does not collapse while the user fills it in.
   const isNeeded = useRef(false);
   isNeeded.current ||= asked !== null || refusal?.errors.length === 0;
   useEffect(() => {
@@ -74,8 +74,8 @@ function ComposeChoices() {
 }
 
 /**
- * Lets the user choose which previously applied file this one replaces. The CLI identifies a file by its full path,
- * which the browser does not know.
+ * Lets the user choose which previously applied file this one replaces. The choice is needed because applied files are
+ * identified by their full path, and the browser knows only the file name.
  */
 function SourceChoice() {
   const { fileName, source } = fields();

@@ -84,7 +84,8 @@ export class FilePlan {
         return await inFile(brought, applyReviewedPlan(shown.answer.plan, act));
       } catch (error) {
         if (!isStale(error)) throw error;
-        // This dry run also fails if another operator has changed the same fields as the file.
+        // If the apply was rejected because another operator changed the same fields, this dry run fails too and its
+        // error is shown.
         const answer = await dryRun(brought);
         this.looked.value = { ...shown, answer, isOther: true };
         return null;

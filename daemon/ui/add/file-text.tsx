@@ -14,7 +14,9 @@ interface FileTextProps {
   readonly label: string;
   readonly text: Signal<string>;
   readonly errors: readonly FileError[];
-  /** The name that errors use for this file. Errors with another name refer to additional files. */
+  /**
+   * The file name under which errors in this text are reported. Errors with another name refer to other uploaded files.
+   */
   readonly fileName: string;
   readonly placeholder?: string;
   /** Converts pasted text, or returns null to paste it unchanged. `before` is the editor's text up to the cursor. */

@@ -24,7 +24,10 @@ export type Form = Readonly<Record<FormField, string>>;
 export type FieldErrors = Partial<Record<FormField, string>>;
 
 export interface FormOptions {
-  /** Whether the data can move between hosts. False if no host with the role can hold leases. */
+  /**
+   * Whether the service's data can move to another host. False if no host with the service's role supports leases,
+   * which ensure that only one host uses the data at a time.
+   */
   readonly mayMove: boolean;
 }
 

@@ -14,9 +14,15 @@ import { missingIn, withoutSecrets } from './secrets.ts';
 
 const begin = 'new file.';
 
-/** The additional files. They are never saved in drafts, because they can be large and may contain secrets. */
+/**
+ * The files uploaded along with the main file. They are never saved in drafts, because they can be large and may
+ * contain secrets.
+ */
 export const beside = signal<readonly ExtraFile[]>([]);
-/** Counts changes to the additional files. Comparing names and sizes would miss a replaced file. */
+/**
+ * Counts changes to the files uploaded along with the main file, so that an outdated plan can be detected. Comparing
+ * names and sizes would miss a file that was replaced by one of the same size.
+ */
 let extraFileChanges = 0;
 beside.subscribe(() => void extraFileChanges++);
 /** Warnings about parts of a `docker run` command that could not be converted. */
@@ -51,8 +57,9 @@ export function sourcesOf(fileName: string): readonly string[] {
 }
 
 /**
- * Returns the source to apply the file as. If exactly one applied file has the same name, it is assumed to be the same
- * file unless the user chooses otherwise.
+ * Returns the path or name under which to apply the file, which determines the existing objects that it owns. If
+ * exactly one previously applied file has the same file name, that file's path is used unless the user chooses
+ * otherwise.
  */
 function sourceNow(): string {
   const { source, fileName } = fields();

@@ -113,7 +113,10 @@ export async function prepareForm(form: Form): Promise<PreparedFile> {
   };
 }
 
-/** Whether the data can move between hosts, which requires a host with the role that can hold leases. */
+/**
+ * Whether the service's data can move to another host. This requires a host with the service's role that supports
+ * leases, which ensure that only one host uses the data at a time.
+ */
 async function canMove({ name, role }: Form): Promise<boolean> {
   const { hosts, roles } = await call<ProjectGround>('project/ground', { project: name.trim() });
   const able = roles.length === 0 ? hosts : hosts.filter((host) => host.roles.includes(role));

@@ -27,9 +27,9 @@ interface PlanPartProps {
   readonly title: string;
   /** The message to show on success. */
   readonly done: string;
-  /** Discards the form's drafts after the file has been applied. */
+  /** Discards the saved form input after the file has been applied. */
   readonly forget: () => void;
-  /** Navigates to the next view. Not called if the user has already left this one. */
+  /** Navigates to the next page after the file has been applied. Not called if the user has already left the form. */
   readonly leave: (answer: ApplyAnswer) => void;
 }
 

@@ -18,7 +18,10 @@ export interface UploadedFile {
   /** The file name, or '' for pasted text. */
   readonly fileName: string;
   readonly beside: readonly ExtraFile[];
-  /** For a Trellis file, the source that owns its objects, or '' if they have no owner yet. */
+  /**
+   * For a file in Trellis's own format, the path or name to record as the owner of its objects, or '' to leave them
+   * without an owning file.
+   */
   readonly source: string;
   readonly choices: Choices;
 }
@@ -32,8 +35,8 @@ export interface Choices {
 }
 
 /**
- * The source of objects that were created by CLI commands. The first file that defines such an object becomes its
- * owner.
+ * The owner recorded for objects that were created by CLI commands rather than by a file. The first file that defines
+ * such an object takes it over.
  */
 const commandSource = 'command';
 
@@ -94,7 +97,8 @@ export async function prepareFile(given: UploadedFile): Promise<PreparedFile> {
       await upload(hash, archive);
     }
   };
-  // An empty directory is fine if the service only writes to it, but a mistake if the service expects files there.
+  // Warn about mounted directories that were not uploaded and will start empty. That is fine if the service only writes
+  // to them, but a mistake if it expects files there.
   const empty = [...files.missing].map(
     (path) => `${path} will start empty; upload the directory if the service needs its contents`,
   );
