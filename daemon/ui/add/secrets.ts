@@ -1,6 +1,6 @@
 /**
- * Removes secrets from drafts, because drafts are stored in the browser and passed in URLs. A value whose name suggests
- * a secret is replaced with this placeholder, and text that contains the placeholder cannot be applied.
+ * The placeholder that replaces secrets in saved form input, which is stored in the browser and passed in URLs. A value
+ * is replaced if its name suggests a secret. Text that still contains the placeholder cannot be applied.
  */
 export const notKept = '<not-kept>';
 
@@ -15,7 +15,8 @@ interface Span {
 }
 
 export function withoutSecrets(text: string): string {
-  // Remove PEM private keys first, because their lines have no variable name to match.
+  // Remove PEM private keys first. Other secrets are found by their variable name, which the lines of a key do not
+  // have.
   const plain = text.replaceAll(
     /(-----BEGIN [A-Z ]*PRIVATE KEY-----)[\s\S]*?(-----END [A-Z ]*PRIVATE KEY-----|$)/g,
     `$1${notKept}$2`,
@@ -43,11 +44,12 @@ export function missingIn(text: string): readonly string[] {
   });
 }
 
-/** Restores the secrets on unchanged lines of a draft from the original text. */
+/** Puts the secrets from the original text back into a saved draft, on the lines that the user has not edited. */
 export function restoreSecrets(draft: string, was: string): string {
   const whole = was.split('\n');
   const kept = withoutSecrets(was).split('\n');
-  // Redacting a multi-line secret changes the line count, so the lines can no longer be matched up.
+  // Give up if removing a multi-line secret changed the line count, because the redacted lines can then no longer be
+  // matched to the original ones.
   if (whole.length !== kept.length) return draft;
   const lines = new Map(kept.map((line, i) => [line, whole[i] ?? '']));
   return draft

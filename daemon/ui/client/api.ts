@@ -26,7 +26,7 @@ export interface CallOptions {
   readonly signal?: AbortSignal | undefined;
   /** Receives progress messages during a long-running operation. */
   readonly onProgress?: ((text: string) => void) | undefined;
-  /** Receives the call number of an operation that accepts input. Send the input to `calls/NUMBER/input`. */
+  /** Receives the ID of a call that accepts input while it runs. Send the input to `calls/ID/input`. */
   readonly onCall?: ((number: string) => void) | undefined;
   /** Called whenever a stream receives data, including heartbeats. */
   readonly onHeard?: (() => void) | undefined;

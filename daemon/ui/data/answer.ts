@@ -1,6 +1,6 @@
 /**
- * Fetches data that the live stream does not provide. Failed requests are retried, because the data would otherwise be
- * missing until the user reloads the page.
+ * Fetches data that is not part of the web UI's stream of live updates. Failed requests are retried, because the data
+ * would otherwise be missing until the user reloads the page.
  */
 import { signal } from '@preact/signals';
 import type { ReadonlySignal } from '@preact/signals';
@@ -18,7 +18,10 @@ export interface Answered<Data> {
   readonly problem: ReadonlySignal<string | null>;
 }
 
-/** Calls an operation, and calls it again whenever `because` changes. No request is made while `params` is null. */
+/**
+ * Calls an API operation, and calls it again whenever the `because` argument changes. No request is made while `params`
+ * is null.
+ */
 export function useAnswer<Data>(
   name: string,
   params: object | null,

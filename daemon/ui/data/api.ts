@@ -37,8 +37,8 @@ export async function call(name: string, params: object = {}, hooks: Hooks = {})
       if (isTaken !== undefined) await isTaken;
     }
   } catch (error) {
-    // Only this error code ends the session. A wrong passphrase or a used login link does not affect the current
-    // session.
+    // Only LOGIN_REQUIRED ends the session. Other authentication errors, such as a wrong passphrase or an already used
+    // login link, leave the current session intact.
     if (error instanceof ApiError && error.code === 'LOGIN_REQUIRED') end(under);
     throw error;
   } finally {

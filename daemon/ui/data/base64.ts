@@ -1,4 +1,7 @@
-/** Encodes bytes as base64 for the API. It works in chunks because the number of function arguments is limited. */
+/**
+ * Encodes bytes as base64 for the API. It works in chunks because `String.fromCharCode` accepts only a limited number
+ * of arguments.
+ */
 export function base64(bytes: Uint8Array): string {
   let text = '';
   for (let at = 0; at < bytes.length; at += 8_192)

@@ -1,4 +1,7 @@
-/** The host's current time, updated every second. Using it keeps ages correct even if the browser's clock is wrong. */
+/**
+ * The current time according to the connected host, updated every second. Relative times such as "5 min ago" use it, so
+ * they are correct even if the browser's clock is wrong.
+ */
 import { signal } from '@preact/signals';
 
 let aheadMs = 0;

@@ -7,14 +7,14 @@ import type { Signal } from '@preact/signals';
 import { saveToStorage as keepText } from './browser-storage.ts';
 
 const prefix = 'trellis.draft.';
-/** The maximum size of the drafts that can be passed in a URL. */
+/** The maximum total size of unsaved form input that can be passed to another host's web UI in a URL. */
 const addressCharsMax = 30_000;
 
 const known = new Map<string, Signal<string>>();
 
 /**
- * Returns the signal for a named draft, which is the same signal on every call. `keep` removes anything that must not
- * be stored, such as passwords.
+ * Returns the reactive signal that holds the saved input of a form field. The same name always yields the same signal.
+ * The `keep` callback filters the text before it is stored, for example to remove passwords.
  */
 export function draft(
   name: string,
@@ -41,10 +41,11 @@ export function discard(begin: string): void {
 
 interface Exported {
   /**
-   * The drafts, serialized for the URL fragment of a link to another host. Null if there are none or they are too long.
+   * The unsaved form input, serialized for the URL fragment of a link to another host. Null if there is none or it is
+   * too long.
    */
   readonly text: string | null;
-  /** Whether the drafts are too long for a URL and cannot be transferred. */
+  /** Whether the unsaved form input is too long to be passed to another host in a URL. */
   readonly areTooLong: boolean;
 }
 
@@ -57,7 +58,10 @@ export function exportDrafts(): Exported {
   return { text: drafts.length === 0 || areTooLong ? null : text, areTooLong };
 }
 
-/** Imports drafts from a URL fragment. The text is untrusted and may be malformed. */
+/**
+ * Restores unsaved form input that another host's web UI passed in the URL fragment. The text is untrusted and may be
+ * malformed.
+ */
 export function importDrafts(text: string | null): void {
   for (const [name, value] of pairsOf(text)) {
     keepText(sessionStorage, prefix + name, value);
@@ -72,7 +76,7 @@ function pairsOf(text: string | null): readonly (readonly [string, string])[] {
   try {
     given = JSON.parse(text ?? '[]');
   } catch {
-    // The URL was probably truncated, so there are no drafts to import.
+    // The text is not valid JSON, probably because the URL was truncated, so import nothing.
     return [];
   }
   if (!Array.isArray(given)) return [];

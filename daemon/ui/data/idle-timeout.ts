@@ -1,6 +1,6 @@
 /**
- * Aborts a request that receives no data for too long. A network failure such as an unplugged cable does not close the
- * connection.
+ * Aborts a request that receives no data for too long. This is needed because a network failure such as an unplugged
+ * cable does not close the connection.
  */
 import { ApiError } from './api.ts';
 

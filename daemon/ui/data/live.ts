@@ -1,6 +1,6 @@
 /**
- * Keeps the web UI's live stream open. It resumes from the last cursor after a disconnect, and pauses while the tab is
- * hidden.
+ * Keeps the web UI's stream of live updates open. After a disconnect, the stream resumes from the last message
+ * received. It pauses while the tab is hidden.
  */
 import { effect, signal } from '@preact/signals';
 import type { LiveMessage } from '../../live/topics.ts';
@@ -68,7 +68,8 @@ async function follow(wanted: Scope, signal: AbortSignal): Promise<void> {
     } catch (error) {
       if (signal.aborted) return;
       if (error instanceof ApiError) streamError.value = error;
-      // Report a bug in the web UI without showing the host as unreachable, and then reconnect.
+      // Any other error is a bug in the web UI. Log it to the console and reconnect, without showing the host as
+      // unreachable.
       else reportError(error);
     } finally {
       silence.end();

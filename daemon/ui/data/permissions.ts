@@ -19,7 +19,7 @@ const rights = signal<OperatorRow['rights'] | null>(null);
 effect(() => {
   const operator = session.value?.operator;
   rights.value = null;
-  // A wall display has no operator and therefore no permissions to load.
+  // A wall display (a read-only status screen) is not logged in as an operator, so there are no permissions to load.
   if (operator === undefined || operator === '') return undefined;
   const ending = new AbortController();
   void loadPermissions(operator, ending.signal);

@@ -1,6 +1,6 @@
 /**
- * The login session. The token is stored per browser tab and sent in a header. A cookie would also be sent to every
- * other port of the host, including ports served by containers.
+ * The login session. The token is stored per browser tab and sent in a header. A cookie is not used, because browsers
+ * would send it to every port of the host, including ports served by containers.
  */
 import { signal } from '@preact/signals';
 import { saveToStorage } from './browser-storage.ts';
@@ -22,8 +22,8 @@ export const session = signal<Session | null>(read());
 export const hasEnded = signal(false);
 
 /**
- * Starts the session of a wall display, which needs no login. `given` is the token from the URL, or null to use the
- * stored token after a browser restart.
+ * Starts the session of a wall display, a read-only status screen that needs no login. `given` is the token from the
+ * URL, or null to use the stored token after a browser restart.
  */
 export function beginDisplay(given: string | null): void {
   const token = given ?? localStorage.getItem(displayPlace);

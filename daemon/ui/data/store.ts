@@ -22,8 +22,8 @@ export const store: Tables = {
 const topics = Object.keys(store) as Topic[];
 
 /**
- * Applies a live message to the store. The first message of a stream replaces all instances, because the host does not
- * know which ones the previous stream sent.
+ * Applies a live update to the store. The first message after connecting replaces the whole instance list, because the
+ * host does not know which instances the browser already has.
  */
 export function applyMessage(message: LiveMessage, isFirst: boolean): void {
   batch(() => {
@@ -48,7 +48,7 @@ export function cluster(): LiveCluster | undefined {
   return store.cluster.row('cluster');
 }
 
-/** Returns the findings that have not been acknowledged. */
+/** Returns the cluster's problems that no operator has acknowledged yet. */
 export function openFindings(): readonly Finding[] {
   return store.findings.all().filter(({ acknowledged }) => acknowledged === null);
 }

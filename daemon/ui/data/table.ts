@@ -1,6 +1,6 @@
 /**
- * Stores the rows of one live stream topic. Each row is a separate signal, so a component that shows one row re-renders
- * only when that row changes.
+ * Stores one kind of live data, such as hosts or services. Each row is a separate reactive signal, so a component that
+ * shows one row re-renders only when that row changes.
  */
 import { signal } from '@preact/signals';
 import type { Signal } from '@preact/signals';
@@ -23,8 +23,8 @@ export class Table<Row> {
   }
 
   /**
-   * Applies an update. If `isWhole` is true, rows that are not in `set` are removed. Called in one batch with the
-   * updates of other topics.
+   * Applies an update to the table. If `isWhole` is true, rows that are not in `set` are removed. All tables are
+   * updated in one batch, so components see a consistent state.
    */
   take(set: Readonly<Record<string, Row>>, gone: readonly string[], isWhole: boolean): void {
     const over = isWhole ? [...this.#rows.keys()].filter((id) => !Object.hasOwn(set, id)) : gone;

@@ -28,7 +28,7 @@ effect(() => {
   document.documentElement.classList.toggle('stale', staleMs() !== null);
 });
 
-/** Set `isOnWall` on a wall display to omit the buttons. */
+/** The connection status bar. Set `isOnWall` on a wall display (a read-only status screen) to omit the buttons. */
 export function Connection({ isOnWall = false }: { readonly isOnWall?: boolean }) {
   const known = cluster();
   const ageMs = staleMs();
@@ -69,8 +69,8 @@ export function Connection({ isOnWall = false }: { readonly isOnWall?: boolean }
 }
 
 /**
- * Shown when the connection is lost. It links to other hosts instead of switching automatically, because only the user
- * can accept another host's certificate.
+ * Shown when the connection is lost. It links to other hosts instead of switching automatically, because the user may
+ * have to accept the other host's TLS certificate in the browser.
  */
 function Lost({ ageMs, isOnWall }: { readonly ageMs: number; readonly isOnWall: boolean }) {
   const known = cluster();

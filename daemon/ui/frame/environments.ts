@@ -1,9 +1,12 @@
-/** Groups peers by environment. Each host's web UI shows only that host's environment. */
+/**
+ * Groups the other hosts of the cluster by environment. A host's web UI shows only the environment that the host
+ * belongs to.
+ */
 import type { LiveCluster } from '../../live/topics.ts';
 
 type Peer = LiveCluster['peers'][number];
 
-/** Returns the peers in the same environment, whose web UI shows the same data. */
+/** Returns the other hosts in this host's environment. Their web UIs show the same data. */
 export function peersInEnvironment({
   env,
   peers,
@@ -11,7 +14,7 @@ export function peersInEnvironment({
   return peers.filter((peer) => peer.env === undefined || peer.env === env);
 }
 
-/** Returns the first peer of each other environment, keyed by environment name. */
+/** Returns one host from each of the other environments, keyed by environment name. */
 export function otherEnvironments({
   env,
   peers,

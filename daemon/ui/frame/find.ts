@@ -108,8 +108,8 @@ function rolesIn({ services, hosts }: Known): readonly SearchResult[] {
 }
 
 /**
- * Returns the matching actions. Every service and host has several, so none are listed until the user starts typing a
- * verb.
+ * Returns the actions that match the search text. Every service and host has several actions, so none are listed until
+ * the user starts typing a verb such as 'restart'.
  */
 function matchingActions(wanted: string, known: Known): readonly SearchResult[] {
   const [verb = '', ...names] = wanted.split(/\s+/);
@@ -130,7 +130,7 @@ function matchingActions(wanted: string, known: Known): readonly SearchResult[] 
     );
 }
 
-/** The kind of read-only actions, which every viewer may use. */
+/** The category label of read-only actions in search results. These actions need only the viewer permission. */
 const readOnlyKind = 'View';
 
 function serviceActions({

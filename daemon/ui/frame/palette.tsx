@@ -42,7 +42,8 @@ function Open() {
     if (one === undefined || one.not !== undefined) return;
     isOpen.value = false;
     const { opens } = one;
-    // Wait until this dialog has restored the focus, so that the next dialog returns it to the same element.
+    // Open the confirmation dialog only after the search dialog has closed and restored the focus, so that the focus
+    // returns to the same element afterward.
     if ('call' in opens) requestAnimationFrame(() => confirmAction(opens));
     else {
       go(at(opens.path, opens.query));

@@ -88,8 +88,8 @@ function applyCode(pen: TextStyle, code: number): void {
 }
 
 /**
- * Returns the CSS classes for a text style. Text on a colored background always uses the page color, so that it stays
- * readable.
+ * Returns the CSS classes for a text style. Text on a colored background is always drawn in the page's background
+ * color, so that it stays readable.
  */
 function classNames({ ink, ground, isBold, isReversed }: TextStyle): string {
   const isFilled = ground !== null || isReversed;

@@ -1,4 +1,4 @@
-/** The log toolbar, with the instance and attempt selectors, search and display options. */
+/** The log toolbar, with selectors for the instance and the container run, a search field and display options. */
 import download from 'icon:download';
 import { useSignal } from '@preact/signals';
 import type { Signal } from '@preact/signals';
@@ -16,7 +16,8 @@ import { areTimesShown, isWrapped } from './settings.ts';
 import type { LogChoice } from './source.ts';
 
 /**
- * The number of start attempts in the selector. Hosts keep twenty, and the older ones can be reached by scrolling up.
+ * The number of container runs that the selector offers. Hosts keep twenty runs, and the older ones can be reached by
+ * scrolling up in the log.
  */
 const attemptsShown = 6;
 
