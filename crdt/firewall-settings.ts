@@ -1,4 +1,6 @@
-/** Defines an environment's firewall settings and reads them from untrusted document leaves. */
+/**
+ * Defines an environment's firewall settings, and validates them when reading them from the replicated configuration.
+ */
 import { isNetwork } from './addresses/networks.ts';
 import { compareText } from './codec.ts';
 import type { LeafValue } from './document/leaves.ts';
@@ -8,14 +10,17 @@ export const firewallPolicies = ['own', 'declared', 'closed', 'off'] as const;
 export type FirewallPolicy = (typeof firewallPolicies)[number];
 
 /**
- * An environment's firewall settings. They are not part of a plan, so each host applies them as soon as it receives
- * them.
+ * An environment's firewall settings. Unlike service changes, they do not wait for a plan to be committed: each host
+ * applies them as soon as it receives them.
  */
 export interface FirewallSettings {
   readonly policy: FirewallPolicy;
-  /** Which hosts count as a service's hosts: all that could run it (`potential`), or those that do (`actual`). */
+  /**
+   * Which hosts the firewall treats as running a service: all that could run it (`potential`), or only those that
+   * currently do (`actual`).
+   */
   readonly hosts: 'potential' | 'actual';
-  /** The operator's port rules, sorted by pointer. */
+  /** The port rules that operators have added, sorted by their path in the configuration. */
   readonly ports: readonly PortSetting[];
 }
 

@@ -1,9 +1,9 @@
 /**
- * A fast 32-bit hash for choices that only need to be evenly distributed and the same on every host, such as a port's
- * service number or a tie-break between hosts. It is not secure; use SHA-256 for anything that could be forged.
+ * A fast 32-bit hash for choices that only need to be evenly distributed and the same on every host, such as allocating
+ * a port number or breaking a tie between hosts. It is not secure; use SHA-256 for anything that could be forged.
  *
  * It is FNV-1a over UTF-16 code units followed by the MurmurHash3 finalizer, because FNV alone barely mixes the last
- * bytes, which is where slot names differ.
+ * bytes, and keys such as 'web/1' and 'web/2' differ only there.
  */
 export function hash32(text: string): number {
   let h = 0x811c9dc5;

@@ -13,19 +13,22 @@ export type NodeId = Brand<string, 'NodeId'>;
 export type HostId = Brand<string, 'HostId'>;
 /** Identifies a cluster: the first 32 hex digits of the SHA-256 of its certificate authority's public key. */
 export type ClusterId = Brand<string, 'ClusterId'>;
-/** Identifies a session: a hash of its public key, as 32 hex digits. It is also the Automerge actor ID. */
+/**
+ * Identifies a session (the temporary key that signs an operator's changes): a hash of its public key, as 32 hex
+ * digits. It is also the Automerge actor ID.
+ */
 export type SessionId = Brand<string, 'SessionId'>;
 /** Identifies a configuration object: 16 hex digits, never reused. */
 export type ObjectId = Brand<string, 'ObjectId'>;
-/** A SHA-256 hash of signed bytes, as 64 hex digits. It identifies envelopes, records, blobs and plans. */
+/** A SHA-256 hash, as 64 hex digits. It identifies signed records, configuration changes, uploaded data and plans. */
 export type Hash = Brand<string, 'Hash'>;
 
 const digitCodes = Uint8Array.from('0123456789abcdef', (digit) => digit.charCodeAt(0));
 const piece = new Uint8Array(128);
 
 /**
- * Encodes bytes as hex, in large chunks. A string built digit by digit would keep about thirty small strings in memory
- * for its lifetime.
+ * Encodes bytes as hex, converting many bytes at a time. If the string were built digit by digit, the JavaScript engine
+ * would keep about thirty intermediate strings in memory for as long as the result exists.
  */
 export function hex(bytes: Uint8Array): string {
   let out = '';

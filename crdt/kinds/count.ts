@@ -95,8 +95,8 @@ export const countForm: Form<Service['count'], CountSpec> = {
 };
 
 /**
- * Fills in a range's defaults and clamps it to `most`, so that planning always terminates. A `max` below `min` is
- * raised to `min`.
+ * Fills in the defaults of an instance count range and caps both ends at `most`, so that a huge stored count cannot
+ * stall the scheduler. A `max` below `min` is raised to `min`.
  */
 function rangeOf(
   spec: { min: number | undefined; max: number | undefined },

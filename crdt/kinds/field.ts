@@ -1,6 +1,7 @@
 /**
- * Types for declaring the fields of configuration objects. One declaration drives file parsing, document storage,
- * `trellis export`, validation of plans from peers, plan descriptions and the file format reference.
+ * Types for declaring the fields of configuration objects. One declaration drives file parsing, storage in the
+ * replicated configuration, `trellis export`, validation of data from peers, change descriptions and the file format
+ * reference.
  */
 import type { Privilege } from '../privileges/privilege.ts';
 import type { FieldReader } from '../file/field-reader.ts';
@@ -31,15 +32,15 @@ export interface Form<Value = unknown, Spec = Value> extends Shape {
    * Reads the value from a file, or reports an error and returns undefined. `beside` gives access to sibling fields.
    */
   read(node: FileNode, path: string, errors: FileErrors, beside: FieldReader): Spec | undefined;
-  /** Writes the value to the leaf `at` or to leaves below it. */
+  /** Stores the value in the replicated configuration, at the path `at` or in several fields below it. */
   store(leaves: LeafSet, at: string, spec: Spec): void;
-  /** Reads the value from untrusted leaves. Returns undefined if it is not set. */
+  /** Reads and validates the value from an object's stored fields. Returns undefined if it is not set. */
   find(leaves: Reading, at: string): Value | undefined;
   /** Converts the value to file format, or returns undefined to omit it. `of` is the object that has the field. */
   print(value: Value, of: object): unknown;
-  /** Whether a value in a plan from a peer is valid. */
+  /** Whether a value of this field is valid. Used to check plans received from other hosts. */
   fits(value: unknown): boolean;
-  /** A regular expression for the value's leaf pointers, relative to `at`. */
+  /** A regular expression that matches the paths under which the value is stored, relative to the field's own path. */
   readonly leaves: string;
 }
 
@@ -54,7 +55,7 @@ export interface Part<Value = unknown, Spec = Value> {
   readonly default?: Value;
   /** The field's name in files, if it differs from its key. Null if only commands can set the field. */
   readonly inFile?: string | null;
-  /** The name of the field's leaf, if it differs from its key. */
+  /** The name under which the field is stored in the replicated configuration, if it differs from the property name. */
   readonly leaf?: string;
   /** The feature level of the first release that supported the field; see `levels.ts`. Omitted if all releases do. */
   readonly level?: number;
@@ -69,7 +70,7 @@ export type Parts = Readonly<Record<string, Part>>;
 export type Described = Readonly<Record<string, Omit<Part, 'form'> & { readonly form: Shape }>>;
 
 export interface Field<Value = unknown, Spec = Value> extends Part<Value, Spec> {
-  /** A short name for the field, used in plan reasons such as 'changed: number of instances'. */
+  /** A short name for the field, used to explain a planned change, as in 'changed: number of instances'. */
   readonly title: string;
   /** How changing the field affects running containers. If omitted, the planner decides. */
   readonly change?: 'nothing' | 'restart';
@@ -127,9 +128,15 @@ export interface Kind<
       Given<Spec, Key>
     >;
   };
-  /** Fields that are stored after the others. The order must not change, because an edit's hash depends on it. */
+  /**
+   * Fields that are written after all others when an object is stored. The write order must not change, because the
+   * hash of a configuration change depends on it.
+   */
   readonly storedLast?: readonly string[];
-  /** Extra leaves that commands store next to the fields, with their feature levels. */
+  /**
+   * Additional values that commands store with an object and that files cannot set, each with the feature level that
+   * introduced it.
+   */
   readonly notes?: Readonly<Record<string, { readonly level: number }>>;
   /** Fields that are part of the format but not supported by this release, with a description for the error. */
   readonly later?: Readonly<Record<string, string>>;
@@ -138,7 +145,7 @@ export interface Kind<
   /** The feature level of the first release that supported this kind. Omitted if all releases do. */
   readonly level?: number;
   /**
-   * Normalizes a name to its stored form, or returns an error worded to follow 'its name'. By default, names must be
+   * Normalizes an object name to its stored form, or returns an error such as 'must be …'. If omitted, names must be
    * DNS labels.
    */
   readName?(text: string): { readonly name: string } | { readonly fault: string };

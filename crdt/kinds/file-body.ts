@@ -14,7 +14,10 @@ import { group } from './group.ts';
 const variantsMax = 16;
 const conditionsMax = 16;
 
-/** Explains why a string cannot be stored in a document, as a phrase that follows 'it'. Returns null if it can. */
+/**
+ * Explains why a string cannot be stored as inline file contents, as a phrase such as 'contains a NUL byte'. Returns
+ * null if it can be stored.
+ */
 export function inlineError(text: string): string | null {
   if (text.includes('\0')) return 'contains a NUL byte';
   if (!text.isWellFormed()) return 'contains an incomplete Unicode character';
@@ -163,12 +166,15 @@ function parsed(json: string): unknown {
   try {
     return JSON.parse(json);
   } catch {
-    // The caller rejects anything that is not a valid variant.
+    // The text is not valid JSON. Returning null makes the caller reject it as an invalid file variant.
     return null;
   }
 }
 
-/** The `variants` field. Order matters, so it is stored as one leaf: a list of JSON strings. */
+/**
+ * The `variants` field of a configuration file. Their order matters, so they are stored together as one list of JSON
+ * strings.
+ */
 export const variantsForm: Form<readonly FileVariant[]> = {
   type: `a list of at most ${variantsMax} maps`,
   schema: { type: 'array', maxItems: variantsMax, items: variant.schema },

@@ -16,8 +16,8 @@ import { pointerOf, segmentsOf } from '../document/pointer.ts';
 import type { Form, Schema } from './field.ts';
 
 /**
- * Defines a field type that is stored in a single leaf. `fault` explains why a value of the right type is invalid,
- * worded to follow the field's path.
+ * Defines a field type that is stored as a single value. `fault` explains why a value of the right type is still
+ * invalid, as a phrase such as 'must be …' that is appended to the field's path.
  */
 export function oneLeaf<Value extends LeafValue>({
   fault = () => null,
@@ -57,7 +57,7 @@ export const flag: Form<boolean> = oneLeaf({
   isGood: (value) => typeof value === 'boolean',
 });
 
-/** A boolean that is omitted unless it is true. */
+/** A boolean field type that reads as true or undefined, never as false. */
 export const mark: Form<true, boolean> = {
   ...flag,
   find: (leaves, at) => (flag.find(leaves, at) === true ? true : undefined),
@@ -75,7 +75,7 @@ export function nameOf(what: string): Form<string> {
   });
 }
 
-/** A string field type that is validated the same way in files and in document leaves. */
+/** A string field type that is validated the same way in files and in the stored configuration. */
 export function checkedText(type: string, fault: (text: string) => string | null): Form<string> {
   return oneLeaf({
     type,
@@ -127,7 +127,7 @@ export function oneOf<Word extends string>(words: readonly Word[]): Form<Word> {
   });
 }
 
-/** A field type for a map of strings, stored as one leaf per key. */
+/** A field type for a map of strings. Each entry is stored as a separate value. */
 export function textMap(
   read: Reader<Readonly<Record<string, string>>>,
 ): Form<Readonly<Record<string, string>>> {

@@ -16,7 +16,10 @@ interface Rules<Value, Spec> {
   readonly otherNames?: Readonly<Record<string, string>>;
   /** Reports fields in a file that contradict each other. */
   check?(spec: Spec, file: FieldReader, node: FileNode): void;
-  /** Post-processes a value read from leaves. Return undefined to treat the group as unset. */
+  /**
+   * Adjusts the value after it is read from the stored configuration. Return undefined to treat the whole group of
+   * fields as unset.
+   */
   settle?(value: Value, leaves: Reading): Value | undefined;
 }
 
@@ -93,7 +96,8 @@ export function readParts(
   const names = new Set<string>();
   for (const [key, part] of entriesOf(parts)) {
     const name = nameInFile(key, part);
-    // One file field can feed two table entries. Report a missing value only once.
+    // Two declarations can read the same field of a file, as `ports` and `publish` do. If that field is empty, report
+    // the error only once.
     const isAgain = name !== null && names.has(name);
     if (name === null || (isAgain && isNull(file.fields.get(name)?.value))) continue;
     names.add(name);
@@ -110,7 +114,10 @@ export function defaultsOf<Value extends object>(parts: PartsOf<Value>): Value {
   return Object.fromEntries(all.map(([key, part]) => [key, part.default])) as Value;
 }
 
-/** Writes a table's fields to leaves under `at`, which is '' for an entire object. See `Kind.storedLast` for `last`. */
+/**
+ * Stores the declared fields under the path `at`, which is '' for an entire object. The fields named in `last` are
+ * written after the others.
+ */
 export function storeParts(
   parts: Parts,
   leaves: LeafSet,
@@ -128,7 +135,10 @@ export function storeParts(
     form.store(leaves, `${at}/${leaf ?? key}`, values[key]);
 }
 
-/** Reads a table's fields from the leaves under `at`, filling in defaults. `at` is '' for an entire object. */
+/**
+ * Reads the declared fields from the stored values under the path `at`, filling in defaults. `at` is '' for an entire
+ * object.
+ */
 export function findParts(parts: Parts, leaves: Reading, at: string): Record<string, unknown> {
   const found: Record<string, unknown> = {};
   for (const [key, part] of entriesOf(parts)) {
@@ -167,7 +177,7 @@ export function fitsParts(parts: Parts, value: unknown): boolean {
   });
 }
 
-/** Returns a regular expression that matches the leaves that a file controls. */
+/** Returns a regular expression that matches the stored paths of all fields that a file can set. */
 export function leafPattern(parts: Parts): string {
   const own = Object.entries(parts).filter(([key, part]) => nameInFile(key, part) !== null);
   return `(${own.map(([key, { leaf, form }]) => `${leaf ?? key}${form.leaves}`).join('|')})`;
@@ -186,7 +196,7 @@ export function mapSchema(parts: Described): Schema {
     type: 'object',
     properties,
     ...(required.length === 0 ? {} : { required }),
-    // `x-` keys are free for anchors and notes.
+    // Allow `x-` keys, which users may add for YAML anchors and their own notes.
     patternProperties: { '^x-': {} },
     additionalProperties: false,
   };

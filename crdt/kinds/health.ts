@@ -133,7 +133,8 @@ export const healthForm: Form<HealthCheck, HealthSpec> = {
       leaves.set(`${at}/${field}`, spec[field]);
     storeParts(timing, leaves, at, spec);
   },
-  // Fields of another check type are leftovers from a concurrent edit and are ignored.
+  // Read only the fields of the stored health check type. Concurrent configuration changes can leave fields of another
+  // type behind.
   find: (leaves, at) => {
     const kind = leaves.oneOf(`${at}/kind`, kinds);
     if (kind === undefined) return undefined;
@@ -148,7 +149,7 @@ export const healthForm: Form<HealthCheck, HealthSpec> = {
       ...(findParts(timing, leaves, at) as unknown as Timing),
     };
   },
-  // Always print the timings, because other tools have different defaults.
+  // Export the health check timings even if they are the defaults, because other tools have different defaults.
   print: (health) => ({
     [health.kind]: health.kind === 'exec' ? health.command : withoutAbsent(health),
     ...Object.fromEntries(

@@ -7,7 +7,7 @@ import { siteKind } from './site.ts';
 import { storageKind } from './storage.ts';
 import { valueKind } from './value.ts';
 
-/** The object kinds, keyed by the value of their objects' `/kind` leaf. */
+/** The kinds of configuration objects, keyed by the value of each object's stored `/kind` field. */
 export const kinds = {
   role: roleKind,
   service: serviceKind,
@@ -58,7 +58,7 @@ export function sectionInFile(kind: ObjectKind): string {
   return inFile ?? section;
 }
 
-/** Returns a view's objects of one kind, by name. */
+/** Returns an environment's configuration objects of one kind, by name. */
 export function objectsOf<K extends ObjectKind>(
   view: ObjectMaps,
   kind: K,

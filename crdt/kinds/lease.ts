@@ -11,7 +11,10 @@ import { defaultsOf, group } from './group.ts';
 
 export type LeaseSpec = Partial<LeaseSettings>;
 
-/** The fence command. The new lease holder runs it as is, without a shell or template expansion. */
+/**
+ * The `fenceCommand` field: a command that a host runs when it takes over a lease, to make sure that the previous
+ * holder has stopped. It runs without a shell or template expansion.
+ */
 const command = oneLeaf<readonly string[]>({
   type: 'a list of arguments',
   schema: { type: 'array', items: { type: 'string' }, minItems: 1 },
@@ -25,7 +28,10 @@ const command = oneLeaf<readonly string[]>({
 
 const preemptMs = { minMs: 1_000, maxMs: 7 * 86_400_000 };
 
-/** The `preempt` field. Null means never and is not stored. */
+/**
+ * The `preempt` field: how long to wait before moving a service back to a preferred host. Null means that it never
+ * moves back, and is not stored.
+ */
 const preempt: Form<number | null> = {
   type: `never, or a duration from ${formatDuration(preemptMs.minMs)} to ${formatDuration(preemptMs.maxMs)}`,
   schema: { anyOf: [{ const: 'never' }, durationSchema] },
@@ -138,11 +144,12 @@ export const leaseForm: Form<LeaseSettings, LeaseSpec> = {
       ...(fenceCommand.length > 0 ? { fenceCommand } : {}),
       ...(isFrozen === true ? { isFrozen } : {}),
     }),
-  // The frozen flag is set by a command and is never exported to a file.
+  // Do not export lease settings that differ from the defaults only by `trellis lease freeze`, because a file cannot
+  // set that flag.
   print: (lease) => (differsFromDefaults(lease) ? whole.print(lease) : undefined),
 };
 
-/** Whether lease settings differ from the defaults, ignoring the frozen flag. */
+/** Whether lease settings differ from the defaults, ignoring the flag set by `trellis lease freeze`. */
 export function differsFromDefaults(settings: LeaseSettings): boolean {
   const { isFrozen: _, fenceCommand, ...plain } = settings;
   return (

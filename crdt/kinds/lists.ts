@@ -6,7 +6,7 @@ import type { Form } from './field.ts';
 import { isTexts, oneLeaf } from './forms.ts';
 
 interface Items {
-  /** Describes a valid item, worded to follow 'must be'. */
+  /** A description of a valid list item, such as 'a domain', for use in error messages. */
   readonly words: string;
   readonly countMax: number;
   /** Normalizes an item to its stored form, or returns null if it is invalid. */

@@ -1,4 +1,7 @@
-/** Converts objects of any kind between files, document leaves and plain values, driven by their field tables. */
+/**
+ * Converts configuration objects of any kind between their file format, their stored form and plain values, driven by
+ * their field declarations.
+ */
 import { FieldReader, isNull, labelError } from '../file/field-reader.ts';
 import { fieldsOf } from '../file/file-tree.ts';
 import type { FileErrors, MapEntry } from '../file/file-tree.ts';
@@ -21,7 +24,10 @@ import {
 import { objectKinds, sectionInFile, tableOf } from './kinds.ts';
 import type { ConfigObject, ObjectKind, ObjectOf, SpecOf } from './kinds.ts';
 
-/** The source of objects that a command created. The first file that lists such an object adopts it. */
+/**
+ * The owner recorded for objects that were created by a command instead of a file. The first applied file that lists
+ * such an object becomes its owner.
+ */
 export const commandSource = 'command';
 
 /**
@@ -56,8 +62,8 @@ export function readObject<K extends ObjectKind>(
 }
 
 /**
- * Converts an object spec to leaves. Only explicit values are stored, so that a later release can change a default
- * without rewriting documents.
+ * Converts an object's definition to the flat fields stored in the replicated configuration. Only explicitly set values
+ * are stored, so that a later release can change a default without rewriting stored data.
  */
 export function objectToLeaves<K extends ObjectKind>(
   of: K,
@@ -80,7 +86,10 @@ function readName(kind: AnyKind, text: string): ReturnType<NonNullable<AnyKind['
 
 const label = nameOf('thing');
 
-/** Returns the field type for a kind's names. Documents and plans must contain names in normalized form. */
+/**
+ * Returns the field type that validates the names of one kind of object. A stored or received name must already be in
+ * normalized form.
+ */
 function nameForm(kind: AnyKind): Pick<Form<string>, 'find' | 'fits'> {
   if (kind.readName === undefined) return label;
   const fault = (text: string): string | null => {
@@ -92,8 +101,8 @@ function nameForm(kind: AnyKind): Pick<Form<string>, 'find' | 'fits'> {
 }
 
 /**
- * Reads an object from its leaves. Two valid concurrent edits can merge into an invalid object, which is returned as a
- * problem instead of being guessed at. Leaves unknown to this release are ignored and left in the document.
+ * Reads a configuration object from its stored fields. Two valid concurrent changes can merge into an invalid object;
+ * in that case a `Problem` is returned instead of a guess. Fields unknown to this release are ignored and stay stored.
  */
 export function objectFromLeaves<K extends ObjectKind>(
   of: K,
@@ -129,7 +138,7 @@ export function isObject(of: ObjectKind, value: unknown): boolean {
   );
 }
 
-/** The fields that every kind has, with their titles for plan reasons. */
+/** The fields that every kind of object has, with the names used for them when a planned change is explained. */
 const namedFields: Readonly<Record<keyof Named, string>> = {
   id: 'identity',
   name: 'name',
@@ -142,10 +151,14 @@ export function isKnownField(of: ObjectKind, field: string): boolean {
   return Object.hasOwn(namedFields, field) || Object.hasOwn(tableOf(of).fields, field);
 }
 
-/** Lists field titles for a plan's reasons. Fields from a later release are listed by their raw names. */
+/**
+ * Joins the readable names of changed fields, for explaining a planned change. Fields from a later release are listed
+ * by their raw names.
+ */
 export function fieldTitles(of: ObjectKind, fields: readonly string[]): string {
   const words: Readonly<Record<string, string>> = namedFields;
-  // Omit `needs` if possible, because it only changes as a result of another field.
+  // Mention `needs` (the required feature level) only if nothing else changed, because it is derived from the other
+  // fields.
   const chosen = fields.filter((field) => field !== 'needs');
   return (chosen.length === 0 ? fields : chosen)
     .map((field) => {
@@ -164,13 +177,16 @@ const fileLeaves = new Map(
 );
 
 /**
- * Whether a desired-state file controls a leaf. False for leaves set by commands and for leaves from a newer release.
+ * Whether a stored field can be set by a desired-state file. False for fields set by commands and for fields from a
+ * newer release.
  */
 export function isFileLeaf(of: ObjectKind, pointer: string): boolean {
   return fileLeaves.get(of)?.test(pointer) === true;
 }
 
-/** Whether two sets of leaves yield the same object, ignoring its source. False if either is invalid. */
+/**
+ * Whether two sets of stored fields describe the same object, ignoring which file owns it. False if either is invalid.
+ */
 export function areEquivalent(
   of: ObjectKind,
   now: ReadonlyMap<string, LeafValue>,

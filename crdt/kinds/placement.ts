@@ -13,7 +13,10 @@ export type PlacementSpec = Partial<Placement>;
 
 const preferredHostsMax = 64;
 
-/** The placement policies. The first two apply to any service; the others rank the candidates for a lease. */
+/**
+ * The placement policies. `spread` and `pack` apply to any service; the others rank the hosts that may run an exclusive
+ * service.
+ */
 export const policies: readonly PlacementPolicy[] = [
   'spread',
   'pack',
@@ -25,7 +28,7 @@ export const policies: readonly PlacementPolicy[] = [
   'location',
 ];
 
-/** The policies that use `hosts`, and those that use `key`. */
+/** The placement policies that require the `hosts` field, and those that require the `key` field. */
 const policiesWithHosts: readonly PlacementPolicy[] = ['order', 'pinned'];
 const policiesWithKey: readonly PlacementPolicy[] = ['score', 'location'];
 
@@ -92,7 +95,8 @@ export const placementForm: Form<Placement, PlacementSpec> = group<Placement, Pl
   {
     storedLast: ['where'],
     check: checkPolicy,
-    // Drop fields of another policy, which are leftovers from a concurrent edit.
+    // Drop `hosts` and `key` if the placement policy does not use them. Concurrent configuration changes can leave them
+    // behind.
     settle: ({ policy, where, hosts, key }) => ({
       policy,
       where,
@@ -119,7 +123,7 @@ export function isPinnedAway(
 }
 
 function checkPolicy({ policy }: PlacementSpec, file: FieldReader): void {
-  // An invalid policy has already been reported.
+  // Skip these checks if the placement policy is invalid, which has already been reported.
   if (policy === undefined && file.fields.has('policy')) return;
   checkFits('hosts', policiesWithHosts, policy, file);
   checkFits('key', policiesWithKey, policy, file);
