@@ -20,52 +20,68 @@ export const firstLevel: number = 1;
 /** The feature level of this release. Raise it once per release, when the first new field is added. */
 export const knownLevel: number = 7;
 
-/** From this level on, every host can require a joining host to prove that it has the invite code. */
+/** The first feature level at which every host can require a joining host to prove that it has the invite code. */
 export const provenInvitesLevel = 3;
 
-/** From this level on, every service has its own IP address; see `service-address.ts`. */
+/** The first feature level at which every service has its own IP address; see `service-address.ts`. */
 export const serviceAddressLevel = 4;
 
-/** From this level on, a port published on a single host can be used by another service on other hosts. */
+/**
+ * The first feature level at which a port that one service publishes on a single host can be used by another service on
+ * other hosts.
+ */
 export const narrowPortsLevel = 4;
 
-/** From this level on, a service is placed on the host where its storage is to be initialized. */
+/**
+ * The first feature level at which the planner places a service on the host that was chosen to initialize its storage.
+ */
 export const plannedInitLevel = 4;
 
-/** From this level on, plans count capacity in integers and move instances to free capacity for others. */
+/**
+ * The first feature level at which the planner counts CPU and memory in whole units and can move instances to free
+ * capacity for others.
+ */
 export const preemptionLevel = 5;
 
-/** From this level on, hosts can close ports with a firewall; see `firewall-settings.ts`. */
+/** The first feature level at which hosts can close ports with a firewall; see `firewall-settings.ts`. */
 export const firewallLevel = 6;
 
-/** From this level on, replicated storage can use btrfs snapshots. */
+/** The first feature level at which replicated storage can use btrfs snapshots. */
 export const snapshotsLevel = 7;
 
 /**
- * From this level on, no host signs an edit or plan in which a non-admin operator grants privileges, so hosts reject
- * any that they receive.
+ * The first feature level at which only admins can give containers root-level access to a host. From this level on, no
+ * host signs such a change for a non-admin, so hosts can safely reject any that they receive.
  */
 export const privilegesLevel = 7;
 
-/** From this level on, a service can have more ports, longer health checks and a wider range of variable names. */
+/**
+ * The first feature level that allows more ports per service, longer health checks and a wider range of variable names.
+ */
 export const raisedLimitsLevel = 7;
 
-/** The maximum number of ports per service below `raisedLimitsLevel`. */
+/** The maximum number of ports per service in environments whose feature level is below `raisedLimitsLevel`. */
 export const earlierPortsMax = 64;
 
-/** From this level on, exclusive services in a two-host environment prefer the host that is the only voter. */
+/**
+ * The first feature level at which, in a two-host environment where only one host votes on leases, exclusive services
+ * prefer to run on that host.
+ */
 export const soleVoterLevel = 7;
 
 interface FieldLevel {
-  /** The object kind, as in its `/kind` leaf, or 'settings'. */
+  /** The kind of object that has the field, such as 'service', or 'settings' for an environment setting. */
   readonly of: string;
   /**
-   * The path of the leaf, including everything below it. '*' matches any name, and [] means the entire object, for a
-   * new kind.
+   * The path of the field, including everything below it. '*' matches any name, and [] means the entire object, for a
+   * new kind of object.
    */
   readonly path: readonly string[];
   readonly level: number;
-  /** Selects the values that need this level, if older releases support the others. By default all values do. */
+  /**
+   * If older releases support some values of the field, selects the values that need this feature level. By default all
+   * values need it.
+   */
   readonly isFor?: (value: LeafValue, leaf: readonly string[]) => boolean;
 }
 
@@ -118,7 +134,7 @@ function levelsIn(fields: Readonly<Record<string, Levelled>>): readonly Omit<Fie
   });
 }
 
-/** The settings leaf that stores an environment's feature level. */
+/** The path of the setting that stores an environment's feature level. */
 export const levelPointer = '/needs';
 
 /** Returns the write that raises an environment's feature level. */
@@ -134,7 +150,7 @@ export function levelOf(value: unknown): number {
 }
 
 /**
- * Returns `{ needs }` with the feature level that an object's leaves require, or an empty object if every release
+ * Returns `{ needs }` with the feature level that an object's fields require, or an empty object if every release
  * supports them.
  */
 export function needsOf(
@@ -184,8 +200,8 @@ export function levelOfPuts(
 }
 
 /**
- * The leveled fields of one object kind. `heads` is the set of their first path segments, or null if any segment can
- * match.
+ * The fields of one object kind that require a feature level. For quick filtering, `heads` is the set of their first
+ * path segments, or null if any segment can match.
  */
 interface KindFields {
   readonly fields: readonly FieldLevel[];
@@ -207,8 +223,8 @@ function fieldsOfKind(all: readonly FieldLevel[], kind: string): KindFields {
 }
 
 /**
- * Returns the feature level that a leaf requires. It is called for every leaf of every object, so it checks the first
- * path segment before anything else.
+ * Returns the feature level that a stored field requires. It is called for every field of every object, so it first
+ * rules out most fields by their first path segment.
  */
 function levelOfLeaf({ fields, heads }: KindFields, pointer: string, value: LeafValue): number {
   const end = pointer.indexOf('/', 1);

@@ -9,16 +9,16 @@ import type { ObjectMaps } from './kinds/kinds.ts';
 import type { SiteSettings } from './sites/site.ts';
 
 /**
- * An environment's settings and its objects by name. If two objects have the same name, the one in the name index is
- * listed and the other is reported as a problem.
+ * An environment's settings and its objects by name. If two objects were concurrently created with the same name, the
+ * one that the stored name index points to is listed, and the other is reported as a problem.
  */
 export interface EnvView extends ObjectMaps {
   readonly env: string;
   readonly hosts: ReadonlyMap<HostId, HostSettings>;
   readonly images: ReadonlyMap<string, ImageEntry>;
   /**
-   * Maps '<service>/<port>' to its cluster-wide service number, from 20000 to 29999. It includes ports that only the
-   * image declares.
+   * Maps '<service>/<port>' to its cluster port, a number from 20000 to 29999 that every host forwards to the service.
+   * It includes ports that only the image declares.
    */
   readonly numbers: ReadonlyMap<string, number>;
   /**
@@ -27,7 +27,7 @@ export interface EnvView extends ObjectMaps {
    */
   readonly addresses?: ReadonlyMap<string, number>;
   readonly autoApply: 'off' | 'safe';
-  /** The sorted voters that an operator chose, or null if the holder of the planner lease chooses them. */
+  /** The hosts that an operator chose to vote on leases, sorted, or null if they are chosen automatically. */
   readonly voters: readonly HostId[] | null;
   /**
    * Whether the environment is frozen, so that no exclusive service is acquired, handed over or restarted
@@ -47,16 +47,25 @@ export interface EnvView extends ObjectMaps {
   readonly problems: readonly Problem[];
 }
 
-/** The host settings that operators have changed. The initial values are in the host's member record. */
+/**
+ * The settings of a host that operators have changed. The initial values come from the signed record with which the
+ * host joined the cluster.
+ */
 export interface HostSettings {
   readonly name?: string;
-  /** Role overrides: true adds a role and false removes it. Unlisted roles come from the member record. */
+  /**
+   * Changes to the host's roles: true adds a role and false removes it. Roles that are not listed stay as they were
+   * when the host joined.
+   */
   readonly roles: Readonly<Record<string, boolean>>;
   readonly meta: Readonly<Record<string, string>>;
   readonly isDrained: boolean;
   /** Whether the host is frozen, so that it acquires no leases automatically. Defaults to false. */
   readonly isFrozen?: boolean;
-  /** The drain's options. If omitted, the drain lasts until an operator ends it, and its start time is unknown. */
+  /**
+   * The options with which the host is being drained. If omitted, the drain lasts until an operator ends it, and its
+   * start time is unknown.
+   */
   readonly drain?: DrainOptions;
 }
 
@@ -74,7 +83,7 @@ export interface DrainOptions {
 export interface ImageEntry {
   /** The image name that services use, such as 'demo/site:7.1'. */
   readonly reference: string;
-  /** The blob that contains the OCI image manifest, which lists the configuration and layers. */
+  /** The hash of the OCI image manifest, which lists the image's configuration and layers. */
   readonly manifest: Hash;
   /** The Docker image ID: the 'sha256:…' digest of the image's configuration. */
   readonly imageId: string;
@@ -85,7 +94,10 @@ export interface ImageEntry {
   readonly ports?: readonly string[];
 }
 
-/** A host as seen by the planner and other components, combining the roster, its settings and its status facts. */
+/**
+ * A host as seen by the planner and other components, combining its membership record, its settings and the status it
+ * last published.
+ */
 export interface HostView {
   readonly id: HostId;
   readonly node: NodeId;

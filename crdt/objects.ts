@@ -1,6 +1,6 @@
 /**
  * Read-only types for roles, services and storage. Durations are in milliseconds and sizes in bytes, with the unit in
- * the field name. The tables in `kinds/` convert between these types, document leaves and file fields.
+ * the field name. The tables in `kinds/` convert between these types, the stored configuration and files.
  */
 import type { HostAddress } from './addresses/host-address.ts';
 import type { ContainerSettings } from './containers/container-settings.ts';
@@ -17,12 +17,15 @@ export interface Service extends ContainerSettings {
   /** Arguments for the image's entrypoint. If empty, the image's default command is used. */
   readonly command: readonly string[];
   /**
-   * The number of instances. Without `perRole`, only the per-host count applies. With both, there are `perRole` slots
-   * and at most `perHost.max` on each host.
+   * The number of instances. Without `perRole`, only the per-host count applies. With both, `perRole` is the total, and
+   * each host runs at most `perHost.max`.
    */
   readonly count: { readonly perHost?: Range; readonly perRole?: Range };
   readonly ports: readonly ServicePort[];
-  /** Where each fixed port is published, by port name. By default it is published on the host that runs the service. */
+  /**
+   * Which hosts and addresses each published port is reachable on, by port name. By default it is published on the host
+   * that runs the service.
+   */
   readonly publish?: Readonly<Record<string, PortReach>>;
   /**
    * Environment variables. Values can contain {{services.X.host}}, {{services.X.ports.P}}, {{services.X.address}} and
@@ -38,8 +41,8 @@ export interface Service extends ContainerSettings {
   readonly health?: HealthCheck;
   readonly dependsOn: readonly Dependency[];
   /**
-   * When the service may move. By default the planner leaves it in place and only a failover moves it; `no` prevents
-   * both.
+   * When the service may move to another host. By default it stays where it is unless its host fails or is drained;
+   * with `no` it does not move even then.
    */
   readonly relocatable?: 'yes' | 'no' | 'careful';
   readonly placement: {
@@ -74,15 +77,20 @@ export interface Service extends ContainerSettings {
   readonly run?: string;
   /** The time zone of the job's schedule. Defaults to UTC. */
   readonly timeZone?: string;
-  /** A Unix time in seconds. Only scheduled times after it count, and a `once` job runs once for each value. */
+  /**
+   * When the job or its schedule last changed, as a Unix time in seconds. Scheduled runs before this time are skipped,
+   * and a `once` job runs again whenever this value changes.
+   */
   readonly runSince?: number;
   /** When an operator last requested a manual run, as a Unix time in seconds. */
   readonly runAsked?: number;
-  /** The networks that may connect to the service's fixed ports. By default, each port's `expose` setting decides. */
+  /**
+   * The networks that may connect to the service's published ports. By default, each port's `expose` setting decides.
+   */
   readonly allow?: readonly string[];
   readonly onIsolation: 'keep' | 'stop';
   readonly stopGraceMs: number;
-  /** False after `service stop`: the containers are stopped but keep their placements. */
+  /** False after `service stop`: the containers are stopped but stay assigned to their hosts. */
   readonly isEnabled: boolean;
   /**
    * A counter that `service restart` increments. It is part of the container spec, so changing it recreates the
@@ -102,7 +110,7 @@ export interface ServicePort {
   readonly name: string;
   /** The port inside the container. */
   readonly container: number;
-  /** The fixed host port to publish. If omitted, the port is only reachable through its service number. */
+  /** The host port to publish. If omitted, the port is only reachable from inside the cluster. */
   readonly host?: number;
   readonly protocol: 'tcp' | 'udp';
   /**
@@ -112,8 +120,8 @@ export interface ServicePort {
 }
 
 /**
- * Where a fixed port is published. `cluster`: on every host of the environment, forwarding to the service. `loopback`:
- * only on 127.0.0.1 of the service's host. An IP address: on the host that has it, forwarding to the service.
+ * Where a port is published. `cluster`: on every host of the environment, forwarding to the service. `loopback`: only
+ * on 127.0.0.1 of the service's host. An IP address: on the host that has it, forwarding to the service.
  */
 export type PortReach = 'cluster' | 'loopback' | HostAddress;
 
@@ -150,7 +158,10 @@ export interface UpdateSettings {
   readonly before?: readonly string[];
 }
 
-/** A placement policy. `spread` and `pack` apply to any service; the others rank the candidates for a lease. */
+/**
+ * A placement policy. `spread` and `pack` apply to any service; the others rank the hosts that may run an exclusive
+ * service.
+ */
 export type PlacementPolicy =
   | 'spread'
   | 'pack'
@@ -169,10 +180,14 @@ export interface LeaseSettings {
   readonly fenceCommand: readonly string[];
   readonly lockDelayMs: number;
   readonly onDaemonDown: 'stay' | 'move';
-  /** How long a preferred candidate must be available before it takes over from a healthy holder, or null for never. */
+  /**
+   * How long a preferred host must be available before it takes the lease over from a healthy holder, or null if it
+   * never does.
+   */
   readonly preemptAfterMs: number | null;
   /**
-   * Set by `lease freeze`, which disables automatic acquisition, handover and restart. Renewal and fencing continue.
+   * Set by `lease freeze`, which stops the lease from being acquired or handed over, and its services from being
+   * restarted, automatically. The holder still renews the lease, and is still cut off if it loses it.
    */
   readonly isFrozen: boolean;
 }
@@ -213,7 +228,10 @@ export interface Storage {
  */
 export interface StorageInit {
   readonly host: HostId;
-  /** A use counter (see `StorageFact`) above all those known when the operator made the choice. */
+  /**
+   * A value of the counter that shows which host used the storage last (see `StorageFact`). It is higher than any value
+   * known when the operator chose the host, so that this host wins.
+   */
   readonly use: number;
 }
 

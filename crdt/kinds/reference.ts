@@ -49,7 +49,8 @@ function referencesOf(fields: Described, above: string, since: number): readonly
   const seen = new Set<string>();
   return Object.entries(fields).flatMap(([key, field]) => {
     const name = nameInFile(key, field);
-    // If two table entries share a file field, the first one documents both.
+    // If two declarations read the same field of a file, list that field once, with the first declaration's
+    // description.
     if (name === null || seen.has(name)) return [];
     seen.add(name);
     const { about, example, form, isRequired, level = since } = field;

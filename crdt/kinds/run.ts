@@ -39,8 +39,8 @@ const runText = oneLeaf<string>({
 });
 
 /**
- * The `run` field. A job runs on one host at a time, so it is stored as an exclusive service, which every release
- * understands.
+ * The `run` field, which makes a service a job. A job must run on one host at a time, so setting it also marks the
+ * service as exclusive, a setting that every release understands.
  */
 export const runForm: Form<string> = {
   ...runText,

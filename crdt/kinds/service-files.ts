@@ -1,5 +1,6 @@
 /**
- * Field types for mounting configuration files into a service, reloading them, and keeping their snapshot in a plan.
+ * Field types for mounting configuration files into a service, reloading them, and recording in a plan which contents
+ * the service uses.
  */
 import { compareText } from '../codec.ts';
 import { listOf, texts, reportInvalid } from '../file/field-reader.ts';
@@ -60,7 +61,7 @@ function mountOf(text: string): FileMount {
   return { file, mount: rest.join(':') };
 }
 
-/** A service's `files` field, stored as one leaf: a sorted list of 'FILE:MOUNT'. */
+/** A service's `files` field, stored as one sorted list of 'FILE:MOUNT' strings. */
 export const mountsForm: Form<readonly FileMount[]> = {
   type: `a list of at most ${mountsMax} maps`,
   schema: { type: 'array', maxItems: mountsMax, items: mount.schema },
@@ -124,7 +125,10 @@ function isGiven(value: unknown): boolean {
   );
 }
 
-/** The snapshot of a service's values and files. It exists only in plans, never in files or documents. */
+/**
+ * The field type for the snapshot of the configuration values and files that a service uses. The snapshot exists only
+ * in plans; it is never read from a file or stored in the configuration.
+ */
 export const givenForm: Form<ResolvedInputs> = {
   type: 'values and files',
   schema: {},

@@ -71,7 +71,10 @@ interface PartialFields {
 
 type DependencySpec = Pick<Dependency, 'service'> & Partial<Dependency>;
 
-/** The largest timestamp, in seconds, that can still be used to number a lease; see `daemon/jobs/`. */
+/**
+ * The largest accepted timestamp for a job run, in seconds. Lease numbers are derived from these timestamps and must
+ * not overflow; see `daemon/jobs/`.
+ */
 const secondsMax = 2 ** 39;
 const variablesMax = 512;
 const dependenciesMax = 128;
@@ -88,7 +91,8 @@ const image: Form<string> = {
     return fault === null ? name : reportInvalid(node, path, errors, fault);
   },
   store: (leaves, at, spec) => leaves.set(at, spec),
-  // An invalid image name would fail differently on every host, or redirect a request to the container engine.
+  // Reject an invalid stored image name. It would cause a different error on every host, or could alter the path of a
+  // request to the container engine's API.
   find: (leaves, at) => {
     const name = leaves.text(at);
     const fault = name === undefined ? null : imageNameError(name);
@@ -127,7 +131,8 @@ const resources: PartsOf<Service['resources']> = {
         );
       },
       isGood: amount,
-      // Older releases accepted smaller values, for which containers get the minimum.
+      // Older releases accepted CPU limits below Docker's minimum. Export the minimum instead, since that is what such
+      // containers get.
       print: (cores) => Math.max(cpuMin, cores),
     }),
     privilege: 'none',
@@ -185,7 +190,10 @@ const dependencyInFile = group<Dependency, DependencySpec>({
   ...dependency,
 });
 
-/** The `dependsOn` field. A dependency exists as long as the leaf with its name is true. */
+/**
+ * The `dependsOn` field. Each dependency is stored as `true` under the other service's name, and is ignored without
+ * that value.
+ */
 const dependsOn: Form<Service['dependsOn'], readonly DependencySpec[]> = {
   type: `a list of at most ${dependenciesMax} names or maps`,
   schema: {
@@ -399,7 +407,7 @@ export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
       form: {
         ...mark,
         read: (...file) => (flag.read(...file) === true ? true : undefined),
-        // Jobs are implicitly exclusive, so the field is not exported for them.
+        // Do not export `exclusive` for a job, because every job is exclusive (runs on one host at a time) anyway.
         print: (value, of) => ((of as Partial<Service>).run === undefined ? value : undefined),
       },
       change: 'restart',

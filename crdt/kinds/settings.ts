@@ -24,14 +24,14 @@ const schemas: Readonly<Record<Setting['as'], Schema>> = {
 };
 
 /**
- * Builds the field type of a setting. Settings have no defaults. Each is one leaf, except for maps, which have one leaf
- * per key.
+ * Builds the field type for a container setting. Settings have no defaults. A map is stored as one value per key, and
+ * any other setting as a single value.
  */
 function settingForm(name: SettingName): Form {
   const { as }: Setting = containerSettings[name];
   const isMap = as === 'pairs' || as === 'lists';
   return {
-    // Strip the example, because the reference shows one separately.
+    // Strip 'such as …' from the type description, because the file format reference shows an example separately.
     type: describeSetting(name).replace(/,? such as .+$/, ''),
     schema: schemas[as],
     leaves: isMap ? '/[^/]+' : '',

@@ -1,9 +1,9 @@
-/** Determines which leaves of an object the change history may display. */
+/** Determines which stored fields of an object the change history may display. */
 import type { Described } from './field.ts';
 import { objectKinds, tableOf } from './kinds.ts';
 import { isFileLeaf } from './object.ts';
 
-/** Returns the leaf names, at any depth, of the fields that match a predicate. */
+/** Returns the stored names of the fields that match a predicate, including nested fields. */
 function leavesWhere(
   fields: Described,
   isOne: (field: Described[string]) => boolean,
@@ -18,7 +18,7 @@ function leavesWhere(
 
 const tables = objectKinds.map((kind) => tableOf(kind));
 
-/** Leaves that are set by commands and never by files. */
+/** The stored fields that are set by commands and never by files. */
 const commandLeaves: ReadonlySet<string> = new Set([
   'kind',
   'name',
@@ -39,7 +39,8 @@ export function isFreeTextLeaf(pointer: string): boolean {
 }
 
 /**
- * Whether the history may show a leaf's value. It hides fields from later releases and text that may contain passwords.
+ * Whether the change history may show a field's value. Fields from later releases and text that may contain passwords
+ * are hidden.
  */
 export function isShownLeaf(pointer: string): boolean {
   const leaf = pointer.slice(1);

@@ -42,7 +42,10 @@ const driver: Form<Storage['driver']> = {
   },
 };
 
-/** The `path` field. It is also validated in documents and plans, which may come from a release with fewer checks. */
+/**
+ * The `path` field of a storage. It is also validated in the stored configuration and in plans, which may come from a
+ * release with fewer checks.
+ */
 const directory: Form<string> = oneLeaf({
   type: 'an absolute path that is not used by the system or other software',
   schema: { type: 'string', pattern: '^/' },
@@ -56,7 +59,8 @@ const directory: Form<string> = oneLeaf({
 });
 
 /**
- * The `begin` field, stored as one atomic list of a host ID and a use counter. An invalid value is treated as unset.
+ * The `begin` field, which records the host whose files initialize a storage. The host ID and its use counter are
+ * stored as one list, so that they change together. An invalid value is treated as unset.
  */
 const begin: Form<StorageInit> = {
   type: 'a host',

@@ -10,10 +10,13 @@ export interface ValueSpec extends ObjectSpec, Omit<ConfigValue, keyof Named | '
   readonly isSecret?: boolean;
 }
 
-/** The leaf that stores the value set for this environment. */
+/** The path of the stored field that contains the value set with `trellis config set`. */
 export const ownPointer = '/own';
 
-/** Explains why a string is not a valid value, as a phrase that follows 'it'. Returns null if it is valid. */
+/**
+ * Explains why a string cannot be used as a configuration value, as a phrase such as 'contains a NUL byte'. Returns
+ * null if it is valid.
+ */
 export function valueError(text: string): string | null {
   if (text.length > textMax) return `is longer than ${textMax} characters`;
   return text.includes('\0') ? 'contains a NUL byte' : null;
