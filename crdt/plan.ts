@@ -33,21 +33,21 @@ export interface Unplaceable {
 }
 
 /**
- * Exactly the data that determines a plan. It is canonical and hashable, and is stored as a blob with the plan so that
- * every host can recompute it. Arrays are sorted by ID, and numbers are rounded into buckets so that noise has no
- * effect.
+ * All the data that a plan is computed from, and nothing else. It has a canonical encoding and is stored with the plan,
+ * so that every host can recompute the plan. Arrays are sorted by ID, and numbers are rounded so that small
+ * fluctuations do not change the result.
  */
 export interface PlanInputs extends ObjectLists {
   readonly v: 1;
   readonly env: string;
   /**
-   * Which hosts have the files of services that follow host-local storage, sorted by storage. Not part of the hash, and
-   * omitted if the author did not report it.
+   * For each non-replicated storage that a service uses, which hosts have its files, sorted by storage. Not included in
+   * the hash of the plan's inputs, and omitted if the host that made the plan did not report it.
    */
   readonly files?: readonly StorageFiles[];
   /**
-   * The sorted voters that an operator chose, or the only voter of a two-host environment. Omitted if voters are chosen
-   * automatically.
+   * The hosts that vote on leases, sorted: those that an operator chose, or the single voter of a two-host environment.
+   * Omitted if voters are chosen automatically.
    */
   readonly voters?: readonly HostId[];
   readonly hosts: readonly PlanHost[];
@@ -56,20 +56,20 @@ export interface PlanInputs extends ObjectLists {
    * a new plan is committed.
    */
   readonly images?: readonly ImageEntry[];
-  /** Sorted pairs of '<service>/<port>' and service number. */
+  /** Sorted pairs of '<service>/<port>' and the cluster port (20000 to 29999) assigned to it. */
   readonly numbers: readonly (readonly [string, number])[];
-  /** The placements of the committed plan, which the planner prefers to keep. */
+  /** Where the currently committed plan runs each instance. The planner avoids moving them. */
   readonly previous: readonly Placement[];
   /**
-   * The latest rollout of each service that has changed, with its previous spec, sorted by ID. Not part of the hash.
-   * Omitted if nothing changed or the environment's feature level is too low.
+   * The latest rollout of each service that has changed, with its previous spec, sorted by ID. Not included in the hash
+   * of the plan's inputs. Omitted if nothing changed or the environment's feature level is too low.
    */
   readonly changes?: readonly ServiceChange[];
   /**
-   * Messages about services that were not updated or not added because a value or file is missing. Not part of the
-   * hash.
+   * Messages about services that were not updated or not added because a configuration value or file is missing. Not
+   * included in the hash of the plan's inputs.
    */
-  // Older hosts compare these messages when they validate a plan, so their wording is fixed.
+  // Do not reword the messages in `lacking`: hosts on older releases compare their text when they validate a plan.
   readonly lacking?: readonly string[];
 }
 
@@ -77,7 +77,7 @@ export interface ServiceChange {
   readonly service: ObjectId;
   /** The rollout number, which is higher than that of any earlier rollout of the service. */
   readonly number: number;
-  /** The last spec that was ready in all of the service's slots. */
+  /** The last spec with which all instances of the service were ready. */
   readonly former: Service;
   /** The image of the previous spec, if it was stored in the cluster. */
   readonly formerImage: ImageEntry | null;
@@ -87,7 +87,10 @@ export interface ServiceChange {
   readonly isFirst?: true;
   /** Set if all instances are rolling back to the previous spec because the new one did not become ready. */
   readonly isBack?: true;
-  /** With `isBack`, the host where the new spec failed and the reason. Omitted if no host reported it. */
+  /**
+   * If the service is rolling back (`isBack`), the host where the new spec failed and the reason. Omitted if no host
+   * reported it.
+   */
   readonly refusal?: { readonly host: string; readonly reason: string };
   /** Set once the rollout is complete. The previous spec is then only kept for a rollback. */
   readonly isDone?: true;
@@ -100,7 +103,10 @@ export interface PlanHost {
   readonly name: string;
   readonly roles: readonly string[];
   readonly meta: Readonly<Record<string, string>>;
-  /** A host that is not alive keeps its placements but gets no new ones. A drained host loses all that can move. */
+  /**
+   * Whether the host is reachable. An unreachable host keeps the instances assigned to it but gets no new ones, whereas
+   * a drained host loses every instance that can move.
+   */
   readonly isAlive: boolean;
   readonly isDrained: boolean;
   readonly cpu: number;
@@ -126,23 +132,26 @@ export interface PlanStep {
   readonly host: string;
   readonly from?: string;
   /**
-   * The lease that the workload runs under, such as 'storage shop'; `host` is then its current holder. Omitted if the
-   * plan decides the host.
+   * The lease that decides where the service runs, such as 'storage shop'; `host` is then its current holder. Omitted
+   * if the planner chooses the host.
    */
   readonly lease?: string;
   readonly reason: string;
 }
 
 /**
- * The effect of a plan step. `add` and `remove` are permanent, whereas `start` and `stop` keep the placement. `anew`
- * recreates the instance, and `change` updates it without stopping it.
+ * The effect of a plan step on an instance. `add` and `remove` create and delete it, whereas `start` and `stop` leave
+ * it assigned to its host. `anew` recreates it, and `change` updates it without stopping it.
  */
 export type StepEffect = 'add' | 'remove' | 'start' | 'stop' | 'move' | 'anew' | 'change';
 
 /** A signed reference to a committed plan. The one with the highest (planEpoch, seq, hash) replaces all others. */
 export interface PlanPointer {
   readonly env: string;
-  /** The epoch of the planner lease, or 0 if there is none. */
+  /**
+   * The epoch (a number that increases with each new holder) of the lease that selects the planning host, or 0 if there
+   * is no such lease.
+   */
   readonly planEpoch: number;
   readonly seq: number;
   readonly inputHash: Hash;
@@ -153,9 +162,12 @@ export interface PlanPointer {
   readonly after: Hash | '';
   /** The earlier plans that this one incorporates, newest first. */
   readonly past: readonly Hash[];
-  /** The hash of the operators' decisions in the plan's inputs, or null if it is not recorded. */
+  /**
+   * A hash of the operator-defined configuration in the plan's inputs, excluding transient state such as host status.
+   * Null if it is not recorded.
+   */
   readonly decided: Hash | null;
-  /** The heads of each document that the plan's author had, by document name. */
+  /** The version of each configuration document that the plan's author had, as Automerge heads by document name. */
   readonly heads: Readonly<Record<string, readonly Hash[]>>;
   /** The feature level that a host needs to validate this plan or commit a successor. Defaults to the first level. */
   readonly needs?: number;

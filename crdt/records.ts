@@ -1,13 +1,14 @@
 /**
- * Schemas of the signed records that members exchange. A record is `[payload, signature]`: the payload is CBOR with
+ * Schemas of the signed records that hosts exchange. A record is `[payload, signature]`: the payload is CBOR with
  * `kind`, `v` and `clusterId`, and the signature covers `signedBytes(payload)`. A record is identified by the SHA-256
  * of its payload.
  *
  * Parsing is lenient: unknown fields stay in the bytes, which are stored and forwarded unchanged. This module checks
  * only structure; `daemon/replication/` checks that the signer was authorized.
  *
- * Chain of trust: authority key -> operator -> login (12 h) -> session (one daemon run) -> envelopes, invites,
- * removals, calls. Hosts sign the members they admit, their own status facts and their own departure.
+ * Chain of trust: cluster root key -> operator -> login (12 h) -> session (one daemon run) -> configuration changes,
+ * invites, removals and remote calls. Hosts sign the records of hosts they admit, their own status and their own
+ * departure.
  */
 import { z } from 'zod';
 import { decode, encode } from './codec.ts';
@@ -40,9 +41,9 @@ export const authoritySchema = z.looseObject({
 });
 
 /**
- * An operator's record, signed by the cluster authority (`isFirst`) or an admin's session. The highest `seq` per public
- * key wins, except that the `rights` of all records for a key count, so that every host validates the key's signatures
- * the same way.
+ * An operator's record, signed by the cluster's root key (`isFirst`) or an admin's session. If several records exist
+ * for one public key, the highest `seq` wins. Permissions (`rights`) are the exception: those of all the records count,
+ * so that every host validates the key's signatures the same way.
  */
 export const operatorSchema = z.looseObject({
   ...header,
@@ -50,9 +51,9 @@ export const operatorSchema = z.looseObject({
   publicKey: key,
   name: nameSchema,
   seq: z.number().int().nonnegative(),
-  /** Makes the operator an admin of everything. Only honored if the cluster authority signed the record. */
+  /** Makes the operator an admin of everything. Only honored if the record is signed by the cluster's root key. */
   isFirst: z.boolean(),
-  /** The session that signed the record. Omitted if the cluster authority signed it. */
+  /** The session that signed the record. Omitted if the cluster's root key signed it. */
   signedBy: hexId.optional(),
   /**
    * The operator's permissions: 'viewer', 'operator' or 'admin', in one environment or, without `env`, in all. Other
@@ -94,7 +95,10 @@ export const loginSchema = z.looseObject({
   expiresAt: wallMs,
 });
 
-/** A session, signed by the login key. There is a new one for each login, daemon start and restore. */
+/**
+ * A session: a temporary key that signs an operator's changes, itself signed by the login key. A new one is created at
+ * each login, daemon start and restore.
+ */
 export const sessionSchema = z.looseObject({
   ...header,
   kind: z.literal('session'),
@@ -126,7 +130,10 @@ export const inviteSchema = z.looseObject({
   codeKey: key.optional(),
 });
 
-/** A member record, signed by the admitting host, or by the cluster authority for the founding host. */
+/**
+ * The record that makes a host a member of the cluster. It is signed by the host that admitted it, or by the cluster's
+ * root key for the founding host.
+ */
 export const memberSchema = z.looseObject({
   ...header,
   kind: z.literal('member'),
@@ -147,19 +154,25 @@ export const memberSchema = z.looseObject({
   consent: bytes(64),
   /** Proof that the joining host has the invite code; see `codeProofBytes`. */
   proof: bytes(64).optional(),
-  /** Whether a quorum of voters counted this use of the invite. */
+  /** Whether a majority of the voting hosts counted this join against the invite's limit on uses. */
   isAgreed: z.boolean().optional(),
   admittedAt: wallMs,
 });
 
 /**
- * The records that a removal's author knew the revoked key to have signed. All other records by that key are invalid,
- * so the keys of a removed host or an ended login cannot be used afterward.
+ * Lists the records signed by a revoked key that were known when it was revoked. Only these stay valid, so the keys of
+ * a removed host or an ended login cannot be used to sign anything new.
  */
 export const knownSchema = z.looseObject({
-  /** The first eight bytes of the hash of each record other than edits, concatenated. */
+  /**
+   * The records other than configuration changes that stay valid after the revocation, as the concatenated first eight
+   * bytes of their hashes.
+   */
   records: anyBytes,
-  /** The sequence number and hash of the last edit, by document and session. */
+  /**
+   * The sequence number and hash of the last configuration change that stays valid after the revocation, by document
+   * and session.
+   */
   edits: z.record(z.string().max(80), z.record(hexId, z.tuple([z.number().int().min(1), hash]))),
 });
 
@@ -195,9 +208,11 @@ export const envelopeSchema = z.looseObject({
   epoch: z.looseObject({ n: z.number().int().nonnegative(), id: z.string() }),
   session: hexId,
   seq: z.number().int().min(1),
-  /** The hash of the previous envelope in this chain, or '' for the first. */
+  /** The hash of the previous change that this session signed for this document, or '' for the first. */
   prev: z.union([hash, z.literal('')]),
-  /** The heads of the cluster document at which the author's permissions are evaluated. */
+  /**
+   * The version of the cluster-wide document (as Automerge heads) against which the author's permissions are checked.
+   */
   clusterHeads: z.array(hash).max(256),
   change: anyBytes,
   message: z.string().max(500),
@@ -207,8 +222,8 @@ export const envelopeSchema = z.looseObject({
 });
 
 /**
- * A status fact, signed by the host that it describes. The highest (incarnation, seq) for each owner and topic wins.
- * Its age is sent alongside it.
+ * Status that a host publishes about itself on one topic, signed by that host. For each host and topic, the record with
+ * the highest (incarnation, seq) wins. The record's age is sent alongside it.
  */
 export const factSchema = z.looseObject({
   ...header,
@@ -217,7 +232,7 @@ export const factSchema = z.looseObject({
   topic: z.string().min(1).max(64),
   incarnation: z.number().int().nonnegative(),
   seq: z.number().int().nonnegative(),
-  /** The owner's wall clock time when the fact was written. Only used to detect clock skew. */
+  /** The publishing host's wall clock time when it wrote this status. Only used to detect clock skew. */
   at: wallMs,
   body: z.unknown(),
 });
@@ -242,17 +257,20 @@ export const planSchema = z.looseObject({
   /** The plans that this one incorporates, newest first: `after`, and concurrent plans whose changes it includes. */
   past: z.array(hash).max(64).optional(),
   /**
-   * The hash of the operators' decisions in the plan's inputs. If two plans have the same hash, choosing either loses
-   * no changes.
+   * A hash of the operator-defined configuration in the plan's inputs. If two concurrent plans have the same hash,
+   * either can be chosen without losing an operator's changes.
    */
   decided: hash.optional(),
-  /** The document heads that the plan's author had. A host that lacks them cannot incorporate this plan. */
+  /**
+   * The versions of the configuration documents (as Automerge heads) that the plan's author had. A host cannot build on
+   * this plan until it has received those versions.
+   */
   heads: z.record(z.string().max(80), z.array(hash).max(64)).optional(),
   /** The feature level that a host needs to validate the plan. Defaults to the first level. */
   needs: z.number().int().min(1).optional(),
   /**
-   * For a plan signed by a host, the complete record of the operator's plan whose decisions it keeps, for hosts that
-   * never received it.
+   * If a host made this plan automatically, the signed record of the operator's plan whose configuration it keeps.
+   * Included for hosts that never received that plan.
    */
   decidedBy: anyBytes.optional(),
   at: wallMs,

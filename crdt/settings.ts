@@ -1,4 +1,6 @@
-/** Reads an environment's settings from its document leaves: hosts, images, service numbers and policies. */
+/**
+ * Reads an environment's settings from the replicated configuration: hosts, images, cluster port numbers and policies.
+ */
 import { compareText } from './codec.ts';
 import { readFirewallSettings } from './firewall-settings.ts';
 import type { FirewallSettings } from './firewall-settings.ts';
@@ -19,9 +21,9 @@ export interface Settings {
   readonly hosts: ReadonlyMap<HostId, HostSettings>;
   /** The images stored in the cluster, sorted by reference. */
   readonly images: ReadonlyMap<string, ImageEntry>;
-  /** The recorded service numbers, including those of removed ports. */
+  /** The stored cluster port number of each service port, including ports that were removed. */
   readonly numbers: ReadonlyMap<string, number>;
-  /** The recorded address index of each service, including removed services. */
+  /** Each service's stored index into the list of service IP addresses, including services that were removed. */
   readonly addresses: ReadonlyMap<string, number>;
   readonly autoApply: EnvView['autoApply'];
   readonly voters: EnvView['voters'];
@@ -44,7 +46,7 @@ interface HostDraft {
   drain?: DrainOptions;
 }
 
-/** Reads the settings, ignoring invalid values and leaves from newer releases. */
+/** Reads an environment's settings, ignoring invalid values and fields from newer releases. */
 export function readSettings(leaves: ReadonlyMap<string, LeafValue>): Settings {
   const hosts = new Map<HostId, HostDraft>();
   const images = new Map<string, ImageEntry>();
@@ -68,7 +70,8 @@ export function readSettings(leaves: ReadonlyMap<string, LeafValue>): Settings {
       if (image !== null)
         images.set(image.reference, ports === undefined ? image : { ...image, ports });
     } else if (group === 'exposed' && path.length === 1) {
-      // 'exposed' sorts before 'images', so these ports are known by the time the image is read.
+      // Settings are read in sorted order, and '/exposed' sorts before '/images', so an image's exposed ports are known
+      // by the time the image is read.
       exposed.set(path[0] ?? '', readImagePorts(value));
     } else if (group === 'numbers' && path.length === 2 && isServiceNumber(value)) {
       numbers.set(`${path[0]}/${path[1]}`, value);
@@ -119,7 +122,7 @@ function drainTermOf(key: string, value: LeafValue): DrainOptions {
   return key === 'now' && value === true ? { isNow: true } : {};
 }
 
-/** Parses the voter list. Returns null unless it has 1 to `votersMax` distinct host IDs. */
+/** Parses the list of hosts that vote on leases. Returns null unless it has 1 to `votersMax` distinct host IDs. */
 function votersOf(value: LeafValue): EnvView['voters'] {
   if (!Array.isArray(value) || value.length === 0 || value.length > votersMax) return null;
   const ids = value as readonly unknown[];

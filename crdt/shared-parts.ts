@@ -4,7 +4,10 @@
  */
 import { isSameValue } from './same-value.ts';
 
-/** Maps objects to the known objects that they were found to equal. Both are treated as immutable. */
+/**
+ * Remembers which existing object each newly decoded object was found to equal, so that the comparison is not repeated.
+ * Both are treated as immutable.
+ */
 const twins = new WeakMap<object, object>();
 
 /** Returns `value` with each list item replaced by the equal item from `known`, if there is one. */
@@ -46,7 +49,10 @@ function sharedList(items: readonly unknown[], known: readonly unknown[]): reado
     : shared;
 }
 
-/** Returns a list item's identity: an object's ID, a placement's service and slot, or a service number's port. */
+/**
+ * Returns the key that identifies an item in one of a plan's lists: an object's ID, a placement's service and slot, or
+ * the '<service>/<port>' of a cluster port.
+ */
 function idOf(item: unknown): unknown {
   if (typeof item !== 'object' || item === null) return item;
   if (Array.isArray(item)) return item[0];

@@ -34,7 +34,8 @@ export function hostPathGrants(hostPaths: Readonly<Record<string, string>>): rea
   return Object.values(hostPaths).flatMap((text) => {
     const [source = '', options = ''] = text.split(':');
     const path = normalizePath(source);
-    // A socket is usable even through a read-only mount.
+    // Check for control sockets such as docker.sock regardless of `ro`, because a socket is usable even through a
+    // read-only mount.
     const controls = Object.entries(sockets)
       .filter(([, paths]) => paths.some((socket) => path === '/' || isAtOrBelow(socket, path)))
       .map(([what]) => ({ what }));
@@ -99,8 +100,8 @@ export function runtimeGrants(runtime: string): readonly Grant[] {
 }
 
 /**
- * Treats public subnets as a privilege, because the host routes them to the containers, including its own requests to
- * registries and package mirrors.
+ * Requires admin permission for container subnets outside the private address ranges. The host routes such a subnet to
+ * the containers, which could then intercept the host's own requests to registries and package mirrors.
  */
 export function subnetGrants(subnets: Readonly<Record<string, string>>): readonly Grant[] {
   const isPrivate = (range: string): boolean =>

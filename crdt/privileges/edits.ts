@@ -1,4 +1,4 @@
-/** Determines the host privileges that an edit of an environment's document would newly grant. */
+/** Determines which root-level access to hosts a configuration change would newly grant. */
 import { Reading } from '../document/leaf-reading.ts';
 import type { LeafSource } from '../document/leaf-source.ts';
 import type { LeafPut, LeafValue } from '../document/leaves.ts';
@@ -23,7 +23,10 @@ interface Draft {
   readonly fields: Readonly<Record<string, unknown>>;
 }
 
-/** Describes each privilege that an edit grants. An empty list means that a non-admin operator may make the edit. */
+/**
+ * Describes each kind of root-level host access that a configuration change grants. An empty list means that a
+ * non-admin operator may make the change.
+ */
 export function privilegesOfPuts(
   puts: readonly LeafPut[],
   document: LeafSource,
@@ -140,7 +143,10 @@ function mayGrant(parts: Described): boolean {
   );
 }
 
-/** The leaves that can affect privileges. For files and values, every field counts. */
+/**
+ * The stored fields that can affect root-level access to hosts. Every field of a configuration file or value counts,
+ * because it may end up in a system file.
+ */
 const relevantLeaves: ReadonlySet<string> = new Set([
   ...pathLeaves,
   ...objectKinds.flatMap((kind) =>
@@ -150,7 +156,10 @@ const relevantLeaves: ReadonlySet<string> = new Set([
   ),
 ]);
 
-/** A fast check that needs no document. If it returns false, writing this leaf can never grant a privilege. */
+/**
+ * Whether writing a field could grant root-level access to a host, judged quickly from its path alone. If false, the
+ * full check can be skipped.
+ */
 export function mayGrantPrivilege(pointer: string): boolean {
   const [first = '', , third] = segmentsOf(pointer);
   return relevantLeaves.has(first) || third === 'meta' || settingPrivilege(pointer, true) !== null;

@@ -6,12 +6,13 @@ import { isAtOrBelow } from '../files/names.ts';
 import { reservedPathProblem } from '../storage-path.ts';
 
 /**
- * Directories that require an admin, in addition to those reserved from storage. Root runs programs from them or keeps
- * keys and sockets there.
+ * Host directories that only an admin may use, in addition to those that can never be used as storage. Root runs
+ * programs from them or keeps keys and sockets there.
  */
 const systemDirectories = ['/nix', '/opt', '/root', '/snap', '/tmp', '/var'];
 /**
- * Directories whose subdirectories contain application data, but which themselves contain login files or Trellis state.
+ * Directories, such as a user's home, whose subdirectories are ordinary application data. The directory itself and its
+ * dotfiles require an admin, because they contain login files or Trellis state.
  */
 const dataParents = /^\/(home\/[^/]+|srv\/trellis|var\/www)(?=\/|$)/;
 
@@ -63,8 +64,9 @@ export function isPublicPath(path: string): boolean {
 }
 
 /**
- * Whether symbolic links lead from a directory that containers can write to a path that requires an admin. Links above
- * the topmost writable directory were made by the administrator and are trusted. `resolve` follows all links in a path.
+ * Whether a path leads, through a symbolic link that a container could have created, to a location that only admins may
+ * use. Links above the topmost container-writable directory were made by the administrator and are trusted. `resolve`
+ * follows all links in a path.
  */
 export async function escapesThroughLink(
   given: string,

@@ -16,14 +16,14 @@ interface UsedPath {
   readonly isWritable: boolean;
 }
 
-/** The first pointer segments of the leaves that determine which host paths are used. */
+/** The top-level fields of an object that determine which host paths it uses. */
 export const pathLeaves: ReadonlySet<string> = new Set(
   'kind name deleted path follows hostPaths mounts keeps imageVolumes'.split(' '),
 );
 
 /**
- * Describes each nested path, given the leaves of all objects. The map's keys are stable as long as both paths stay the
- * same.
+ * Finds host paths that are used inside a directory that a container can write, given the stored fields of all objects.
+ * Returns a description of each, under a key made of the inner and outer path, so that results can be compared.
  */
 export function nestedPaths(objects: readonly Leaves[]): ReadonlyMap<string, string> {
   const live = objects.filter((leaves) => leaves.get('/deleted') !== true);

@@ -5,11 +5,14 @@
 import { firstOf } from '../listed.ts';
 
 export interface Grant {
-  /** A phrase that follows the object's name, such as 'uses host devices'. */
+  /** A description of the privilege, such as 'uses host devices'. Messages put the object's name in front of it. */
   readonly what: string;
   /** The path, device or capability, shown after `what`. */
   readonly item?: string;
-  /** Extra data that is never shown, such as a system file's contents. Changing it counts as a new grant. */
+  /**
+   * Data that the privilege covers but that is never shown, such as a system file's contents. Changing it requires
+   * admin permission again.
+   */
   readonly detail?: string;
 }
 
@@ -30,7 +33,7 @@ export function newGrants(after: readonly Grant[], before: readonly Grant[]): re
   return after.filter((grant) => !known.has(grantKey(grant)));
 }
 
-/** Returns one phrase for each type of grant, with its first few items. */
+/** Describes host privileges with one phrase per type, each listing its first few paths, devices or capabilities. */
 export function describeGrants(grants: readonly Grant[]): readonly string[] {
   return [...Map.groupBy(grants, ({ what }) => what)].map(([what, own]) => {
     const items = [...new Set(own.flatMap(({ item }) => item ?? []))];
@@ -38,7 +41,7 @@ export function describeGrants(grants: readonly Grant[]): readonly string[] {
   });
 }
 
-/** Declares that a field grants `what` if it has any of these values. */
+/** Declares that a field gives the host privilege described by `what` if it is set to any of `values`. */
 export function grantFor(what: string, ...values: readonly unknown[]): Privilege {
   return (value: unknown) => (values.includes(value) ? [{ what }] : []);
 }

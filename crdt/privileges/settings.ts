@@ -2,7 +2,10 @@
 import type { LeafValue } from '../document/leaves.ts';
 import { isAtOrBelow } from '../files/names.ts';
 
-/** The privilege of each setting, by pointer prefix: 'none', or a description that is followed by the value. */
+/**
+ * The host privilege that each environment setting grants, by path prefix: 'none', or a description to which the
+ * setting's value is appended.
+ */
 const settingPrivileges: Readonly<Record<string, string>> = {
   '/acks': 'none',
   '/acme/directory': 'none',
@@ -35,8 +38,8 @@ export function isDeclaredSetting(pointer: string): boolean {
 }
 
 /**
- * Describes the privilege that a setting grants, or returns null. Undeclared settings come from a later release and
- * have no effect here.
+ * Describes the host privilege that an environment setting grants, or returns null if there is none. Unknown settings
+ * come from a later release and have no effect on this one, so they grant nothing.
  */
 export function settingPrivilege(pointer: string, value: LeafValue): string | null {
   const declared = value === null ? 'none' : (declarationOf(pointer) ?? 'none');

@@ -18,7 +18,10 @@ export function userOf(entry: string): string {
   return entry.split(':', 1)[0] ?? '';
 }
 
-/** Returns the error for invalid entries, worded to follow 'basicAuth', or null. It never quotes a password or hash. */
+/**
+ * Validates `basicAuth` entries. Returns an error such as 'lists user ann twice', or null if they are valid. The error
+ * never quotes a password or hash.
+ */
 export function basicAuthError(entries: readonly string[]): string | null {
   if (entries.length === 0) return 'is empty; remove it';
   if (entries.length > usersMax) return `has more than ${usersMax} users`;

@@ -42,7 +42,10 @@ export function includedLines(text: string): readonly string[] {
     .filter((line) => line !== '' && !line.startsWith('#'));
 }
 
-/** Returns the error for invalid lines, worded to follow 'include', or null if they can be passed to haproxy. */
+/**
+ * Validates a site's custom haproxy lines. Returns an error such as 'has more than 100 lines', or null if they can be
+ * passed to haproxy.
+ */
 export function includeError(text: string): string | null {
   const lines = includedLines(text);
   if (lines.length > linesMax) return `has more than ${linesMax} lines`;

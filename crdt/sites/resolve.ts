@@ -17,7 +17,10 @@ export interface ResolvedSite {
   readonly service: Service | null;
   /** The service port, or null if there is no suitable one; see `fault`. */
   readonly port: ServicePort | null;
-  /** A clause that explains why the site has no backend, or null if it routes to `port`. */
+  /**
+   * Why the site's traffic cannot be routed, such as 'there is no service named shop', or null if it is routed to
+   * `port`.
+   */
   readonly fault: string | null;
   /** The role of the hosts that serve the site. */
   readonly role: string;
@@ -35,8 +38,8 @@ export interface SiteInputs {
 const known = new WeakMap<SiteInputs, readonly ResolvedSite[]>();
 
 /**
- * Resolves all sites, sorted by name. Sites on one domain share load balancers and a certificate, and the first site
- * that specifies them decides.
+ * Fills in the defaults of all sites and sorts them by name. Sites on one domain share load balancers and a
+ * certificate, which are taken from the first site that specifies them.
  */
 export function resolveSites(world: SiteInputs): readonly ResolvedSite[] {
   if (world.sites === undefined || world.sites.length === 0) return [];

@@ -66,7 +66,7 @@ export function siteErrors(
   });
 }
 
-/** Reports site conflicts in a document, which can result from concurrent edits. */
+/** Reports conflicts between the sites in the stored configuration, which can result from concurrent changes. */
 export function siteProblems(
   view: Pick<EnvView, 'sites' | 'services' | 'images' | 'siteSettings'>,
 ): readonly Problem[] {
@@ -89,7 +89,8 @@ function serviceError(site: CheckedSite, context: SiteContext): readonly [string
   if (service === undefined) return ['service', `there is no service named ${site.service}`];
   const image = context.image(service.image);
   const port = portOfSite(site, service, image);
-  // The image may turn out to expose the port. The plan warns later if it does not.
+  // If the service lists no ports and its image has not been inspected yet, accept the site, because the image may
+  // expose the port. If it does not, the plan shows a warning later.
   const isOpen = image?.ports === undefined && service.ports.length === 0;
   const field = site.port === undefined ? 'service' : 'port';
   return [field, typeof port === 'string' && !isOpen ? port : null];
