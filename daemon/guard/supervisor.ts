@@ -1,12 +1,12 @@
 /**
- * The supervisor that restarts a killed guard: a 1 MB shell that runs as the guard's parent and waits for it to exit.
- * The daemon could do this too, but it may be dead, hung or stopped at the time, and the guard's leases expire within
- * 1.5 s. If a service manager runs the guard, it acts as the supervisor instead.
+ * The supervisor that restarts a killed guard process: a 1 MB shell that runs as the guard's parent and waits for it to
+ * exit. The daemon could do this too, but it may be dead, hung or stopped at the time, and the guard's leases expire
+ * within 1.5 s. If a service manager runs the guard, that manager acts as the supervisor instead.
  *
  * The guard is not restarted after an `exit` command, a termination signal, invalid arguments, or finding another guard
- * running. Concurrent starts by two supervisors, or by a supervisor and the daemon, are therefore harmless: the state
- * directory's lock lets one guard survive, and the other's parent is done. If the supervisor itself is killed, the
- * guard keeps running, and the daemon is responsible for its next start.
+ * running. Concurrent starts by two supervisors, or by a supervisor and the daemon, are therefore harmless: only one
+ * guard gets the lock on the state directory, and the other exits and is not restarted. If the supervisor itself is
+ * killed, the guard keeps running, and the daemon is responsible for its next start.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -70,8 +70,8 @@ function checkReason(all: Fields): void {
 }
 
 /**
- * Creates a validator for a response to a notice, which has a lease name, the notice's id, a reason and the boolean
- * field `flag`.
+ * Creates a validator for the daemon's answer to a request from the guard process. The answer has a lease name, the
+ * request's id, a reason and a boolean field whose name is given by `flag`.
  */
 const checkAnswer =
   (flag: string) =>

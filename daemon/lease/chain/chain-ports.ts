@@ -1,4 +1,4 @@
-/** The interface between the chain of voter configurations and the lease core that runs it. */
+/** The interface between the code that changes the set of voters and the lease state machine that runs it. */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { Random } from '../../ports.ts';
 import type { CoreEffect, DurableRecord } from '../core-api.ts';
@@ -25,45 +25,53 @@ export interface Adoption {
   readonly chosen: ChosenConfig;
   readonly previous: ChosenConfig | null;
   /**
-   * True if the configuration comes from a forced reconfiguration that this host did not take part in, so the host was
-   * declared dead. Every lease held here must be fenced immediately, and the acceptor must discard its grants and
-   * promises (but keep its epochs).
+   * True if an operator forcibly replaced the voters without this host, declaring it dead. This host must then stop the
+   * workloads of all its leases immediately, and forget the leases it has granted or promised as a voter. It keeps
+   * their epoch counters.
    */
   readonly mustDrop: boolean;
   /**
-   * True if this voter had lost durable state and the new configuration readmits it. It votes again, and any state left
-   * from before the loss is discarded.
+   * True if this voter had lost its on-disk state and the new configuration lets it vote again. Any state left from
+   * before the loss is discarded.
    */
   readonly endsLoss: boolean;
 }
 
-/** The operations that the voter chain needs from the lease core. */
+/** The operations that the code for changing voters needs from the lease state machine. */
 export interface ChainPorts {
   /**
-   * Returns the epoch floors: the highest epoch of each lease that this acceptor has accepted or inherited, with its
-   * owner.
+   * Returns the highest epoch of each lease, and its holder, that this voter has granted or learned from earlier
+   * voters. Every later holder must get a higher epoch.
    */
   floors(): { readonly floors: readonly LeaseFloor[]; readonly rest: Epoch };
-  /** Raises the acceptor's epoch floors, and never lowers one. Called at startup and before `adopted`. */
+  /**
+   * Raises the epochs that this voter requires each lease's next holder to exceed, and never lowers one. Called at
+   * startup and before `adopted`.
+   */
   raiseFloors(floors: readonly LeaseFloor[], rest: Epoch): void;
   /**
-   * Returns a new token for a `persist` effect. The core passes the matching `persisted` event to `Chain.persisted`.
+   * Returns a new id for a disk write (a `persist` effect). When the write completes, the same id is passed to
+   * `Chain.persisted`.
    */
   token(): number;
   /** Whether the acceptor is currently abstaining from all votes. */
   isSilent(now: Instant): boolean;
   /**
-   * Whether the acceptor stores a parked lease. If so, this voter votes only for forced reconfigurations. A parked
-   * lease never expires, so the voters that store it must not be replaced one by one. Defaults to false.
+   * Whether this voter has granted a parked lease, which is held without renewal and never expires. If so, it refuses
+   * ordinary voter changes, because the new voters would not know about the lease, and accepts only a forced
+   * replacement of the voters. Defaults to false.
    */
   keepsPark?(): boolean;
   /**
-   * Ends this host's parked leases before a forced reconfiguration, because the new voters will not know about them.
-   * Returns false while their workloads may still be running, in which case this host does not take part yet. If
-   * omitted, nothing is parked.
+   * Gives up this host's parked leases (held without renewal) before the voters are forcibly replaced, because the new
+   * voters will not know about them. Returns false while their workloads may still be running, in which case this host
+   * does not take part yet. If omitted, no lease is assumed to be parked.
    */
   endsParks?(): boolean;
-  /** Called when a voter configuration has taken effect. The returned effects run after the chain's own effects. */
+  /**
+   * Called when a voter configuration has taken effect. The returned actions run after those that the configuration
+   * change itself causes.
+   */
   adopted(adoption: Adoption, now: Instant): readonly CoreEffect[];
 }
 
@@ -73,8 +81,8 @@ export interface ChainOptions {
   readonly durable: readonly DurableRecord[];
   readonly random: Random;
   /**
-   * Whether `start` creates configuration 0, with this host as the only voter, if none is known. `found` does the same
-   * later.
+   * Whether `start` creates the first voter configuration, with this host as the only voter, if none is known. Calling
+   * `found` later has the same effect.
    */
   readonly isFounder: boolean;
   readonly ports: ChainPorts;

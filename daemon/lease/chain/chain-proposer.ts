@@ -1,17 +1,16 @@
 /**
- * The Paxos proposer for voter configurations. While it has a goal, it runs one attempt at a time to get the next
+ * The Paxos proposer for voter configurations. While a change is wanted, it runs one attempt at a time to get the next
  * configuration chosen.
  *
  * The phases are prepare, promises from a majority, accept, and acceptance by a majority. A previously accepted value
- * reported in a promise takes precedence, regardless of who proposed it. The new configuration's epoch floors are the
- * highest known to the majority and to the previous configuration.
+ * reported in a promise takes precedence, regardless of who proposed it. The new configuration carries the highest
+ * epoch of each lease known to the majority or to the previous configuration, so that epochs keep increasing.
  *
- * With two voters, the proposer first checks that both are reachable (`reach`). A prepare request alone makes a voter
- * record its intent to reconfigure, after which renewals need both voters, so a holder whose peer is dead would lose
- * its lease.
+ * With two voters, the proposer first checks that both are reachable (`reach`). Normally one of the two is enough to
+ * renew a lease, but after a prepare request both are needed, so a holder whose peer is dead would lose its lease.
  *
- * A forced reconfiguration needs promises from all survivors to learn their epochs. It moves to a new generation
- * whenever it finds a value accepted for another forced reconfiguration.
+ * A forced replacement of the voters needs promises from all surviving voters, to learn their epochs. If one of them
+ * has already accepted another forced replacement, the proposer retries with a higher generation number.
  */
 import { compareText } from '../../../crdt/codec.ts';
 import { hex } from '../../../crdt/ids.ts';
@@ -78,7 +77,10 @@ export class ChainProposer {
   #failures = 0;
   #hasGoal = false;
 
-  /** `counter` and `generation` are the values from before the restart. The proposer never uses lower ones. */
+  /**
+   * `counter` (the Paxos ballot number) and `generation` (raised by each forced replacement of the voters) are the
+   * values from before the restart. The proposer never uses lower ones.
+   */
   constructor(options: { self: HostId; random: Random; counter: number; generation: number }) {
     this.#self = options.self;
     this.#generationSeen = options.generation;
@@ -88,7 +90,10 @@ export class ChainProposer {
     this.#session = hex(options.random.bytes(12));
   }
 
-  /** Records a generation that some host uses or has used. A forced reconfiguration must use a higher one. */
+  /**
+   * Records a generation number that some host uses or has used. The next forced replacement of the voters must use a
+   * higher one.
+   */
   sawGeneration(generation: number): void {
     this.#generationSeen = Math.max(this.#generationSeen, generation);
   }
@@ -145,8 +150,8 @@ export class ChainProposer {
     if (attempt.accepts.size < majorityOf(attempt.electorate.length)) return noActions;
     const { electorate } = attempt;
     const votes = [...attempt.accepts].toSorted(compareText);
-    // Propose nothing until the configuration takes effect locally. If that fails, the same configuration is chosen
-    // again.
+    // A majority has accepted the new configuration. Wait for it to take effect on this host before proposing again; if
+    // it does not, the next attempt chooses the same configuration.
     this.#attempt = null;
     this.#nextTryMs = now.monoMs + proposerTimes.attemptMs;
     return { sends: [], chosen: { config: proposal.config, electorate, votes } };

@@ -3,13 +3,16 @@
  * start voting.
  *
  * A voter votes only after it has been in the current configuration long enough for every lease granted under the
- * previous one to expire (`voteWaitMs`, measured on its own clock from adoption or process start). With two voters, it
- * first records its *intent* to reconfigure. From then on its responses set `isFull`, so renewals need both voters, and
- * it votes only after every renewal made without that flag has expired. Without the wait, or if a restart loses the
- * intent, randomized simulation finds runs with two holders (`daemon/docs/internals/leases.md`). The voter enforces all of this
- * itself and does not rely on the proposer.
+ * previous one to expire (`voteWaitMs`, measured on its own clock from adoption or process start).
  *
- * A forced reconfiguration uses a higher generation and n = -1, and gets a separate Paxos instance of the same kind.
+ * With two voters, either one is normally enough to renew a lease, so a voter first records on disk its *intent* to
+ * change the configuration. From then on its responses set `isFull`, which makes renewals need both voters, and it
+ * votes only after every earlier renewal has expired. Without that wait, or if a restart loses the intent, randomized
+ * simulation finds runs in which two hosts hold one lease (`daemon/docs/internals/leases.md`). The voter enforces all
+ * of this itself and does not rely on the proposer.
+ *
+ * A forced replacement of the voters uses a higher generation number and n = -1, and gets a separate Paxos instance of
+ * the same kind.
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { DurableRecord } from '../core-api.ts';
@@ -36,16 +39,20 @@ import {
 import type { Floors } from './voter-config.ts';
 
 /**
- * A voter withdraws its intent to reconfigure after this long without a request, provided that it has accepted nothing.
+ * With two voters, a pending voter change makes lease renewals need both. A voter abandons the change after this long
+ * without a request for it, provided that it has not accepted a new configuration.
  */
 export const intentIdleMs = 60_000;
 
-/** Maximum number of overlapping forced reconfigurations that a voter remembers. The oldest are dropped first. */
+/**
+ * The maximum number of concurrent attempts to forcibly replace the voters that a voter remembers. The oldest are
+ * dropped first.
+ */
 export const forcedGenerationsMax = 32;
 
 /**
- * This voter's Paxos state for one undecided configuration, identified by the preceding configuration. n = -1 denotes a
- * forced reconfiguration into `generation`.
+ * This voter's Paxos state for choosing the next voter configuration. `generation` and `n` identify the configuration
+ * that is being replaced. For a forced replacement, n is -1 and `generation` is the new generation number.
  */
 export interface Slot {
   readonly generation: number;
@@ -54,17 +61,20 @@ export interface Slot {
   readonly accepted: { readonly ballot: Ballot; readonly config: VoterConfig } | null;
 }
 
-/** The state stored in a `DurableRecord` of kind 'chain'. */
+/** The state that a voter keeps on disk about changes of the voter set, in a `DurableRecord` of kind 'chain'. */
 export interface ChainState {
   readonly v: 1;
   readonly slot: Slot | null;
   readonly force: Slot | null;
   /**
-   * Higher generations whose forced reconfiguration this host took part in, newest last. `force` covers only the
-   * highest, but a lower one may still be chosen afterward. Missing in older logs.
+   * The generation numbers of the pending forced voter replacements that this host took part in, newest last. `force`
+   * has only the highest, but an earlier attempt may still succeed. Missing in logs from older versions.
    */
   readonly parts?: readonly number[];
-  /** The maximum exclusion period of this host's previous voter configuration, which `generation` and `n` identify. */
+  /**
+   * The longest lease duration that this host's previous voter configuration allowed. `generation` and `n` identify
+   * that configuration.
+   */
   readonly before: {
     readonly generation: number;
     readonly n: number;
@@ -81,9 +91,12 @@ export interface Vote<Answer> {
 export interface VoterOptions {
   readonly self: HostId;
   readonly state: ChainState | null;
-  /** The number of the configuration in which this voter recorded its intent to reconfigure. */
+  /** The number of the two-voter configuration that this voter has started to replace, or null if it has not. */
   readonly intentN: number | null;
-  /** True if the stored promises were unreadable. The voter then abstains until the next configuration. */
+  /**
+   * True if this voter's stored Paxos promises were unreadable. It then does not vote on voter changes until the next
+   * configuration takes effect.
+   */
   readonly hasForgotten: boolean;
 }
 
@@ -103,7 +116,10 @@ export class ChainVoter {
     this.#intentN = options.intentN;
   }
 
-  /** Restarts all waiting periods, because time waited before a process start does not count. */
+  /**
+   * Restarts the delays that this voter must observe before voting on a voter change. Time that passed before the
+   * process started does not count.
+   */
   start(now: Instant): void {
     this.#sinceMs = now.monoMs;
     this.#intentAtMs = now.monoMs;
@@ -115,16 +131,18 @@ export class ChainVoter {
   }
 
   /**
-   * Whether `chosen` is the direct result of a forced reconfiguration in which this host took part as a survivor.
-   * Otherwise the host counts as dead and discards its grants. A survivor must keep its grants, because those leases
-   * may still be held.
+   * Whether `chosen` directly results from a forced replacement of the voters in which this host took part. If it did,
+   * it must keep the leases it has granted, because they may still be held. A host that did not take part was declared
+   * dead and discards them.
    */
   tookPart(chosen: ChosenConfig): boolean {
     const isAsked = forcedGenerations(this.#state).includes(chosen.config.generation);
     return isAsked && keepsVoters(chosen) && chosen.electorate.includes(this.#self);
   }
 
-  /** The newest generation whose forced reconfiguration this host took part in, or 0 if there is none. */
+  /**
+   * The generation number of the newest forced voter replacement that this host took part in, or 0 if there is none.
+   */
   get newestPart(): number {
     return Math.max(0, ...forcedGenerations(this.#state));
   }
@@ -136,7 +154,7 @@ export class ChainVoter {
     );
   }
 
-  /** Returns the longest exclusion period that this voter may have granted and that may still be running. */
+  /** Returns the longest duration for which a lease that this voter granted could still be valid. */
   exclusionMsMax(current: ChosenConfig): number {
     const { before } = this.#state;
     return Math.max(current.config.ttlMsMax, before?.ttlMsMax ?? 0);
@@ -174,8 +192,8 @@ export class ChainVoter {
     if (slot === null || (this.#hasLostState && !isForce)) return { records, answer: null };
     const isOpen = waitMs === 0 && isAtLeast(message.ballot, slot.promised);
     if (isOpen) records.push(this.#keep({ ...slot, promised: message.ballot }, isForce));
-    // Limit the epoch floors in a promise to the number that a configuration can contain. Thousands would not fit in a
-    // frame.
+    // Limit the number of lease epochs listed in a Paxos promise to what a voter configuration can contain. Thousands
+    // would not fit in a network frame.
     const reportedFloors: Floors = isOpen ? mergeFloors([floors]) : { floors: [], rest: 0 };
     const answer: ChainPromise = {
       kind: 'chain-promise',
@@ -226,8 +244,9 @@ export class ChainVoter {
   }
 
   /**
-   * Withdraws the intent if no proposer is pursuing the reconfiguration, so that one voter is enough for renewals
-   * again. This is safe because this voter has accepted nothing, and would repeat the full wait before accepting.
+   * Abandons a pending change of a two-voter configuration if no host is pursuing it any more, so that one voter is
+   * again enough to renew leases. This is safe because this voter has accepted nothing, and would repeat the full wait
+   * before accepting.
    */
   tick(now: Instant): DurableRecord[] {
     if (!this.#mayDropIntent() || now.monoMs < this.#askedAtMs + intentIdleMs) return [];
@@ -242,8 +261,8 @@ export class ChainVoter {
   }
 
   /**
-   * Records the intent to reconfigure. Every response now sets `isFull`, and the wait for earlier renewals to expire
-   * starts.
+   * Records that a two-voter configuration is about to change. From now on, lease renewals need both voters (responses
+   * set `isFull`), and the wait for earlier single-voter renewals to expire starts.
    */
   #enterIntent(current: ChosenConfig, now: Instant): DurableRecord[] {
     this.#askedAtMs = now.monoMs;
@@ -263,8 +282,9 @@ export class ChainVoter {
   }
 
   /**
-   * Returns the longest exclusion period that may still apply under the current or the previous configuration. The
-   * previous value is either stored, or equal to the current one unless the voter set stayed the same.
+   * Returns the longest lease duration allowed by the current or the previous voter configuration. If the previous
+   * limit was not stored, it is known to equal the current one only if the voters changed, because one step never
+   * changes both; otherwise the absolute maximum is assumed.
    */
   #ttlMsToOutlive(current: ChosenConfig): number {
     const { config } = current;
@@ -301,8 +321,8 @@ export class ChainVoter {
 
   #entered(next: ChosenConfig, current: ChosenConfig | null): ChainState {
     const { force } = this.#state;
-    // A voter that took part in a forced reconfiguration has already waited for the replaced configuration's leases to
-    // expire.
+    // A voter that took part in a forced replacement of the voters has already waited for the old configuration's
+    // leases to expire.
     const last = this.tookPart(next)
       ? { generation: next.config.generation, n: next.config.n - 1 }
       : { generation: current?.config.generation ?? 0, n: current?.config.n ?? noLink };

@@ -1,5 +1,6 @@
 /**
- * Tracks the voter chain's pending disk writes and the messages or callbacks that follow once each write is durable.
+ * Tracks the pending disk writes for voter changes, and the messages or callbacks that follow once each write is
+ * durable.
  */
 import type { CoreEffect, DurableRecord } from '../core-api.ts';
 import type { Instant } from '../model.ts';
@@ -17,7 +18,10 @@ export class ChainWrites {
     this.#newToken = newToken;
   }
 
-  /** Persists the records and then runs `then` and `step`. If there are no records, neither runs. */
+  /**
+   * Writes the records to disk, and then runs the actions in `then` and the callback `step`. If there are no records,
+   * neither runs.
+   */
   store(
     records: readonly DurableRecord[],
     then: readonly CoreEffect[] = [],
@@ -33,7 +37,7 @@ export class ChainWrites {
     return [{ kind: 'persist', token, records, then }];
   }
 
-  /** Runs the callback of a completed write. Ignores tokens that belong to other components. */
+  /** Runs the callback of a completed disk write. Ignores writes that other components started. */
   persisted(token: number, now: Instant): CoreEffect[] {
     const step = this.#pending.get(token);
     this.#pending.delete(token);

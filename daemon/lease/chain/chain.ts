@@ -44,7 +44,7 @@ import {
 import { VoterForce } from './voter-force.ts';
 import { VoterMemory, readmittedRecord } from '../voter/voter-memory.ts';
 
-/** A voter configuration is written again if the write is not reported durable within this time. */
+/** How long to wait for a voter configuration to reach the disk before writing it again. */
 const persistMs = 5_000;
 
 export class Chain {
@@ -85,7 +85,10 @@ export class Chain {
     });
   }
 
-  /** Starts the voter's waiting periods. Called once after construction, and again after the host was suspended. */
+  /**
+   * Starts the delays that this voter must observe before voting on a voter change. Called once after construction, and
+   * again after the host was suspended.
+   */
   start(now: Instant): CoreEffect[] {
     this.#voter.start(now);
     if (this.#chosen !== null) {
@@ -116,8 +119,9 @@ export class Chain {
   }
 
   /**
-   * Returns the reference to send when asking peers for a newer configuration. A voter that lost state reports the
-   * newest generation it ever had, so that no forced reconfiguration reuses that number.
+   * Returns the configuration version to send when asking peers for a newer voter configuration. A voter that lost its
+   * state reports the highest generation number it ever had, so that a forced replacement of the voters does not reuse
+   * that number.
    */
   askRef(): ConfigRef {
     const ref = this.ref();
@@ -128,21 +132,25 @@ export class Chain {
     return this.#chosen?.config.voters.includes(this.#self) ?? false;
   }
 
-  /** Whether this voter intends to leave a two-voter configuration. Sent as `Accepted.isFull`. */
+  /**
+   * Whether this voter is one of two and a voter change is pending, in which case lease renewals need both voters. Sent
+   * as `Accepted.isFull`.
+   */
   isFull(): boolean {
     return this.#chosen !== null && this.#voter.isFull(this.#chosen);
   }
 
   /**
-   * Whether this voter has lost durable state, in which case it abstains until it is readmitted. See `voter-memory.ts`.
+   * Whether this voter has lost its on-disk state, in which case it does not vote until it has been added as a voter
+   * again. See `voter-memory.ts`.
    */
   get hasForgotten(): boolean {
     return this.#memory.isLost;
   }
 
   /**
-   * Returns the longest exclusion period that this voter may have granted under the current or the previous
-   * configuration. After losing its grants, it must abstain for at least this long.
+   * Returns the longest lease duration that this voter may have granted under the current or the previous
+   * configuration. If it loses its record of granted leases, it must not vote for at least this long.
    */
   exclusionMsMax(): number {
     const lostMs = this.#memory.ttlMsMax;
@@ -177,8 +185,8 @@ export class Chain {
       case 'config-ask': {
         this.#proposer.sawGeneration(message.generation);
         const order = compareRefs(message, this.askRef());
-        // A host that asks for the configuration it already has is checking that this voter can vote. A voter that lost
-        // state cannot.
+        // A request that names the current configuration is only a check that this voter can vote. A voter that has
+        // lost its state cannot, so it does not respond.
         if (order === 0 && this.#memory.isLost) return [];
         return [
           ...this.#announcer.tell(from, this.#chosen, now),
@@ -195,7 +203,7 @@ export class Chain {
     }
   }
 
-  /** Must be called for every `persisted` event. Ignores tokens that belong to other components. */
+  /** Must be called whenever a disk write completes. Ignores writes that other components started. */
   persisted(token: number, now: Instant): CoreEffect[] {
     return this.#writes.persisted(token, now);
   }
@@ -223,8 +231,8 @@ export class Chain {
   }
 
   /**
-   * Moves toward the target voter set one host at a time, or stops if it is null. The caller ensures that few hosts do
-   * this concurrently.
+   * Sets the desired voters, which are then reached by adding or removing one host at a time. Null stops any change.
+   * The caller ensures that few hosts propose changes concurrently.
    */
   want(target: readonly HostId[] | null, now: Instant): CoreEffect[] {
     this.#wanted = target;
@@ -232,8 +240,8 @@ export class Chain {
   }
 
   /**
-   * Sets the desired maximum exclusion period, or null for no change. It is changed in a separate step, before any
-   * change of voters.
+   * Sets the longest lease duration that the voter configuration should allow, or null for no change. It is changed in
+   * a separate step, before any change of voters.
    */
   wantTtlMsMax(ttlMsMax: number | null, now: Instant): CoreEffect[] {
     this.#wantedTtlMs = ttlMsMax;
@@ -265,9 +273,9 @@ export class Chain {
   }
 
   /**
-   * Starts a forced reconfiguration, which makes the survivors the voters of a new generation after twice the maximum
-   * exclusion period. Every other voter must be declared dead. The caller is responsible for asking the operator to
-   * confirm twice. A restart cancels the request.
+   * Forcibly replaces the voters with the surviving hosts, after waiting twice the longest lease duration. Every other
+   * voter must be declared dead. The caller is responsible for asking the operator to confirm twice. A restart cancels
+   * the request.
    */
   force(voters: readonly HostId[], assertDead: readonly HostId[], now: Instant): ForceAnswer {
     const chosen = this.#chosen;
@@ -275,8 +283,8 @@ export class Chain {
     const waitMs = 2 * Math.max(chosen.config.ttlMsMax, this.exclusionMsMax());
     const reason = this.#force.begin({ chosen, voters, assertDead, waitMs }, now);
     if (reason !== null) return { isOk: false, reason };
-    // Other survivors may still complete an earlier forced reconfiguration, and two configurations must not share a
-    // number.
+    // Use a new generation number, because other surviving hosts may still complete an earlier forced replacement of
+    // the voters, and two configurations must not share a number.
     this.#proposer.sawGeneration(this.#voter.newestPart);
     return { isOk: true, waitMs, effects: this.tick(now) };
   }
@@ -290,7 +298,8 @@ export class Chain {
     if (message.n === noLink) {
       if (message.generation <= chosen.config.generation)
         return this.#announcer.tell(from, this.#chosen, now);
-      // This voter may already have voted in that generation and lost the record of it.
+      // Do not vote on a forced voter replacement with this generation number, because this voter may have voted on it
+      // before losing its state.
       if (message.generation <= this.#memory.generation)
         return [requestConfig(from, this.askRef())];
       if (this.#ports.endsParks?.() === false) return [];
@@ -363,8 +372,8 @@ export class Chain {
   }
 
   /**
-   * Detects two different configurations with the same number, which only forcing voters on both sides of a partition
-   * can cause.
+   * Raises an alarm if two different voter configurations have the same number. That happens only if the voters were
+   * forcibly replaced on both sides of a network partition.
    */
   #compare(chosen: ChosenConfig): CoreEffect[] {
     if (this.#chosen === null || configHash(chosen.config) === configHash(this.#chosen.config)) {
@@ -383,7 +392,8 @@ export class Chain {
   #goal(chosen: ChosenConfig, now: Instant): Goal | null {
     const { voters, ttlMsMax } = chosen.config;
     if (this.#force.isOn) return this.#force.goal(ttlMsMax, now);
-    // This voter cannot vote, so a proposal would only make the other voter of the pair record its intent needlessly.
+    // This host is one of two voters and has lost its state, so no voter change can succeed. Proposing one would only
+    // make lease renewals need both voters.
     if (this.#memory.isLost && this.isVoter() && voters.length === 2) return null;
     if (this.#wantedTtlMs !== null && this.#wantedTtlMs !== ttlMsMax) {
       return { kind: 'step', voters, ttlMsMax: this.#wantedTtlMs };

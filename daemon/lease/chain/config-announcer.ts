@@ -64,8 +64,8 @@ export class ConfigAnnouncer {
   }
 
   /**
-   * Sends any announcement that is due. A configuration is chosen even before this host has stored it, so peers may
-   * learn of it first.
+   * Sends the new voter configuration to peers if an announcement is due. A configuration is final once a majority has
+   * accepted it, so it may be announced before this host has stored it.
    */
   announce(now: Instant): CoreEffect[] {
     const news = this.#announcement;

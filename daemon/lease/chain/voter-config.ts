@@ -2,9 +2,9 @@
  * Validation rules for a voter configuration and for the change from one to the next. These are pure functions;
  * `chain.ts` runs the votes.
  *
- * Each change adds or removes one voter, so that majorities of consecutive configurations overlap in a host that knows
- * both. Epoch floors never decrease. The maximum exclusion period changes in a separate step, so a newly added voter
- * can assume that the previous configuration had the same value.
+ * Each change adds or removes one voter, so that a majority of the old voters and a majority of the new voters always
+ * share a host. The recorded epoch of a lease never decreases. The longest allowed lease duration changes in a separate
+ * step, so a newly added voter can assume that the previous configuration had the same limit.
  */
 import { sha256 } from '@noble/hashes/sha2.js';
 import { compareText } from '../../../crdt/codec.ts';
@@ -17,22 +17,29 @@ import { clockMarginMs, clockRateError } from '../profiles.ts';
 
 export const chainLimits = Object.freeze({
   /**
-   * Maximum number of per-lease epoch floors in a configuration. The lowest of any excess are merged into `floorRest`.
+   * The maximum number of leases whose highest epoch a voter configuration lists individually. If there are more, those
+   * with the lowest epochs share one value, `floorRest`.
    */
   floorsMax: 512,
   ttlMsMin: 100,
   ttlMsMax: 60_000,
-  /** The maximum exclusion period of the first configuration. It is long enough for the `fast` and `wan` profiles. */
+  /**
+   * The longest lease duration that the first voter configuration allows. It is enough for the `fast` and `wan` timing
+   * profiles.
+   */
   ttlMsFirst: 5_000,
   /**
-   * A forced reconfiguration raises every epoch this far above what the survivors know, because the grants of the lost
-   * majority are unknown.
+   * When the voters are forcibly replaced, every lease's epoch counter is raised by this much, because the lost voters
+   * may have granted epochs that the survivors never saw.
    */
   forceEpochJump: 2 ** 20,
   numberMax: 2 ** 31,
 });
 
-/** The value of `n` in a forced reconfiguration request, and on a host that knows no voter configuration. */
+/**
+ * The placeholder for the configuration number `n` in a request to forcibly replace the voters, and on a host that
+ * knows no voter configuration.
+ */
 export const noLink = -1;
 
 /**
@@ -84,8 +91,8 @@ export function firstConfig(env: string, founder: HostId): ChosenConfig {
 }
 
 /**
- * Returns a positive number if configuration `a` supersedes `b`. A higher generation supersedes a lower one regardless
- * of n.
+ * Returns a positive number if voter configuration `a` is newer than `b`. The generation, which only a forced
+ * replacement of the voters raises, is compared first, and then the sequence number `n`.
  */
 export function compareRefs(
   a: { readonly generation: number; readonly n: number },
@@ -159,17 +166,17 @@ export function validateChosen(chosen: ChosenConfig, previous: ChosenConfig | nu
 }
 
 /**
- * Whether a configuration was elected by exactly the voters that it lists, as in a forced reconfiguration, rather than
- * by a membership change.
+ * Whether a configuration lists exactly the voters that elected it. That is the case after a forced replacement of the
+ * voters, but not after a voter was added or removed.
  */
 export function keepsVoters(chosen: ChosenConfig): boolean {
   return chosen.votes.length > 0 && distance(chosen.electorate, chosen.config.voters) === 0;
 }
 
 /**
- * Returns the next voter set on the way to `target`, or null if no change is needed. It adds a voter unless there are
- * already more than the target has, and otherwise removes one. A replacement is therefore added before any removal, and
- * the size stays between the smaller of the initial and target sizes and one more than the larger.
+ * Returns the voter set after one more step toward `target`, or null if no change is needed. A step adds a voter,
+ * unless there are already more voters than in `target`, in which case it removes one. A replacement is therefore added
+ * before the voter that it replaces is removed, and the set never shrinks below both its initial and its target size.
  */
 export function nextVoters(
   current: readonly HostId[],
@@ -193,8 +200,8 @@ export interface Floors {
 }
 
 /**
- * Merges epoch floors by taking the highest for each lease. The result lists at most `floorsMax` leases, sorted by
- * name, and does not depend on the input order.
+ * Merges lists of known lease epochs by taking the highest epoch for each lease. The result lists at most `floorsMax`
+ * leases, sorted by name, and does not depend on the input order.
  */
 export function mergeFloors(all: readonly Floors[]): Floors {
   let rest = 0;
@@ -215,8 +222,8 @@ export function mergeFloors(all: readonly Floors[]): Floors {
 }
 
 /**
- * Raises every epoch floor for a forced reconfiguration. The result is at least one jump per generation, because no
- * survivor may remember the epochs of some earlier generations.
+ * Raises every lease's epoch by `forceEpochJump` when the voters are forcibly replaced. The result is at least
+ * `generation` times that jump, because the surviving voters may have missed earlier forced replacements.
  */
 export function raiseAll(floors: Floors, generation: number): Floors {
   const by = chainLimits.forceEpochJump;
@@ -235,8 +242,8 @@ function coversFloors(next: VoterConfig, current: VoterConfig): boolean {
 }
 
 /**
- * Of two owners with the same epoch, only one can have had a majority. It is unknown which, so any deterministic order
- * works.
+ * Orders two records of a lease by epoch, and then by holder. If the epochs are equal, only one of the holders can have
+ * had a majority, but it is unknown which, so any deterministic order works.
  */
 function compareFloors(a: LeaseFloor, b: LeaseFloor): number {
   return (

@@ -1,6 +1,7 @@
 /**
- * Drives a forced reconfiguration on the host where it was requested. The survivors become the voters of a new
- * generation after a wait that outlasts every grant of the previous voters. A restart cancels it.
+ * Carries out a forced replacement of the voters on the host where an operator requested it. The surviving hosts become
+ * the new voters after a wait in which every lease granted by the previous voters expires. A restart cancels the
+ * request.
  */
 import { compareText } from '../../../crdt/codec.ts';
 import type { HostId } from '../../../crdt/ids.ts';
@@ -8,15 +9,21 @@ import type { ChosenConfig, Instant } from '../model.ts';
 import type { Goal } from './chain-proposer.ts';
 import { isSortedSet } from './voter-config.ts';
 
-/** How often the survivors are polled for a newer voter configuration during the wait. */
+/**
+ * How often the surviving voters are asked for a newer configuration while a forced replacement of the voters waits for
+ * old leases to expire.
+ */
 const forceAskMs = 1_000;
-/** A forced reconfiguration fails if the survivors have not responded this long after the wait ends. */
+/**
+ * A forced replacement of the voters fails if the surviving voters have not responded this long after the old leases
+ * expired.
+ */
 const forceMs = 60_000;
 
 interface Force {
   readonly survivors: readonly HostId[];
   readonly dead: readonly HostId[];
-  /** The generation that is being replaced. */
+  /** The generation number of the voter configuration that is being replaced. */
   readonly generation: number;
   readonly readyAtMs: number;
   askAtMs: number;
@@ -73,7 +80,9 @@ export class VoterForce {
     return null;
   }
 
-  /** Returns the goal for the proposer, or null until the mandatory wait is over. */
+  /**
+   * Returns the voter configuration to propose, or null while leases granted by the previous voters may still be valid.
+   */
   goal(ttlMsMax: number, now: Instant): Goal | null {
     const force = this.#force;
     if (force === null || now.monoMs < force.readyAtMs) return null;

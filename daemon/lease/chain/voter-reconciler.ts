@@ -1,6 +1,6 @@
 /**
- * Passes the desired voters and the maximum exclusion period that leases need to the voter chain, on one host at a
- * time.
+ * Requests the voter changes that the desired state calls for: the set of voters, and the longest lease duration that
+ * they allow. Only one host does this at a time.
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { GuardDesired } from '../guard-api.ts';
@@ -10,7 +10,7 @@ import { profiles } from '../profiles.ts';
 export interface VoterReconcilerPorts {
   /** Whether this host holds the environment's planner lease. Also true if there is no such lease. */
   isPlanner(env: string): boolean;
-  /** The maximum exclusion period of the active voter configuration, or null if none is known. */
+  /** The longest lease duration that the active voter configuration allows, or null if no configuration is known. */
   ttlMsMax(): number | null;
   /** Sets the desired voters, or null to leave them unchanged. */
   want(voters: readonly HostId[] | null, now: Instant): void;
@@ -20,14 +20,14 @@ export interface VoterReconcilerPorts {
 export class VoterReconciler {
   readonly #ports: VoterReconcilerPorts;
   #isDriver = false;
-  /** The desired state that was last passed to the voter chain. */
+  /** The desired state from which voter changes were last requested. */
   #driven: GuardDesired | null = null;
 
   constructor(ports: VoterReconcilerPorts) {
     this.#ports = ports;
   }
 
-  /** Makes the next `drive` call resend the desired state. Called after the voters have changed. */
+  /** Makes the next `drive` call request the desired voters again. Called after the voters have changed. */
   again(): void {
     this.#driven = null;
   }
@@ -44,7 +44,8 @@ export class VoterReconciler {
     this.#driven = desired;
     ports.want(isDriver ? desired.votersWanted : null, now);
     const needMs = Math.max(...desired.leases.map((each) => profiles[each.profile].exclusionMs), 0);
-    // Read this only after `want`, which may already have activated a new configuration.
+    // Read the allowed lease duration only after calling `want`, which may already have activated a new voter
+    // configuration.
     const isShort = (ports.ttlMsMax() ?? 0) < needMs;
     ports.wantTtlMsMax(isDriver && isShort ? needMs : null, now);
   }

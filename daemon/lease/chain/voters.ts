@@ -29,7 +29,8 @@ export interface VoterHost {
   /** True if the host is not a voter and cannot become one, because no guard process is known to run on it. */
   readonly isMute: boolean;
   /**
-   * True if the voter has lost durable state. It abstains until it is removed and added again. See `voter-memory.ts`.
+   * True if the voter has lost its on-disk state. It does not vote until it has been removed from the voters and added
+   * again. See `voter-memory.ts`.
    */
   readonly hasForgotten: boolean;
   /** Whether the host is leaving the cluster or is permanently drained. */
@@ -53,8 +54,8 @@ export interface VoterInput {
 
 /**
  * Returns the voter set to request next on the way to the result of `chooseVoters`. If there are too many voters, dead
- * ones are removed first, then leaving ones. When one of three is dead, the two live voters may remain, but never one
- * live voter with the dead one: a pair can neither grant leases nor reconfigure unless both are online.
+ * ones are removed first, and then those that are leaving the cluster. This order avoids ending up with one live and
+ * one dead voter, since two voters can neither grant leases nor be changed unless both are online.
  */
 export function nextWanted(input: VoterInput): readonly HostId[] {
   const wanted = chooseVoters(input);
@@ -89,8 +90,9 @@ export function chooseVoters(input: VoterInput): readonly HostId[] {
 }
 
 /**
- * Applies an operator's selection only once all new voters, and a majority of the selection, are online. The existing
- * voters would otherwise add an unreachable host, and a pair needs both voters to grant a lease or to undo the change.
+ * Returns the voters that an operator selected, but only once all new voters, and a majority of the selection, are
+ * online. Adding an unreachable host could block the cluster: with two voters, both are needed to grant a lease or to
+ * undo the change.
  */
 function applyOperatorChoice(
   members: readonly VoterHost[],
@@ -105,9 +107,9 @@ function applyOperatorChoice(
 }
 
 /**
- * Returns the voter set without the first voter that lost state. Removing it lets it vote again once it is re-added, so
- * this takes priority. Returns null if there is no such voter, or if the others are not a majority and only a forced
- * reconfiguration can help.
+ * Returns the voter set without the first voter that has lost its state. Such a voter can vote again only after being
+ * removed and added back, so this takes priority over other changes. Returns null if there is no such voter, or if the
+ * other voters are not a majority and so cannot remove it.
  */
 function withoutStateLossVoter(
   members: readonly VoterHost[],
